@@ -114,3 +114,14 @@ fn main() -> ExitCode {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// clap checks a command only when somebody calls it, and only in a debug build, where it panics.
+    #[test]
+    fn every_command_is_well_defined() {
+        Arguments::command().debug_assert();
+    }
+}

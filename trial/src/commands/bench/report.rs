@@ -13,6 +13,8 @@ use crate::commands::tell;
 pub(super) const ROUNDS: usize = 5;
 
 #[derive(Args)]
+// clap names a group after its struct, and the command's own has the same name.
+#[group(skip)]
 pub(super) struct Arguments {
     /// Write a report to this directory: bench.html to read, bench.md to paste, bench.json to compare with
     #[arg(long, value_name = "DIR")]
