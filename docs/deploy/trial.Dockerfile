@@ -3,8 +3,10 @@
 FROM rust:1.95-bookworm AS build
 WORKDIR /src
 COPY . .
-RUN cargo build --release --locked -p trial
+RUN cargo build --release --locked -p trial --features object-store
 
 FROM debian:bookworm-slim
+# For the TLS of object stores.
+COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build /src/target/release/trial /usr/local/bin/trial
 ENTRYPOINT ["/usr/local/bin/trial"]

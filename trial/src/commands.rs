@@ -75,9 +75,13 @@ pub(crate) fn tell(text: &str) {
 }
 
 #[allow(clippy::disallowed_methods, reason = "a command reads the user's files")]
+pub(crate) fn read_file(path: &Path) -> miette::Result<Vec<u8>> {
+    std::fs::read(path).into_diagnostic().wrap_err_with(|| format!("cannot read {}", path.display()))
+}
+
 pub(crate) fn read_text(path: &Path) -> miette::Result<String> {
-    let bytes = std::fs::read(path).into_diagnostic().wrap_err_with(|| format!("cannot read {}", path.display()))?;
-    as_text(bytes).ok_or_else(|| miette!(help = "save it as UTF-8", "{} is not text in UTF-8", path.display()))
+    as_text(read_file(path)?)
+        .ok_or_else(|| miette!(help = "save it as UTF-8", "{} is not text in UTF-8", path.display()))
 }
 
 /// Text as editors save it: UTF-8, or UTF-16 that says so.

@@ -142,9 +142,16 @@ fn results_that_cannot_be_merged() {
     refused(&["fuzz", "merge", &one, "--out", &calm], "has results that the merged folders have not");
     write(folder.path(), "newer/fuzz.jsonl", b"once upon a time\n");
     refused(&["fuzz", "merge", &one, &newer], "is not what a fuzz leaves");
-    for url in ["s3://bucket/fuzz", "https://example.org/fuzz"] {
-        refused(&["fuzz", "merge", &one, url], "is no folder");
-        refused(&["fuzz", "--seeds", "1", "--out", url], "is no folder");
+    let urls = [
+        ("https://example.org/fuzz", "begins with s3://"),
+        ("file:///fuzz", "is no folder"),
+        ("s3://bucket/fuzz/*", "without `*`"),
+        #[cfg(not(feature = "object-store"))]
+        ("s3://bucket/fuzz", "--features object-store"),
+    ];
+    for (url, because) in urls {
+        refused(&["fuzz", "merge", &one, url], because);
+        refused(&["fuzz", "--seeds", "1", "--out", url], because);
     }
 }
 

@@ -4,25 +4,26 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use clap::builder::{PathBufValueParser, TypedValueParser};
-use miette::{IntoDiagnostic, WrapErr, miette};
+use miette::miette;
 
+use super::mirror::{self, Mirror};
+use super::place::Place;
 use super::plan::{Left, Plan};
 use super::seeds::Shard;
 use super::state::{self, Saved};
-use crate::commands::{Exit, folder, points, print, write_file};
+use crate::commands::{Exit, points, print, read_file, write_file};
 
 /// More missing shards than this are not named one by one.
 const MISSING_MAX: usize = 100;
 
 #[derive(Args)]
 pub(crate) struct Arguments {
-    /// What `trial fuzz --out` wrote: the folders of all shards, or of several runs of the same seeds
-    #[arg(value_name = "FOLDER", required = true, value_parser = PathBufValueParser::new().try_map(folder))]
-    folders: Vec<PathBuf>,
+    /// What `trial fuzz --out` wrote: the folders of all shards, or of several runs of the same seeds. A URL stands for the shards below it, too
+    #[arg(value_name = "FOLDER|URL", required = true, value_parser = Place::parser())]
+    places: Vec<Place>,
     /// Write the merged results and the folders of all failures to this folder
-    #[arg(long, value_name = "DIR", value_parser = PathBufValueParser::new().try_map(folder))]
-    out: Option<PathBuf>,
+    #[arg(long, value_name = "DIR|URL", value_parser = Place::parser())]
+    out: Option<Place>,
     /// Coverage points that other runs reached, from `trial run --points`. They are not listed as missing
     #[arg(long, value_name = "FILE")]
     points: Option<PathBuf>,
@@ -40,7 +41,10 @@ struct Part {
 
 pub(crate) fn merge(arguments: &Arguments) -> miette::Result<Exit> {
     let reached_elsewhere = arguments.points.as_deref().map(points::read).transpose()?.unwrap_or_default();
-    let parts: Vec<Part> = arguments.folders.iter().map(|folder| Part::read(folder)).collect::<miette::Result<_>>()?;
+    let folders = mirror::gather(&arguments.places)?;
+    let mut mirror = arguments.out.as_ref().map_or(Ok(None), Mirror::open)?;
+    let out = arguments.out.as_ref().map(|out| out.folder.as_path());
+    let parts: Vec<Part> = folders.iter().map(|folder| Part::read(folder)).collect::<miette::Result<_>>()?;
     let Some((first, others)) = parts.split_first() else { return Err(miette!("there is no folder to merge")) };
     for other in others {
         first.belongs_to(other)?;
@@ -48,12 +52,12 @@ pub(crate) fn merge(arguments: &Arguments) -> miette::Result<Exit> {
     let done: BTreeSet<u64> = parts.iter().flat_map(|part| part.saved.runs.keys().copied()).collect();
     let mut left: Vec<Left> = parts.iter().flat_map(|part| part.left(&done)).collect();
     left.extend(missing(&parts, &done));
-    if let Some(out) = &arguments.out {
+    if let Some(out) = out {
         loses_nothing(first, out, &done)?;
         parts.iter().try_for_each(|part| part.copy_failures(out))?;
     }
-    let saved = joined(parts, arguments.out.as_deref())?;
-    if let Some(out) = &arguments.out {
+    let saved = joined(parts, out)?;
+    if let Some(out) = out {
         write_file(&state::file(out), saved.text()?.as_bytes())?;
     }
     let (wall, mut findings) = (saved.wall, saved.findings());
@@ -64,6 +68,7 @@ pub(crate) fn merge(arguments: &Arguments) -> miette::Result<Exit> {
     } else {
         print(&findings.summary(wall));
     }
+    mirror.as_mut().map_or(Ok(()), Mirror::upload)?;
     Ok(findings.exit())
 }
 
@@ -102,14 +107,8 @@ impl Part {
         if canonical(&self.folder) == canonical(out) {
             return Ok(());
         }
-        for folder in entries(&self.folder)?.into_iter().filter(|folder| folder.join("drawn.toml").exists()) {
-            let to = out.join(folder.file_name().unwrap_or_default());
-            for file in entries(&folder)?.into_iter().filter(|file| file.is_file()) {
-                #[allow(clippy::disallowed_methods, reason = "a command copies the user's files")]
-                let content = std::fs::read(&file).into_diagnostic();
-                let content = content.wrap_err_with(|| format!("cannot read {}", file.display()))?;
-                write_file(&to.join(file.file_name().unwrap_or_default()), &content)?;
-            }
+        for name in state::files_of_failures(&self.folder)? {
+            write_file(&out.join(&name), &read_file(&self.folder.join(&name))?)?;
         }
         Ok(())
     }
@@ -190,10 +189,4 @@ fn joined(parts: Vec<Part>, folder: Option<&Path>) -> miette::Result<Saved> {
         part.small.into_iter().for_each(|(reason, small)| all.add_small(reason, small));
     }
     Ok(all)
-}
-
-/// What a folder has, in the order of the names.
-fn entries(folder: &Path) -> miette::Result<BTreeSet<PathBuf>> {
-    let entries = folder.read_dir().and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
-    entries.into_diagnostic().wrap_err_with(|| format!("cannot read {}", folder.display()))
 }

@@ -5,12 +5,17 @@
 //! seeds.rs     which seed is next, in shards   progress.rs a bar, or a line now and then
 //! findings.rs  what was found, by its reason   merge.rs    one list of what several machines found
 //! table.rs     what was drawn, and what was not
+//! place.rs     a folder, or a URL              mirror.rs   results to an object store (bucket.rs) and back
 //! ```
 //! The first failure of each kind is made smaller on the spot and written down; further ones are counted. Now and then a seed is run
 //! a second time, in a process of its own, and must give the same digest.
 
+#[cfg_attr(not(feature = "object-store"), path = "no_bucket.rs")]
+mod bucket;
 mod findings;
 mod merge;
+mod mirror;
+mod place;
 mod plan;
 mod progress;
 mod seeds;
@@ -21,7 +26,6 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::{Args, Subcommand};
 use miette::miette;
 use model::Bug;
@@ -30,6 +34,8 @@ use scenarios::{Profile, Scenario, random};
 use trial::{Options, Reason, ShrinkLimits};
 
 use self::findings::{Failing, Findings, News};
+use self::mirror::Mirror;
+use self::place::Place;
 use self::plan::{End, Left, Plan};
 use self::progress::Progress;
 use self::seeds::{Seeds, Shard};
@@ -37,7 +43,7 @@ use self::state::{Header, Saved, State};
 use super::guide::Guide;
 use super::shrink::Shrinker;
 use super::worker::{Answer, Job, Reply, Told, Worker};
-use super::{Exit, Named, folder, interrupt, parse_bug, parse_span, points, print, tell, twice, write_file};
+use super::{Exit, Named, interrupt, parse_bug, parse_span, points, print, tell, twice, write_file};
 
 /// Seeds of a fuzz that is told neither how many nor for how long.
 const SEEDS_DEFAULT: u64 = 100;
@@ -77,9 +83,9 @@ pub(crate) struct Arguments {
     /// The kind of faults: standard, long (a minute of them), calm, nodes, network or disk
     #[arg(long, value_name = "P", default_value_t = Profile::Standard, value_parser = parse_profile)]
     profile: Profile,
-    /// The folder for failures and progress. With the same arguments a run that was interrupted continues
-    #[arg(long, value_name = "DIR", default_value = "runs/fuzz", value_parser = PathBufValueParser::new().try_map(folder))]
-    out: PathBuf,
+    /// The folder for failures and progress, or a URL such as s3://bucket/fuzz. With the same arguments a run that was interrupted continues
+    #[arg(long, value_name = "DIR|URL", default_value = "runs/fuzz", value_parser = Place::parser())]
+    out: Place,
     /// Coverage points that other runs reached, from `trial run --points`. They are not listed as missing
     #[arg(long, value_name = "FILE")]
     points: Option<PathBuf>,
@@ -173,6 +179,7 @@ struct Fuzz<'a> {
     reducing: Mutex<BTreeMap<Reason, u64>>,
     findings: Mutex<Findings>,
     state: Mutex<State>,
+    mirror: Option<Mutex<Mirror>>,
     progress: Progress,
     error: Mutex<Option<miette::Report>>,
 }
@@ -192,7 +199,10 @@ pub(crate) fn fuzz(arguments: &Arguments) -> miette::Result<Exit> {
     let guide = arguments.guided.then(guide).map(Mutex::new);
     let plan = Plan::new(arguments.from, bounded, arguments.shard()?);
     let header = Header::new(arguments.profile, arguments.plant, arguments.guided)?;
-    let (state, mut before) = State::open(&arguments.out, header, plan)?;
+    let mut mirror = Mirror::open(&arguments.out)?;
+    let (state, mut before) = State::open(&arguments.out.folder, header, plan)?;
+    // A store that takes nothing is told of now, and not after a night's work.
+    mirror.as_mut().map_or(Ok(()), Mirror::upload)?;
     before.findings.reached_elsewhere = reached_elsewhere;
     // Another point may have been looked for.
     before.findings.reaching.clear();
@@ -207,6 +217,7 @@ pub(crate) fn fuzz(arguments: &Arguments) -> miette::Result<Exit> {
         reducing: Mutex::new(if arguments.no_shrink || arguments.guided { BTreeMap::new() } else { before.reducing }),
         findings: Mutex::new(before.findings),
         state: Mutex::new(state),
+        mirror: mirror.map(Mutex::new),
         error: Mutex::new(None),
     };
     let end = |is_interrupted| fuzz.end(is_interrupted, began.elapsed());
@@ -235,6 +246,9 @@ impl Fuzz<'_> {
         while let Some(seed) = self.next() {
             if let Err(error) = self.one(seed, &mut worker) {
                 *self.error.lock() = Some(error);
+            }
+            if let Some(mut mirror) = self.mirror.as_ref().and_then(Mutex::try_lock) {
+                mirror.upload_if_due();
             }
         }
     }
@@ -271,7 +285,8 @@ impl Fuzz<'_> {
         } else {
             print(&findings.summary(wall));
         }
-        self.state.lock().end(end, wall)
+        self.state.lock().end(end, wall)?;
+        self.mirror.as_ref().map_or(Ok(()), |mirror| mirror.lock().upload())
     }
 
     fn draw(&self, number: u64) -> Drawn {
@@ -337,7 +352,7 @@ impl Fuzz<'_> {
 
     /// Writes a scenario down as it was drawn. Answers what runs it again.
     fn write_drawn(&self, drawn: &Drawn, folder: &str) -> miette::Result<String> {
-        let file = self.arguments.out.join(folder).join("drawn.toml");
+        let file = self.arguments.out.folder.join(folder).join(state::DRAWN);
         write_file(&file, self.scenario(drawn).to_toml().as_bytes())?;
         let plant = self.arguments.plant.map(|bug| format!(" --plant {}", bug.name())).unwrap_or_default();
         Ok(format!("trial run {} --seed {}{plant}", file.display(), drawn.seed))
@@ -361,7 +376,7 @@ impl Fuzz<'_> {
     /// Makes the first failure of a kind smaller, and writes it down.
     fn make_small(&self, drawn: &Drawn, reason: &Reason) -> miette::Result<()> {
         let (number, seed, scenario) = (drawn.number, drawn.seed, self.scenario(drawn));
-        let folder = self.arguments.out.join(format!("{}-{number}", slug(reason)));
+        let folder = self.arguments.out.folder.join(format!("{}-{number}", slug(reason)));
         let mut limits =
             ShrinkLimits::from_environment(ShrinkLimits::default().time).map_err(|error| miette!("{error}"))?;
         limits.time = self.arguments.shrink_for.unwrap_or(limits.time);

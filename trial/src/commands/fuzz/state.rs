@@ -28,7 +28,10 @@ use super::findings::{Failing, Findings, News};
 use super::plan::{End, Plan};
 use crate::commands::{read_text, write_file};
 
-const FILE: &str = "fuzz.jsonl";
+pub(super) const FILE: &str = "fuzz.jsonl";
+
+/// The scenario as it was drawn, by which the folder of a failure is known.
+pub(super) const DRAWN: &str = "drawn.toml";
 
 /// The form of this file.
 const VERSION: u32 = 1;
@@ -273,6 +276,22 @@ impl Saved {
 /// The file of a fuzz.
 pub(crate) fn file(folder: &Path) -> PathBuf {
     folder.join(FILE)
+}
+
+/// The files in the folders of its failures, relative to the folder of the fuzz.
+pub(super) fn files_of_failures(folder: &Path) -> miette::Result<Vec<PathBuf>> {
+    let mut names = Vec::new();
+    for failure in entries(folder)?.into_iter().filter(|failure| failure.join(DRAWN).exists()) {
+        let files = entries(&failure)?.into_iter().filter(|file| file.is_file());
+        names.extend(files.filter_map(|file| Some(file.strip_prefix(folder).ok()?.to_owned())));
+    }
+    Ok(names)
+}
+
+/// What a folder has, in the order of the names.
+fn entries(folder: &Path) -> miette::Result<BTreeSet<PathBuf>> {
+    let entries = folder.read_dir().and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
+    entries.into_diagnostic().wrap_err_with(|| format!("cannot read {}", folder.display()))
 }
 
 /// True if a fuzz is writing this file, as far as this machine can tell.

@@ -4,14 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use clap::Args;
-use clap::builder::{PathBufValueParser, TypedValueParser};
 use miette::{IntoDiagnostic, miette};
 use scenarios::{SERVER_KEYS, Scenario, catalogue, random};
 use server::keys::TOPIC_SETTINGS;
 
+use super::mirror;
 use super::parse_profile;
+use super::place::Place;
 use super::state::{self, Saved};
-use crate::commands::{Exit, folder, points, print};
+use crate::commands::{Exit, points, print};
 
 /// Where a scenario has the configuration of its nodes, and where it tells a topic its settings.
 const CONFIG: &str = "cluster.config";
@@ -23,8 +24,8 @@ const DEPTH_MAX: usize = 6;
 #[derive(Args)]
 pub(crate) struct Arguments {
     /// What `trial fuzz --out` wrote
-    #[arg(value_name = "FOLDER", required = true, value_parser = PathBufValueParser::new().try_map(folder))]
-    folders: Vec<PathBuf>,
+    #[arg(value_name = "FOLDER|URL", required = true, value_parser = Place::parser())]
+    places: Vec<Place>,
     /// Coverage points that the scenario files reached, from `trial run --points`
     #[arg(long, value_name = "FILE")]
     points: Option<PathBuf>,
@@ -39,7 +40,7 @@ type Words = BTreeMap<String, (usize, usize)>;
 pub(crate) fn table(arguments: &Arguments) -> miette::Result<Exit> {
     let by_files = arguments.points.as_deref().map(points::read).transpose()?;
     let (mut words, mut runs, mut first) = (possible(), 0, BTreeMap::new());
-    for folder in &arguments.folders {
+    for folder in &mirror::gather(&arguments.places)? {
         let saved = Saved::read(&state::file(folder))?;
         saved.header.has_seeds(folder)?;
         let profile = parse_profile(saved.header.profile()).map_err(|error| miette!("{error}"))?;
