@@ -5,6 +5,7 @@ mod browser;
 pub(crate) mod by_hand;
 pub(crate) mod check;
 pub(crate) mod compare;
+mod control;
 mod course;
 pub(crate) mod first;
 pub(crate) mod fuzz;

@@ -17,7 +17,7 @@ use invariants::{Expectations, Verdict, Violation, Watch};
 use model::{Bug, Planted, TopicId};
 use parking_lot::Mutex;
 use reports::{Run, Stats};
-use scenarios::{Change, ChangeKind, FaultKind, FlushPolicy, Reach, Scenario, Setting};
+use scenarios::{Change, ChangeKind, Fault, FaultKind, FlushPolicy, Reach, Scenario, Setting};
 use sim::{Confined, Reason, Recording, Tally, WORLD_EPOCH, World};
 use tokio::sync::watch;
 
@@ -180,7 +180,7 @@ fn run_with(scenario: &Scenario, seed: u64, options: &Options, gate: Option<Gate
         violation: None,
         tolerated: scenario.expect.tolerated().cloned().collect(),
         to_the_end: options.to_the_end,
-        may_give_up: may_give_up(scenario),
+        may_give_up: scenario.faults.iter().any(may_give_up),
         gave_up: Vec::new(),
     }));
     let conduct = Arc::new(Mutex::new(Conduct::default()));
@@ -347,10 +347,9 @@ fn count(history: &History, is_wanted: impl Fn(&Action) -> bool) -> u64 {
     records.sum()
 }
 
-/// True if something is done to servers for which they may give up.
-fn may_give_up(scenario: &Scenario) -> bool {
-    let is_reason = |kind: &FaultKind| matches!(kind, FaultKind::Disk(fault) if fault.may_stop_a_node());
-    scenario.faults.iter().any(|fault| is_reason(&fault.kind))
+/// True if it does something to servers for which they may give up.
+fn may_give_up(fault: &Fault) -> bool {
+    matches!(&fault.kind, FaultKind::Disk(fault) if fault.may_stop_a_node())
 }
 
 fn derived_claims(scenario: &Scenario) -> Claims {
@@ -506,6 +505,7 @@ async fn conduct_run(
                 Ok(serve::status(&stage, &scene, &found, &[]))
             }
             Command::Fault { fault, lasts } => serve::fault(&fault, lasts, scenario, &scene).map(|fault| {
+                watching.lock().may_give_up |= may_give_up(&fault);
                 faults.begin_now(fault, &mut stage, &scene);
                 serve::status(&stage, &scene, &found, &faults.going_on())
             }),

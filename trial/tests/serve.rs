@@ -1,14 +1,16 @@
 //! `trial serve` as its users meet it: real connections, questions by hand, and the same run again.
 #![allow(clippy::unwrap_used, clippy::disallowed_methods, reason = "a test of a real process with real files")]
 
-use std::io::{Read, Write};
+use std::io::{ErrorKind, Read, Write};
 use std::net::{TcpListener, TcpStream};
-use std::path::Path;
-use std::process::{Command, Output, Stdio};
+use std::process::{Child, Command, Output};
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::Duration;
 
 const TRIAL: &str = env!("CARGO_BIN_EXE_trial");
+
+/// ApiVersions, with the number 7.
+const VERSIONS: [u8; 10] = [0, 18, 0, 0, 0, 0, 0, 7, 255, 255];
 
 /// A port with as many free ones behind it as there are brokers, and one more for questions. They are below those that the system gives to
 /// clients, and nobody else here gets the same.
@@ -32,10 +34,89 @@ fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
+fn connect(port: u16) -> TcpStream {
+    let stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
+    stream.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
+    stream
+}
+
+/// A folder and ports, for one `trial serve` after the other.
+struct Site {
+    folder: tempfile::TempDir,
+    first: u16,
+    control: u16,
+}
+
+/// It does not outlive a test that fails.
+struct Served(Child);
+
+impl Drop for Served {
+    fn drop(&mut self) {
+        let _ended_already = self.0.kill().and_then(|()| self.0.wait());
+    }
+}
+
+impl Site {
+    fn new() -> Site {
+        let (first, control) = ports();
+        Site { folder: tempfile::tempdir().unwrap(), first, control }
+    }
+
+    fn path(&self, name: &str) -> String {
+        self.folder.path().join(name).display().to_string()
+    }
+
+    fn serve(&self, arguments: &[&str]) -> Served {
+        self.start("true", &[&["--listen", &address(self.first)], arguments].concat())
+    }
+
+    /// After a line for the shell. Waits until it is ready, or has ended.
+    fn start(&self, limits: &str, arguments: &[&str]) -> Served {
+        let ready = self.folder.path().join("ready");
+        let _none = std::fs::remove_file(&ready);
+        let mut serve = Command::new("sh");
+        serve.current_dir(&self.folder).args(["-c", &format!("{limits} && exec \"$0\" \"$@\" >said 2>&1"), TRIAL]);
+        serve.args(["serve", "--control", &address(self.control), "--ready-file", "ready"]).args(arguments);
+        let mut served = Served(serve.spawn().unwrap());
+        while !ready.exists() && served.0.try_wait().unwrap().is_none() {
+            std::thread::sleep(Duration::from_millis(10));
+        }
+        served
+    }
+
+    fn http(&self, request: &str) -> String {
+        let mut stream = connect(self.control);
+        stream.write_all(request.as_bytes()).unwrap();
+        std::io::read_to_string(stream).unwrap()
+    }
+
+    fn fault(&self, words: &str) -> Output {
+        trial(&["fault", "--control", &address(self.control), words])
+    }
+
+    fn stop(&self, served: Served) {
+        assert!(self.http("POST /stop HTTP/1.0\r\n\r\n").contains("stops"));
+        self.ends(served, 0, "ready");
+    }
+
+    /// It ends by itself, with these words, wherever lines break them.
+    fn ends(&self, mut served: Served, code: i32, words: &str) {
+        let status = (0..12_000).find_map(|_| {
+            std::thread::sleep(Duration::from_millis(10));
+            served.0.try_wait().unwrap()
+        });
+        let said = std::fs::read_to_string(self.path("said")).unwrap().replace("\n  │", "");
+        assert!(status.and_then(|status| status.code()) == Some(code) && said.contains(words), "{status:?}: {said}");
+    }
+}
+
+fn address(port: u16) -> String {
+    format!("127.0.0.1:{port}")
+}
+
 /// The answer to a request that has the number 7.
 fn ask(port: u16, request: &[u8]) -> Vec<u8> {
-    let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
-    stream.set_read_timeout(Some(Duration::from_secs(10))).unwrap();
+    let mut stream = connect(port);
     stream.write_all(&u32::try_from(request.len()).unwrap().to_be_bytes()).unwrap();
     stream.write_all(request).unwrap();
     let mut length = [0; 4];
@@ -48,21 +129,12 @@ fn ask(port: u16, request: &[u8]) -> Vec<u8> {
 
 #[test]
 fn real_clients_are_served_and_replayed_to_the_bit() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = |name: &str| folder.path().join(name).display().to_string();
-    let (first, control) = ports();
-    let (listen, control) = (format!("127.0.0.1:{first}"), format!("127.0.0.1:{control}"));
-    let mut serve = Command::new(TRIAL);
-    serve.args(["serve", "--check", "--listen", &listen, "--control", &control]);
-    serve.args(["--record", &path("recording"), "--ready-file", &path("ready")]);
-    let mut served = serve.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
-    while !Path::new(&path("ready")).exists() {
-        assert_eq!(served.try_wait().unwrap(), None, "it ended before it was ready");
-        std::thread::sleep(Duration::from_millis(10));
-    }
+    let site = Site::new();
+    let path = |name: &str| site.path(name);
+    let (first, listen, control) = (site.first, address(site.first), address(site.control));
+    let served = site.serve(&["--check", "--record", "recording"]);
 
-    let versions = [0, 18, 0, 0, 0, 0, 0, 7, 255, 255];
-    assert!((0..4).all(|door| 100 < ask(first + door, &versions).len()), "every door leads to a broker");
+    assert!((0..4).all(|door| 100 < ask(first + door, &VERSIONS).len()), "every door leads to a broker");
     let mut stranger = TcpStream::connect(&listen).unwrap();
     stranger.write_all(b"GET / HTTP/1.0\r\n\r\n").unwrap();
     let mut answer = Vec::new();
@@ -79,11 +151,7 @@ fn real_clients_are_served_and_replayed_to_the_bit() {
     assert_eq!(second.status.code(), Some(2));
     assert!(text(&second.stderr).contains("cannot listen at"), "{}", text(&second.stderr));
 
-    let mut stop = TcpStream::connect(&control).unwrap();
-    stop.write_all(b"POST /stop HTTP/1.0\r\nContent-Length: 0\r\n\r\n").unwrap();
-    let ended = served.wait_with_output().unwrap();
-    assert!(ended.status.success(), "{}", text(&ended.stdout));
-
+    site.stop(served);
     let replayed = trial(&["replay", &path("recording")]);
     assert!(
         replayed.status.success() && text(&replayed.stdout).contains("the same digest"),
@@ -91,12 +159,12 @@ fn real_clients_are_served_and_replayed_to_the_bit() {
         text(&replayed.stdout)
     );
 
-    let file = folder.path().join("recording/traffic.trial");
+    let file = path("recording/traffic.trial");
     let whole = std::fs::read(&file).unwrap();
     std::fs::write(&file, &whole[..whole.len() * 3 / 4]).unwrap();
     let cut = trial(&["replay", &path("recording")]);
     assert!(cut.status.success() && text(&cut.stdout).contains("cut short"), "{}", text(&cut.stderr));
-    let other = text(&whole[..40]).replace("recording\":1", "recording\":9");
+    let other = text(&whole[..40]).replace("recording\":2", "recording\":9");
     std::fs::write(&file, [other.as_bytes(), &whole[40..]].concat()).unwrap();
     let refused = trial(&["replay", &path("recording")]);
     assert!(
@@ -131,57 +199,116 @@ fn wait_for(name: &str, told: impl Fn() -> String) {
 
 #[test]
 fn a_cluster_outlives_its_process() {
-    let folder = tempfile::tempdir().unwrap();
-    let (data, ready) = (folder.path().join("data"), folder.path().join("ready"));
-    let (first, control) = ports();
-    let address = |port: u16| format!("127.0.0.1:{port}");
-    let serve = |arguments: &[&str]| {
-        let _none = std::fs::remove_file(&ready);
-        let mut serve = Command::new(TRIAL);
-        serve.args(["serve", "--control", &address(control), "--data"]).arg(&data).arg("--ready-file").arg(&ready);
-        let mut served = serve.args(arguments).stderr(Stdio::piped()).spawn().unwrap();
-        while !ready.exists() && served.try_wait().unwrap().is_none() {
-            std::thread::sleep(Duration::from_millis(10));
-        }
-        served
-    };
-    let stop = || {
-        let mut stop = TcpStream::connect(address(control)).unwrap();
-        stop.write_all(b"POST /stop HTTP/1.0\r\nContent-Length: 0\r\n\r\n").unwrap();
-        // The answer, or the end of the process.
-        let _ended = stop.read_to_end(&mut Vec::new());
-    };
+    let site = Site::new();
+    let (first, go_on) = (site.first, || site.start("true", &["--data", "data"]));
 
-    let mut killed = serve(&["--listen", &address(first)]);
+    let killed = site.serve(&["--data", "data"]);
     wait_for("first", || topics(first, Some("first")));
-    killed.kill().unwrap();
-    killed.wait().unwrap();
+    drop(killed);
 
-    let stopped = serve(&[]);
+    let stopped = go_on();
     wait_for("first", || topics(first, None));
     wait_for("second", || topics(first, Some("second")));
-    stop();
-    assert!(stopped.wait_with_output().unwrap().status.success());
+    site.stop(stopped);
 
-    let stopped = serve(&[]);
+    let stopped = go_on();
     wait_for("first", || topics(first, None));
     wait_for("second", || topics(first, None));
-    stop();
-    assert!(stopped.wait_with_output().unwrap().status.success());
-    let replayed = trial(&["replay", &data.display().to_string()]);
+    site.stop(stopped);
+    let replayed = trial(&["replay", &site.path("data")]);
     assert!(text(&replayed.stdout).contains("the same digest"), "{}", text(&replayed.stdout));
+}
 
-    let other = serve(&["--seed", "5"]).wait_with_output().unwrap();
-    assert_eq!(other.status.code(), Some(2));
-    assert!(text(&other.stderr).contains("of another scenario, seed or address"), "{}", text(&other.stderr));
+#[test]
+fn a_kept_cluster_that_cannot_go_on_is_left_as_it_is() {
+    let site = Site::new();
+    let served = site.serve(&["--data", "data"]);
+    wait_for("first", || topics(site.first, Some("first")));
+    let other = Site::new();
+    other.ends(other.serve(&["--record", &site.path("data")]), 2, "another `trial serve` writes");
+    site.stop(served);
 
-    // As if another build answered otherwise.
-    let file = data.join("traffic.trial");
+    let file = site.path("data/traffic.trial");
     let whole = std::fs::read(&file).unwrap();
-    let header = whole.iter().position(|byte| *byte == b'\n').unwrap();
-    let changed = text(&whole[..header]).replace("\"seed\":1,", "\"seed\":2,");
-    std::fs::write(&file, [changed.as_bytes(), &whole[header..]].concat()).unwrap();
-    let other = serve(&[]).wait_with_output().unwrap();
-    assert_eq!(other.status.code(), Some(2));
-    assert!(text(&other.stderr).contains("does not bring the cluster back"), "{}", text(&other.stderr));
+    let refused = |content: &[u8], arguments: &[&str], because: &str| {
+        std::fs::write(&file, content).unwrap();
+        site.ends(site.serve(arguments), 2, because);
+        assert!(std::fs::read(&file).unwrap() == content, "{because}, and it was changed");
+    };
+    refused(&whole, &["--data", "data", "--seed", "5"], "of another scenario, seed or address");
+    refused(&whole, &["--record", "data"], "has a cluster that is kept");
+
+    let (header, records) = whole.split_at(whole.iter().position(|byte| *byte == b'\n').unwrap() + 1);
+    let with = |old: &str, new: &str| [text(header).replace(old, new).as_bytes(), records].concat();
+    // As if another build answered otherwise.
+    refused(&with("\"seed\":1,", "\"seed\":2,"), &["--data", "data"], "does not bring the cluster back");
+    refused(&with(",\"is_kept\":true", ""), &["--data", "data"], "can only be replayed");
+
+    // The first record seems to reach beyond the end of the file.
+    let mut flipped = whole.clone();
+    flipped[header.len() + 16] ^= 64;
+    refused(&flipped, &["--data", "data"], &format!("damaged at byte {}", header.len()));
+}
+
+#[test]
+fn a_cluster_that_cannot_be_kept_ends_with_all_that_it_told() {
+    let site = Site::new();
+    let served = site.start("trap '' XFSZ && ulimit -f 200", &["--data", "data", "--listen", &address(site.first)]);
+    wait_for("first", || topics(site.first, Some("first")));
+    let too_much = [&500_000_u32.to_be_bytes()[..], &VERSIONS, &[0; 400_000]].concat();
+    let _it_may_end_meanwhile = connect(site.first).write_all(&too_much);
+    site.ends(served, 2, "cannot be kept");
+
+    let _served = site.serve(&["--data", "data"]);
+    wait_for("first", || topics(site.first, None));
+}
+
+#[test]
+fn a_recording_of_format_1_is_replayed() {
+    let site = Site::new();
+    let old = concat!(env!("CARGO_MANIFEST_DIR"), "/../fuzz/seeds/recordings/a-question-and-a-crash");
+    assert!(std::fs::read(old).unwrap().starts_with(b"{\"trial_recording\":1,"));
+    std::fs::copy(old, site.path("traffic.trial")).unwrap();
+    let replayed = trial(&["replay", &site.path(""), "--trace"]);
+    let printed = text(&replayed.stdout);
+    assert!(replayed.status.success() && printed.contains("crash"), "{printed}{}", text(&replayed.stderr));
+}
+
+#[test]
+fn a_connection_takes_one_file_and_gives_its_place_back() {
+    let site = Site::new();
+    let _served = site.start("ulimit -n 256", &["--listen", &address(site.first)]);
+    let _idle: Vec<TcpStream> = (0..100).map(|_| connect(site.first)).collect();
+    // More than may be open at once.
+    std::thread::scope(|scope| {
+        for _ in 0..10 {
+            scope.spawn(|| (0..120).for_each(|_| assert!(100 < ask(site.first, &VERSIONS).len())));
+        }
+    });
+}
+
+#[test]
+fn a_broker_that_is_down_resets_whoever_comes() {
+    let site = Site::new();
+    let _served = site.serve(&[]);
+    assert!(site.fault("crash broker 1").status.success());
+    let read = TcpStream::connect(address(site.first + 1)).and_then(|mut stream| stream.read(&mut [0]));
+    assert_eq!(read.map_err(|error| error.kind()), Err(ErrorKind::ConnectionReset));
+}
+
+#[test]
+fn nothing_at_the_control_port_takes_the_cluster_away() {
+    let site = Site::new();
+    let served = site.serve(&[]);
+    let mut stalled = connect(site.control);
+    stalled.write_all(b"POST /fault HTTP/1.1\r\nContent-Length: 5000\r\n\r\n").unwrap();
+    assert!(site.http("POST /heal HTTP/1.1\r\nContent-Length: 999999999999999\r\n\r\n").contains("at most"));
+    assert!(site.http("\0\0\0\x12\r\n\r\n").contains("400"));
+    let two = site.fault("slow { of = 'broker 2', latency = '2ms' }\n[[faults]]\nat = '0s'\ncrash = 'broker 1'");
+    assert_eq!(two.status.code(), Some(2), "{}", text(&two.stdout));
+    for words in ["pause all clients", "crash all clients"] {
+        assert!(site.fault(words).status.success(), "{words}");
+        assert!(100 < ask(site.first, &VERSIONS).len(), "{words}");
+    }
+    site.stop(served);
 }

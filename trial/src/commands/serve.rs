@@ -1,26 +1,27 @@
 //! `trial serve`: a simulated cluster for real clients; `trial replay`: the same run again, without them.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use clap::Args;
 use clap::builder::{PathBufValueParser, TypedValueParser};
-use miette::{IntoDiagnostic, miette};
+use miette::{IntoDiagnostic, WrapErr, miette};
 use model::Bug;
 use reports::findings;
 use scenarios::{Scenario, Setting};
 use signal_hook::consts::{SIGINT, SIGTERM};
-use signal_hook::iterator::Signals;
+use signal_hook::flag;
 use trial::serve::{
     Command, Difference, Gate, Hand, Header, Kept, Live, Outside, Pace, Recorded, Replay, ServeError, listen, now,
 };
 use trial::{Finished, Options};
 
+use super::control::{self, Control};
 use super::run::{SEED_DEFAULT, in_full, parse_setting};
-use super::{
-    Exit, Named, by_hand, folder, parse_bug, parse_span, print, program, read_ground, tell, write_file, write_report,
-};
+use super::{Exit, Named, folder, parse_bug, parse_span, print, program, read_ground, tell, write_file, write_report};
 
 /// Where clients connect, unless told otherwise.
 const ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 9092);
@@ -40,7 +41,7 @@ pub(crate) struct Serve {
     #[arg(long, value_name = "ADDRESS")]
     listen: Option<SocketAddr>,
     /// Where `trial fault`, `trial heal` and `trial status` ask
-    #[arg(long, value_name = "ADDRESS", default_value = by_hand::ADDRESS)]
+    #[arg(long, value_name = "ADDRESS", default_value = control::ADDRESS)]
     control: SocketAddr,
     /// The seed [default: the scenario's own, or 1]
     #[arg(long, value_name = "N")]
@@ -94,6 +95,8 @@ pub(crate) fn serve(arguments: &Serve) -> miette::Result<Exit> {
     let first = before(&brokers).unwrap_or(ADDRESS);
     let doors: Vec<SocketAddr> = std::iter::once(first).chain(brokers.iter().copied()).collect();
     let listeners = listen(&doors).map_err(in_use)?;
+    let control = Control::listen(arguments.control)?;
+    arguments.ready_file.as_deref().map_or(Ok(()), remove_stale)?;
     let (outside, hand, pace, difference): (Box<dyn Outside>, _, _, _) = match (kept, folder) {
         (Some(kept), Some(folder)) => {
             let lived = kept.lasts().as_secs_f64();
@@ -108,7 +111,7 @@ pub(crate) fn serve(arguments: &Serve) -> miette::Result<Exit> {
             (Box::new(live), hand, pace, Difference::default())
         }
     };
-    by_hand::listen(arguments.control, hand.clone(), pace.clone())?;
+    control.answer(hand.clone(), pace.clone());
     attend(arguments, first, &hand, &pace)?;
     // Whoever tests an application is served on, whatever the cluster has done.
     let options = Options { source, without_trace: true, to_the_end: true, ..Options::default() };
@@ -120,7 +123,10 @@ pub(crate) fn serve(arguments: &Serve) -> miette::Result<Exit> {
             "this build does not bring the cluster back to where it was: {difference}"
         ));
     }
-    hand.end(&finished.run.digest);
+    hand.end(&finished.run.digest).map_err(|error| {
+        let help = "make room there and serve it again: it has all that clients were told";
+        miette!(help = help, "the cluster ended because it cannot be kept: {error}")
+    })?;
     if let Some(folder) = folder {
         tell(&format!("replay    {} replay {}", program(), folder.display()));
     }
@@ -151,7 +157,9 @@ fn asked(arguments: &Serve, kept: Option<&Header>) -> miette::Result<Header> {
     let first = arguments.listen.or_else(|| before(&kept?.brokers)).unwrap_or(ADDRESS);
     let brokers = behind(first, scenario.cluster.brokers)?;
     let Some(kept) = kept else {
-        return Ok(Header::new(scenario.to_toml(), source, seed, brokers, arguments.check, now()));
+        let mut header = Header::new(scenario.to_toml(), source, seed, brokers, arguments.check, now());
+        header.is_kept = arguments.data.is_some();
+        return Ok(header);
     };
     let is_same = Scenario::parse_ground(&kept.source, &kept.scenario)? == scenario;
     if !is_same || kept.seed != seed || kept.brokers != brokers {
@@ -186,21 +194,30 @@ fn in_use(error: ServeError) -> miette::Report {
     }
 }
 
+/// The ready file of an earlier run would be taken for this one's. A pipe or a device stays.
+#[allow(clippy::disallowed_methods, reason = "a real file")]
+fn remove_stale(file: &Path) -> miette::Result<()> {
+    if !file.symlink_metadata().is_ok_and(|file| file.is_file()) {
+        return Ok(());
+    }
+    std::fs::remove_file(file).into_diagnostic().wrap_err_with(|| format!("cannot remove {}", file.display()))
+}
+
 /// Says when the cluster is ready and when it is late, and ends it.
 #[allow(clippy::disallowed_methods, reason = "a served world lasts in the real one")]
 fn attend(arguments: &Serve, listen: SocketAddr, hand: &Hand, pace: &Pace) -> miette::Result<()> {
-    let mut signals = Signals::new([SIGINT, SIGTERM]).into_diagnostic()?;
-    let stops = hand.clone();
-    std::thread::spawn(move || {
-        if signals.forever().next().is_some() {
-            let _it_ends = stops.ask(Command::Stop);
-        }
-    });
+    // Until the cluster is ready it hears nobody, and has nothing to lose: a signal ends the process. So does a second one.
+    let (ends_at_once, is_signalled) = (Arc::new(AtomicBool::new(true)), Arc::new(AtomicBool::new(false)));
+    for signal in [SIGINT, SIGTERM] {
+        flag::register_conditional_shutdown(signal, 128 + signal, ends_at_once.clone()).into_diagnostic()?;
+        flag::register(signal, is_signalled.clone()).into_diagnostic()?;
+    }
     let (hand, pace, time) = (hand.clone(), pace.clone(), arguments.time);
     let ready = arguments.ready_file.clone();
     std::thread::spawn(move || {
         // The first answer comes when the cluster has formed.
         while hand.ask(Command::Status).is_err() {}
+        ends_at_once.store(false, Ordering::SeqCst);
         tell(&format!("ready     clients connect to {listen}"));
         if let Some(file) = ready
             && let Err(error) = write_file(&file, format!("{listen}\n").as_bytes())
@@ -209,7 +226,7 @@ fn attend(arguments: &Serve, listen: SocketAddr, hand: &Hand, pace: &Pace) -> mi
         }
         let began = std::time::Instant::now();
         let mut is_late = false;
-        while time.is_none_or(|time| began.elapsed() < time) {
+        while !is_signalled.load(Ordering::SeqCst) && time.is_none_or(|time| began.elapsed() < time) {
             std::thread::sleep(Duration::from_millis(100));
             let complaint = pace.complaint();
             if complaint.is_some() != is_late {
@@ -217,6 +234,7 @@ fn attend(arguments: &Serve, listen: SocketAddr, hand: &Hand, pace: &Pace) -> mi
                 tell(&complaint.unwrap_or_else(|| "the world keeps pace again".into()));
             }
         }
+        ends_at_once.store(is_signalled.load(Ordering::SeqCst), Ordering::SeqCst);
         let _it_ends = hand.ask(Command::Stop);
     });
     Ok(())

@@ -13,7 +13,7 @@ pub(super) enum Undo {
 pub(super) fn begin(fault: &ClockFault, mut aim: Aim<'_>) -> Begun {
     match fault {
         ClockFault::Wrong(Clock { of, offset, drift }) => {
-            let members = aim.choose(of);
+            let members = aim.choose_simulated(of);
             for &member in &members {
                 if let Some(offset) = offset {
                     let offset = between(offset.from, offset.to, aim.stream);

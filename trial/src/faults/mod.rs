@@ -24,7 +24,7 @@ use sim::{DiskState, Stream, Streams, World};
 
 use crate::phases::Windows;
 use crate::scene::Scene;
-use crate::selection::select;
+use crate::selection::{Role, select};
 use crate::stage::Stage;
 
 /// A server that was asked to stop and has not, or that may not come back yet, is asked about again after this.
@@ -137,6 +137,13 @@ impl Aim<'_> {
         }
         let stage = &*self.stage;
         select(selector, stage.roles(), &|member| stage.is_up(member), self.scene, self.stream)
+    }
+
+    /// The same for faults of processes and clocks. Those of real clients are out of reach, and their gateway keeps the pace of the world.
+    fn choose_simulated(&mut self, selector: &Selector) -> Vec<usize> {
+        let mut members = self.choose(selector);
+        members.retain(|&member| self.stage.roles()[member] != Role::Gateway);
+        members
     }
 
     /// For what is drawn while the fault lasts.

@@ -14,7 +14,7 @@ pub(super) enum Undo {
 }
 
 pub(super) fn begin(fault: &NodeFault, mut aim: Aim<'_>) -> Begun {
-    let mut members = aim.choose(fault.of());
+    let mut members = aim.choose_simulated(fault.of());
     let (stage, recorder) = (&*aim.stage, aim.recorder);
     if let NodeFault::Pause(_) = fault {
         members.retain(|&member| stage.is_up(member));

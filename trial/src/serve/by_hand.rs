@@ -28,8 +28,10 @@ pub(crate) fn fault(words: &str, lasts: Option<Span>, scenario: &Scenario, scene
     // A key of several words may be written as such: `power loss broker 1`.
     for blank in blanks.take(3).chain([words.trim().len()]) {
         let (key, rest) = words.trim().split_at(blank);
-        let (key, rest) = (key.replace([' ', '-'], "_"), rest.trim());
-        let value = if rest.starts_with('{') { rest.to_owned() } else { json!(rest).to_string() };
+        let (key, rest) = (json!(key.replace([' ', '-'], "_")), rest.trim());
+        let value = if rest.starts_with('{') { rest.parse() } else { Ok(toml::Value::from(rest)) };
+        let value =
+            value.map_err(|error| format!("{}; write one table, such as {{ of = \"broker 1\" }}", error.message()))?;
         let text = format!("{ground}\n[[faults]]\nat = \"0s\"\n{lasts}{key} = {value}\n");
         match Scenario::parse_ground("the fault", &text) {
             Ok(mut scenario) => return scenario.faults.pop().ok_or_else(|| "this is no fault".to_owned()),

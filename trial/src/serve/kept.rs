@@ -57,14 +57,14 @@ impl Kept {
 
 impl Outside for Kept {
     fn until(&mut self, tick: u64) -> Vec<Input> {
+        self.past.miss_before(tick);
+        if self.difference().told().is_some() {
+            return vec![Input::STOP];
+        }
         if tick <= self.last {
             return self.past.until(tick);
         }
         if !std::mem::replace(&mut self.is_past, true) {
-            self.past.miss_before(tick);
-            if self.difference().told().is_some() {
-                return vec![Input::Asked { number: 0, command: Command::Stop }];
-            }
             let cut = std::mem::take(&mut self.cut).into_iter().map(|connection| Input::Gone { connection });
             let go_on = Input::Asked { number: 0, command: Command::GoOn { now: now() } };
             return self.live.until_with(tick, cut.chain([go_on]).collect());
@@ -74,9 +74,11 @@ impl Outside for Kept {
 
     fn send(&mut self, tick: u64, output: Output) {
         // The world may have ended in the middle of its last tick, which is lived to its end now: that is recorded, and nobody hears it.
-        match tick <= self.last && !self.past.has_sent_all() {
-            true => self.past.send(tick, output),
-            false => self.live.send(tick, output),
+        let is_new = self.last <= tick && self.past.has_sent_all();
+        // A build that answers otherwise adds nothing: the right one could not go on from there.
+        match is_new && self.difference().told().is_none() {
+            true => self.live.send(tick, output),
+            false => self.past.send(tick, output),
         }
     }
 }

@@ -3,7 +3,7 @@
 //! ```text
 //!  real client ─TCP─▶ live.rs ──Input──▶ gateway.rs ─simulated connection─▶ broker
 //!                     the clock on the wall            one tick of world time after the other
-//!              ◀─TCP─ threads  ◀─Output─
+//!              ◀─TCP─ peers.rs ◀─Output─
 //!                        │
 //!                  recording.rs: what came in, at which tick, and a checksum of what went out
 //!                        │
@@ -16,6 +16,7 @@ mod by_hand;
 mod gateway;
 mod kept;
 mod live;
+mod peers;
 mod recording;
 mod replay;
 
@@ -71,6 +72,11 @@ pub enum Input {
         number: u32,
         command: Command,
     },
+}
+
+impl Input {
+    /// Ends the run, though nobody asked.
+    const STOP: Input = Input::Asked { number: 0, command: Command::Stop };
 }
 
 /// What the world answers.

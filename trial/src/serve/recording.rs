@@ -1,16 +1,17 @@
 //! What came from outside, in a file: enough to live the run again.
 //!
 //! ```text
-//! {"trial_recording":1,"scenario":"…","seed":7,…}\n      a line of JSON: the world
-//! kind, tick, connection, length, bytes                  each input, in the order in which the world heard it
-//! kind, tick, connection, length, checksum               and of what the world sent, enough to see where another run parts
+//! {"trial_recording":2,"scenario":"…","seed":7,…}\n      a line of JSON: the world
+//! kind, tick, connection, length, sums, bytes            each input, in the order in which the world heard it
+//! kind, tick, connection, length, sums, checksum         and of what the world sent, enough to see where another run parts
 //! ```
+//! A record has one sum of its head and one of the rest, so a damaged length is not taken for the end of the file. Format 1 has no sums.
 //! Numbers are little-endian. The last one is the end, with the digest of the run; without it the run was cut short, and is played up to there.
 //! A run that went on later has its further records behind the end.
 
 use std::collections::VecDeque;
-use std::fs::File;
-use std::io::{self, BufWriter, Seek, SeekFrom, Write};
+use std::fs::{File, TryLockError};
+use std::io::{self, BufRead, BufReader, BufWriter, Write};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -23,7 +24,10 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::{Command, Input, Output, TICK};
 
 /// The form of this file.
-const VERSION: u32 = 1;
+const VERSION: u32 = 2;
+
+const HEAD_BYTES: usize = 17;
+const SUM_BYTES: usize = 4;
 
 /// In the folder of a recording.
 const FILE: &str = "traffic.trial";
@@ -41,6 +45,9 @@ pub struct Header {
     pub is_checked: bool,
     /// What the clients took for the time when the run began.
     pub epoch: Timestamp,
+    /// Whether this is all that there is of a cluster that is to go on.
+    #[serde(default)]
+    pub is_kept: bool,
 }
 
 impl Header {
@@ -52,7 +59,7 @@ impl Header {
         is_checked: bool,
         epoch: Timestamp,
     ) -> Header {
-        Header { trial_recording: VERSION, scenario, source, seed, brokers, is_checked, epoch }
+        Header { trial_recording: VERSION, scenario, source, seed, brokers, is_checked, epoch, is_kept: false }
     }
 }
 
@@ -64,11 +71,17 @@ pub enum RecordingError {
     #[error("{path} is no recording of `trial serve`")]
     Foreign { path: PathBuf },
     #[error(
-        "{path} has format {found}, and this program reads format {VERSION}: replay it with the release that wrote it"
+        "{path} has format {found}, and this program reads formats 1 to {VERSION}: replay it with the release that wrote it"
     )]
     OtherVersion { path: PathBuf, found: u32 },
-    #[error("{path} is damaged at byte {position}")]
+    #[error("{path} is damaged at byte {position}: restore it, or give up the rest with `truncate -s {position}`")]
     Damaged { path: PathBuf, position: usize },
+    #[error("another `trial serve` writes {path}: stop it, or name another folder")]
+    InUse { path: PathBuf },
+    #[error("{path} has a cluster that is kept: go on with it by --data, or name another folder")]
+    Kept { path: PathBuf },
+    #[error("{path} was written by --record, and can only be replayed: name another folder")]
+    NotKept { path: PathBuf },
 }
 
 /// What was sent, as far as it is recorded.
@@ -118,6 +131,7 @@ const END: u8 = 8;
 pub(super) struct Recorder {
     path: PathBuf,
     file: BufWriter<File>,
+    pub(super) is_kept: bool,
 }
 
 impl Recorder {
@@ -126,24 +140,28 @@ impl Recorder {
         let path = folder.join(FILE);
         let failed = |error| RecordingError::Disk { path: path.clone(), error };
         std::fs::create_dir_all(folder).map_err(failed)?;
-        let mut file = BufWriter::new(File::create(&path).map_err(failed)?);
+        let file = own(&path)?;
+        let mut before = Vec::new();
+        BufReader::new(&file).read_until(b'\n', &mut before).map_err(failed)?;
+        if serde_json::from_slice(&before).is_ok_and(|before: Header| before.is_kept) {
+            return Err(RecordingError::Kept { path });
+        }
+        file.set_len(0).map_err(failed)?;
+        let mut file = BufWriter::new(file);
         let line = serde_json::to_string(header).map_err(|error| failed(error.into()))?;
         writeln!(file, "{line}").and_then(|()| file.flush()).map_err(failed)?;
-        Ok(Recorder { path, file })
+        Ok(Recorder { path, file, is_kept: header.is_kept })
     }
 
     /// Writes on behind what was recorded.
-    #[allow(clippy::disallowed_methods, reason = "as above")]
     pub(super) fn go_on(folder: &Path, recorded: &Recorded) -> Result<Recorder, RecordingError> {
         let path = folder.join(FILE);
-        let open = || {
-            let mut file = File::options().write(true).open(&path)?;
-            file.set_len(recorded.length as u64)?;
-            file.seek(SeekFrom::End(0))?;
-            Ok(file)
-        };
-        let file = open().map_err(|error| RecordingError::Disk { path: path.clone(), error })?;
-        Ok(Recorder { path, file: BufWriter::new(file) })
+        if !recorded.header.is_kept {
+            return Err(RecordingError::NotKept { path });
+        }
+        let file = own(&path)?;
+        file.set_len(recorded.length as u64).map_err(|error| RecordingError::Disk { path: path.clone(), error })?;
+        Ok(Recorder { path, file: BufWriter::new(file), is_kept: true })
     }
 
     pub(super) fn input(&mut self, tick: u64, input: &Input) -> Result<(), RecordingError> {
@@ -170,8 +188,7 @@ impl Recorder {
     }
 
     pub(super) fn end(&mut self, digest: &str) -> Result<(), RecordingError> {
-        self.write(END, 0, 0, digest.as_bytes())?;
-        self.flush()
+        self.write(END, 0, 0, digest.as_bytes())
     }
 
     /// What is written by now outlives this process.
@@ -182,8 +199,20 @@ impl Recorder {
     fn write(&mut self, kind: u8, tick: u64, connection: u32, bytes: &[u8]) -> Result<(), RecordingError> {
         let length = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
         let head = [&[kind][..], &tick.to_le_bytes(), &connection.to_le_bytes(), &length.to_le_bytes()].concat();
-        let written = self.file.write_all(&head).and_then(|()| self.file.write_all(bytes));
+        let written =
+            [&head[..], &sum(&head), &sum(bytes), bytes].iter().try_for_each(|part| self.file.write_all(part));
         written.map_err(|error| RecordingError::Disk { path: self.path.clone(), error })
+    }
+}
+
+/// Opens a recording that no other process writes.
+fn own(path: &Path) -> Result<File, RecordingError> {
+    let file = File::options().read(true).append(true).create(true).open(path);
+    let file = file.map_err(|error| RecordingError::Disk { path: path.into(), error })?;
+    match file.try_lock() {
+        Err(TryLockError::WouldBlock) => Err(RecordingError::InUse { path: path.into() }),
+        // Some shared folders have no locks.
+        Ok(()) | Err(TryLockError::Error(_)) => Ok(file),
     }
 }
 
@@ -201,7 +230,7 @@ impl Recorded {
 
     /// Whether this folder has one.
     pub fn is_in(folder: &Path) -> bool {
-        folder.join(FILE).exists()
+        folder.join(FILE).metadata().is_ok_and(|file| 0 < file.len())
     }
 
     /// How long clients were served.
@@ -230,19 +259,23 @@ impl Recorded {
         let whole = content.len();
         let line = content.split_to(end + 1);
         match serde_json::from_slice(&line) {
-            Ok(Version { trial_recording: VERSION }) => {}
+            Ok(Version { trial_recording: 1..=VERSION }) => {}
             Ok(Version { trial_recording: found }) => return Err(RecordingError::OtherVersion { path, found }),
             Err(_) => return Err(RecordingError::Foreign { path }),
         }
         let header = serde_json::from_slice(&line).map_err(|_| RecordingError::Foreign { path: path.clone() })?;
         let mut recorded = Recorded { header, inputs: VecDeque::new(), sent: VecDeque::new(), digest: None, length: 0 };
-        while let Some((kind, tick, connection, bytes)) = record(&mut content) {
-            if !recorded.take(kind, tick, connection, bytes) {
-                return Err(RecordingError::Damaged { path, position: whole - content.len() });
+        loop {
+            recorded.length = whole - content.len();
+            let is_sound = match record(&mut content, recorded.header.trial_recording) {
+                Some(Next::Record { kind, tick, connection, bytes }) => recorded.take(kind, tick, connection, bytes),
+                Some(Next::Damage) => false,
+                None => return Ok(recorded),
+            };
+            if !is_sound {
+                return Err(RecordingError::Damaged { path, position: recorded.length });
             }
         }
-        recorded.length = whole - content.len();
-        Ok(recorded)
     }
 
     /// False if nobody writes that.
@@ -282,34 +315,49 @@ impl Recorded {
     /// The run did not stop after all. It was asked something at that moment, and is asked something now: the world takes the same course.
     pub(super) fn forget_stop(&mut self) {
         self.digest = None;
-        let last = self.inputs.iter_mut().rev().find_map(|(_, input)| match input {
-            Input::Asked { command: command @ Command::Stop, .. } => Some(command),
-            _ => None,
-        });
-        if let Some(command) = last {
-            *command = Command::Status;
+        // Several may have asked at once.
+        for (_, input) in self.inputs.iter_mut().rev() {
+            match input {
+                Input::Asked { command: Command::GoOn { .. }, .. } => break,
+                Input::Asked { command: command @ Command::Stop, .. } => *command = Command::Status,
+                _ => {}
+            }
         }
     }
 }
 
+enum Next {
+    Record { kind: u8, tick: u64, connection: u32, bytes: Bytes },
+    Damage,
+}
+
 /// The next record; none at the end, or where it was cut short.
-fn record(content: &mut Bytes) -> Option<(u8, u64, u32, Bytes)> {
-    let head = content.get(..17)?;
+fn record(content: &mut Bytes, version: u32) -> Option<Next> {
+    let sum_bytes = if version == 1 { 0 } else { SUM_BYTES };
+    let start = HEAD_BYTES + 2 * sum_bytes;
+    let (head, sums) = content.get(..start)?.split_at(HEAD_BYTES);
+    let (of_head, of_bytes) = sums.split_at(sum_bytes);
+    if !sum(head).starts_with(of_head) {
+        return Some(Next::Damage);
+    }
     let (kind, tick) = (head[0], u64::from_le_bytes(head[1..9].try_into().ok()?));
     let connection = u32::from_le_bytes(head[9..13].try_into().ok()?);
-    let length = u32::from_le_bytes(head[13..17].try_into().ok()?) as usize;
-    if content.len() < 17 + length {
-        return None;
+    let end = start + u32::from_le_bytes(head[13..17].try_into().ok()?) as usize;
+    if !sum(content.get(start..end)?).starts_with(of_bytes) {
+        return Some(Next::Damage);
     }
-    let _head = content.split_to(17);
-    Some((kind, tick, connection, content.split_to(length)))
+    Some(Next::Record { kind, tick, connection, bytes: content.split_to(end).slice(start..) })
+}
+
+fn sum(bytes: &[u8]) -> [u8; SUM_BYTES] {
+    (xxh3_64(bytes) as u32).to_le_bytes()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn recorded(folder: &Path) -> Vec<(u64, Input)> {
+    fn recorded() -> Vec<(u64, Input)> {
         let bytes = Bytes::from_static(b"hello");
         let command = Command::Fault { fault: "crash broker 1".into(), lasts: None };
         vec![
@@ -320,9 +368,6 @@ mod tests {
             (11, Input::Finished { connection: 1 }),
             (12, Input::Gone { connection: 1 }),
         ]
-        .into_iter()
-        .inspect(|_| assert!(folder.exists()))
-        .collect()
     }
 
     #[test]
@@ -330,12 +375,13 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let address: SocketAddr = "127.0.0.1:9093".parse().unwrap();
         let header = Header::new("title = \"…\"".into(), "x".into(), 7, vec![address], true, Timestamp(5));
-        let inputs = recorded(folder.path());
+        let inputs = recorded();
         let mut recorder = Recorder::begin(folder.path(), &header).unwrap();
         inputs.iter().for_each(|(tick, input)| recorder.input(*tick, input).unwrap());
         let sent = Sent { connection: 1, length: 5, checksum: 99 };
         recorder.sent(4, sent).unwrap();
         recorder.end("abc").unwrap();
+        recorder.flush().unwrap();
         let read = Recorded::read(folder.path()).unwrap();
         assert_eq!((&read.header, read.digest.as_deref()), (&header, Some("abc")));
         assert_eq!((Vec::from(read.inputs), Vec::from(read.sent)), (inputs.clone(), vec![(4, sent)]));
@@ -348,8 +394,16 @@ mod tests {
             let cut = Recorded::parse(whole.slice(..length), path.clone()).unwrap();
             assert!(cut.digest.is_none() && cut.inputs.iter().eq(inputs[..cut.inputs.len()].iter()));
         }
-        let other = Bytes::from(String::from_utf8_lossy(&whole[..first]).replace("recording\":1", "recording\":2"));
-        assert!(matches!(Recorded::parse(other, path.clone()), Err(RecordingError::OtherVersion { found: 2, .. })));
+        for at in first..whole.len() {
+            let mut flipped = whole.to_vec();
+            flipped[at] ^= 64;
+            let Err(RecordingError::Damaged { position, .. }) = Recorded::parse(flipped.into(), path.clone()) else {
+                panic!("a bit of byte {at} flips unnoticed");
+            };
+            assert_eq!(position, Recorded::parse(whole.slice(..at), path.clone()).unwrap().length);
+        }
+        let other = Bytes::from(String::from_utf8_lossy(&whole[..first]).replace("recording\":2", "recording\":9"));
+        assert!(matches!(Recorded::parse(other, path.clone()), Err(RecordingError::OtherVersion { found: 9, .. })));
         assert!(matches!(Recorded::parse(Bytes::from_static(b"{}\n"), path), Err(RecordingError::Foreign { .. })));
     }
 }

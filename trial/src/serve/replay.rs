@@ -6,7 +6,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use super::recording::{Recorded, Sent};
-use super::{Command, Input, Output, Outside, TICK};
+use super::{Input, Output, Outside, TICK};
 
 /// Gives what was recorded, tick by tick, and ends the run when that is over.
 pub struct Replay {
@@ -61,7 +61,7 @@ impl Outside for Replay {
         let mut inputs: Vec<Input> = self.inputs.drain(..due).map(|(_, input)| input).collect();
         if self.last < tick {
             // It was cut short: nobody asked it to stop.
-            inputs.push(Input::Asked { number: u32::MAX, command: Command::Stop });
+            inputs.push(Input::STOP);
         }
         inputs
     }
@@ -69,7 +69,8 @@ impl Outside for Replay {
     fn send(&mut self, tick: u64, output: Output) {
         let Some(now) = Sent::of(&output) else { return };
         let then = self.sent.pop_front();
-        let is_same = then == Some((tick, now)) || then.is_none() && !self.is_whole;
+        let is_beyond = then.is_none() && !self.is_whole && self.last <= tick;
+        let is_same = then == Some((tick, now)) || is_beyond;
         if is_same || self.difference.told().is_some() {
             return;
         }

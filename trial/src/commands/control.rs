@@ -1,0 +1,128 @@
+//! The control port of a served cluster, for `trial fault` and for tests in any language.
+//!
+//! ```text
+//! POST /fault {"fault": "crash leader of orders/0", "for": "5s"}      POST /heal      GET /status      POST /stop
+//! ```
+#![allow(clippy::disallowed_methods, reason = "it answers outside of the simulated world")]
+
+use std::net::SocketAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use http_body_util::{BodyExt, Limited};
+use hyper::body::{Body, Incoming};
+use hyper::header::CONTENT_TYPE;
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper::{Request, Response};
+use hyper_util::rt::TokioIo;
+use miette::{IntoDiagnostic, miette};
+use scenarios::Span;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::runtime::{Builder, Runtime};
+use tokio::task::spawn_blocking;
+use trial::serve::{Command, Hand, Pace};
+
+/// Where a served cluster is asked, unless told otherwise.
+pub(crate) const ADDRESS: &str = "127.0.0.1:9091";
+
+/// More than any fault takes to say.
+const QUESTION_BYTES_MAX: usize = 64 << 10;
+
+/// A connection has one question, and so long for it and its answer.
+const QUESTION_TIME_MAX: Duration = Duration::from_secs(30);
+
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Asked {
+    pub(super) fault: String,
+    #[serde(default, rename = "for", skip_serializing_if = "Option::is_none")]
+    pub(super) lasts: Option<Span>,
+}
+
+/// A status, and what is wrong.
+type Refusal = (u16, String);
+
+pub(super) struct Control {
+    listener: TcpListener,
+    runtime: Runtime,
+}
+
+impl Control {
+    pub(super) fn listen(address: SocketAddr) -> miette::Result<Control> {
+        let runtime = Builder::new_current_thread().enable_all().build().into_diagnostic()?;
+        let listener = runtime.block_on(TcpListener::bind(address)).map_err(|error| {
+            let help = "stop what listens there, or name another address with --control";
+            miette!(help = help, "cannot listen at {address}: {error}")
+        })?;
+        Ok(Control { listener, runtime })
+    }
+
+    /// Answers questions about a served world, for as long as there is a process.
+    pub(super) fn answer(self, hand: Hand, pace: Pace) {
+        let Control { listener, runtime } = self;
+        let accepting = async move {
+            loop {
+                match listener.accept().await {
+                    Ok((stream, _)) => _ = tokio::spawn(converse(stream, hand.clone(), pace.clone())),
+                    Err(_out_of_files) => tokio::time::sleep(Duration::from_millis(100)).await,
+                }
+            }
+        };
+        std::thread::spawn(move || runtime.block_on(accepting));
+    }
+}
+
+async fn converse(stream: TcpStream, hand: Hand, pace: Pace) {
+    let stops = AtomicBool::new(false);
+    let service = service_fn(|request| async {
+        let answer = match command(request).await {
+            Ok(Command::Stop) => {
+                stops.store(true, Ordering::Relaxed);
+                Ok(json!({ "stops": true }))
+            }
+            Ok(command) => ask(command, hand.clone(), &pace).await,
+            Err(refusal) => Err(refusal),
+        };
+        let (status, body) = match answer {
+            Ok(body) => (200, body),
+            Err((status, error)) => (status, json!({ "error": error })),
+        };
+        Response::builder().status(status).header(CONTENT_TYPE, "application/json").body(format!("{body}\n"))
+    });
+    let talk = http1::Builder::new().keep_alive(false).half_close(true).serve_connection(TokioIo::new(stream), service);
+    let _broken_off = tokio::time::timeout(QUESTION_TIME_MAX, talk).await;
+    // Only now: nobody is there to answer afterwards.
+    if stops.into_inner() {
+        spawn_blocking(move || hand.ask(Command::Stop));
+    }
+}
+
+async fn command(request: Request<Incoming>) -> Result<Command, Refusal> {
+    let (head, body) = request.into_parts();
+    if (QUESTION_BYTES_MAX as u64) < body.size_hint().lower() {
+        return Err((400, format!("a request may have {QUESTION_BYTES_MAX} bytes at most")));
+    }
+    let body = Limited::new(body, QUESTION_BYTES_MAX).collect().await.map_err(|error| (400, error.to_string()))?;
+    match (head.method.as_str(), head.uri.path()) {
+        ("GET", "/status") => Ok(Command::Status),
+        ("POST", "/heal") => Ok(Command::Heal),
+        ("POST", "/stop") => Ok(Command::Stop),
+        ("POST", "/fault") => {
+            let Asked { fault, lasts } = serde_json::from_slice(&body.to_bytes()).map_err(|error| {
+                (400, format!("{error}: write {{\"fault\": \"crash leader of orders/0\", \"for\": \"5s\"}}"))
+            })?;
+            Ok(Command::Fault { fault, lasts })
+        }
+        _ => Err((404, "there are POST /fault, POST /heal, POST /stop and GET /status".into())),
+    }
+}
+
+async fn ask(command: Command, hand: Hand, pace: &Pace) -> Result<Value, Refusal> {
+    let answer = spawn_blocking(move || hand.ask(command)).await.map_err(|error| (500, error.to_string()))?;
+    let mut status: Value = serde_json::from_str(&answer.map_err(|error| (400, error))?).unwrap_or_default();
+    status["behind_ms"] = json!(u64::try_from(pace.behind().as_millis()).unwrap_or(u64::MAX));
+    Ok(status)
+}

@@ -1,0 +1,173 @@
+//! The connections of real clients. Each has one socket, a thread that reads and one that writes; they know nothing of the world.
+//!
+//! A connection is over when both threads are: each side has said that it says no more, or it was cut. Then its socket is closed, its place
+//! is free, and the world hears [`Input::Gone`].
+
+use std::collections::BTreeMap;
+use std::io::{self, ErrorKind, Read, Write};
+use std::net::{Shutdown, TcpListener, TcpStream};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::thread::Builder;
+use std::time::Duration;
+
+use bytes::Bytes;
+use parking_lot::{Condvar, Mutex};
+use rustix::net::sockopt::set_socket_linger;
+
+use super::{Input, WINDOW};
+
+/// More than a test has open at once, and fewer than the 1,024 files that a login shell allows.
+const CONNECTIONS_MAX: usize = 1_000;
+
+const STACK_BYTES: usize = 256 << 10;
+const READ_BYTES: usize = 64 << 10;
+
+/// How soon a writer whose client reads nothing notices that it was cut, and a door that could let nobody in tries again.
+const PATIENCE: Duration = Duration::from_millis(200);
+
+pub(super) struct Peers {
+    connections: Mutex<BTreeMap<u32, Peer>>,
+    next: AtomicU32,
+    inputs: Sender<Input>,
+}
+
+struct Peer {
+    socket: Arc<Socket>,
+    outgoing: Sender<Out>,
+}
+
+pub(super) enum Out {
+    Bytes(Bytes),
+    Finished,
+}
+
+struct Socket {
+    stream: TcpStream,
+    flow: Mutex<Flow>,
+    changed: Condvar,
+}
+
+#[derive(Default)]
+struct Flow {
+    /// Bytes that the world has not taken: a client that sends faster is read no further.
+    unread: usize,
+    is_cut: bool,
+}
+
+pub(super) fn thread(name: &str) -> Builder {
+    Builder::new().name(name.into()).stack_size(STACK_BYTES)
+}
+
+impl Peers {
+    /// Connections get the numbers from `first` on.
+    pub(super) fn new(first: u32, inputs: Sender<Input>) -> Peers {
+        Peers { connections: Mutex::default(), next: AtomicU32::new(first), inputs }
+    }
+
+    /// Lets clients in, for as long as there is a process.
+    pub(super) fn keep_door(self: Arc<Self>, listener: &TcpListener, door: u32) {
+        for stream in listener.incoming() {
+            if let Err(error) = stream.and_then(|stream| self.admit(stream, door)) {
+                eprintln!("a client cannot be let in: {error}; close connections, or raise the limits of `ulimit`");
+                #[allow(clippy::disallowed_methods, reason = "a real process is out of files or threads")]
+                std::thread::sleep(PATIENCE);
+            }
+        }
+    }
+
+    pub(super) fn send(&self, connection: u32, out: Out) {
+        if let Some(Peer { outgoing, .. }) = self.connections.lock().get(&connection) {
+            let _gone_already = outgoing.send(out);
+        }
+    }
+
+    /// The world took so much of what a client sent.
+    pub(super) fn taken(&self, connection: u32, length: usize) {
+        if let Some(Peer { socket, .. }) = self.connections.lock().get(&connection) {
+            let mut flow = socket.flow.lock();
+            flow.unread = flow.unread.saturating_sub(length);
+            socket.changed.notify_all();
+        }
+    }
+
+    /// Ends both threads of a connection. Its client sees a reset, as one in the world does.
+    pub(super) fn cut(&self, connection: u32) {
+        let Some(Peer { socket, .. }) = self.connections.lock().remove(&connection) else { return };
+        let _gone_already = set_socket_linger(&socket.stream, Some(Duration::ZERO));
+        socket.flow.lock().is_cut = true;
+        socket.changed.notify_all();
+        // This wakes the reader. To shut down writing, too, would send an orderly end ahead of the reset.
+        let _gone_already = socket.stream.shutdown(Shutdown::Read);
+    }
+
+    fn admit(self: &Arc<Self>, stream: TcpStream, door: u32) -> io::Result<()> {
+        if CONNECTIONS_MAX <= self.connections.lock().len() {
+            eprintln!("a client was sent away: there are {CONNECTIONS_MAX} connections");
+            return Ok(());
+        }
+        stream.set_nodelay(true)?;
+        stream.set_write_timeout(Some(PATIENCE))?;
+        let connection = self.next.fetch_add(1, Ordering::Relaxed);
+        let socket = Arc::new(Socket { stream, flow: Mutex::default(), changed: Condvar::new() });
+        let (outgoing, out) = channel();
+        self.connections.lock().insert(connection, Peer { socket: socket.clone(), outgoing });
+        let peers = self.clone();
+        let started = thread("reader").spawn(move || {
+            peers.tell(Input::Opened { connection, door });
+            peers.carry(connection, &socket, out);
+            peers.connections.lock().remove(&connection);
+            peers.tell(Input::Gone { connection });
+        });
+        started.map(drop).inspect_err(|_| self.cut(connection))
+    }
+
+    /// Reads and writes until the connection is over.
+    fn carry(&self, connection: u32, socket: &Socket, out: Receiver<Out>) {
+        let or_cut = |result: io::Result<()>| result.unwrap_or_else(|_| self.cut(connection));
+        std::thread::scope(|scope| {
+            let writer = thread("writer").spawn_scoped(scope, move || or_cut(self.write(connection, socket, &out)));
+            or_cut(writer.and_then(|_| self.read(connection, socket)));
+        });
+    }
+
+    fn read(&self, connection: u32, Socket { stream, flow, changed }: &Socket) -> io::Result<()> {
+        let mut buffer = vec![0; READ_BYTES];
+        loop {
+            let length = (&*stream).read(&mut buffer)?;
+            let mut flow = flow.lock();
+            if flow.is_cut {
+                return Ok(());
+            }
+            if length == 0 {
+                self.tell(Input::Finished { connection });
+                return Ok(());
+            }
+            flow.unread += length;
+            self.tell(Input::Bytes { connection, bytes: Bytes::copy_from_slice(&buffer[..length]) });
+            changed.wait_while(&mut flow, |flow| WINDOW <= flow.unread && !flow.is_cut);
+        }
+    }
+
+    fn write(&self, connection: u32, Socket { stream, flow, .. }: &Socket, out: &Receiver<Out>) -> io::Result<()> {
+        let is_slow = |error: &io::Error| matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted);
+        for out in out {
+            let Out::Bytes(bytes) = out else { return stream.shutdown(Shutdown::Write) };
+            let mut rest = &bytes[..];
+            while !rest.is_empty() {
+                match (&*stream).write(rest) {
+                    Ok(length) => rest = &rest[length..],
+                    Err(error) if is_slow(&error) && !flow.lock().is_cut => {}
+                    Err(error) => return Err(error),
+                }
+            }
+            self.tell(Input::Taken { connection, length: u32::try_from(bytes.len()).unwrap_or(u32::MAX) });
+        }
+        Ok(())
+    }
+
+    fn tell(&self, input: Input) {
+        let _the_world_is_over = self.inputs.send(input);
+    }
+}
