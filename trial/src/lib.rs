@@ -40,5 +40,5 @@ pub use assert::{assert_random, assert_scenario, assert_scenario_seeds, assert_s
 pub use lesson::{is_green, shows_surprise};
 pub use reason::Reason;
 pub use records::Records;
-pub use run::{Finished, Options, run};
+pub use run::{Finished, Options, quoted, run};
 pub use shrink::{Failure, Seen, ShrinkLimits, Small, shrink};

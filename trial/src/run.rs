@@ -330,8 +330,8 @@ fn named(mut verdicts: Vec<Verdict>, topics: &BTreeMap<TopicId, String>) -> Vec<
 }
 
 /// For a shell: in quotes, if it would read it otherwise.
-fn quoted(setting: &Setting) -> String {
-    let text = setting.to_string();
+pub fn quoted(word: impl std::fmt::Display) -> String {
+    let text = word.to_string();
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "._-=/:+%".contains(c);
     if text.chars().all(is_plain) { text } else { format!("'{}'", text.replace('\'', "'\\''")) }
 }

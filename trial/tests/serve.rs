@@ -159,6 +159,8 @@ fn real_clients_are_served_and_replayed_to_the_bit() {
         text(&replayed.stdout)
     );
 
+    assert!(text(&replayed.stdout).contains(&format!(" replay {}\n", path("recording"))));
+
     let file = path("recording/traffic.trial");
     let whole = std::fs::read(&file).unwrap();
     std::fs::write(&file, &whole[..whole.len() * 3 / 4]).unwrap();

@@ -17,7 +17,7 @@ use signal_hook::flag;
 use trial::serve::{
     Command, Difference, Gate, Hand, Header, Kept, Live, Outside, Pace, Recorded, Replay, ServeError, listen, now,
 };
-use trial::{Finished, Options};
+use trial::{Finished, Options, quoted};
 
 use super::control::{self, Control};
 use super::run::{SEED_DEFAULT, in_full, parse_setting};
@@ -116,7 +116,7 @@ pub(crate) fn serve(arguments: &Serve) -> miette::Result<Exit> {
     // Whoever tests an application is served on, whatever the cluster has done.
     let options = Options { source, without_trace: true, to_the_end: true, ..Options::default() };
     let gate = Gate { brokers, outside, is_checked: arguments.check, epoch };
-    let finished = trial::serve::run(&scenario, seed, &options, gate);
+    let mut finished = trial::serve::run(&scenario, seed, &options, gate);
     if let Some(difference) = difference.told() {
         return Err(miette!(
             help = "serve it with the build that it is from, or name another folder",
@@ -127,8 +127,12 @@ pub(crate) fn serve(arguments: &Serve) -> miette::Result<Exit> {
         let help = "make room there and serve it again: it has all that clients were told";
         miette!(help = help, "the cluster ended because it cannot be kept: {error}")
     })?;
-    if let Some(folder) = folder {
-        tell(&format!("replay    {} replay {}", program(), folder.display()));
+    finished.run.replay = match folder {
+        Some(folder) => replay_line(folder, None),
+        None => "not possible without --record DIR".into(),
+    };
+    if folder.is_some() {
+        tell(&format!("replay    {}", finished.run.replay));
     }
     if arguments.check {
         return Ok(told(&finished, false));
@@ -248,7 +252,8 @@ pub(crate) fn replay(arguments: &Again) -> miette::Result<Exit> {
     let difference = outside.difference();
     let options = Options { source, plant: arguments.plant, to_the_end: true, ..Options::default() };
     let gate = Gate { brokers, outside: Box::new(outside), is_checked, epoch };
-    let finished = trial::serve::run(&scenario, seed, &options, gate);
+    let mut finished = trial::serve::run(&scenario, seed, &options, gate);
+    finished.run.replay = replay_line(&arguments.recording, arguments.plant);
     let exit = told(&finished, arguments.trace);
     let now = &finished.run.digest;
     match (then, difference.told()) {
@@ -262,6 +267,12 @@ pub(crate) fn replay(arguments: &Again) -> miette::Result<Exit> {
         print(&format!("report    {}\n", page.display()));
     }
     Ok(exit)
+}
+
+/// Scenario and seed alone do not repeat what real clients did.
+fn replay_line(folder: &Path, plant: Option<Bug>) -> String {
+    let plant = plant.map(|bug| format!(" --plant {}", bug.name())).unwrap_or_default();
+    format!("{} replay {}{plant}", program(), quoted(folder.display()))
 }
 
 fn told(finished: &Finished, with_trace: bool) -> Exit {
