@@ -25,7 +25,7 @@ enum Command {
     /// Run scenarios, with one seed or several
     Run(commands::run::Arguments),
     /// Run random scenarios, and reduce those that fail
-    Fuzz(commands::fuzz::Arguments),
+    Fuzz(Box<commands::fuzz::Arguments>),
     /// Reduce a failing scenario to the smallest that still fails
     Shrink(commands::shrink::Arguments),
     /// Plant known bugs in the broker, and count the random scenarios that it takes to find each
