@@ -37,7 +37,8 @@ pub use digest::{Digest, NodeIndex, Recording};
 pub use disk::{DiskState, Operation, Scope, SimDisk, SimFile, SyncDelay};
 pub use life::Life;
 pub use network::{
-    Fault, GIVEN_UP_AFTER, LinkSettings, Links, Network, SimConnection, SimListener, SimReader, SimWriter, WINDOW,
+    Fault, GIVEN_UP_AFTER, Knock, LinkSettings, Links, Network, SimConnection, SimListener, SimReader, SimWriter,
+    WINDOW,
 };
 pub use node::Node;
 pub use panics::PANICKED;

@@ -190,7 +190,7 @@ fn topics(port: u16, create: Option<&str>) -> String {
     text(&ask(port, &request))
 }
 
-/// One broker learns of a topic after the other.
+/// Until what is told has this name in it: one broker learns of a topic after the other, and a port follows its broker a tick later.
 fn wait_for(name: &str, told: impl Fn() -> String) {
     let is_there = (0..500).any(|_| {
         std::thread::sleep(Duration::from_millis(10));
@@ -290,12 +290,38 @@ fn a_connection_takes_one_file_and_gives_its_place_back() {
 }
 
 #[test]
-fn a_broker_that_is_down_resets_whoever_comes() {
+fn a_port_answers_as_its_broker_would() {
     let site = Site::new();
     let _served = site.serve(&[]);
-    assert!(site.fault("crash broker 1").status.success());
-    let read = TcpStream::connect(address(site.first + 1)).and_then(|mut stream| stream.read(&mut [0]));
-    assert_eq!(read.map_err(|error| error.kind()), Err(ErrorKind::ConnectionReset));
+    let meets = |door: u16, wanted: &str| {
+        let address = address(site.first + door).parse().unwrap();
+        wait_for(wanted, || format!("{:?}", TcpStream::connect_timeout(&address, Duration::from_millis(200))));
+    };
+    for (words, door, wanted) in [
+        ("crash broker 1", 1, "ConnectionRefused"),
+        ("refuse { of = 'broker 2' }", 2, "ConnectionRefused"),
+        ("power loss broker 3", 3, "TimedOut"),
+        ("partition { split = 'broker 1', from = 'all clients' }", 1, "TimedOut"),
+        ("crash all brokers", 0, "ConnectionRefused"),
+    ] {
+        let fault = site.fault(words);
+        assert!(fault.status.success(), "{}", text(&fault.stderr));
+        meets(door, wanted);
+        site.http("POST /heal HTTP/1.0\r\n\r\n");
+        meets(door, "Ok");
+        assert!(100 < ask(site.first + door, &VERSIONS).len(), "after {words}");
+    }
+}
+
+#[test]
+fn a_reset_is_no_orderly_end() {
+    let site = Site::new();
+    let _served = site.serve(&[]);
+    let mut stream = connect(site.first + 1);
+    stream.write_all(&[&10_u32.to_be_bytes()[..], &VERSIONS].concat()).unwrap();
+    stream.read_exact(&mut [0]).unwrap();
+    assert!(site.fault("reset { of = 'broker 1' }").status.success());
+    assert_eq!(stream.read_to_end(&mut Vec::new()).map_err(|error| error.kind()), Err(ErrorKind::ConnectionReset));
 }
 
 #[test]

@@ -72,7 +72,8 @@ pub(super) struct ConnectionId {
 }
 
 /// What a machine says to somebody who knocks.
-pub(super) enum Knock {
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Knock {
     Listening,
     NobodyListens,
     Silence,
@@ -239,19 +240,31 @@ impl State {
     }
 
     pub(super) fn knock(&mut self, from: NodeIndex, at: NodeIndex, port: u16) -> Knock {
+        let knock = self.answer(from, at, port);
+        let link = self.link(from, at);
+        if link.ignored_by > 0 {
+            model::reached!("a request for a connection was lost by the network");
+        } else if link.refused_by > 0 && knock == Knock::NobodyListens {
+            model::reached!("a request for a connection was refused by the network");
+        }
+        knock
+    }
+
+    /// What would come back for a knock that nobody makes.
+    pub(super) fn foresee(&mut self, from: &str, host: &str, port: u16) -> Option<Knock> {
+        let from = *self.names.get(from)?;
+        let at = self.resolve(from, host)?;
+        let is_blocked = self.is_blocked(from, at) || self.is_blocked(at, from);
+        Some(if is_blocked { Knock::Silence } else { self.answer(from, at, port) })
+    }
+
+    fn answer(&mut self, from: NodeIndex, at: NodeIndex, port: u16) -> Knock {
         let link = self.link(from, at);
         let (is_refused, is_ignored) = (link.refused_by > 0, link.ignored_by > 0);
         let machine = self.machine(at);
         match machine.listeners.get(&port) {
-            _ if is_ignored => {
-                model::reached!("a request for a connection was lost by the network");
-                Knock::Silence
-            }
-            _ if !machine.has_power => Knock::Silence,
-            _ if is_refused => {
-                model::reached!("a request for a connection was refused by the network");
-                Knock::NobodyListens
-            }
+            _ if is_ignored || !machine.has_power => Knock::Silence,
+            _ if is_refused => Knock::NobodyListens,
             None => Knock::NobodyListens,
             Some(listening) if listening.backlog.len() >= BACKLOG_MAX => Knock::Silence,
             Some(_) => Knock::Listening,

@@ -23,6 +23,7 @@ use crate::confined::Confined;
 
 pub use connection::{GIVEN_UP_AFTER, WINDOW};
 pub(crate) use fabric::Fabric;
+pub use fabric::Knock;
 use fabric::Severance;
 pub use link::{LinkSettings, Links};
 pub use stream::{SimConnection, SimListener, SimReader, SimWriter};
@@ -106,6 +107,11 @@ impl Network {
     /// Answers no request for a connection that comes over these links. Connections go on.
     pub fn ignore(&self, links: &Links) -> Fault {
         self.bar(links, Bar::Silence)
+    }
+
+    /// What the node of this name would meet if it connected now. Nothing is sent, and the run is the same whoever asks.
+    pub fn foresee(&self, from: &str, to: &model::Endpoint) -> Knock {
+        self.fabric.state().foresee(from, &to.host, to.port).unwrap_or(Knock::Silence)
     }
 
     /// Ends a fault; links of other faults stay as they are.

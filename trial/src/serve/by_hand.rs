@@ -28,11 +28,11 @@ pub(crate) fn fault(words: &str, lasts: Option<Span>, scenario: &Scenario, scene
     // A key of several words may be written as such: `power loss broker 1`.
     for blank in blanks.take(3).chain([words.trim().len()]) {
         let (key, rest) = words.trim().split_at(blank);
-        let (key, rest) = (json!(key.replace([' ', '-'], "_")), rest.trim());
+        let (key, rest) = (key.replace([' ', '-'], "_"), rest.trim());
         let value = if rest.starts_with('{') { rest.parse() } else { Ok(toml::Value::from(rest)) };
         let value =
             value.map_err(|error| format!("{}; write one table, such as {{ of = \"broker 1\" }}", error.message()))?;
-        let text = format!("{ground}\n[[faults]]\nat = \"0s\"\n{lasts}{key} = {value}\n");
+        let text = format!("{ground}\n[[faults]]\nat = \"0s\"\n{lasts}{} = {value}\n", json!(key));
         match Scenario::parse_ground("the fault", &text) {
             Ok(mut scenario) => return scenario.faults.pop().ok_or_else(|| "this is no fault".to_owned()),
             Err(error) => {
@@ -43,7 +43,7 @@ pub(crate) fn fault(words: &str, lasts: Option<Span>, scenario: &Scenario, scene
                 let help = help.map_or(String::new(), |help| format!("; {help}"));
                 let told = error.to_string();
                 let told = told.split_once(": ").map_or(told.as_str(), |(_place, what)| what).to_owned();
-                let is_known = !told.contains("unknown field");
+                let is_known = !told.contains(&format!("unknown key `{key}`"));
                 if first.is_none() || is_known {
                     first = Some(format!("{told}{help}"));
                 }

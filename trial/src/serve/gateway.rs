@@ -10,7 +10,7 @@ use futures_util::future::try_join;
 use host::{Connection as _, Host, Reader as _, Task, Writer as _, timeout};
 use model::Endpoint;
 use parking_lot::Mutex;
-use sim::SimHost;
+use sim::{Knock, Network, SimHost};
 use tokio::sync::{Semaphore, mpsc};
 
 use super::{Command, Gate, Input, Output, Outside, TICK, WINDOW};
@@ -76,11 +76,11 @@ struct Carried {
 pub(crate) fn open(stage: &mut Stage, brokers: Vec<Endpoint>, gate: Gate) -> Commands {
     let link = Link(Arc::new(Shared { outside: Mutex::new(gate.outside), tick: AtomicU64::new(0) }));
     let (commands, asked) = mpsc::unbounded_channel();
-    let (own, brokers) = (link.clone(), Arc::new(brokers));
+    let (own, brokers, network) = (link.clone(), Arc::new(brokers), stage.world.network().clone());
     stage.start_client(Role::Gateway, NODE, ClientLife::default(), move |host| {
-        let (link, brokers, commands) = (own.clone(), brokers.clone(), commands.clone());
+        let (link, brokers, commands, network) = (own.clone(), brokers.clone(), commands.clone(), network.clone());
         async move {
-            tend(&host, &brokers, &link, &commands).await;
+            tend(&host, &network, &brokers, &link, &commands).await;
             Ok(())
         }
     });
@@ -89,6 +89,7 @@ pub(crate) fn open(stage: &mut Stage, brokers: Vec<Endpoint>, gate: Gate) -> Com
 
 async fn tend(
     host: &SimHost,
+    network: &Network,
     brokers: &Arc<Vec<Endpoint>>,
     link: &Link,
     commands: &mpsc::UnboundedSender<(u32, Command)>,
@@ -98,6 +99,7 @@ async fn tend(
     loop {
         next = next + TICK;
         host.sleep_until(next).await;
+        link.send(Output::Doors(doors(network, brokers)));
         for input in link.next() {
             match input {
                 Input::Opened { connection, door } => {
@@ -136,6 +138,14 @@ async fn tend(
             }
         }
     }
+}
+
+/// What a client would meet at each door. The first is open while any other is.
+fn doors(network: &Network, brokers: &[Endpoint]) -> Vec<Knock> {
+    let each = brokers.iter().map(|broker| network.foresee(NODE, broker));
+    let mut doors: Vec<Knock> = std::iter::once(Knock::NobodyListens).chain(each).collect();
+    doors[0] = [Knock::Listening, Knock::Silence].into_iter().find(|knock| doors.contains(knock)).unwrap_or(doors[0]);
+    doors
 }
 
 /// Where what a broker sends goes.

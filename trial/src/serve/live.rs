@@ -14,7 +14,9 @@ use std::time::{Duration, Instant, SystemTime};
 
 use model::Timestamp;
 use parking_lot::Mutex;
+use sim::Knock;
 
+use super::door::Door;
 use super::peers::{Out, Peers, thread};
 use super::recording::{Header, Recorder, RecordingError, Sent};
 use super::{Command, Input, Output, Outside, TICK};
@@ -29,6 +31,8 @@ pub enum ServeError {
     Listen { address: SocketAddr, error: io::Error },
     #[error("no thread can be started: {0}")]
     Thread(io::Error),
+    #[error("a port cannot be used: {0}")]
+    Door(io::Error),
     #[error(transparent)]
     Recording(#[from] RecordingError),
 }
@@ -52,7 +56,9 @@ impl Pace {
 
 /// Real clients, and whoever asks something of the world by hand.
 pub struct Live {
-    ticks: Sender<u64>,
+    ticks: Sender<(u64, Vec<Knock>)>,
+    /// How the doors answer in the next tick.
+    knocks: Vec<Knock>,
     given: Receiver<Vec<Input>>,
     peers: Arc<Peers>,
     shared: Arc<Shared>,
@@ -77,10 +83,6 @@ enum Record {
     On(Recorder),
     /// A cluster that is kept would forget whatever it told from here on: it tells nothing more, and ends.
     Failed(RecordingError),
-}
-
-fn start(name: &str, work: impl FnOnce() + Send + 'static) -> Result<(), ServeError> {
-    thread(name).spawn(work).map(drop).map_err(ServeError::Thread)
 }
 
 /// Takes all of these addresses.
@@ -116,17 +118,21 @@ impl Live {
             asking: Mutex::default(),
             next_question: AtomicU32::new(after.question.wrapping_add(1)),
         });
-        for (door, listener) in (0..).zip(doors) {
-            let peers = peers.clone();
-            start("door", move || peers.keep_door(&listener, door))?;
-        }
+        let mut doors: Vec<Door> =
+            doors.into_iter().map(Door::new).collect::<Result<_, _>>().map_err(ServeError::Door)?;
+        let admitting = peers.clone();
+        let keep_doors = move |knocks: Vec<Knock>| {
+            for ((number, door), knock) in (0..).zip(&mut doors).zip(knocks) {
+                door.keep(knock, |stream| admitting.admit(stream, number));
+            }
+        };
         let (ticks, asked) = channel();
         let (give, given) = channel();
         let pace = Pace::default();
         let own = pace.clone();
-        start("time", move || keep_time(&asked, &come, &give, &own))?;
+        thread("time").spawn(move || keep_time(&asked, &come, &give, &own, keep_doors)).map_err(ServeError::Thread)?;
         let hand = Hand { inputs, shared: shared.clone() };
-        Ok((Live { ticks, given, peers, shared }, hand, pace))
+        Ok((Live { ticks, knocks: Vec::new(), given, peers, shared }, hand, pace))
     }
 }
 
@@ -157,9 +163,16 @@ impl Shared {
 
 /// Gives each tick when it is due, with what has come by then.
 #[allow(clippy::disallowed_methods, reason = "a served world goes by the clock on the wall")]
-fn keep_time(asked: &Receiver<u64>, come: &Receiver<Input>, give: &Sender<Vec<Input>>, pace: &Pace) {
+fn keep_time(
+    asked: &Receiver<(u64, Vec<Knock>)>,
+    come: &Receiver<Input>,
+    give: &Sender<Vec<Input>>,
+    pace: &Pace,
+    mut keep_doors: impl FnMut(Vec<Knock>),
+) {
     let mut first = None;
-    for tick in asked {
+    for (tick, knocks) in asked {
+        keep_doors(knocks);
         let (began, first) = *first.get_or_insert_with(|| (Instant::now(), tick));
         let due = TICK * u32::try_from(tick - first).unwrap_or(u32::MAX);
         let elapsed = began.elapsed();
@@ -189,6 +202,7 @@ impl Outside for Live {
             Output::Finished { connection } => self.peers.send(connection, Out::Finished),
             Output::Taken { connection, length } => self.peers.taken(connection, length as usize),
             Output::Reset { connection } => self.peers.cut(connection),
+            Output::Doors(knocks) => self.knocks = knocks,
             Output::Answered { number, answer } => {
                 if let Some(asking) = self.shared.asking.lock().remove(&number) {
                     let _gone = asking.send(answer);
@@ -201,7 +215,7 @@ impl Outside for Live {
 impl Live {
     /// What has come by this tick, behind `inputs`, which come from nobody outside.
     pub(super) fn until_with(&mut self, tick: u64, mut inputs: Vec<Input>) -> Vec<Input> {
-        if self.ticks.send(tick).is_ok() {
+        if self.ticks.send((tick, std::mem::take(&mut self.knocks))).is_ok() {
             inputs.extend(self.given.recv().into_iter().flatten());
         }
         let goes_on = self.shared.record(|recorder| inputs.iter().try_for_each(|input| recorder.input(tick, input)));

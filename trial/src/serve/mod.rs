@@ -13,6 +13,7 @@
 //! That is also how a cluster outlives its process (`kept.rs`): it lives through what was recorded, and goes on from there.
 
 mod by_hand;
+mod door;
 mod gateway;
 mod kept;
 mod live;
@@ -27,6 +28,7 @@ use bytes::Bytes;
 use model::Timestamp;
 use scenarios::{Scenario, Span};
 use serde::{Deserialize, Serialize};
+use sim::Knock;
 
 pub(crate) use self::by_hand::{fault, status};
 pub(crate) use self::gateway::open;
@@ -99,6 +101,8 @@ pub enum Output {
     Reset {
         connection: u32,
     },
+    /// What a client meets at each door in the next tick.
+    Doors(Vec<Knock>),
     /// The answer to a command, as JSON.
     Answered {
         number: u32,

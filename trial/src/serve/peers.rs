@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind, Read, Write};
-use std::net::{Shutdown, TcpListener, TcpStream};
+use std::net::{Shutdown, TcpStream};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -24,7 +24,7 @@ const CONNECTIONS_MAX: usize = 1_000;
 const STACK_BYTES: usize = 256 << 10;
 const READ_BYTES: usize = 64 << 10;
 
-/// How soon a writer whose client reads nothing notices that it was cut, and a door that could let nobody in tries again.
+/// How soon a writer whose client reads nothing notices that it was cut.
 const PATIENCE: Duration = Duration::from_millis(200);
 
 pub(super) struct Peers {
@@ -66,17 +66,6 @@ impl Peers {
         Peers { connections: Mutex::default(), next: AtomicU32::new(first), inputs }
     }
 
-    /// Lets clients in, for as long as there is a process.
-    pub(super) fn keep_door(self: Arc<Self>, listener: &TcpListener, door: u32) {
-        for stream in listener.incoming() {
-            if let Err(error) = stream.and_then(|stream| self.admit(stream, door)) {
-                eprintln!("a client cannot be let in: {error}; close connections, or raise the limits of `ulimit`");
-                #[allow(clippy::disallowed_methods, reason = "a real process is out of files or threads")]
-                std::thread::sleep(PATIENCE);
-            }
-        }
-    }
-
     pub(super) fn send(&self, connection: u32, out: Out) {
         if let Some(Peer { outgoing, .. }) = self.connections.lock().get(&connection) {
             let _gone_already = outgoing.send(out);
@@ -102,11 +91,13 @@ impl Peers {
         let _gone_already = socket.stream.shutdown(Shutdown::Read);
     }
 
-    fn admit(self: &Arc<Self>, stream: TcpStream, door: u32) -> io::Result<()> {
+    pub(super) fn admit(self: &Arc<Self>, stream: TcpStream, door: u32) -> io::Result<()> {
         if CONNECTIONS_MAX <= self.connections.lock().len() {
             eprintln!("a client was sent away: there are {CONNECTIONS_MAX} connections");
             return Ok(());
         }
+        // On some systems it takes after its door.
+        stream.set_nonblocking(false)?;
         stream.set_nodelay(true)?;
         stream.set_write_timeout(Some(PATIENCE))?;
         let connection = self.next.fetch_add(1, Ordering::Relaxed);

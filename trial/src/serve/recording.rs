@@ -101,7 +101,7 @@ impl Sent {
             }
             Output::Finished { connection } => Some(Sent { connection: *connection, length: 0, checksum: 0 }),
             Output::Reset { connection } => Some(Sent { connection: *connection, length: 0, checksum: 1 }),
-            Output::Taken { .. } | Output::Answered { .. } => None,
+            Output::Taken { .. } | Output::Doors(_) | Output::Answered { .. } => None,
         }
     }
 }
