@@ -398,3 +398,11 @@ fn a_producer_that_keeps_its_epoch_has_one_transaction_after_the_other() {
     first().decides_in_one_epoch(3, 1, false).breaks(ONE_DECISION);
     first().ends(2, 1, 5, true).ends(2, 1, 9, false).breaks(ONE_DECISION);
 }
+
+#[test]
+fn a_marker_that_the_next_leader_writes_at_the_same_offset_is_no_copy() {
+    let again =
+        || Tale::begin().decides_in_one_epoch(1, 1, false).ends(3, 1, 5, false).decides_in_one_epoch(2, 1, false);
+    again().leads(2, 1, 0).ends(2, 1, 5, false).decides_in_one_epoch(2, 1, true).keeps();
+    again().ends(2, 1, 5, false).decides_in_one_epoch(2, 1, true).breaks("a transaction has one decision");
+}

@@ -67,10 +67,11 @@ impl Promise for ATransactionHasOneDecision {
                 ..
             }) => {
                 self.judged += 1;
+                // A leader copies nothing: it may write anew where a marker was truncated.
+                let leads = before.replica(partition, node).is_some_and(|replica| replica.leading.is_some());
+                let is_copy = !leads && self.told.get(&(partition, offset)) == Some(&is_commit);
                 let why = match self.decided.get_mut(&(producer, epoch)) {
-                    Some(decided) if decided.keeps_epoch && self.told.get(&(partition, offset)) == Some(&is_commit) => {
-                        return Ok(());
-                    }
+                    Some(decided) if decided.keeps_epoch && is_copy => return Ok(()),
                     Some(decided) if decided.is_commit == is_commit => {
                         if decided.keeps_epoch {
                             self.told.insert((partition, offset), is_commit);
