@@ -1,5 +1,6 @@
 """Real broker processes on loopback, one a node, that can be killed and started again."""
 
+import contextlib
 import json
 import os
 import pathlib
@@ -8,6 +9,7 @@ import signal
 import socket
 import struct
 import subprocess
+import sys
 import time
 import tomllib
 import urllib.request
@@ -21,6 +23,16 @@ def free_ports(count):
     for each in sockets:
         each.close()
     return ports
+
+
+def ports_in_a_row(count: int) -> range:
+    """Free ones, below those that the system gives to clients."""
+    for first in range(20_000 + os.getpid() % 1_000 * 10, 32_000, count):
+        with contextlib.suppress(OSError):
+            for port in range(first, first + count):
+                socket.create_server(("127.0.0.1", port)).close()
+            return range(first, first + count)
+    raise OSError(f"no {count} ports in a row are free")
 
 
 def api_versions(port, timeout=0.5):
@@ -123,18 +135,14 @@ class Cluster:
 
 
 class Simulated(Cluster):
-    """The same of `trial serve`: what it is told to do to a node happens there. All that clients send is in `directory`, for `trial replay`."""
+    """The same of `trial serve`: what it is told to do to a node happens there. All that clients send is kept in runs/compat, for `trial replay`."""
 
     def __init__(self, binary, directory, brokers=3, extra="", racks=(), ports=()):
         self.binary = str(pathlib.Path(binary).resolve())
         self.directory = pathlib.Path(directory)
         shutil.rmtree(self.directory, ignore_errors=True)
         self.directory.mkdir(parents=True)
-        while True:
-            first, self.control = free_ports(2)
-            self.ports = [first + number for number in range(1, brokers + 1)]
-            if self.control not in (first, *self.ports) and first + brokers < 65536:
-                break
+        self.control, first, *self.ports = ports_in_a_row(brokers + 2)
         keys = {"default.replication.factor": min(3, brokers), "min.insync.replicas": min(2, brokers)}
         keys |= {key: value for key, value in tomllib.loads(extra).items()}
         config = "".join(f"{json.dumps(key)} = {json.dumps(value)}\n" for key, value in keys.items())
@@ -153,7 +161,9 @@ class Simulated(Cluster):
             log = open(self.directory / "log.txt", "ab")
             listen, control = f"127.0.0.1:{self.first}", f"127.0.0.1:{self.control}"
             command = [self.binary, "serve", "scenario.toml", "--listen", listen, "--control", control]
-            command += ["--record", "recording"]
+            recording = pathlib.Path("runs/compat", pathlib.Path(sys.argv[0]).stem).resolve()
+            print(f"  replay: {self.binary} replay {recording}", flush=True)
+            command += ["--record", recording]
             self.served = subprocess.Popen(command, cwd=self.directory, stdout=log, stderr=log)
             self.wait_for(self.first)
         elif node not in self.processes:
