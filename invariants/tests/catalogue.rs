@@ -406,3 +406,14 @@ fn a_marker_that_the_next_leader_writes_at_the_same_offset_is_no_copy() {
     again().leads(2, 1, 0).ends(2, 1, 5, false).decides_in_one_epoch(2, 1, true).keeps();
     again().ends(2, 1, 5, false).decides_in_one_epoch(2, 1, true).breaks("a transaction has one decision");
 }
+
+#[test]
+fn what_a_deposed_leader_appends_does_not_wait_for_its_successor() {
+    let pause = Duration::from_secs(3);
+    let deposed = || Tale::begin().leads(1, 1, 0).leads(2, 2, 0).appends(1, 1, 0, 10);
+    let following = || deposed().follows(1, 2, 2).truncates(1, 2, 0);
+    deposed().after(pause).appends(2, 2, 0, 11).commits(2, 2, 2).keeps();
+    following().after(pause).appends(2, 2, 0, 11).commits(2, 2, 2).keeps();
+    following().leads(1, 3, 0).after(pause).appends(1, 3, 0, 11).commits(1, 3, 2).keeps();
+    following().appends(2, 2, 0, 11).after(pause).commits(2, 2, 2).breaks("nothing but a fault holds up commits");
+}

@@ -25,8 +25,9 @@ pub(super) struct CommitsGoOn {
     faults: u32,
     /// From when on nothing excuses a pause.
     calm_from: Time,
-    /// Since when each partition has something to commit, and commits nothing.
-    waits: BTreeMap<PartitionId, Time>,
+    /// Since when each leader has something to commit, and commits nothing. What a deposed one still appends is nothing that its
+    /// successor could commit.
+    waits: BTreeMap<PartitionId, BTreeMap<NodeId, Time>>,
     judged: u64,
 }
 
@@ -35,8 +36,16 @@ impl CommitsGoOn {
         self.calm_from = now + RECOVERY;
     }
 
+    fn waits_of(&mut self, partition: PartitionId) -> &mut BTreeMap<NodeId, Time> {
+        self.waits.entry(partition).or_default()
+    }
+
+    fn begin_anew(&mut self, partition: PartitionId, now: Time) {
+        self.waits_of(partition).values_mut().for_each(|since| *since = now);
+    }
+
     fn judge(&mut self, partition: PartitionId, now: Time, node: NodeId, world: &World) -> Result<(), String> {
-        let Some(since) = self.waits.remove(&partition) else { return Ok(()) };
+        let Some(since) = self.waits_of(partition).remove(&node) else { return Ok(()) };
         let Some(replica) = world.replica(partition, node) else { return Ok(()) };
         if 0 < self.faults || replica.in_sync.len() < replica.in_sync_min {
             return Ok(());
@@ -67,7 +76,7 @@ impl Promise for CommitsGoOn {
         match &entry.what {
             What::Witnessed(Event::Appended { partition, .. }) if partition.topic != TopicId::METADATA => {
                 let leads = || before.replica(*partition, node).is_some_and(|replica| replica.leading.is_some());
-                if let btree_map::Entry::Vacant(waits) = self.waits.entry(*partition)
+                if let btree_map::Entry::Vacant(waits) = self.waits_of(*partition).entry(node)
                     && leads()
                 {
                     waits.insert(entry.time);
@@ -80,18 +89,15 @@ impl Promise for CommitsGoOn {
                 let has_more = to < replica.end;
                 self.judge(partition, entry.time, node, before)?;
                 if has_more && partition.topic != TopicId::METADATA {
-                    self.waits.insert(partition, entry.time);
+                    self.waits_of(partition).insert(node, entry.time);
                 }
             }
-            What::Witnessed(
-                Event::BecameLeader { partition, .. }
-                | Event::BecameFollower { partition, .. }
-                | Event::InSyncKnown { partition, .. },
-            ) => {
-                if let Some(since) = self.waits.get_mut(partition) {
-                    *since = entry.time;
-                }
+            &What::Witnessed(Event::BecameLeader { partition, .. } | Event::BecameFollower { partition, .. }) => {
+                // What waited there may be gone, by a truncation or a crash.
+                self.waits_of(partition).remove(&node);
+                self.begin_anew(partition, entry.time);
             }
+            &What::Witnessed(Event::InSyncKnown { partition, .. }) => self.begin_anew(partition, entry.time),
             What::FaultBegan { .. } => self.faults += 1,
             What::FaultEnded { .. } => {
                 self.faults = self.faults.saturating_sub(1);
