@@ -247,13 +247,13 @@ impl Stage {
     }
 
     pub(crate) fn crash(&self, member: usize, recorder: &Recorder) {
-        self.members[member].node.crash();
         self.bury(member, recorder);
+        self.members[member].node.crash();
     }
 
     pub(crate) fn power_loss(&self, member: usize, recorder: &Recorder) {
-        self.members[member].node.power_loss();
         self.bury(member, recorder);
+        self.members[member].node.power_loss();
     }
 
     /// Asks a server to stop in order; a client knows no such thing, and dies.
@@ -274,7 +274,7 @@ impl Stage {
         }
     }
 
-    /// The history learns that a client died.
+    /// The history learns that a client dies. This comes first: a paused one is dropped at once, and forgets who it was.
     fn bury(&self, member: usize, recorder: &Recorder) {
         if let Some(process) = self.members[member].life.0.lock().process.take() {
             recorder.notice(self.world.now(), process, Action::Crash);
