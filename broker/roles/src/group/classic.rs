@@ -9,7 +9,7 @@
 //! ```
 //! A member that asks to join waits until the others have come too, or the longest `rebalance.timeout.ms` among them is over; whoever has not
 //! come by then is out. An empty group's first members wait a little for more (KIP-134). A member that has a `group.instance.id` keeps its
-//! place until its session ends, and its next process takes that over without a meeting (KIP-345).
+//! place until its session ends, and its next process takes that over without a meeting (KIP-345), if every partition has an owner.
 //!
 //! Fault model: members vanish, come back, sleep and wake up in a later generation, say things twice. Time-outs of members are counted anew
 //! by the next coordinator.
@@ -301,7 +301,7 @@ impl Classic {
             self.unsynced.insert(id.clone());
         }
         self.members.insert(id.clone(), member);
-        if self.phase == Phase::Stable && self.select_protocol() == self.protocol {
+        if self.phase == Phase::Stable && self.select_protocol() == self.protocol && !self.leaves_out(step) {
             self.save(step);
             let mut joined = self.joined(&id);
             if was_leader && join.may_skip_assignment {
@@ -318,6 +318,26 @@ impl Classic {
         }
         self.call_meeting(step);
         Ok(())
+    }
+
+    /// Does a member want a partition that nobody was given? The process that is replaced may have been about to call a meeting for it:
+    /// as the leader whose topic has grown, or having let it go for another member (KIP-429). Its successor knows nothing of that.
+    fn leaves_out(&self, step: &Step<'_>) -> bool {
+        if !self.is_of_consumers() {
+            return false;
+        }
+        let mut given: BTreeMap<String, BTreeSet<i32>> = BTreeMap::new();
+        for member in self.members.values().filter(|member| !member.assignment.is_empty()) {
+            let Some(has) = (step.settings.assignments.read)(&member.assignment) else { return false };
+            has.into_iter().for_each(|(topic, partitions)| given.entry(topic).or_default().extend(partitions));
+        }
+        let said = self.members.values().filter_map(|member| member.said_with(self.protocol.as_ref())?.topics.as_ref());
+        let mut wanted = said.flatten().filter_map(|name| step.moment.cluster.topic_by_name(name));
+        let leaves_out = wanted.any(|topic| given.get(&*topic.name).map_or(0, BTreeSet::len) < topic.partitions.len());
+        if leaves_out {
+            model::reached!("a member's next process found a partition without an owner");
+        }
+        leaves_out
     }
 
     /// Everybody is to come, unless they are on their way.

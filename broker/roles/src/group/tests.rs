@@ -312,6 +312,33 @@ fn the_next_process_of_a_member_takes_its_place_without_a_meeting() {
 }
 
 #[test]
+fn the_next_process_of_a_member_calls_a_meeting_only_for_a_partition_that_nobody_has() {
+    for (assignment, meetings) in [("orders 0 1", 0), ("orders 1", 1), ("", 1), ("of another format", 0)] {
+        let mut world = World { cluster: cluster(&[(1, "orders", 2), (2, "payments", 1)]), ..World::new() };
+        let join = || Ask::Join(JoinGroup { instance: Some(name("desk 1")), ..join_as("", &["range"]) });
+        let ticket = world.ask(join());
+        world.pass(Duration::from_secs(4));
+        let first = joined(world.told(ticket));
+        let assignments = vec![(first.member.clone(), assignment.into())];
+        world.answer(Ask::Sync(SyncGroup { assignments, ..sync_as(&first) })).unwrap();
+        assert_eq!(joined(Some(world.answer(join()))).generation, first.generation + meetings, "{assignment}");
+    }
+}
+
+#[test]
+fn a_member_that_lives_and_never_asks_for_its_part_is_out() {
+    let mut world = World::new();
+    let ticket = world.ask(Ask::Join(join_as("", &["range"])));
+    world.pass(Duration::from_secs(4));
+    let member = joined(world.told(ticket));
+    for _ in 0..6 {
+        assert_eq!(world.answer(beat(&member)), Ok(Answer::Done));
+        world.pass(REBALANCE / 6);
+    }
+    assert_eq!(world.answer(beat(&member)), Err(Refusal::UnknownMemberId));
+}
+
+#[test]
 fn what_does_not_fit_changes_nothing() {
     let mut world = World::new();
     let (leader, _) = settled(&mut world);
