@@ -13,6 +13,9 @@ pub struct Group {
     pub protocol: GroupProtocol,
     #[serde(default)]
     pub commits: Commits,
+    /// Each member has a `group.instance.id`: its next process takes its place without a rebalance (KIP-345).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub static_members: bool,
 }
 
 /// How partitions are shared out, and change hands.

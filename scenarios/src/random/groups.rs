@@ -53,7 +53,7 @@ pub(super) fn groups() -> BoxedStrategy<Groups> {
     let works = prop_oneof![3 => Just(None), 1 => span(WORKS_FROM, WORKS_TO).prop_map(Some)];
     let drawn = (protocol, commits, 1..=3_usize, any::<bool>(), prop::bool::weighted(0.3), deaths, growth, works)
         .prop_map(|(protocol, commits, members, is_aimed_at, is_mixed, deaths, growth, works)| {
-            let group = Group { name: NAME.into(), protocol, commits };
+            let group = Group { name: NAME.into(), protocol, commits, static_members: false };
             Groups(Some(Drawn { group, members, is_aimed_at, is_mixed, deaths, growth, works }))
         });
     prop_oneof![1 => Just(Groups::default()), 1 => drawn].boxed()

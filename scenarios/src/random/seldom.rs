@@ -49,6 +49,7 @@ pub(super) struct Seldom {
     tuning: Tuning,
     /// Pipelines are clients from before Kafka 4.
     has_older_clients: bool,
+    has_static_members: bool,
 }
 
 /// Only where everything may happen, too.
@@ -60,9 +61,9 @@ pub(super) fn seldom(profile: Profile, cluster: &Cluster, topics: &[Topic]) -> B
             let last =
                 (disks(topics), remaking(topics), releases(), stops(), voters(), tidying(), groups(), pipelines());
             // What is new is drawn last: seeds keep the rest of their scenarios.
-            let newest = (ordering(topics), reading(), leaving(), tuning(topics), weighted(0.3));
+            let newest = (ordering(topics), reading(), leaving(), tuning(topics), weighted(0.3), weighted(0.3));
             let drawn = (faults, rest, last, newest).prop_map(|((handover, quorum), rest, last, newest)| {
-                let (ordering, reading, leaving, tuning, has_older_clients) = newest;
+                let (ordering, reading, leaving, tuning, has_older_clients, has_static_members) = newest;
                 let (racks, packing, moving, losing) = rest;
                 let (disks, remaking, releases, stops, voters, tidying, groups, pipelines) = last;
                 Seldom {
@@ -85,6 +86,7 @@ pub(super) fn seldom(profile: Profile, cluster: &Cluster, topics: &[Topic]) -> B
                     leaving,
                     tuning,
                     has_older_clients,
+                    has_static_members,
                 }
             });
             drawn.boxed()
@@ -113,6 +115,7 @@ impl Seldom {
         self.reading.add_to(scenario);
         self.leaving.add_to(scenario);
         self.tuning.add_to(scenario);
+        scenario.groups.iter_mut().for_each(|group| group.static_members = self.has_static_members);
         if self.has_older_clients {
             scenario.pipelines.iter_mut().for_each(|pipeline| pipeline.transaction_version = Some(1));
         }

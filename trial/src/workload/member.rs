@@ -39,14 +39,16 @@ pub(super) struct Member {
 
 impl Consuming {
     pub(crate) async fn run_in_group(self, host: SimHost, name: &str) -> Result<(), String> {
-        let plan = self.groups.iter().find(|group| group.name == name).cloned();
+        let plan = self.groups.iter().find(|group| group.name == name);
+        let is_static = plan.is_some_and(|plan| plan.static_members);
         let (protocol, commits) = plan.map_or_else(Default::default, |plan| (plan.protocol, plan.commits));
         let protocol = self.plan.protocol.unwrap_or(protocol);
         let identity = Identity::new(&self.ground.recorder, self.life.clone());
         self.processes.lock().insert(identity.process());
         sleep_until(&host, self.from).await;
         let auto_commit = (commits == Commits::ByItself).then_some(HEARTBEAT);
-        let config = GroupConfig { auto_commit, ..group_config(name, protocol) };
+        let instance = is_static.then(|| host.name().replace(' ', "-"));
+        let config = GroupConfig { auto_commit, instance, ..group_config(name, protocol) };
         let out_of_range = match self.plan.from {
             ReadFrom::Earliest => OutOfRange::Earliest,
             // Its check allows no other one here.
@@ -82,6 +84,11 @@ impl Consuming {
                     }
                     if commits == Commits::After {
                         member.commit().await;
+                    }
+                    // No fault ends a client in order, and only then does a consumer group keep its place for it.
+                    let may_restart = is_static && host.world_time() < self.workload_ends;
+                    if may_restart && buggify!(host, "a static member was restarted in order", 0.02) {
+                        member = member.restart(join).await;
                     }
                 }
                 Err(()) => {
@@ -131,6 +138,16 @@ impl Member {
         let member = Member { identity, group: group.into(), wants, consumer, host, generation: -1 };
         member.tell(Action::Subscribe(member.wants.clone()));
         member
+    }
+
+    /// Closes its consumer, and goes on with another one.
+    async fn restart(mut self, join: impl Fn() -> GroupConsumer<SimHost>) -> Member {
+        let keys = self.consumer.assignment().map(key_of).collect();
+        self.tell(Action::Revoked(Membership { group: self.group.clone(), generation: self.generation, keys }));
+        self.consumer.close().await;
+        self.consumer = join();
+        self.introduce();
+        self
     }
 
     /// An error if the group does not take it any more.
