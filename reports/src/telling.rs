@@ -182,6 +182,7 @@ fn witnessed(event: &Event, names: &Names) -> Telling {
         }
         Event::TopicMade { topic, name } => Telling::new('t', Flow, format!("knows topic {topic} as \"{name}\"")),
         Event::TopicRemoved { topic } => Telling::new('d', Flow, format!("knows no topic {topic} any more")),
+        Event::ReplicaSetAside { partition } => Telling::new('d', Flow, "set records aside").on(*partition),
         Event::ReplicaRemoved { partition } => Telling::new('d', Flow, "gave its replica up").on(*partition),
         Event::ReplicaPlaced { partition, replicas, in_sync_min } => {
             let replicas = list(replicas);

@@ -10,10 +10,13 @@ mod elect;
 mod features;
 mod group;
 mod log;
+mod node_access;
 mod produce;
 mod quorum;
 mod reassign;
+mod restore;
 mod serve;
+mod set_aside;
 mod topic;
 mod transaction;
 mod unregister;
@@ -34,6 +37,8 @@ pub(crate) enum Command {
     Unregister(unregister::Unregister),
     Quorum(quorum::Quorum),
     Features(features::Features),
+    Restore(restore::Restore),
+    SetAside(set_aside::SetAside),
     Produce(produce::Produce),
     Consume(consume::Consume),
     Group(group::Group),
@@ -55,6 +60,8 @@ impl Command {
             Command::Unregister(command) => command.run(),
             Command::Quorum(command) => command.run(),
             Command::Features(command) => command.run(),
+            Command::Restore(command) => command.run(),
+            Command::SetAside(command) => command.run(),
             Command::Produce(command) => command.run(),
             Command::Consume(command) => command.run(),
             Command::Group(command) => command.run(),

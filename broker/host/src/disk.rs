@@ -47,6 +47,11 @@ pub trait Disk: Clone + Send + Sync + 'static {
     /// The room of the device that has this directory.
     fn space(&self, directory: &str) -> io::Result<Space>;
 
+    /// A number that stays the same while this file or directory exists, and differs for a copy of it. None if the file system has none.
+    fn identity(&self, _path: &str) -> Option<u64> {
+        None
+    }
+
     /// How many files this process may have open. Whoever opens more than are left may meet [`TooManyFiles`].
     fn open_files(&self) -> OpenFiles {
         OpenFiles { limit: u64::MAX, left: usize::MAX }

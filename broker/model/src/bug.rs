@@ -311,6 +311,24 @@ bugs! {
     HalfOfAMove = "half-of-a-move", had: "loops that end one round too early", breaks: "a broker that is to be taken out still holds data";
     /// A controller answers that moves are cancelled, and goes on with them.
     CancelAnsweredOnly = "cancel-answered-only", had: "handlers that answer before they act, and then fail", breaks: "replicas end up on brokers that should not have them";
+    /// A node follows a metadata leader that lacks what the node knows to be committed.
+    ForeignMetadataAccepted = "foreign-metadata-accepted", had: "Raft implementations that trust every leader with the right cluster id", breaks: "two voters with empty disks erase the survivor's topics";
+    /// A node whose metadata directory is empty starts a new cluster, although its other directories have partitions.
+    StartsWithoutMetadata = "starts-without-metadata", had: "servers that format an empty directory by themselves", breaks: "one unmounted disk erases the partitions on the other";
+    /// A broker deletes every partition that its metadata does not know, whichever metadata that is.
+    DeletedWithoutProof = "deleted-without-proof", had: "Kafka, which deletes stray partitions when it starts", breaks: "the only copy of a topic is deleted after the metadata was lost";
+    /// After a restore, the controller hands out producer ids from where the backup ends.
+    RestoreReusesProducerIds = "restore-reuses-producer-ids", had: "counters that are restored with the data", breaks: "new records are acknowledged, and dropped as duplicates";
+    /// After a restore, leader epochs continue from where the backup ends.
+    RestoreKeepsEpochs = "restore-keeps-epochs", had: "counters that are restored with the data", breaks: "clients that kept running ignore the restored cluster";
+    /// A voter that was added stops sending its directory id once it is listed in controller.quorum.voters.
+    ListedVoterLosesIdentity = "listed-voter-loses-identity", had: "implementations with both static and dynamic voters", breaks: "a rolling restart loses the quorum";
+    /// A voter that was added and got a new disk stays an observer.
+    ReplacedVoterStaysOut = "replaced-voter-stays-out", had: "Kafka, where the operator must remove and add the voter (KIP-853)", breaks: "the next failure loses the quorum";
+    /// Nodes look for a voter only at its address in the metadata log.
+    VotersOnlyAtOldAddresses = "voters-only-at-old-addresses", had: "implementations that keep addresses in the replicated log", breaks: "no controller is elected after all addresses change";
+    /// A node with a damaged metadata log stops, although other voters have the log.
+    DamagedMetadataStopsNode = "damaged-metadata-stops-node", had: "Kafka, where the operator must delete the log", breaks: "one flipped bit costs a node";
     /// A broker leaves the files of a replica that it no longer holds.
     RemovedLogsStay = "removed-logs-stay", had: "implementations that remove a replica from memory but not from disk", breaks: "disks fill up";
     /// A broker does not notice that a topic was deleted, and keeps its replicas.

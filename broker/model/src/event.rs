@@ -181,6 +181,10 @@ pub enum Event {
     ReplicaRemoved {
         partition: PartitionId,
     },
+    /// This node moved records to its `set-aside` directory, since it had no proof that they were meant to be deleted.
+    ReplicaSetAside {
+        partition: PartitionId,
+    },
     /// What a leader goes by: the in-sync set of its metadata, and everybody who may be in sync by what it asked for since.
     InSyncKnown {
         partition: PartitionId,

@@ -15,6 +15,7 @@ use thiserror::Error;
 
 use crate::config::Config;
 use crate::directories;
+use crate::offline::Locked;
 
 const FILE: &str = "meta.properties";
 
@@ -53,8 +54,7 @@ pub enum DataDirectoryError {
 /// The data directories that are ours until this is dropped.
 pub(crate) struct DataDirectories {
     pub(crate) cluster_id: ClusterId,
-    /// By which the quorum knows the directory with the metadata; none of a node that votes by configuration, or never will, and has one
-    /// directory.
+    /// By which the quorum knows the directory with the metadata; none of a broker that never votes and has one directory.
     pub(crate) metadata_id: Option<DirectoryId>,
     /// Those of `log.dirs`, in their order.
     pub(crate) logs: Vec<DataDirectory>,
@@ -115,8 +115,11 @@ pub(crate) async fn open<H: Host>(config: &Config, host: &H) -> Result<DataDirec
         Some(cluster_id) => cluster_id,
         None => new_cluster_id(config, host)?,
     };
-    let is_told_to_quorum = 1 < paths.len() || config.may_join_quorum;
-    let needs_id = is_told_to_quorum || !host.planted().has(Bug::OnlyDirectoryWithoutId);
+    // A listed voter may be one that was added, which the quorum knows by its directory.
+    let is_listed = config.is_controller() && !host.planted().has(Bug::ListedVoterLosesIdentity);
+    let has_other_use = 1 < paths.len() || config.may_join_quorum;
+    let is_told_to_quorum = has_other_use || is_listed;
+    let needs_id = has_other_use || !host.planted().has(Bug::OnlyDirectoryWithoutId);
     let mut ids: BTreeMap<&str, DirectoryId> = BTreeMap::new();
     for &path in &paths {
         let Ok(meta) = &found[path] else { continue };
@@ -147,7 +150,7 @@ pub(crate) async fn open<H: Host>(config: &Config, host: &H) -> Result<DataDirec
             let is_new = matches!(found[path.as_str()], Ok(None))
                 && directories::partitions(host.disk(), path).is_ok_and(|partitions| partitions.is_empty());
             if is_new {
-                tracing::info!(directory = path, "the data directory is empty: begins anew there");
+                tracing::info!(directory = path, "the data directory is empty; initializing it");
             }
             DataDirectory { path: path.clone(), id: ids.get(path.as_str()).copied(), is_new, failure }
         })
@@ -165,22 +168,44 @@ pub(crate) async fn open<H: Host>(config: &Config, host: &H) -> Result<DataDirec
     Ok(DataDirectories { cluster_id, metadata_id, logs, left_in_order, _locks: locks })
 }
 
+/// Locks the directories of a stopped node and checks whose they are, without changing their content.
+pub(crate) fn lock<H: Host>(config: &Config, host: &H) -> Result<Locked, DataDirectoryError> {
+    let mut locked = Locked { metadata_id: None, _locks: Vec::new() };
+    for directory in config.directories() {
+        locked._locks.push(lock_one(host.disk(), &directory)?);
+        let known = read_meta(config, host.disk(), &directory)?;
+        if directory == config.metadata_directory() {
+            locked.metadata_id = known.and_then(|(_, id)| id);
+        }
+    }
+    Ok(locked)
+}
+
+fn lock_one<D: Disk>(disk: &D, directory: &str) -> Result<Box<dyn Send + Sync>, DataDirectoryError> {
+    disk.lock(&format!("{directory}/.lock")).map_err(|source| match source.kind() {
+        std::io::ErrorKind::WouldBlock => DataDirectoryError::InUse(directory.into()),
+        _ => DataDirectoryError::Disk { directory: directory.into(), source },
+    })
+}
+
+fn read_meta<D: Disk>(config: &Config, disk: &D, directory: &str) -> Result<Option<Meta>, DataDirectoryError> {
+    let bytes = storage::checkpoint::read_file(disk, &format!("{directory}/{FILE}"))
+        .map_err(|source| DataDirectoryError::Disk { directory: directory.into(), source })?;
+    bytes.map(|bytes| check(config, directory, &String::from_utf8_lossy(&bytes))).transpose()
+}
+
 /// Takes one directory, and reads whose it is. An earlier life may have died before the names that it gave there were safe, and this one
 /// goes by what it finds: so they are made safe first, unless it left all in order.
 async fn take<H: Host>(config: &Config, host: &H, directory: &str) -> Result<Taken, DataDirectoryError> {
     let failed = |source| DataDirectoryError::Disk { directory: directory.into(), source };
     let disk = host.disk();
     disk.create_directory(directory).map_err(failed)?;
-    let lock = disk.lock(&format!("{directory}/.lock")).map_err(|error| match error.kind() {
-        std::io::ErrorKind::WouldBlock => DataDirectoryError::InUse(directory.into()),
-        _ => failed(error),
-    })?;
+    let lock = lock_one(disk, directory)?;
     let left_in_order = storage::clean_shutdown::take(disk, directory, host.planted()).await.map_err(failed)?;
     if left_in_order.is_some() {
         model::reached!("a start found its directory left in order");
     }
-    let known = storage::checkpoint::read_file(disk, &format!("{directory}/{FILE}")).map_err(failed)?;
-    let known = known.map(|bytes| check(config, directory, &String::from_utf8_lossy(&bytes))).transpose()?;
+    let known = read_meta(config, disk, directory)?;
     Ok(Taken { lock, left_in_order, known })
 }
 

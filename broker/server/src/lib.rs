@@ -30,6 +30,7 @@ mod log_directories;
 mod metadata;
 mod metrics;
 mod node;
+pub mod offline;
 mod own_voter;
 mod partition;
 mod peers;
@@ -37,6 +38,7 @@ mod presence;
 mod producer_ids;
 mod room;
 mod router;
+mod set_aside;
 mod start;
 mod throttle;
 mod topic_settings;
@@ -91,6 +93,9 @@ pub enum StartError {
     Storage(String),
     #[error("this release is too old for the cluster: {0}")]
     Release(String),
+    /// Going on could lose data. The message names the way out.
+    #[error("{0}")]
+    Refused(String),
 }
 
 /// Why a node cannot go on.
@@ -99,6 +104,8 @@ pub(crate) enum Failure {
     Disk(String),
     /// The cluster says what this release does not know.
     Release(String),
+    /// Going on could lose data.
+    Refused(String),
 }
 
 fn explain(error: &std::io::Error) -> String {
@@ -223,6 +230,7 @@ pub async fn run<H: Host>(
     match failure {
         Some(Failure::Disk(failure)) => Err(StartError::Storage(failure)),
         Some(Failure::Release(failure)) => Err(StartError::Release(failure)),
+        Some(Failure::Refused(failure)) => Err(StartError::Refused(failure)),
         None => {
             let metadata_is_safe = node.metadata.close().await;
             node.close(metadata_is_safe).await;
@@ -250,8 +258,13 @@ async fn open<H: Host>(config: &mut Config, host: &H) -> Result<Opened<H>, Start
         None => None,
     };
     take_free_port(config, listener.endpoint());
-    let metadata =
-        metadata::open(config, &directories, host).await.map_err(|error| StartError::Metadata(error.to_string()))?;
+    let metadata = metadata::open(config, &directories, host).await.map_err(|error| {
+        if error.is_refusal() {
+            StartError::Refused(error.to_string())
+        } else {
+            StartError::Metadata(error.to_string())
+        }
+    })?;
     let listeners = std::iter::once((own_name, listener)).chain(others).collect();
     Ok(Opened { directories, listeners, metrics_listener, metadata })
 }

@@ -5,6 +5,7 @@ mod failing;
 mod holdings;
 mod opening;
 mod removing;
+mod strays;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

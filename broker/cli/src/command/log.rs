@@ -2,10 +2,11 @@
 
 mod dump;
 mod lines;
-mod read_only;
+pub(super) mod read_only;
 
 use clap::{Args, Subcommand};
 
+pub(super) use self::dump::files;
 use crate::failure::Failure;
 
 /// Inspect the files of a partition's log.

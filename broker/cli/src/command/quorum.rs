@@ -8,11 +8,13 @@ use host::Host;
 use host::real::RealHost;
 use model::{BrokerId, Endpoint, Timestamp};
 use serde_json::{Value, json};
+use server::offline;
 
 use super::cluster_access::{ClusterAccess, refused};
+use super::node_access::Procedure;
 use crate::failure::Failure;
 
-/// Describe the metadata quorum, and add or remove voters.
+/// Describe the metadata quorum, add or remove voters, and recover from the loss of most of them.
 #[derive(Args)]
 pub(crate) struct Quorum {
     #[command(subcommand)]
@@ -48,6 +50,16 @@ enum What {
         #[command(flatten)]
         cluster: ClusterAccess,
     },
+    /// Make a stopped voter the only one, after most voters were lost for good.
+    ///
+    /// Stop all nodes first. If several voters are left, choose the one with the longest metadata log (`broker log dump`). Changes to the
+    /// metadata that only the lost voters had are lost.
+    Recover(Procedure),
+    /// Give up a stopped node's copy of the metadata, so that it fetches the quorum's.
+    ///
+    /// For a node that refuses to start because its metadata differs from the quorum's. Nothing is deleted: the metadata log, and
+    /// partitions that the quorum does not know, are set aside (`broker set-aside`).
+    Reset(Procedure),
 }
 
 impl Quorum {
@@ -56,6 +68,14 @@ impl Quorum {
             What::Describe { json, cluster } => cluster.run(|host, config| describe(host, config, json)),
             What::Add { node, at, cluster } => cluster.run(|host, config| add(host, config, BrokerId(node), at)),
             What::Remove { node, cluster } => cluster.run(|host, config| remove(host, config, BrokerId(node))),
+            What::Recover(procedure) => procedure.run(
+                |config, host, mode| async move { offline::recover_quorum(&config, &host, mode).await },
+                "start this node, then the others, and run `broker quorum add ID` for each new voter. `broker doctor` shows what is left to do.",
+            ),
+            What::Reset(procedure) => procedure.run(
+                |config, host, mode| async move { offline::reset_metadata(&config, &host, mode).await },
+                "start the node, and look at `broker set-aside list`.",
+            ),
         }
     }
 }

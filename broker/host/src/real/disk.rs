@@ -132,6 +132,13 @@ impl RealDisk {
 impl disk::Disk for RealDisk {
     type File = RealFile;
 
+    fn identity(&self, path: &str) -> Option<u64> {
+        let metadata = self.place(path).ok()?.1.metadata().ok()?;
+        // Inode numbers are reused at once, so a copy that replaces the original may get the same one.
+        let created = metadata.created().ok().and_then(|at| at.duration_since(SystemTime::UNIX_EPOCH).ok());
+        Some(std::os::unix::fs::MetadataExt::ino(&metadata) ^ created.map_or(0, |at| at.as_nanos() as u64))
+    }
+
     fn open(&self, path: &str) -> io::Result<RealFile> {
         let (root, place) = self.place(path)?;
         let opened = OpenOptions::new().read(true).write(true).open(place);

@@ -23,6 +23,7 @@ pub enum Command {
     Reassign(Reassign),
     UnregisterBroker(BrokerId),
     UpdateLevel(UpdateLevel),
+    TakeOver(super::TakeOver),
     /// Gives partitions back to their preferred leaders. Due at [`Controller::deadline`](super::Controller::deadline) too.
     BalanceLeaders,
     /// A broker wants ids to hand out to idempotent producers (AllocateProducerIds, KIP-730).
@@ -245,6 +246,7 @@ pub enum Reply {
     Reassigned(Vec<Result<(), Refusal>>),
     Unregistered,
     LevelUpdated,
+    TookOver,
     LeadersBalanced,
     /// In the order asked.
     PartitionsCreated(Vec<Result<(), Refusal>>),

@@ -36,6 +36,7 @@ mod reassign;
 mod record;
 mod refusal;
 mod snapshot;
+mod take_over;
 #[cfg(test)]
 mod tests;
 mod throttled;
@@ -61,6 +62,7 @@ pub use self::record::{
     RecordError, RegisterBroker, RemoveTopic, TopicConfig, TopicRecord, UnregisterBroker,
 };
 pub use self::refusal::Refusal;
+pub use self::take_over::TakeOver;
 pub use self::throttled::is_throttled;
 pub use self::topic_settings::{Kind, Source, TOPIC_SETTINGS, TopicDefaults, TopicSetting, Unit};
 use crate::quorum::VoterSet;
@@ -130,6 +132,7 @@ impl Controller {
             | Command::Reassign(_)
             | Command::UnregisterBroker(_)
             | Command::UpdateLevel(_)
+            | Command::TakeOver(_)
             | Command::BalanceLeaders
             | Command::ExpireSessions
             | Command::EndSessions(_) => {}
@@ -160,6 +163,7 @@ impl Controller {
             Command::Reassign(request) => Ok(self.reassign(request)),
             Command::UnregisterBroker(broker) => self.unregister_broker(*broker),
             Command::UpdateLevel(request) => self.update_level(request),
+            Command::TakeOver(request) => Ok(self.take_over(chance, *request)),
             Command::BalanceLeaders => Ok(self.balance_leaders()),
             Command::ExpireSessions => Ok(self.expire_sessions(now)),
             Command::EndSessions(gone) => Ok(self.end_sessions(gone)),

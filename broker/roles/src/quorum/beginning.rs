@@ -16,6 +16,9 @@
 //! begins of which a voter is started days later. So a voter that was never started, one with a new disk and one that is down are one
 //! too many, as are two lost disks. Of two voters each has all that is committed, and one can do nothing without the other: there, and where a
 //! node votes alone, nobody asks.
+//!
+//! The leader knows two more things. If its log says that the node is no voter, the node need not wait for a majority: it follows as an
+//! observer. If the voter of that id is still fetching, the node is a second process with a copied configuration, and stays out.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,6 +31,9 @@ use crate::limits::{QUORUM_BEGINNING_PATIENCE, QUORUM_RETRY_BACKOFF};
 
 /// Fewer have nobody to ask who could know more than the one whom they need anyway.
 const VOTERS_MIN: usize = 3;
+
+/// After this many fetch timeouts, the other voters no longer remember a process that has died.
+const DUPLICATE_PATIENCE: u32 = 3;
 
 #[derive(Debug)]
 pub(super) struct Beginning {
@@ -43,6 +49,14 @@ pub(super) struct Beginning {
     have_nothing: BTreeSet<BrokerId>,
     /// Somebody has records.
     is_old: bool,
+    /// The leader that the last response named. Its own response is waited for.
+    leader: Option<BrokerId>,
+    /// Voters whose last response said that a process with this node's id is running.
+    objecting: BTreeSet<BrokerId>,
+    /// When to report that the id is in use, if voters still object.
+    report_at: Time,
+    /// The leader said that this node is no voter.
+    is_observer: bool,
 }
 
 impl Beginning {
@@ -63,6 +77,10 @@ impl Quorum {
             remember: BTreeSet::new(),
             have_nothing: BTreeSet::new(),
             is_old: false,
+            leader: None,
+            objecting: BTreeSet::new(),
+            report_at: self.now + self.config.fetch_timeout * DUPLICATE_PATIENCE,
+            is_observer: false,
         })
     }
 
@@ -111,6 +129,21 @@ impl Quorum {
         self.reply(ticket, body);
     }
 
+    /// What the leader tells a node with an empty log that asks whether the cluster is new.
+    pub(super) fn refusal_for_empty(&self, vote: VoteRequest) -> Option<Refusal> {
+        let Role::Leader(leader) = &self.role else { return None };
+        if !vote.pre_vote || vote.last_epoch != LeaderEpoch::NONE {
+            return None;
+        }
+        let Some(voter) = self.voters().get(vote.candidate) else {
+            // Two nodes whose configured lists differ must not both believe their own: only a committed record decides.
+            let was_removed = self.voters.is_recorded() && !self.voters.is_changing();
+            return was_removed.then_some(Refusal::InvalidVoter);
+        };
+        let is_running = leader.progress.get(&voter.replica()).is_some_and(|progress| self.was_heard(progress));
+        is_running.then_some(Refusal::DuplicateVoter)
+    }
+
     pub(super) fn answered_while_beginning(&mut self, id: RequestId, from: BrokerId, response: &Response) {
         let Some(beginning) = &mut self.beginning else { return };
         let Some((_, epoch)) = beginning.asked.remove(&id).filter(|(asked, _)| *asked == from) else { return };
@@ -122,6 +155,18 @@ impl Quorum {
         if LeaderEpoch::default() < response.epoch {
             beginning.remember.insert(from);
         }
+        // The leader gives its reasons only to a request of its own epoch.
+        let is_unanswered = response.leader == Some(from) && epoch < response.epoch;
+        if is_unanswered
+            || response.leader == Some(self.config.id)
+            || response.body == Body::Refused(Refusal::DuplicateVoter)
+        {
+            beginning.objecting.insert(from);
+        } else {
+            beginning.objecting.remove(&from);
+        }
+        beginning.leader = response.leader;
+        beginning.is_observer |= response.body == Body::Refused(Refusal::InvalidVoter);
         if beginning.epoch < response.epoch {
             // It could only say that the question was of an earlier epoch.
             beginning.epoch = response.epoch;
@@ -130,14 +175,27 @@ impl Quorum {
     }
 
     pub(super) fn unanswered_while_beginning(&mut self, id: RequestId) {
-        if let Some(beginning) = &mut self.beginning {
-            beginning.asked.remove(&id);
+        if let Some(beginning) = &mut self.beginning
+            && let Some((voter, _)) = beginning.asked.remove(&id)
+        {
+            beginning.objecting.remove(&voter);
         }
     }
 
     fn end_beginning(&mut self) {
         let (majority, others) = (self.voters().majority(), self.voters().len() - 1);
-        let Some(beginning) = &self.beginning else { return };
+        let Some(beginning) = &mut self.beginning else { return };
+        if beginning.is_old && !beginning.objecting.is_empty() {
+            if beginning.report_at <= self.now {
+                model::reached!("a second process with a voter's id stayed out of the quorum");
+                beginning.report_at = self.now + self.config.fetch_timeout * DUPLICATE_PATIENCE;
+                self.perform(Output::IdInUse);
+            }
+            return;
+        }
+        let has_heard_leader = beginning
+            .leader
+            .is_none_or(|leader| beginning.remember.contains(&leader) || beginning.report_at <= self.now);
         let have_nothing = beginning.have_nothing.len();
         let was_patient = beginning.since + self.config.election_timeout * QUORUM_BEGINNING_PATIENCE <= self.now;
         if have_nothing == others || was_patient && !beginning.is_old && majority <= have_nothing + 1 {
@@ -147,7 +205,14 @@ impl Quorum {
                 // Whether it has voted in that epoch nobody can tell: so it does not do so now.
                 self.persist(QuorumState { epoch, voted_for: Some(self.config.id), ..QuorumState::default() });
             }
-        } else if majority <= beginning.remember.len() && beginning.is_old {
+        } else if beginning.is_observer {
+            model::reached!("a listed node with an empty disk learned that it is no voter");
+            let epoch = beginning.epoch;
+            self.beginning = None;
+            self.persist(QuorumState { epoch, lacks_records: true, ..QuorumState::default() });
+            let unattached = Unattached::electing_at(self, self.now);
+            self.become_unattached(unattached);
+        } else if majority <= beginning.remember.len() && beginning.is_old && has_heard_leader {
             model::reached!("a voter came back with an empty disk");
             let epoch = beginning.epoch.next();
             self.beginning = None;

@@ -125,7 +125,7 @@ impl Quorum {
         progress.last_caught_up.is_some_and(|at| self.now <= at + self.config.fetch_timeout)
     }
 
-    fn was_heard(&self, progress: &Progress) -> bool {
+    pub(super) fn was_heard(&self, progress: &Progress) -> bool {
         progress.synced.is_some() && self.now <= progress.last_fetch + self.config.fetch_timeout
     }
 

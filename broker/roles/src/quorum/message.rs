@@ -142,8 +142,12 @@ pub enum Refusal {
     /// The one who asks is in an epoch that is not known here yet.
     UnknownLeaderEpoch,
     NotLeader,
-    /// The one who is asked has another disk than the voter that is meant.
+    /// The responder has another disk than the voter that is meant. From a leader to a node with an empty log: that node is no voter.
     InvalidVoter,
+    /// A node with an empty log uses the id of a voter that is running.
+    DuplicateVoter,
+    /// The leader lacks metadata that the fetching node knows to be committed.
+    OtherHistory,
     InvalidRequest,
     /// The snapshot is gone: a newer one stands for it.
     SnapshotNotFound,

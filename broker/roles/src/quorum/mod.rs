@@ -224,6 +224,8 @@ pub enum Output {
     BeganAnew,
     /// It has.
     VotesAgain,
+    /// This node has an empty disk, and another process has been voting under its id for longer than a dead one would be remembered.
+    IdInUse,
     /// The leader's log lacks what was committed: its disk or a quorum's was lost. Somebody must look at it; nothing was cut.
     CommittedIsMissing {
         leader: BrokerId,
@@ -440,6 +442,8 @@ impl Quorum {
             | Refusal::FencedLeaderEpoch
             | Refusal::UnknownLeaderEpoch
             | Refusal::InvalidVoter
+            | Refusal::DuplicateVoter
+            | Refusal::OtherHistory
             | Refusal::InvalidRequest => {}
         }
         self.vote_answered(id, from, epoch, false);

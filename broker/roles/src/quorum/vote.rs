@@ -16,6 +16,9 @@ impl Quorum {
             return self.reply(ticket, Body::Refused(Refusal::FencedLeaderEpoch));
         }
         self.learn(vote.epoch, None);
+        if let Some(refusal) = self.refusal_for_empty(vote) {
+            return self.reply(ticket, Body::Refused(refusal));
+        }
         let granted = !self.state.lacks_records
             && self.is_not_behind(vote)
             && if vote.pre_vote { self.would_let_stand() } else { self.may_vote_for(vote.candidate) };

@@ -114,6 +114,8 @@ pub struct VoterHistory {
     configured: VoterSet,
     /// What holds below every change that is left.
     committed: VoterSet,
+    /// `committed` is from a record, not from the configuration.
+    is_recorded: bool,
     /// Records of voters that may still be cut, each with its offset.
     changes: Vec<(Offset, VoterSet)>,
 }
@@ -126,8 +128,9 @@ impl VoterHistory {
         changes: Vec<(Offset, VoterSet)>,
     ) -> VoterHistory {
         assert!(!configured.is_empty(), "a quorum has voters");
+        let is_recorded = snapshot.is_some();
         let committed = snapshot.unwrap_or_else(|| configured.clone());
-        VoterHistory { configured, committed, changes }
+        VoterHistory { configured, committed, is_recorded, changes }
     }
 
     /// Who votes now.
@@ -157,6 +160,11 @@ impl VoterHistory {
         self.changes.iter().rev().nth(1).map_or(&self.committed, |(_, voters)| voters)
     }
 
+    /// True if a committed record says who votes.
+    pub(super) fn is_recorded(&self) -> bool {
+        self.is_recorded
+    }
+
     /// True while the last change is not known to be committed.
     pub(super) fn is_changing(&self) -> bool {
         !self.changes.is_empty()
@@ -178,12 +186,13 @@ impl VoterHistory {
     pub(super) fn commit(&mut self, to: Offset) {
         let count = self.changes.partition_point(|(at, _)| *at < to);
         if let Some((_, voters)) = self.changes.drain(..count).next_back() {
-            self.committed = voters;
+            (self.committed, self.is_recorded) = (voters, true);
         }
     }
 
     /// A snapshot is in the place of all that the log had.
     pub(super) fn install(&mut self, snapshot: Option<VoterSet>) {
+        self.is_recorded = snapshot.is_some();
         self.committed = snapshot.unwrap_or_else(|| self.configured.clone());
         self.changes.clear();
     }

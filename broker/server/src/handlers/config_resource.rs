@@ -13,8 +13,8 @@ pub(super) fn resource(kind: i8, name: &str) -> Result<ConfigResource, (i16, Str
         (TOPIC, name) => Ok(ConfigResource::Topic(name.into())),
         (BROKER, "") => Ok(ConfigResource::Broker(None)),
         (BROKER, id) => match id.parse() {
-            Ok(id) => Ok(ConfigResource::Broker(Some(BrokerId(id)))),
-            Err(_) => {
+            Ok(id @ 0..) => Ok(ConfigResource::Broker(Some(BrokerId(id)))),
+            Ok(_) | Err(_) => {
                 let message = format!("\"{id}\" is no broker: give its number, or the empty name for all of them");
                 Err((ErrorCode::InvalidRequest.code(), message))
             }

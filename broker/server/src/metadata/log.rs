@@ -14,9 +14,13 @@ use roles::quorum::VoterSet;
 use storage::{Log, LogConfig, PendingStart, PendingSync, Recovery, StartKept, StorageError, SyncedTo};
 use thiserror::Error;
 
+use super::mark::CommitMark;
 use super::wire::{self, VotersError};
 use crate::config::Config;
 use crate::room::Room;
+
+/// The name of the log's directory.
+pub(crate) const NAME: &str = "__cluster_metadata-0";
 
 /// Bytes that are read at once, for a follower or to apply.
 const READ_BYTES_MAX: usize = 1 << 20;
@@ -48,6 +52,7 @@ pub(super) struct CommittedBatch {
     pub(super) base: Offset,
     pub(super) records: Vec<Record>,
     pub(super) bytes: u64,
+    pub(super) checksum: u32,
     /// Of the last record.
     pub(super) timestamp: Timestamp,
 }
@@ -59,7 +64,7 @@ impl<H: Host> MetadataLog<H> {
         config: &Config,
         room: Arc<Room<H::Disk>>,
     ) -> Result<(MetadataLog<H>, Recovery), StorageError> {
-        let directory = format!("{}/{}-{}", config.metadata_directory(), wire::TOPIC, PartitionId::METADATA.index);
+        let directory = format!("{}/{NAME}", config.metadata_directory());
         let newest = config.metadata_version_max;
         let segment_bytes = config.metadata_segment_bytes;
         let config = LogConfig { segment_bytes, planted: host.planted(), ..LogConfig::default() };
@@ -118,9 +123,10 @@ impl<H: Host> MetadataLog<H> {
         self.append_fetched(&batch)
     }
 
-    /// What the log says of who votes, from `from` on: each record's offset, and the voters.
-    pub(super) fn voters_from(&self, from: Offset) -> Result<Vec<(Offset, VoterSet)>, ReadError> {
-        let mut position = from.max(self.log.start());
+    /// What the log says of who votes, from `from` on: each record's offset, and the voters. It reads, and so verifies, all batches from
+    /// `read_from` on.
+    pub(super) fn voters_from(&self, from: Offset, read_from: Offset) -> Result<Vec<(Offset, VoterSet)>, ReadError> {
+        let mut position = read_from.max(self.log.start());
         let mut changes = Vec::new();
         while position < self.log.end() {
             let bytes = self.log.read(position, self.log.end(), READ_BYTES_MAX)?;
@@ -135,6 +141,19 @@ impl<H: Host> MetadataLog<H> {
             }
         }
         Ok(changes)
+    }
+
+    /// Does this log have the batch of `mark`? `history` is that of its image, and stands for the part that only snapshots have.
+    pub(super) fn contains(&self, mark: CommitMark, history: Option<u64>) -> Result<bool, StorageError> {
+        if self.host.planted().has(Bug::ForeignMetadataAccepted) {
+            return Ok(true);
+        }
+        if mark.is_of_another_history(history) || self.log.end() < mark.end {
+            return Ok(false);
+        }
+        let Some(checksum) = mark.checksum.filter(|_| self.log.start() < mark.end) else { return Ok(true) };
+        let header = BatchHeader::parse(&self.log.read(mark.end.plus(-1), self.log.end(), 1)?)?;
+        Ok((header.end_offset(), header.crc) == (mark.end, checksum))
     }
 
     /// Appends batches as another leader made them.
@@ -273,7 +292,13 @@ impl<H: Host> MetadataLog<H> {
             let values = stored.into_iter().map(|stored| stored.record.value.unwrap_or_default());
             let records = values.map(|value| Record::decode(&value, self.newest)).collect::<Result<Vec<_>, _>>()?;
             let (bytes, timestamp) = (header.size as u64, header.max_timestamp);
-            committed.push(CommittedBatch { base: header.base_offset, records, bytes, timestamp });
+            committed.push(CommittedBatch {
+                base: header.base_offset,
+                records,
+                bytes,
+                checksum: header.crc,
+                timestamp,
+            });
             position += header.size;
         }
         Ok(committed)

@@ -5,9 +5,14 @@
 
 mod active;
 mod applied;
+mod call;
 mod describe;
+mod history;
 mod log;
+mod mark;
 mod peers;
+mod recovery;
+pub(crate) mod repair;
 mod snapshot;
 mod snapshots;
 mod state_file;
@@ -18,22 +23,24 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use host::{Host, Task, spawn, timeout};
-use model::{BrokerId, Endpoint, Event, LeaderEpoch, Offset, PartitionId};
+use model::{BrokerId, Endpoint, Event, LeaderEpoch};
 use protocol::messages::{
     BeginQuorumEpochResponse, DescribeQuorumRequest, DescribeQuorumResponse, EndQuorumEpochResponse, FetchRequest,
     FetchResponse, FetchSnapshotResponse, StrBytes, VoteResponse, string,
 };
 use protocol::{ErrorCode, Request, Response};
 use roles::controller::{Command, Image, LeaderImbalance, Refusal, Reply, Settings};
-use roles::quorum::{self, ChangeRefusal, Positions, Quorum, Recovered, VoterChange, VoterHistory, VoterSet};
-use storage::StorageError;
-use thiserror::Error;
+use roles::quorum::{self, ChangeRefusal, Positions, Quorum, Recovered, VoterChange, VoterSet};
 use tokio::sync::{mpsc, oneshot, watch};
 
-use self::log::{MetadataLog, ReadError};
+use self::call::{Call, Leadership};
+use self::history::History;
+pub(crate) use self::log::NAME as LOG_NAME;
+pub(crate) use self::mark::CommitMark;
 use self::peers::Peers;
-use self::snapshots::Snapshots;
-use self::task::{Call, Leadership, MetadataTask, Parts};
+pub(crate) use self::recovery::OpenError;
+use self::recovery::{Found, Stored};
+use self::task::{MetadataTask, Parts};
 use self::wire::Answered;
 pub(crate) use self::wire::LISTENER;
 use crate::Failure;
@@ -55,32 +62,11 @@ pub(crate) enum SubmitError {
     InDoubt,
 }
 
-/// Why a node cannot take part in the metadata.
-#[derive(Debug, Error)]
-pub(crate) enum OpenError {
-    #[error(transparent)]
-    Storage(#[from] StorageError),
-    #[error(transparent)]
-    Read(#[from] ReadError),
-    #[error("the quorum's state in {path} cannot be read: {source}")]
-    State { path: String, source: std::io::Error },
-    #[error(
-        "the quorum's state in {path} is damaged ({reason}): this node cannot know how it voted; if the other controllers are well, \
-         empty this one's data directory and start it again"
-    )]
-    StateDamaged { path: String, reason: String },
-    #[error(
-        "the metadata log in {directory} begins at {start}, and no whole snapshot stands for what lies below: if the other controllers are \
-         well, empty this one's data directory and start it again"
-    )]
-    SnapshotMissing { directory: String, start: Offset },
-    #[error("this release is too old for its snapshot of the metadata: {0}")]
-    SnapshotTooNew(String),
-}
-
 pub(crate) struct Metadata<H: Host> {
     host: H,
+    node_id: BrokerId,
     cluster_id: StrBytes,
+    marks: watch::Receiver<CommitMark>,
     voters: watch::Receiver<VoterSet>,
     request_timeout: Duration,
     calls: mpsc::Sender<Call>,
@@ -95,7 +81,9 @@ impl<H: Host> Clone for Metadata<H> {
     fn clone(&self) -> Self {
         Metadata {
             host: self.host.clone(),
+            node_id: self.node_id,
             cluster_id: self.cluster_id.clone(),
+            marks: self.marks.clone(),
             voters: self.voters.clone(),
             request_timeout: self.request_timeout,
             calls: self.calls.clone(),
@@ -112,6 +100,17 @@ impl<H: Host> Metadata<H> {
     /// Committed metadata, applied in order.
     pub(crate) fn images(&self) -> watch::Receiver<Arc<Image>> {
         self.images.clone()
+    }
+
+    /// The last batch that this node knows to be committed.
+    pub(crate) fn mark(&self) -> CommitMark {
+        *self.marks.borrow()
+    }
+
+    /// Does this node's metadata continue the one in which `mark` was taken?
+    pub(crate) async fn contains(&self, mark: CommitMark) -> bool {
+        let (answer, answered) = oneshot::channel();
+        self.calls.send(Call::Contains { mark, answer }).await.is_ok() && answered.await.unwrap_or(false)
     }
 
     /// Turns to a reason when this node's metadata cannot go on: its disk failed, or its log cannot be understood.
@@ -179,37 +178,51 @@ impl<H: Host> Metadata<H> {
     /// Answers Vote, BeginQuorumEpoch, EndQuorumEpoch, FetchSnapshot and Fetch of the metadata log (a long poll). None if this node is ending,
     /// or the request is another.
     pub(crate) async fn handle(&self, version: i16, request: Request) -> Option<Response> {
+        // After a change of addresses, a request may reach another node than its sender meant. It must not get that voter's vote.
+        let is_for_another = |voter: i32| 0 <= voter && voter != self.node_id.0;
+        let wrong_node = ErrorCode::InvalidVoterKey.code();
+        let (cluster_id, asked, leader_at, mark) = match &request {
+            Request::Vote(vote) if is_for_another(vote.voter_id.0) => {
+                return Some(Response::Vote(VoteResponse::default().with_error_code(wrong_node)));
+            }
+            Request::BeginQuorumEpoch(begin) if is_for_another(begin.voter_id.0) => {
+                return Some(Response::BeginQuorumEpoch(
+                    BeginQuorumEpochResponse::default().with_error_code(wrong_node),
+                ));
+            }
+            Request::Vote(vote) => (&vote.cluster_id, wire::vote_asked(vote), None, None),
+            Request::BeginQuorumEpoch(begin) => {
+                (&begin.cluster_id, wire::begin_asked(begin), wire::begins_at(begin), None)
+            }
+            Request::EndQuorumEpoch(end) => (&end.cluster_id, wire::end_asked(end), None, None),
+            Request::Fetch(fetch) => {
+                (&fetch.cluster_id, wire::fetch_asked(version, fetch), None, Some(CommitMark::attached_to(fetch)))
+            }
+            Request::FetchSnapshot(fetch) => (&fetch.cluster_id, wire::fetch_snapshot_asked(fetch), None, None),
+            _ => return None,
+        };
+        let answered = self.ask(cluster_id.as_ref(), asked, leader_at, mark.unwrap_or_default()).await?;
         Some(match request {
-            Request::Vote(vote) => {
-                Response::Vote(match self.ask(vote.cluster_id.as_ref(), wire::vote_asked(&vote), None).await? {
-                    Ok(answered) => wire::vote_response(&answered, version),
-                    Err(code) => VoteResponse::default().with_error_code(code),
-                })
-            }
-            Request::BeginQuorumEpoch(begin) => Response::BeginQuorumEpoch(
-                match self.ask(begin.cluster_id.as_ref(), wire::begin_asked(&begin), wire::begins_at(&begin)).await? {
-                    Ok(response) => wire::begin_response(&response),
-                    Err(code) => BeginQuorumEpochResponse::default().with_error_code(code),
-                },
-            ),
-            Request::EndQuorumEpoch(end) => {
-                Response::EndQuorumEpoch(match self.ask(end.cluster_id.as_ref(), wire::end_asked(&end), None).await? {
-                    Ok(response) => wire::end_response(&response),
-                    Err(code) => EndQuorumEpochResponse::default().with_error_code(code),
-                })
-            }
-            Request::Fetch(fetch) => Response::Fetch(
-                match self.ask(fetch.cluster_id.as_ref(), wire::fetch_asked(version, &fetch), None).await? {
-                    Ok(answered) => wire::fetch_response(answered, version),
-                    Err(code) => FetchResponse::default().with_error_code(code),
-                },
-            ),
-            Request::FetchSnapshot(fetch) => Response::FetchSnapshot(
-                match self.ask(fetch.cluster_id.as_ref(), wire::fetch_snapshot_asked(&fetch), None).await? {
-                    Ok(response) => wire::fetch_snapshot_response(response),
-                    Err(code) => FetchSnapshotResponse::default().with_error_code(code),
-                },
-            ),
+            Request::Vote(_) => Response::Vote(match answered {
+                Ok(answered) => wire::vote_response(&answered, version),
+                Err(code) => VoteResponse::default().with_error_code(code),
+            }),
+            Request::BeginQuorumEpoch(_) => Response::BeginQuorumEpoch(match answered {
+                Ok(answered) => wire::begin_response(&answered),
+                Err(code) => BeginQuorumEpochResponse::default().with_error_code(code),
+            }),
+            Request::EndQuorumEpoch(_) => Response::EndQuorumEpoch(match answered {
+                Ok(answered) => wire::end_response(&answered),
+                Err(code) => EndQuorumEpochResponse::default().with_error_code(code),
+            }),
+            Request::Fetch(_) => Response::Fetch(match answered {
+                Ok(answered) => wire::fetch_response(answered, version),
+                Err(code) => FetchResponse::default().with_error_code(code),
+            }),
+            Request::FetchSnapshot(_) => Response::FetchSnapshot(match answered {
+                Ok(answered) => wire::fetch_snapshot_response(answered),
+                Err(code) => FetchSnapshotResponse::default().with_error_code(code),
+            }),
             _ => return None,
         })
     }
@@ -244,6 +257,7 @@ impl<H: Host> Metadata<H> {
         cluster_id: Option<&StrBytes>,
         request: Option<quorum::Request>,
         leader_at: Option<Endpoint>,
+        mark: CommitMark,
     ) -> Option<Result<Answered, i16>> {
         if cluster_id.is_some_and(|asked| *asked != self.cluster_id) {
             return Some(Err(ErrorCode::InconsistentClusterId.code()));
@@ -252,7 +266,7 @@ impl<H: Host> Metadata<H> {
             return Some(Err(ErrorCode::InvalidRequest.code()));
         };
         let (answer, answered) = oneshot::channel();
-        self.calls.send(Call::Ask { request, leader_at, answer }).await.ok()?;
+        self.calls.send(Call::Ask { request, leader_at, mark, answer }).await.ok()?;
         answered.await.ok().map(Ok)
     }
 
@@ -279,29 +293,19 @@ pub(crate) async fn open<H: Host>(
     host: &H,
 ) -> Result<Metadata<H>, OpenError> {
     let room = Arc::new(Room::new(host.disk(), config.metadata_directory(), config.reserve_bytes_max));
-    let (mut log, recovery) = MetadataLog::open(host, config, room.clone()).await?;
-    let (snapshots, loaded) = Snapshots::open(config, host, &mut log).await?;
+    let Found { stored, state, voters, checkpoint } = recovery::find(config, host, &room).await?;
+    let Stored { log, recovery, snapshots, snapshot, .. } = stored;
     log.witness_recovered(recovery);
     let mut image = Image::default();
-    if let Some(content) = loaded {
+    if let Some(content) = snapshot {
         applied::replace(host, &mut image, content.image);
     }
+    let history = History::new(host, config, checkpoint, &log);
+    let marks = history.marks();
     let state_path = state_file::path(config.metadata_directory());
-    let state = state_file::read(host.disk(), &state_path)?;
-    let configured = VoterSet::new(config.voters.iter().map(|voter| quorum::Voter {
-        id: voter.id,
-        directory: None,
-        endpoint: voter.endpoint.clone(),
-    }));
-    let changes = log.voters_from(snapshots.newest_end()).inspect_err(|_| {
-        host.witness(Event::StorageFailed { partition: PartitionId::METADATA });
-    })?;
-    let told = image.voters.as_deref().cloned();
-    let recovered = Recovered {
-        state,
-        log: Positions::recovered(log.start(), log.end(), log.epochs(), snapshots.ids()),
-        voters: VoterHistory::recovered(configured.clone(), told, changes),
-    };
+    let configured = recovery::configured_voters(config);
+    let positions = Positions::recovered(log.start(), log.end(), log.epochs(), snapshots.ids());
+    let recovered = Recovered { state, log: positions, voters };
     let quorum_config = quorum::Config {
         id: config.node_id,
         directory: directories.metadata_id,
@@ -324,7 +328,8 @@ pub(crate) async fn open<H: Host>(
     // No request of the quorum is worth more than a follower's whole patience.
     let patience = config.quorum_fetch_timeout.min(config.request_timeout);
     let newest = config.metadata_version_max;
-    let (mut peers, answers) = Peers::new(host, config.node_id, newest, cluster_id.clone(), patience);
+    let (mut peers, answers) =
+        Peers::new(host, config.node_id, newest, cluster_id.clone(), configured.clone(), patience);
     peers.speak(image.metadata_version(), quorum.voters());
     for voter in configured.iter().chain(quorum.voters().iter()) {
         peers.reach(voter.id, &voter.endpoint);
@@ -333,7 +338,7 @@ pub(crate) async fn open<H: Host>(
     let (voters, voters_seen) = watch::channel(quorum.voters().clone());
     let (images, images_seen) = watch::channel(Arc::new(image.clone()));
     let leader = quorum.leader();
-    let leader_at = leader.and_then(|leader| peers.endpoint(leader).cloned());
+    let leader_at = leader.and_then(|leader| peers.endpoint(leader));
     let (leadership, leadership_seen) = watch::channel(Leadership { leader, leader_at, epoch: quorum.epoch() });
     let (failed, failed_seen) = watch::channel(None);
     let (calls, called) = mpsc::channel(CALLS_MAX);
@@ -359,6 +364,7 @@ pub(crate) async fn open<H: Host>(
         quorum,
         log,
         snapshots,
+        history,
         image,
         peers,
         own,
@@ -369,7 +375,9 @@ pub(crate) async fn open<H: Host>(
     });
     Ok(Metadata {
         host: host.clone(),
+        node_id: config.node_id,
         cluster_id,
+        marks,
         voters: voters_seen,
         request_timeout: config.request_timeout,
         calls,

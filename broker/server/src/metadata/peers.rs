@@ -2,18 +2,21 @@
 //!
 //! A newer request to the same peer takes the place of the one under way: whatever that one was about has been overtaken (a fetch by
 //! an election, a pre-vote by a vote), and a peer that cannot be reached must not make the news wait behind it.
+//!
+//! If the configuration has another address for a peer than the log, nothing says which is newer: the task tries them in turn.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use client::{CallError, Channel};
 use host::{Host, Task, buggify, spawn};
-use model::{BrokerId, Endpoint, MetadataVersion};
+use model::{BrokerId, Bug, Endpoint, MetadataVersion};
 use protocol::messages::StrBytes;
 use roles::controller::RecordError;
 use roles::quorum::{Request, RequestId, VoterSet};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 
+use super::mark::CommitMark;
 use super::wire::{self, Answered, PeerRequest, VotersError, WireError};
 
 /// Requests that wait for a peer's task to look at them; it does so whenever it runs.
@@ -47,6 +50,7 @@ pub(super) struct Peers<H: Host> {
     /// What all of them know.
     level: MetadataVersion,
     cluster_id: StrBytes,
+    configured: VoterSet,
     timeout: Duration,
     answers: mpsc::Sender<Answer>,
     reached: BTreeMap<BrokerId, Reached>,
@@ -61,6 +65,8 @@ struct Question {
 /// A peer's task, which ends with this.
 struct Reached {
     endpoint: Endpoint,
+    /// Where it last responded: there, or at its configured address.
+    responds_at: watch::Receiver<Endpoint>,
     queue: mpsc::Sender<Question>,
     _task: Task,
 }
@@ -72,12 +78,22 @@ impl<H: Host> Peers<H> {
         id: BrokerId,
         newest: MetadataVersion,
         cluster_id: StrBytes,
+        configured: VoterSet,
         timeout: Duration,
     ) -> (Peers<H>, mpsc::Receiver<Answer>) {
         let (answers, received) = mpsc::channel(QUEUE_LENGTH_MAX);
         let level = MetadataVersion::OLDEST;
-        let peers =
-            Peers { host: host.clone(), id, newest, level, cluster_id, timeout, answers, reached: BTreeMap::new() };
+        let peers = Peers {
+            host: host.clone(),
+            id,
+            newest,
+            level,
+            cluster_id,
+            configured,
+            timeout,
+            answers,
+            reached: BTreeMap::new(),
+        };
         (peers, received)
     }
 
@@ -93,14 +109,20 @@ impl<H: Host> Peers<H> {
 
     /// This peer listens there from now on. What was asked of it elsewhere has no answer.
     pub(super) fn reach(&mut self, id: BrokerId, endpoint: &Endpoint) {
-        if id == self.id || self.endpoint(id) == Some(endpoint) {
+        let is_known = |reached: &Reached| reached.endpoint == *endpoint || *reached.responds_at.borrow() == *endpoint;
+        if id == self.id || self.reached.get(&id).is_some_and(is_known) {
             return;
         }
+        let configured = self.configured.get(id).map(|voter| voter.endpoint.clone());
+        let other =
+            configured.filter(|other| other != endpoint && !self.host.planted().has(Bug::VotersOnlyAtOldAddresses));
+        let (responded, responds_at) = watch::channel(endpoint.clone());
         let (sender, queue) = mpsc::channel(QUEUE_LENGTH_MAX);
         let peer = Peer {
             host: self.host.clone(),
             id,
-            endpoint: endpoint.clone(),
+            endpoints: std::iter::once(endpoint.clone()).chain(other).collect(),
+            responded,
             client_id: format!("quorum-{}", self.id),
             newest: self.newest,
             timeout: self.timeout,
@@ -108,7 +130,7 @@ impl<H: Host> Peers<H> {
             answers: self.answers.clone(),
         };
         let task = spawn(&self.host, peer.run(queue));
-        self.reached.insert(id, Reached { endpoint: endpoint.clone(), queue: sender, _task: task });
+        self.reached.insert(id, Reached { endpoint: endpoint.clone(), responds_at, queue: sender, _task: task });
     }
 
     /// Forgets whoever is not to be kept.
@@ -117,14 +139,24 @@ impl<H: Host> Peers<H> {
     }
 
     /// Where a peer listens.
-    pub(super) fn endpoint(&self, id: BrokerId) -> Option<&Endpoint> {
-        self.reached.get(&id).map(|reached| &reached.endpoint)
+    pub(super) fn endpoint(&self, id: BrokerId) -> Option<Endpoint> {
+        self.reached.get(&id).map(|reached| reached.responds_at.borrow().clone())
     }
 
     /// False if the request cannot be sent at all; else an [`Answer`] will come. `leader_at`: see [`wire::request`].
-    pub(super) fn send(&self, id: RequestId, to: BrokerId, request: Request, leader_at: Option<&Endpoint>) -> bool {
+    pub(super) fn send(
+        &self,
+        id: RequestId,
+        to: BrokerId,
+        request: Request,
+        leader_at: Option<&Endpoint>,
+        mark: CommitMark,
+    ) -> bool {
         let level = self.level;
-        let request = wire::request(&self.cluster_id, level, to, request, leader_at);
+        let mut request = wire::request(&self.cluster_id, level, to, request, leader_at);
+        if let PeerRequest::Fetch(fetch) = &mut request {
+            mark.attach_to(fetch);
+        }
         let question = Question { id, level, request };
         self.reached.get(&to).is_some_and(|reached| reached.queue.try_send(question).is_ok())
     }
@@ -133,7 +165,9 @@ impl<H: Host> Peers<H> {
 struct Peer<H: Host> {
     host: H,
     id: BrokerId,
-    endpoint: Endpoint,
+    /// The next connection goes to the first one.
+    endpoints: Vec<Endpoint>,
+    responded: watch::Sender<Endpoint>,
     client_id: String,
     newest: MetadataVersion,
     timeout: Duration,
@@ -169,15 +203,19 @@ impl<H: Host> Peer<H> {
     async fn call(&mut self, level: MetadataVersion, request: PeerRequest) -> Told {
         // Taken out, so that a call that is overtaken leaves no channel with an answer still to come.
         let open = self.channel.take().and_then(|mut channel| channel.is_open().then_some(channel));
+        // Until this one has responded, the next call is for the other address: this call may be overtaken while it connects.
+        let endpoint = self.endpoints[0].clone();
+        self.endpoints.rotate_left(1);
         let channel = match open {
             Some(channel) => Ok(channel),
-            None => Channel::connect(&self.host, &self.endpoint, &self.client_id, self.timeout).await,
+            None => Channel::connect(&self.host, &endpoint, &self.client_id, self.timeout).await,
         };
         let mut channel = match channel {
             Ok(channel) => channel,
             Err(error) => {
                 tracing::debug!(peer = %self.id, %error, "cannot reach a voter");
-                return if matches!(error, CallError::Refused(_)) { Told::Refused } else { Told::Nothing };
+                let is_gone = matches!(error, CallError::Refused(_)) && *self.responded.borrow() == endpoint;
+                return if is_gone { Told::Refused } else { Told::Nothing };
             }
         };
         let (timeout, newest) = (self.timeout, self.newest);
@@ -203,12 +241,13 @@ impl<H: Host> Peer<H> {
         match answer {
             Ok(Ok(response)) => {
                 self.channel = Some(channel);
+                self.endpoints.rotate_right(1);
+                self.responded.send_replace(endpoint);
                 Told::Answer(response)
             }
             Ok(Err(WireError::Voters(VotersError::Record(record)))) => Told::TooNew(record),
             Ok(Err(error)) => {
-                self.channel = Some(channel);
-                tracing::warn!(peer = %self.id, %error, "a voter's answer is of no use");
+                tracing::warn!(peer = %self.id, %endpoint, %error, "cannot use a voter's response");
                 Told::Nothing
             }
             Err(error) => {

@@ -17,15 +17,17 @@ use host::{Host, buggify};
 use model::{BrokerId, Bug, Endpoint, Event, LeaderEpoch, MetadataVersion, Offset, PartitionId, SnapshotId, Time};
 use roles::controller::{Command, FeatureLevel, Image, Record, Settings};
 use roles::quorum::{
-    Body, ChangeRefusal, Description, Input, Output, Quorum, QuorumState, Request, RequestId, Response, Standing,
-    Ticket, VoterChange, VoterSet,
+    Body, ChangeRefusal, Input, Output, Quorum, QuorumState, Refusal, Request, RequestId, Response, Standing, Ticket,
+    VoterSet,
 };
 use storage::{StorageError, SyncedTo};
-use thiserror::Error;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::active::{self, Active, Submitter};
+use super::call::{Call, Leadership, TaskFailure};
+use super::history::History;
 use super::log::{MetadataLog, ReadError};
+use super::mark::CommitMark;
 use super::peers::{Answer, Peers, Told};
 use super::snapshots::{Done, Snapshots};
 use super::wire::Answered;
@@ -37,64 +39,6 @@ const IDLE_MAX: Duration = Duration::from_secs(3600);
 
 /// How long to wait for room on a full disk before the next attempt.
 const ROOM_BACKOFF: Duration = Duration::from_millis(100);
-
-/// What the rest of the node asks of the task.
-pub(super) enum Call {
-    Ask {
-        request: Request,
-        /// Where the leader listens that asks, if it says so.
-        leader_at: Option<Endpoint>,
-        answer: oneshot::Sender<Answered>,
-    },
-    Describe {
-        answer: oneshot::Sender<Option<(Description, Time)>>,
-    },
-    Submit {
-        command: Command,
-        submitter: Submitter,
-    },
-    /// Answered when it is committed, or will not be for a reason.
-    ChangeVoters {
-        change: VoterChange,
-        answer: oneshot::Sender<Result<(), ChangeRefusal>>,
-    },
-    /// Answered when the other voters have heard, or cannot.
-    Resign {
-        done: oneshot::Sender<()>,
-    },
-    Close {
-        done: oneshot::Sender<()>,
-    },
-}
-
-/// Who leads the quorum, as far as this node knows.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Leadership {
-    pub(crate) leader: Option<BrokerId>,
-    /// Where it listens, as far as this node knows.
-    pub(crate) leader_at: Option<Endpoint>,
-    pub(crate) epoch: LeaderEpoch,
-}
-
-/// Why the task ended: the node cannot go on.
-#[derive(Debug, Error)]
-pub(super) enum TaskFailure {
-    #[error(transparent)]
-    Storage(#[from] StorageError),
-    #[error("the quorum's state cannot be written: {0}")]
-    State(#[from] io::Error),
-    #[error("the metadata log cannot be applied: {0}")]
-    Read(#[from] ReadError),
-    #[error("the metadata leader's snapshot cannot be read: {0}")]
-    SnapshotTooNew(String),
-}
-
-impl TaskFailure {
-    /// The metadata is whole, and says what this release does not know.
-    fn is_of_a_newer_release(&self) -> bool {
-        matches!(self, TaskFailure::Read(ReadError::Record(_)) | TaskFailure::SnapshotTooNew(_))
-    }
-}
 
 type Doing<T> = Option<Pin<Box<dyn Future<Output = T> + Send>>>;
 /// Something that is done to the log's directory.
@@ -121,6 +65,8 @@ pub(super) struct MetadataTask<H: Host> {
     changing: BTreeMap<Ticket, oneshot::Sender<Result<(), ChangeRefusal>>>,
     next_ticket: u64,
     snapshots: Snapshots<H>,
+    history: History<H>,
+    checkpointing: Doing<()>,
     syncing: Doing<Result<SyncedTo, StorageError>>,
     /// What is done to the snapshots, one thing at a time.
     snapshotting: Doing<Result<Done, StorageError>>,
@@ -150,6 +96,7 @@ pub(super) struct Parts<H: Host> {
     pub(super) quorum: Quorum,
     pub(super) log: MetadataLog<H>,
     pub(super) snapshots: Snapshots<H>,
+    pub(super) history: History<H>,
     pub(super) image: Image,
     pub(super) peers: Peers<H>,
     pub(super) own: Endpoint,
@@ -170,6 +117,8 @@ impl<H: Host> MetadataTask<H> {
             log: parts.log,
             image: parts.image,
             snapshots: parts.snapshots,
+            history: parts.history,
+            checkpointing: None,
             active: None,
             peers: parts.peers,
             own: parts.own,
@@ -200,10 +149,13 @@ impl<H: Host> MetadataTask<H> {
         failed: watch::Sender<Option<Failure>>,
     ) {
         if let Err(failure) = self.serve(calls, answers).await {
-            tracing::error!(%failure, "metadata stops");
+            tracing::error!(%failure, "the metadata task failed; shutting down");
             let failure = if failure.is_of_a_newer_release() {
                 model::reached!("a node stopped at metadata that it does not know");
                 Failure::Release(failure.to_string())
+            } else if matches!(failure, TaskFailure::OtherHistory(_)) {
+                model::reached!("a node stopped rather than give up committed metadata");
+                Failure::Refused(failure.to_string())
             } else {
                 self.host.witness(Event::StorageFailed { partition: PartitionId::METADATA });
                 Failure::Disk(failure.to_string())
@@ -225,6 +177,7 @@ impl<H: Host> MetadataTask<H> {
                 done = finished(&mut self.syncing) => self.synced(done?)?,
                 done = finished(&mut self.persisting) => self.persisted(done?)?,
                 done = finished(&mut self.snapshotting) => self.snapshotted(done?)?,
+                () = finished(&mut self.checkpointing) => self.checkpointing = None,
                 Some(answer) = answers.recv() => self.answered(answer)?,
                 call = calls.recv() => match call {
                     Some(call) => self.called(call)?,
@@ -241,6 +194,9 @@ impl<H: Host> MetadataTask<H> {
         (self.syncing, self.persisting, self.snapshotting) = (None, None, None);
         let done = self.log.begin_close().run().await?;
         self.log.finish_sync(done);
+        if self.checkpointing.take().is_some() || self.history.deadline().is_some() {
+            self.history.write().await;
+        }
         if let Some(done) = self.closing.take() {
             // Whoever asked may be gone.
             let _ = done.send(());
@@ -252,7 +208,13 @@ impl<H: Host> MetadataTask<H> {
         let sessions = self.active.as_ref().and_then(Active::deadline);
         let snapshot = self.snapshots.deadline().filter(|_| self.snapshotting.is_none());
         let latest = self.host.now() + IDLE_MAX;
-        [sessions, snapshot].into_iter().flatten().chain([self.quorum.deadline(), latest]).min().unwrap_or(latest)
+        let checkpoint = self.history.deadline().filter(|_| self.checkpointing.is_none());
+        [sessions, snapshot, checkpoint]
+            .into_iter()
+            .flatten()
+            .chain([self.quorum.deadline(), latest])
+            .min()
+            .unwrap_or(latest)
     }
 
     fn synced(&mut self, done: SyncedTo) -> Result<(), TaskFailure> {
@@ -291,6 +253,7 @@ impl<H: Host> MetadataTask<H> {
                 self.log.finish_anew(start)?;
                 self.snapshots.installed(kept, &content, checksum);
                 applied::replace(&self.host, &mut self.image, content.image);
+                self.history.installed(&self.image, self.quorum.epoch());
                 self.peers.speak(self.image.metadata_version(), &self.voters.borrow());
                 self.images.send_replace(Arc::new(self.image.clone()));
                 let voters = self.image.voters.as_deref().cloned();
@@ -304,8 +267,12 @@ impl<H: Host> MetadataTask<H> {
     fn answered(&mut self, Answer { id, from, told }: Answer) -> Result<(), TaskFailure> {
         self.has_heard_resignation(id);
         match told {
+            Told::Answer(answered) if answered.response.body == Body::Refused(Refusal::OtherHistory) => {
+                Err(self.other_history())
+            }
             Told::Answer(Answered { response, leader_at }) => {
                 self.learn_of(response.leader, leader_at);
+                self.tell_where_the_leader_is();
                 self.step(Input::Answered { id, from, response })
             }
             Told::Nothing => self.step(Input::Failed { id }),
@@ -317,15 +284,25 @@ impl<H: Host> MetadataTask<H> {
 
     fn called(&mut self, call: Call) -> Result<(), TaskFailure> {
         match call {
-            Call::Ask { request, leader_at, answer } => {
+            Call::Ask { request, leader_at, mark, answer } => {
                 let ticket = self.next_ticket();
                 self.replies.insert(ticket, answer);
+                if self.leads_without(mark)? {
+                    let body = Body::Refused(Refusal::OtherHistory);
+                    self.reply(ticket, Response { epoch: self.quorum.epoch(), leader: Some(self.node_id), body });
+                    return Ok(());
+                }
                 if let Request::BeginEpoch(begin) = &request
                     && self.quorum.epoch() <= begin.epoch
                 {
                     self.learn_of(Some(begin.leader), leader_at);
                 }
                 self.step(Input::Request { ticket, request })
+            }
+            Call::Contains { mark, answer } => {
+                // The caller may be gone.
+                let _ = answer.send(self.contains(mark)?);
+                Ok(())
             }
             Call::Describe { answer } => {
                 let now = self.host.now();
@@ -357,6 +334,28 @@ impl<H: Host> MetadataTask<H> {
                 Ok(())
             }
         }
+    }
+
+    fn contains(&self, mark: CommitMark) -> Result<bool, StorageError> {
+        self.log.contains(mark, self.image.history())
+    }
+
+    /// Does this node lead without a committed batch that a leader of its epoch must have?
+    fn leads_without(&self, mark: CommitMark) -> Result<bool, StorageError> {
+        let own = self.history.mark();
+        if !self.quorum.is_leader() || (mark.end, mark.checksum) == (own.end, own.checksum) {
+            return Ok(false);
+        }
+        let must_have_it = mark.epoch <= self.quorum.epoch() || mark.is_of_another_history(self.image.history());
+        Ok(must_have_it && !self.contains(mark)?)
+    }
+
+    fn check_own_mark(&self) -> Result<(), TaskFailure> {
+        if self.contains(self.history.mark())? { Ok(()) } else { Err(self.other_history()) }
+    }
+
+    fn other_history(&self) -> TaskFailure {
+        TaskFailure::OtherHistory(self.history.mark().end)
     }
 
     /// Can metadata of the cluster's level tell who votes? Whoever does not lead asks nobody.
@@ -402,7 +401,7 @@ impl<H: Host> MetadataTask<H> {
     }
 
     fn endpoint(&self, id: BrokerId) -> Option<Endpoint> {
-        if id == self.node_id { Some(self.own.clone()) } else { self.peers.endpoint(id).cloned() }
+        if id == self.node_id { Some(self.own.clone()) } else { self.peers.endpoint(id) }
     }
 
     fn tick(&mut self) -> Result<(), TaskFailure> {
@@ -455,6 +454,11 @@ impl<H: Host> MetadataTask<H> {
         }
         assert!(self.quorum.log_end() == self.log.end(), "the quorum counts what the log has");
         self.settle();
+        // All of the log is committed, and the first record of this leader's epoch with it: nobody else decides now.
+        if self.active.is_none() && self.quorum.is_leader() && self.image.end == self.log.end() {
+            self.active = Some(Active::new(self.settings.clone(), self.image.clone(), self.host.now()));
+            self.submit(&Command::TakeOver(self.history.take_over()), None)?;
+        }
         Ok(())
     }
 
@@ -471,7 +475,7 @@ impl<H: Host> MetadataTask<H> {
                 let is_resignation = matches!(request, Request::EndEpoch(_));
                 let leads = matches!(request, Request::BeginEpoch(_)).then_some(self.node_id);
                 let leader_at = self.where_to_find(leads);
-                if !self.peers.send(id, to, request, leader_at.as_ref()) {
+                if !self.peers.send(id, to, request, leader_at.as_ref(), self.history.mark()) {
                     inputs.push_back(Input::Failed { id });
                 } else if let Some((_, unheard)) = self.resigning.as_mut().filter(|_| is_resignation) {
                     unheard.insert(id);
@@ -490,7 +494,10 @@ impl<H: Host> MetadataTask<H> {
                 let body = Body::Records { high_watermark, spans: Vec::new(), records };
                 self.reply(ticket, Response { epoch, leader: Some(self.node_id), body });
             }
-            Output::AppendLeaderChange { epoch } => self.log.append(epoch, &[self.first_of_epoch()])?,
+            Output::AppendLeaderChange { epoch } => {
+                self.check_own_mark()?;
+                self.log.append(epoch, &[self.first_of_epoch()])?;
+            }
             Output::AppendVoters { epoch, voters } => {
                 if let Some(active) = &mut self.active {
                     active.take_voters(&voters);
@@ -506,6 +513,11 @@ impl<H: Host> MetadataTask<H> {
             }
             Output::AppendFetched { records } => self.log.append_fetched(&records)?,
             Output::Truncate { to } => {
+                // A leader of an earlier release does not look at marks.
+                let mark = self.history.mark();
+                if to < mark.end && self.contains(mark)? && !self.host.planted().has(Bug::ForeignMetadataAccepted) {
+                    return Err(self.other_history());
+                }
                 self.log.truncate(to)?;
                 inputs.push_back(Input::Truncated { end: self.log.end() });
             }
@@ -520,12 +532,11 @@ impl<H: Host> MetadataTask<H> {
                  stop this node, mount it and start it again"
             ),
             Output::VotesAgain => tracing::info!("this voter has caught up with the metadata: it votes again"),
-            Output::CommittedIsMissing { leader, leader_end, high_watermark } => {
-                tracing::error!(
-                    %leader, %leader_end, %high_watermark,
-                    "the metadata leader lacks committed records: a majority of controllers must have lost its disks"
-                );
-            }
+            Output::IdInUse => tracing::error!(
+                node = %self.node_id,
+                "another process is voting with this node.id: give this node an id of its own, or stop the other process"
+            ),
+            Output::CommittedIsMissing { high_watermark, .. } => return Err(TaskFailure::OtherHistory(high_watermark)),
         }
         Ok(())
     }
@@ -563,9 +574,15 @@ impl<H: Host> MetadataTask<H> {
     /// Brings what is committed below `to` into the image, and to everybody.
     fn apply(&mut self, to: Offset) -> Result<(), TaskFailure> {
         let level = self.image.metadata_version();
+        // A mark from before this start is checked when the log is committed up to it.
+        let mark = self.history.mark();
+        if self.image.end < mark.end && mark.end <= to {
+            self.check_own_mark()?;
+        }
         while self.image.end < to {
             for batch in self.log.read_committed(self.image.end, to)? {
                 applied::apply(&self.host, &mut self.image, &batch);
+                self.history.applied(&batch, &self.image, self.quorum.epoch());
                 self.snapshots.applied(batch.bytes, batch.timestamp);
             }
         }
@@ -604,7 +621,7 @@ impl<H: Host> MetadataTask<H> {
         self.leadership.send_replace(Leadership { leader, leader_at, epoch });
     }
 
-    /// What may begin after a step: writing, syncing, controlling.
+    /// What may begin after a step: writing and syncing.
     fn settle(&mut self) {
         if self.persisting.is_none()
             && let Some((version, state)) = self.to_persist.take()
@@ -619,9 +636,8 @@ impl<H: Host> MetadataTask<H> {
         if self.snapshotting.is_none() {
             self.snapshotting = self.next_of_snapshots();
         }
-        // All of the log is committed, and the first record of this leader's epoch with it: nobody else decides now.
-        if self.active.is_none() && self.quorum.is_leader() && self.image.end == self.log.end() {
-            self.active = Some(Active::new(self.settings.clone(), self.image.clone(), self.host.now()));
+        if self.checkpointing.is_none() && self.history.deadline().is_some_and(|due| due <= self.host.now()) {
+            self.checkpointing = Some(Box::pin(self.history.write()));
         }
     }
 

@@ -84,6 +84,7 @@ fn health<H: Host>(node: &Node<H>) -> Result<(), String> {
     match &*node.failed.borrow() {
         Some(Failure::Disk(failure)) => Err(format!("a disk failed: {failure}")),
         Some(Failure::Release(failure)) => Err(failure.clone()),
+        Some(Failure::Refused(why)) => Err(why.clone()),
         None => Ok(()),
     }
 }

@@ -22,7 +22,7 @@ impl<H: Host> Node<H> {
         let is_first = before.end == Offset::ZERO;
         if is_first {
             for directory in self.holdings.directories.online() {
-                self.remove_what_a_life_left(directory, image).await;
+                self.clear_strays(directory, image).await;
             }
         }
         let gone = before.topics.values().filter(|topic| !image.topics.contains_key(&topic.id));
@@ -57,7 +57,7 @@ impl<H: Host> Node<H> {
             .collect();
         let is_elsewhere = |state: &roles::controller::Partition| !state.replicas.contains(&self.config.node_id);
         self.remove_all(changed.iter().flat_map(|(topic, _)| replicas(topic, is_elsewhere))).await;
-        let opened = self.open_new(&changed, is_first).await;
+        let opened = self.open_new(image, &changed, is_first).await;
         for (topic, settings) in changed {
             let known = before.topics.get(&topic.id);
             for (index, state) in (0..).zip(&topic.partitions) {

@@ -30,6 +30,8 @@ pub(crate) struct Holdings<H: Host> {
     pub(super) unopened: Mutex<BTreeSet<PartitionId>>,
     /// What is left on the disks of partitions that are gone. It is tried again, too.
     pub(super) leftovers: Mutex<Vec<Leftover>>,
+    /// The log directories that have no stray partitions of unknown origin.
+    pub(super) cleared: Mutex<BTreeSet<usize>>,
     pub(crate) directories: LogDirectories,
     /// Replicas that cannot do their part.
     pub(crate) unfit: Unfit,
@@ -61,6 +63,7 @@ impl<H: Host> Holdings<H> {
             partitions: RwLock::new(BTreeMap::new()),
             unopened: Mutex::default(),
             leftovers: Mutex::default(),
+            cleared: Mutex::default(),
             directories: LogDirectories::new(directories.logs.clone()),
             unfit: Unfit::default(),
             recent: Arc::new(RecentBatches::new(RECENT_BYTES_MAX)),

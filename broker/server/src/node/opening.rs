@@ -8,11 +8,14 @@ use std::time::Duration;
 use futures_util::{StreamExt, stream};
 use host::{Disk, Host, OpenFiles, TooManyFiles, buggify, on_disk};
 use model::{Bug, Event, PartitionId, TopicId};
+use roles::controller::Image;
 use roles::replica::Replica;
 use storage::{Log, LogConfig, StorageError, clean_shutdown};
 
 use super::Node;
 use super::apply::Changed;
+use super::removing::Leftover;
+use super::strays::look_alikes;
 use crate::coordinator::decided_in;
 use crate::directories;
 use crate::partition::{OfNode, Partition};
@@ -37,7 +40,12 @@ struct Opening<'a> {
 impl<H: Host> Node<H> {
     /// Opens the logs of all partitions that this broker is to hold and does not yet, some at once; `is_first` if they may have been here
     /// before this start. Those that are open now.
-    pub(super) async fn open_new(self: &Arc<Self>, changed: &[Changed<'_>], is_first: bool) -> BTreeSet<PartitionId> {
+    pub(super) async fn open_new(
+        self: &Arc<Self>,
+        image: &Image,
+        changed: &[Changed<'_>],
+        is_first: bool,
+    ) -> BTreeSet<PartitionId> {
         let mut opening = Vec::new();
         for (topic, settings) in changed {
             for (index, state) in (0..).zip(&topic.partitions) {
@@ -62,6 +70,8 @@ impl<H: Host> Node<H> {
             }
         }
         self.refuse_too_many(&mut opening).await;
+        self.mark_directories(opening.iter().map(|one| one.directory).collect()).await;
+        self.refuse_look_alikes(image, &mut opening).await;
         let opening: Vec<_> = opening
             .into_iter()
             .map(|Opening { directory, id, topic, settings }| self.open_aside(directory, id, topic, settings))
@@ -92,6 +102,24 @@ impl<H: Host> Node<H> {
             self.holdings.directories.let_go(directory);
         }
         open
+    }
+
+    /// Takes out those whose directory another topic has, on a file system that ignores case. One at a time, or two could both claim it.
+    async fn refuse_look_alikes(&self, image: &Image, opening: &mut Vec<Opening<'_>>) {
+        if opening.is_empty() {
+            return;
+        }
+        let look_alikes = look_alikes(image);
+        for one in std::mem::take(opening) {
+            if !look_alikes.contains(&one.id.topic)
+                || self.claim_despite_case(image, one.directory, one.id, one.topic).await
+            {
+                opening.push(one);
+            } else {
+                self.holdings.directories.let_go(one.directory);
+                self.holdings.unopened.lock().insert(one.id);
+            }
+        }
     }
 
     /// Takes out those for which this process cannot have the files open: what is served already needs more of them now and then.
@@ -164,7 +192,18 @@ impl<H: Host> Node<H> {
             Some(owner) if owner == topic || self.host.planted().has(Bug::StaleDirectory) => Ok(()),
             Some(other) => {
                 model::reached!("a topic that was made again found the directory of the one before");
-                self.bury(log_directory, name, other, Duration::ZERO).await;
+                let is_known =
+                    |left: &Leftover| (left.directory, left.topic) == (log_directory, other) && left.name == name;
+                let was_deleted = self.holdings.leftovers.lock().iter().any(is_known);
+                if was_deleted {
+                    self.bury(log_directory, name, other, Duration::ZERO).await;
+                } else {
+                    self.set_aside(log_directory, vec![(name.to_owned(), other)]).await.map_err(failed)?;
+                }
+                // If the directory is still there, claiming it would hand the old topic's records to the new one.
+                if directories::owner(disk, directory).map_err(failed)?.is_some() {
+                    return Err(StorageError::Full { file: directory.into() });
+                }
                 directories::claim(disk, directory, topic).await.map_err(failed)
             }
             None => directories::claim(disk, directory, topic).await.map_err(failed),

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
-use host::{Host, buggify, on_disk};
+use host::{Host, on_disk};
 use model::{Bug, Event, PartitionId, TopicId};
 use roles::controller::Image;
 
@@ -16,9 +16,9 @@ const LOGS_REMOVED_AT_ONCE: usize = 256;
 /// The directory of a partition that is gone, which could not be given up yet.
 #[derive(Clone)]
 pub(super) struct Leftover {
-    directory: usize,
-    name: String,
-    topic: TopicId,
+    pub(super) directory: usize,
+    pub(super) name: String,
+    pub(super) topic: TopicId,
 }
 
 impl<H: Host> Node<H> {
@@ -72,7 +72,7 @@ impl<H: Host> Node<H> {
         }
     }
 
-    fn leave_over(&self, leftover: Leftover) {
+    pub(super) fn leave_over(&self, leftover: Leftover) {
         if let Some(index) = directories::index_of(&leftover.name) {
             self.host.witness(Event::StorageFailed { partition: PartitionId { topic: leftover.topic, index } });
         }
@@ -98,16 +98,13 @@ impl<H: Host> Node<H> {
     }
 
     /// Is a directory of this name that of a partition which this broker is to hold?
-    fn is_held_here(&self, image: &Image, name: &str, topic: TopicId) -> bool {
-        image.topics.get(&topic).is_some_and(|topic| {
-            let partitions = (0..).zip(&topic.partitions);
-            let mut held = partitions.filter(|(_, state)| state.replicas.contains(&self.config.node_id));
-            held.any(|(index, _)| format!("{}-{index}", topic.name) == name)
-        })
+    pub(super) fn is_held_here(&self, image: &Image, name: &str, topic: TopicId) -> bool {
+        let partition = directories::index_of(name).and_then(|index| image.partition(PartitionId { topic, index }));
+        partition.is_some_and(|partition| partition.replicas.contains(&self.config.node_id))
     }
 
     /// Removes a directory after `delay`, or as soon as its disk is full.
-    fn remove_later(&self, directory: usize, doomed: String, delay: Duration) {
+    pub(super) fn remove_later(&self, directory: usize, doomed: String, delay: Duration) {
         let (host, room, turn) =
             (self.host.clone(), self.holdings.rooms[directory].clone(), self.holdings.removing[directory].clone());
         if self.host.planted().has(Bug::RenamedLogsStay) {
@@ -126,46 +123,5 @@ impl<H: Host> Node<H> {
                 tracing::warn!(doomed = path, %error, "cannot remove a directory: the next start will");
             }
         });
-    }
-
-    /// What an earlier life left: directories that it meant to remove, and those of partitions that are not this node's any more.
-    pub(super) async fn remove_what_a_life_left(&self, directory: usize, image: &Image) {
-        let log_directory = self.holdings.directories.path(directory);
-        let (disk, path) = (self.host.disk().clone(), log_directory.to_owned());
-        let looking = async move { (directories::doomed(&disk, &path), directories::owned(&disk, &path)) };
-        let found = match on_disk(&self.host, log_directory, looking).await {
-            (Ok(doomed), Ok(owned)) => (doomed, owned),
-            (Err(error), _) | (_, Err(error)) => {
-                return tracing::error!(%error, "cannot look for what is left of partitions that are gone");
-            }
-        };
-        for doomed in found.0 {
-            model::reached!("a start found a directory that a crash had left to remove");
-            self.remove_later(directory, doomed, Duration::ZERO);
-        }
-        if image.topics.is_empty() && !found.1.is_empty() {
-            let names: Vec<_> = found.1.iter().map(|(name, _)| name.as_str()).collect();
-            // The last topic was deleted, or the metadata was lost and this is all that is left of it: nobody here can tell.
-            return tracing::warn!(
-                directories = names.join(", "),
-                log_directory,
-                "the cluster knows of no topic, and here are partitions: they are kept; remove them if they are not wanted"
-            );
-        }
-        for (name, topic) in found.1 {
-            if self.is_held_here(image, &name, topic) || self.host.planted().has(Bug::StaleDirectory) {
-                continue;
-            }
-            if buggify!(self.host, "a start could not remove what is left of a partition", 0.5) {
-                self.leave_over(Leftover { directory, name, topic });
-                continue;
-            }
-            model::reached!("a start found a partition that is not this broker's any more");
-            tracing::info!(name, "removes what is left of a partition that is gone");
-            self.bury(directory, &name, topic, Duration::ZERO).await;
-            if let Some(index) = directories::index_of(&name) {
-                self.host.witness(Event::ReplicaRemoved { partition: PartitionId { topic, index } });
-            }
-        }
     }
 }

@@ -285,6 +285,7 @@ impl World {
                 self.troubled.insert((partition, node));
             }
             Event::KeysWritten { .. }
+            | Event::ReplicaSetAside { .. }
             | Event::VoteCast { .. }
             | Event::VoteGranted { .. }
             | Event::EpochKept { .. }

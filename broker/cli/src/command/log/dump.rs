@@ -81,7 +81,7 @@ fn not_printed(error: &std::io::Error) -> Result<(), Failure> {
 }
 
 /// The files that `path` means, and what each is.
-fn files(path: &Path) -> Result<Vec<(PathBuf, LogFile)>, Failure> {
+pub(crate) fn files(path: &Path) -> Result<Vec<(PathBuf, LogFile)>, Failure> {
     let shown = path.display();
     let failed = |error: std::io::Error| Failure::bad_input(format!("cannot read {shown}: {error}"));
     let kind_of = |path: &Path| path.file_name().and_then(|name| name.to_str()).and_then(LogFile::of);

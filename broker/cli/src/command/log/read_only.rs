@@ -7,13 +7,13 @@ use std::path::Path;
 use host::File;
 
 #[derive(Clone, Debug)]
-pub(super) struct ReadOnly(std::sync::Arc<std::fs::File>);
+pub(crate) struct ReadOnly(std::sync::Arc<std::fs::File>);
 
 impl ReadOnly {
     /// # Errors
     /// Those of the file system.
     #[allow(clippy::disallowed_methods, reason = "the file is an operator's to look at, and no broker runs here")]
-    pub(super) fn open(path: &Path) -> io::Result<ReadOnly> {
+    pub(crate) fn open(path: &Path) -> io::Result<ReadOnly> {
         Ok(ReadOnly(std::sync::Arc::new(std::fs::File::open(path)?)))
     }
 }

@@ -1,0 +1,61 @@
+//! The first decision of a new active controller: it names the metadata history, and moves counters past the values that a restored
+//! backup may have forgotten.
+
+use model::{BrokerEpoch, BrokerId, Bug, LeaderEpoch, ProducerId};
+
+use super::draft::changed;
+use super::record::{BrokerConfig, PartitionChange, ProducerIds};
+use super::{Controller, Decision, Image, Record, Reply};
+
+/// The history id is a setting of a broker that cannot exist. Every release keeps such a record, also in its snapshots, so it needs no
+/// new `metadata.version`.
+const HISTORY_OWNER: BrokerId = BrokerId(-1);
+const HISTORY_KEY: &str = "metadata.history.id";
+
+/// A restore raises every leader epoch by at least this: far more than the elections of one partition between two backups.
+const RESTORE_EPOCH_STEP: i32 = 10_000;
+
+/// What a node knows when it becomes the active controller.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct TakeOver {
+    /// Lower producer ids may have been handed out by metadata that is lost.
+    pub producer_id_min: ProducerId,
+    /// Set if the metadata was restored from a backup: clients may have seen leader epochs up to this one.
+    pub leader_epoch_min: Option<LeaderEpoch>,
+}
+
+impl Image {
+    /// A random number that the first controller chose. Two clusters that were started under one `cluster.id` differ in it.
+    pub fn history(&self) -> Option<u64> {
+        u64::from_str_radix(self.broker_config(Some(HISTORY_OWNER), HISTORY_KEY)?, 16).ok()
+    }
+}
+
+impl Controller {
+    pub(super) fn take_over(&self, chance: u64, request: TakeOver) -> Decision {
+        let planted = self.settings.planted;
+        let mut draft = self.draft();
+        if self.image.history().is_none() {
+            let (broker, name, value) = (Some(HISTORY_OWNER), HISTORY_KEY.into(), Some(format!("{chance:016x}")));
+            draft.push(Record::BrokerConfig(BrokerConfig { broker, name, value }));
+        }
+        let reuses_ids = planted.has(Bug::RestoreReusesProducerIds) || planted.has(Bug::SnapshotForgetsProducerIds);
+        if self.image.next_producer_id < request.producer_id_min && !reuses_ids {
+            let (broker, broker_epoch) = (BrokerId(-1), BrokerEpoch(-1));
+            draft.push(Record::ProducerIds(ProducerIds { broker, broker_epoch, next: request.producer_id_min }));
+        }
+        if let Some(epoch_min) = request.leader_epoch_min {
+            model::reached!("a controller took over restored metadata");
+            for (id, partition) in self.image.partitions().filter(|_| !planted.has(Bug::RestoreKeepsEpochs)) {
+                let leader_epoch =
+                    epoch_min.max(LeaderEpoch(partition.leader_epoch.0.saturating_add(RESTORE_EPOCH_STEP)));
+                let change = changed(id, partition, partition.leader, partition.in_sync.clone(), false);
+                draft.push(Record::PartitionChange(PartitionChange { leader_epoch, ..change }));
+            }
+            // The backup's sessions are over. Fenced together, the brokers keep their in-sync sets, so the first one back can lead.
+            let unfenced = self.image.brokers.iter().filter(|(_, registration)| !registration.fenced);
+            draft.fence_all(&unfenced.map(|(&broker, _)| broker).collect::<Vec<_>>());
+        }
+        Decision { records: draft.records, reply: Reply::TookOver }
+    }
+}

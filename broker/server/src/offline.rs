@@ -1,0 +1,204 @@
+//! Procedures on the data directories of a stopped node. The commands of `broker` and the simulator both run these.
+//!
+//! Each locks the directories, deletes no record, and returns its steps as sentences for the operator. If it is interrupted, run it again.
+
+use std::io;
+
+use host::{Disk, Host};
+use model::{DirectoryId, Event, PartitionId};
+use storage::StorageError;
+use thiserror::Error;
+
+use crate::config::Config;
+use crate::data_directory::{self, DataDirectoryError};
+use crate::metadata::{CommitMark, LOG_NAME, repair};
+pub use crate::set_aside::SetAside;
+use crate::{directories, set_aside};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Mode {
+    /// Checks and describes, and changes nothing.
+    DryRun,
+    Apply,
+}
+
+/// Why a procedure was not carried out.
+#[derive(Debug, Error)]
+pub enum OfflineError {
+    #[error(transparent)]
+    DataDirectory(#[from] DataDirectoryError),
+    #[error(transparent)]
+    Storage(#[from] StorageError),
+    #[error("{0}")]
+    Refused(String),
+}
+
+/// Prepares a node whose directories were replaced by a backup (`broker restore`).
+///
+/// # Errors
+/// If the node is running, or the directories are not a backup of this node.
+pub async fn restore<H: Host>(config: &Config, host: &H, mode: Mode) -> Result<Vec<String>, OfflineError> {
+    let _locked = lock_with_metadata(config, host)?;
+    if mode == Mode::Apply {
+        repair::mark_restored(config, host.disk()).await?;
+    }
+    Ok(vec![format!(
+        "mark the metadata in {} as restored, so that the next controller moves all leader epochs past those that clients have seen",
+        config.metadata_directory()
+    )])
+}
+
+/// Makes this node the only voter, after a majority of the voters was lost (`broker quorum recover`).
+///
+/// # Errors
+/// If the node is running, is no controller, or has no readable metadata.
+pub async fn recover_quorum<H: Host>(config: &Config, host: &H, mode: Mode) -> Result<Vec<String>, OfflineError> {
+    let id = config.node_id;
+    if !config.is_controller() && !config.may_join_quorum {
+        let why = format!(
+            "node {id} is no controller: add \"controller\" to its process.roles, or recover from another node"
+        );
+        return Err(OfflineError::Refused(why));
+    }
+    let locked = lock_with_metadata(config, host)?;
+    let voters: Vec<_> = repair::known_voters(config, host.disk()).ids().map(|id| id.to_string()).collect();
+    if mode == Mode::Apply {
+        let recovered = repair::become_only_voter(config, host, locked.metadata_id).await;
+        recovered.map_err(|error| OfflineError::Refused(error.to_string()))?;
+    }
+    Ok(vec![
+        format!("make node {id} the only voter instead of {}, at metadata.version 2 or later", voters.join(", ")),
+        "commit its metadata log as it is; changes that only the other voters had are lost".into(),
+    ])
+}
+
+/// Gives up this node's copy of the metadata, so that it follows the quorum whatever that has (`broker quorum reset`).
+///
+/// # Errors
+/// If the node is running, or the directories are not this node's.
+pub async fn reset_metadata<H: Host>(config: &Config, host: &H, mode: Mode) -> Result<Vec<String>, OfflineError> {
+    const REASON: &str = "the metadata was given up with `broker quorum reset`";
+    let disk = host.disk();
+    let _locked = data_directory::lock(config, host)?;
+    let mut steps = Vec::new();
+    let is_only_voter = repair::known_voters(config, disk).ids().all(|id| id == config.node_id);
+    if has_metadata(config, disk) {
+        steps.push(format!("set {}/{LOG_NAME} aside", config.metadata_directory()));
+        if mode == Mode::Apply {
+            repair::give_up_log(config, disk, REASON).await?;
+            host.witness(Event::ReplicaSetAside { partition: PartitionId::METADATA });
+        }
+    }
+    // The only voter starts a new cluster, which has none of these topics.
+    let starts_new_cluster = is_only_voter && config.voters.iter().all(|voter| voter.id == config.node_id);
+    for directory in config.log_directories.iter().filter(|_| starts_new_cluster) {
+        let failed = |error| StorageError::of(directory, &error);
+        let owned = directories::owned(disk, directory).map_err(failed)?;
+        if owned.is_empty() {
+            continue;
+        }
+        steps.push(format!(
+            "set the {} partitions in {directory} aside, since no other voter has their metadata",
+            owned.len()
+        ));
+        if mode == Mode::Apply {
+            set_aside::move_partitions(host, directory, &owned, REASON).await.map_err(failed)?;
+        }
+    }
+    steps.push(
+        "forget what was committed; the next start sets aside the partitions that its metadata does not have".into(),
+    );
+    if mode == Mode::Apply {
+        repair::forget_history(config, disk).await?;
+    }
+    Ok(steps)
+}
+
+/// What was set aside in this node's directories. The node may be running.
+///
+/// # Errors
+/// Those of the disk.
+pub async fn set_aside<H: Host>(config: &Config, host: &H) -> Result<Vec<SetAside>, OfflineError> {
+    let mut entries = Vec::new();
+    for directory in config.directories() {
+        entries.extend(set_aside::list(host.disk(), &directory).map_err(|error| StorageError::of(&directory, &error))?);
+    }
+    Ok(entries)
+}
+
+/// Moves the logs of the entry at `path` back (`broker set-aside restore`). The next start uses those that its metadata has, and sets
+/// the others aside again.
+///
+/// # Errors
+/// If the node is running, there is no such entry, or a partition has a new directory by now.
+pub async fn restore_set_aside<H: Host>(
+    config: &Config,
+    host: &H,
+    path: &str,
+    mode: Mode,
+) -> Result<Vec<String>, OfflineError> {
+    let disk = host.disk();
+    let _locked = data_directory::lock(config, host)?;
+    let found = set_aside(config, host).await?.into_iter().find(|entry| entry.path == path.trim_end_matches('/'));
+    let entry = found.ok_or_else(|| OfflineError::Refused(format!("{path} is not in `broker set-aside list`")))?;
+    let directory = entry.data_directory();
+    let mut steps = Vec::new();
+    for (name, _) in &entry.logs {
+        let exists = |directory: &&String| disk.list(&format!("{directory}/{name}")).is_ok();
+        if name != LOG_NAME
+            && let Some(other) = config.log_directories.iter().find(exists)
+        {
+            return Err(OfflineError::Refused(format!(
+                "{other}/{name} exists, and its offsets may have other records by now: copy the records to a topic with `broker set-aside replay`"
+            )));
+        }
+        steps.push(format!("move {}/{name} back to {directory}", entry.path));
+    }
+    let is_metadata = entry.logs.iter().any(|(name, _)| name == LOG_NAME);
+    let replaces_metadata = is_metadata && disk.list(&format!("{directory}/{LOG_NAME}")).is_ok();
+    if replaces_metadata {
+        steps.insert(0, format!("set the current {directory}/{LOG_NAME} aside"));
+    }
+    if mode == Mode::DryRun {
+        return Ok(steps);
+    }
+    let failed = |error: io::Error| StorageError::of(directory, &error);
+    // The directory's mark would count as proof that these partitions were deleted.
+    CommitMark::remove(disk, directory).await.map_err(failed)?;
+    if is_metadata {
+        repair::forget_history(config, disk).await?;
+        repair::mark_restored(config, disk).await?;
+    }
+    if replaces_metadata {
+        let reason = "it was replaced with `broker set-aside restore`";
+        set_aside::move_in(disk, directory, &[LOG_NAME], reason).await.map_err(failed)?;
+    }
+    set_aside::move_back(disk, &entry).await.map_err(failed)?;
+    Ok(steps)
+}
+
+/// The locks of a stopped node's directories.
+pub(crate) struct Locked {
+    /// The `directory.id` of the metadata's directory.
+    pub(crate) metadata_id: Option<DirectoryId>,
+    pub(crate) _locks: Vec<Box<dyn Send + Sync>>,
+}
+
+fn lock_with_metadata<H: Host>(config: &Config, host: &H) -> Result<Locked, OfflineError> {
+    if !has_metadata(config, host.disk()) {
+        let directory = config.metadata_directory();
+        return Err(OfflineError::Refused(format!(
+            "{directory} has no metadata log: check log.dirs, and that the disk is mounted"
+        )));
+    }
+    Ok(data_directory::lock(config, host)?)
+}
+
+fn has_metadata<D: Disk>(config: &Config, disk: &D) -> bool {
+    let directory = format!("{}/{LOG_NAME}", config.metadata_directory());
+    let has_bytes = |name: &String| {
+        let length = disk.open(&format!("{directory}/{name}")).and_then(|file| host::File::length(&file));
+        (name.ends_with(".log") || name.ends_with(".checkpoint")) && length.is_ok_and(|length| 0 < length)
+    };
+    disk.list(&directory).is_ok_and(|names| names.iter().any(has_bytes))
+}
