@@ -8,4 +8,5 @@ mod features;
 mod in_sync;
 mod moves;
 mod random;
+mod take_over;
 mod topics;

@@ -615,3 +615,51 @@ fn a_leader_offers_its_newest_snapshot_for_what_is_gone_and_hears_whoever_fetche
         assert!(quorum.is_leader(), "whoever fetches a snapshot is there (KAFKA-15489)");
     }
 }
+
+/// Node 1 of three with an empty disk, after it has asked the other two twice, and they have responded with `respond` in epoch 5.
+fn after_asking(respond: impl Fn(BrokerId) -> (Option<BrokerId>, Body)) -> Vec<Output> {
+    let mut quorum = Quorum::new(config(), recovered(QuorumState::default(), Positions::default()), Time(1), 0);
+    let mut all = step(&mut quorum, 0, Input::Tick);
+    let mut answered = 0;
+    for at_ms in [100, 200, 300, 7_000] {
+        let asked: Vec<_> = sends(&all).into_iter().skip(answered).map(|(id, to, _)| (id, to)).collect();
+        answered += asked.len();
+        for (id, to) in asked {
+            let (leader, body) = respond(to);
+            all.extend(step(&mut quorum, at_ms, answer(id, to, 5, leader, body)));
+        }
+    }
+    all
+}
+
+fn has_persisted(out: &[Output]) -> Option<QuorumState> {
+    out.iter().find_map(|output| match output {
+        Output::PersistState { state, .. } => Some(*state),
+        _ => None,
+    })
+}
+
+#[test]
+fn a_second_process_with_a_voters_id_stays_out() {
+    let no = Body::Vote { granted: false };
+    let replaced = after_asking(|_| (Some(TWO), no.clone()));
+    assert_eq!(has_persisted(&replaced).map(|state| (state.epoch, state.lacks_records)), Some((LeaderEpoch(6), true)));
+
+    let refusal = Body::Refused(Refusal::DuplicateVoter);
+    let of_a_follower = after_asking(|from| (Some(TWO), if from == TWO { refusal.clone() } else { no.clone() }));
+    let of_the_leader = after_asking(|_| (Some(ONE), no.clone()));
+    for out in [of_a_follower, of_the_leader] {
+        assert_eq!(has_persisted(&out), None);
+        assert!(out.contains(&Output::IdInUse));
+    }
+}
+
+#[test]
+fn the_leader_tells_an_empty_node_that_its_id_is_in_use_while_that_voter_fetches() {
+    let mut quorum = leader();
+    let probe = || vote_for(TWO, 4, -1, 0, true);
+    assert_eq!(body(&step(&mut quorum, 3004, probe())), Some(&Body::Vote { granted: false }));
+    step(&mut quorum, 3005, fetch(TWO, 4, 10, 2));
+    assert_eq!(body(&step(&mut quorum, 3006, probe())), Some(&Body::Refused(Refusal::DuplicateVoter)));
+    assert_eq!(body(&step(&mut quorum, 5500, probe())), Some(&Body::Vote { granted: false }));
+}

@@ -296,6 +296,7 @@ impl World {
             }
             Output::RoleChanged { .. } | Output::VoteGranted { .. } | Output::BeganAnew | Output::VotesAgain => {}
             Output::CommittedIsMissing { .. } => panic!("the committed prefix is never cut"),
+            Output::IdInUse => {}
         }
     }
 
