@@ -12,8 +12,9 @@ use support::{printed, refused, run, single};
 /// What a node left that wrote three records to `orders`, before there were levels.
 const OLD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/level-1");
 
-/// What the first release left: 120 records of `orders` in several files, and `balances`, compacted.
-const FORMAT_1: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/format-1");
+/// `format-N` is what a node of data format N left: 120 records of `orders` in several files, and `balances`, compacted. Format 3 also has a
+/// group's offset, and three transactions in `payments`, of which one was aborted.
+const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures");
 
 fn copy(from: &Path, to: &Path) {
     std::fs::create_dir_all(to).unwrap();
@@ -29,18 +30,32 @@ fn copy(from: &Path, to: &Path) {
 }
 
 #[test]
-fn a_directory_of_the_first_release_is_opened_whole() {
-    let directory = tempfile::tempdir().unwrap();
-    let data = directory.path().join("data");
-    copy(Path::new(FORMAT_1), &data);
-    let (node, address) = single(data.to_str().unwrap());
-    let read = |topic| printed(run(&["consume", topic, "--from", "earliest", "--bootstrap", &address]));
-    let orders: Vec<String> = (10..130).map(|number| number.to_string()).collect();
-    assert_eq!(read("orders").lines().collect::<Vec<_>>(), orders);
-    assert!(read("balances").ends_with("40\n40\n"));
-    node.stop();
-    let names = std::fs::read_dir(data.join("orders-0")).unwrap().map(|entry| entry.unwrap().file_name());
-    assert!(!names.into_iter().any(|name| name.to_string_lossy().ends_with(".timeindex")), "its indexes were replaced");
+fn directories_of_earlier_formats_are_opened_whole() {
+    for format in 1..=3 {
+        let directory = tempfile::tempdir().unwrap();
+        let data = directory.path().join("data");
+        copy(Path::new(&format!("{FIXTURES}/format-{format}")), &data);
+        // The second start reads what the first one has added.
+        for _ in 0..2 {
+            let (node, address) = single(data.to_str().unwrap());
+            let call = |arguments: &[&str]| printed(run(&[arguments, &["--bootstrap", &address]].concat()));
+            let orders: Vec<String> = (10..130).map(|number| number.to_string()).collect();
+            assert_eq!(call(&["consume", "orders"]).lines().collect::<Vec<_>>(), orders, "format {format}");
+            assert!(call(&["consume", "balances"]).ends_with("40\n40\n"), "format {format}");
+            if format == 3 {
+                assert_eq!(call(&["consume", "payments"]), "first\naborted\nsecond\n");
+                let group = call(&["group", "describe", "billing"]);
+                assert!(group.split_whitespace().any(|word| word == "100"), "{group}");
+                let replay = ["set-aside", "replay", "--dry-run", "--to", "payments"];
+                let committed = call(&[&replay[..], &[data.join("payments-0").to_str().unwrap()]].concat());
+                assert!(committed.starts_with("would write 2 records"), "{committed}");
+            }
+            node.stop();
+        }
+        assert!(!data.join("set-aside").exists());
+        let names = std::fs::read_dir(data.join("orders-0")).unwrap().map(|entry| entry.unwrap().file_name());
+        assert!(!names.into_iter().any(|name| name.to_string_lossy().ends_with(".timeindex")), "its indexes were replaced");
+    }
 }
 
 #[test]
