@@ -70,7 +70,7 @@ impl Quorum {
             What::Remove { node, cluster } => cluster.run(|host, config| remove(host, config, BrokerId(node))),
             What::Recover(procedure) => procedure.run(
                 |config, host, mode| async move { offline::recover_quorum(&config, &host, mode).await },
-                "start this node, then the others, and run `broker quorum add ID` for each new voter. `broker doctor` shows what is left to do.",
+                "start the nodes that still have their disks, and follow `broker doctor`. Then start the others, and run `broker quorum add ID` for each new voter.",
             ),
             What::Reset(procedure) => procedure.run(
                 |config, host, mode| async move { offline::reset_metadata(&config, &host, mode).await },
