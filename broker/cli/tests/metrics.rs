@@ -153,6 +153,50 @@ fn a_node_without_a_majority_is_healthy_but_not_ready() {
     assert!(status.contains("503") && said.contains("majority"), "{status}: {said}");
 }
 
+/// Probes until the body has `words`; returns the status line.
+fn until_ready_says(metrics: &str, words: &str) -> String {
+    let deadline = Instant::now() + Duration::from_secs(60);
+    loop {
+        let (status, body) = get(metrics, "/ready");
+        if body.contains(words) {
+            return status;
+        }
+        assert!(Instant::now() < deadline, "/ready still says {body}");
+        std::thread::sleep(Duration::from_millis(50));
+    }
+}
+
+#[test]
+fn a_restarted_broker_is_ready_only_when_it_is_back_in_sync() {
+    let directory = tempfile::tempdir().unwrap();
+    let taken = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+    let [first, second, metrics] = taken.map(|port| port.local_addr().unwrap().to_string());
+    let serve = |id: i32, own: &str| {
+        let (config, data) = (directory.path().join(format!("{id}.toml")), directory.path().join(id.to_string()));
+        let text = format!(
+            "node.id = {id}\ncluster.id = \"two\"\ncontroller.quorum.voters = \"1@{first}\"\nlog.dirs = {data:?}\n{own}"
+        );
+        std::fs::write(&config, text).unwrap();
+        let node = Running::start(&["serve", "--config", config.to_str().unwrap()]);
+        node.says("ready");
+        node
+    };
+    let call = |words: &str| printed(run(&[words.split(' ').collect(), vec!["--bootstrap", &first]].concat()));
+    let own = format!("listeners = \"{second}\"\nmetrics.listener = \"{metrics}\"\n");
+    let _leader = serve(1, &format!("listeners = \"{first}\"\n"));
+    let follower = serve(2, &own);
+    call("topic create orders --replicas 2 --config follower.replication.throttled.replicas=*");
+    call("topic alter --cluster-wide --config follower.replication.throttled.rate=1000");
+    follower.stop();
+    let lines = format!("{}\n", "x".repeat(10_000)).repeat(500);
+    printed(run_with(&["produce", "orders", "--bootstrap", &first], &lines));
+
+    let _follower = serve(2, &own);
+    assert!(until_ready_says(&metrics, "in-sync set of orders/0").contains("503"));
+    call("reassign unthrottle orders");
+    assert!(until_ready_says(&metrics, "ok\n").contains("200"));
+}
+
 #[test]
 fn the_dashboard_shows_nothing_that_a_node_does_not_tell() {
     let watched = watched();

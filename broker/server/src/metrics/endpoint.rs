@@ -5,8 +5,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use futures_util::future::join;
 use host::{Connection, Host, Listener, Reader, Writer, timeout};
 
+use super::catch_up::{self, CatchUp};
 use super::request::{self, Asked, Page};
 use super::{lag, scrape};
 use crate::Failure;
@@ -22,6 +24,11 @@ const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset
 
 /// Answers for as long as the node lives.
 pub(crate) async fn serve<H: Host>(node: Arc<Node<H>>, listener: H::Listener) {
+    let catch_up = Arc::new(CatchUp::new(node.host.now()));
+    join(catch_up.watch(&node), accept(&node, &catch_up, listener)).await;
+}
+
+async fn accept<H: Host>(node: &Arc<Node<H>>, catch_up: &Arc<CatchUp>, listener: H::Listener) {
     let open = Arc::new(AtomicUsize::new(0));
     loop {
         let Ok(connection) = listener.accept().await else {
@@ -32,16 +39,16 @@ pub(crate) async fn serve<H: Host>(node: Arc<Node<H>>, listener: H::Listener) {
             open.fetch_sub(1, Ordering::Relaxed);
             continue;
         }
-        let (node, open) = (node.clone(), open.clone());
+        let (node, catch_up, open) = (node.clone(), catch_up.clone(), open.clone());
         node.host.clone().spawn_detached(async move {
             // Nobody is told of a scraper that hung up: it asks again.
-            let _gone = timeout(&node.host, PATIENCE, converse(&node, connection)).await;
+            let _gone = timeout(&node.host, PATIENCE, converse(&node, &catch_up, connection)).await;
             open.fetch_sub(1, Ordering::Relaxed);
         });
     }
 }
 
-async fn converse<H: Host>(node: &Arc<Node<H>>, connection: H::Connection) -> std::io::Result<()> {
+async fn converse<H: Host>(node: &Arc<Node<H>>, catch_up: &CatchUp, connection: H::Connection) -> std::io::Result<()> {
     let (mut reader, mut writer) = connection.split();
     let mut buffer = BytesMut::new();
     let asked = loop {
@@ -52,14 +59,14 @@ async fn converse<H: Host>(node: &Arc<Node<H>>, connection: H::Connection) -> st
             return Ok(());
         }
     };
-    writer.write(&[Bytes::from(answer(node, &asked).await)]).await?;
+    writer.write(&[Bytes::from(answer(node, catch_up, &asked).await)]).await?;
     writer.shutdown().await
 }
 
-async fn answer<H: Host>(node: &Arc<Node<H>>, asked: &Asked) -> String {
+async fn answer<H: Host>(node: &Arc<Node<H>>, catch_up: &CatchUp, asked: &Asked) -> String {
     let plain = |status, body: &str| request::answer(status, PLAIN, body, asked.wants_body);
-    let stands = |standing: Result<(), String>| match standing {
-        Ok(()) => plain("200 OK", "ok\n"),
+    let stands = |standing: Result<String, String>| match standing {
+        Ok(body) => plain("200 OK", &format!("{body}\n")),
         Err(why) => plain("503 Service Unavailable", &format!("{why}\n")),
     };
     match asked.page {
@@ -67,16 +74,26 @@ async fn answer<H: Host>(node: &Arc<Node<H>>, asked: &Asked) -> String {
             Ok(text) => request::answer("200 OK", OPEN_METRICS, &text, asked.wants_body),
             Err(error) => plain("500 Internal Server Error", &format!("cannot write the metrics: {error}\n")),
         },
-        Ok(Page::Health) => stands(health(node)),
-        Ok(Page::Readiness) => match health(node).and_then(|()| readiness(node)) {
-            Ok(()) if 0 < node.holdings.unfit.damaged_count() => {
-                let count = node.holdings.unfit.damaged_count();
-                plain("200 OK", &format!("ok, but {count} damaged logs wait for another replica to restore them\n"))
-            }
-            standing => stands(standing),
-        },
+        Ok(Page::Health) => stands(health(node).map(|()| "ok".into())),
+        Ok(Page::Readiness) => stands(ready(node, catch_up).await),
         Err(refused) => plain(refused.status, refused.remedy),
     }
+}
+
+/// The body of `/ready`.
+///
+/// # Errors
+/// What the node waits for.
+async fn ready<H: Host>(node: &Node<H>, catch_up: &CatchUp) -> Result<String, String> {
+    health(node)?;
+    readiness(node)?;
+    catch_up.check(node).await?;
+    let count = node.holdings.unfit.damaged_count();
+    let damaged = (0 < count).then(|| format!("{count} damaged logs wait for another replica to restore them"));
+    let offline = catch_up::without_leader(&node.image(), node.config.node_id);
+    let offline = offline.map(|partitions| format!("there is no leader of {partitions}"));
+    let remarks: Vec<String> = damaged.into_iter().chain(offline).collect();
+    Ok(if remarks.is_empty() { "ok".into() } else { format!("ok, but {}", remarks.join(", and ")) })
 }
 
 /// Nothing failed that only a restart can mend.
@@ -89,7 +106,8 @@ fn health<H: Host>(node: &Node<H>) -> Result<(), String> {
     }
 }
 
-/// It knows its controller, has room for records and, as a broker, is one that the cluster counts on, with all of its partitions.
+/// Whether clients can use the node: it knows its controller and, as a broker, has recovered its partitions, has free space, and is
+/// registered and not fenced. Its replicas may still be catching up.
 ///
 /// # Errors
 /// What it waits for.

@@ -3,6 +3,7 @@
 //! Names are those under which Prometheus knows Kafka's own (the JMX exporter's, in lower case), so that dashboards carry over.
 //! docs/metrics.md lists them.
 
+mod catch_up;
 mod endpoint;
 mod lag;
 mod request;
