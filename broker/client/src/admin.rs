@@ -279,6 +279,15 @@ impl<H: Host> Admin<H> {
         Ok(self.cluster.topics())
     }
 
+    /// Waits until a broker accepts a connection at the address that it advertises. Producers and consumers need one, and keep trying
+    /// without it.
+    ///
+    /// # Errors
+    /// Once the operation's time is over: `NoBroker` if only controllers are up, or no advertised address can be reached.
+    pub async fn reach_broker(&self) -> Result<(), ClientError> {
+        self.cluster.reach_broker().await
+    }
+
     /// Id, controller and brokers.
     ///
     /// # Errors

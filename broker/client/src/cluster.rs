@@ -1,9 +1,10 @@
 //! What a client knows of its cluster: brokers, topics, leaders; and how it learns it again when it was wrong.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::select_ok;
 use host::Host;
 use model::{BrokerId, Endpoint, LeaderEpoch, Time, TopicId};
 use parking_lot::Mutex;
@@ -47,6 +48,8 @@ pub(crate) struct Leader {
 struct View {
     brokers: BTreeMap<BrokerId, Endpoint>,
     controller: Option<BrokerId>,
+    /// Addresses that refused what only a broker can do, and that no live broker advertises. They are tried last.
+    not_brokers: BTreeSet<Endpoint>,
     topics: BTreeMap<Arc<str>, TopicInfo>,
     /// Epochs that somebody read from, and until when no earlier leader is asked.
     expected: BTreeMap<TopicPartition, (LeaderEpoch, Time)>,
@@ -63,7 +66,7 @@ struct Inner<H: Host> {
     transactions: TransactionVersion,
     view: Mutex<View>,
     /// Taken out while a question is under way: whoever asks may not be polled for long, and nobody is to wait for that.
-    open: Mutex<Option<Node<H>>>,
+    open: Mutex<Option<(Endpoint, Node<H>)>>,
 }
 
 impl<H: Host> Clone for Cluster<H> {
@@ -218,14 +221,23 @@ impl<H: Host> Cluster<H> {
         &self,
         request: impl Fn(i16) -> R,
     ) -> Result<R::Response, ClientError> {
+        self.ask_any_node(request).await.map(|(_, answer)| answer)
+    }
+
+    /// As `ask_any`, with the address that responded. A bootstrap server may be a node that is only a controller.
+    pub(crate) async fn ask_any_node<R: RequestMessage + Sync>(
+        &self,
+        request: impl Fn(i16) -> R,
+    ) -> Result<(Endpoint, R::Response), ClientError> {
         let wait_max = self.inner.config.request_timeout;
         let open = self.inner.open.lock().take();
-        if let Some(mut node) = open
+        let open = open.filter(|(endpoint, _)| !self.inner.view.lock().not_brokers.contains(endpoint));
+        if let Some((endpoint, mut node)) = open
             && node.channel.is_open()
             && let Ok(answer) = node.ask(&request, wait_max).await
         {
-            *self.inner.open.lock() = Some(node);
-            return Ok(answer);
+            *self.inner.open.lock() = Some((endpoint.clone(), node));
+            return Ok((endpoint, answer));
         }
         let mut last = ClientError::NoBootstrap;
         for endpoint in self.candidates() {
@@ -238,13 +250,45 @@ impl<H: Host> Cluster<H> {
             };
             match node.ask(&request, wait_max).await {
                 Ok(answer) => {
-                    *self.inner.open.lock() = Some(node);
-                    return Ok(answer);
+                    *self.inner.open.lock() = Some((endpoint.clone(), node));
+                    return Ok((endpoint, answer));
                 }
                 Err(error) => last = error,
             }
         }
         Err(last)
+    }
+
+    /// The node at `endpoint` refused what only a broker can do. Unless it is a live broker, later requests go to one.
+    pub(crate) fn prefer_brokers_to(&self, endpoint: Endpoint) {
+        let mut view = self.inner.view.lock();
+        if !view.brokers.values().any(|broker| *broker == endpoint) {
+            view.not_brokers.insert(endpoint);
+        }
+    }
+
+    /// The addresses of the live brokers, from fresh metadata.
+    ///
+    /// # Errors
+    /// `NoBroker` also if only controllers are up: an empty list must not pass for a cluster without groups or transactions.
+    pub(crate) async fn live_brokers(&self) -> Result<Vec<Endpoint>, ClientError> {
+        self.refresh(Some(&[])).await?;
+        let brokers: Vec<Endpoint> = self.brokers().into_values().collect();
+        if brokers.is_empty() {
+            let why = "the bootstrap server responds, but knows of no live broker";
+            return Err(ClientError::NoBroker(CallError::Connect(why.into())));
+        }
+        Ok(brokers)
+    }
+
+    /// Waits until a broker accepts a connection at the address that it advertises.
+    pub(crate) async fn reach_broker(&self) -> Result<(), ClientError> {
+        self.retry(|| async {
+            let brokers = self.live_brokers().await?;
+            let connections = brokers.iter().map(|endpoint| Box::pin(self.connect(endpoint)));
+            select_ok(connections).await.map(drop).map_err(ClientError::NoBroker)
+        })
+        .await
     }
 
     /// Asks the controller if one is known, else any broker.
@@ -275,6 +319,8 @@ impl<H: Host> Cluster<H> {
             let start = self.inner.host.entropy() % candidates.len() as u64;
             candidates.rotate_left(start as usize);
         }
+        let view = self.inner.view.lock();
+        candidates.sort_by_key(|endpoint| view.not_brokers.contains(endpoint));
         candidates
     }
 
@@ -287,6 +333,7 @@ impl<H: Host> Cluster<H> {
             .collect();
         // A broker that just came up may know of nobody yet.
         if !brokers.is_empty() {
+            view.not_brokers.retain(|endpoint| !brokers.values().any(|broker| broker == endpoint));
             view.brokers = brokers;
         }
         view.controller = (answer.controller_id.0 >= 0).then_some(BrokerId(answer.controller_id.0));

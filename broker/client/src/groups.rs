@@ -50,10 +50,10 @@ impl<H: Host> Admin<H> {
     }
 
     async fn groups_once(&self) -> Result<Vec<GroupListing>, ClientError> {
-        self.cluster.refresh(Some(&[])).await?;
+        let brokers = self.cluster.live_brokers().await?;
         let wait_max = self.cluster.config().request_timeout;
         let mut groups = Vec::new();
-        for endpoint in self.cluster.brokers().into_values() {
+        for endpoint in brokers {
             let mut node = self.cluster.connect(&endpoint).await.map_err(ClientError::NoBroker)?;
             let answer = node.ask(|_version| ListGroupsRequest::default(), wait_max).await?;
             if let Some(error) = ClientError::from_code(answer.error_code, None) {

@@ -54,6 +54,12 @@ pub(crate) async fn find_topic(admin: &Admin<RealHost>, name: &str) -> Result<To
     })
 }
 
+/// The same for a command that reads or writes records, and would otherwise wait in silence for a broker.
+pub(crate) async fn find_served_topic(admin: &Admin<RealHost>, name: &str) -> Result<TopicInfo, Failure> {
+    admin.reach_broker().await.map_err(refused)?;
+    find_topic(admin, name).await
+}
+
 pub(crate) fn refused(error: ClientError) -> Failure {
     let hint = match &error {
         ClientError::NoBroker(_) => {

@@ -16,7 +16,7 @@ use host::real::RealHost;
 use model::{Offset, Timestamp};
 use toml::value::Datetime;
 
-use super::cluster_access::{ClusterAccess, find_topic};
+use super::cluster_access::{ClusterAccess, find_served_topic};
 use crate::failure::Failure;
 
 /// How long one poll waits for records.
@@ -107,7 +107,7 @@ impl Consume {
     pub(crate) fn run(self) -> Result<(), Failure> {
         let Consume { topic, from, count, follow, partitions, key_separator, places, rack, group, cluster } = self;
         cluster.run(async move |host: RealHost, config: ClientConfig| {
-            let info = find_topic(&Admin::new(host.clone(), config.clone()), &topic).await?;
+            let info = find_served_topic(&Admin::new(host.clone(), config.clone()), &topic).await?;
             if let Some(group) = group {
                 let config = ConsumerConfig::new(ClientConfig { rack, ..config });
                 let lines = Lines { output: BufWriter::new(stdout()), key_separator, places };

@@ -14,7 +14,7 @@ use host::real::RealHost;
 use model::Time;
 use tokio::sync::mpsc;
 
-use super::cluster_access::{ClusterAccess, find_topic};
+use super::cluster_access::{ClusterAccess, find_served_topic};
 use crate::failure::Failure;
 
 /// Lines that were read and not yet taken.
@@ -78,7 +78,7 @@ impl Produce {
     pub(crate) fn run(self) -> Result<(), Failure> {
         let Produce { topic, file, key_separator, partition, acks, cluster } = self;
         cluster.run(async move |host: RealHost, config: ClientConfig| {
-            let info = find_topic(&Admin::new(host.clone(), config.clone()), &topic).await?;
+            let info = find_served_topic(&Admin::new(host.clone(), config.clone()), &topic).await?;
             let count = info.partitions.len();
             if let Some(partition) = partition.filter(|partition| count <= *partition as usize) {
                 return Err(Failure::bad_input(format!(

@@ -562,10 +562,13 @@ async fn producer_id<H: Host>(cluster: &Cluster<H>) -> Identified {
     let request = |_version: i16| {
         InitProducerIdRequest::default().with_transactional_id(None).with_transaction_timeout_ms(i32::MAX)
     };
-    let answer = cluster.ask_any(request).await?;
+    let (endpoint, answer) = cluster.ask_any_node(request).await?;
     match ClientError::from_code(answer.error_code, None) {
         None => Ok(ProducerId(answer.producer_id.0)),
-        Some(error) => Err(error),
+        Some(error) => {
+            cluster.prefer_brokers_to(endpoint);
+            Err(error)
+        }
     }
 }
 

@@ -10,7 +10,7 @@ use host::real::RealHost;
 use model::Endpoint;
 
 use super::counted::Counted;
-use crate::command::cluster_access::{ClusterAccess, find_topic};
+use crate::command::cluster_access::{ClusterAccess, find_served_topic};
 use crate::command::print;
 use crate::failure::Failure;
 
@@ -69,7 +69,7 @@ impl Rounds {
             let is_compared = !self.other.is_empty() || earlier.is_some() || self.report.is_some();
             let rounds = self.rounds.unwrap_or(if is_compared { ROUNDS } else { 1 });
             if rounds == 1 && !is_compared {
-                let topic = find_topic(&Admin::new(host.clone(), config.clone()), load.topic()).await?;
+                let topic = find_served_topic(&Admin::new(host.clone(), config.clone()), load.topic()).await?;
                 return load.round(&host, &config, &topic).await?.print(as_json);
             }
             let systems = self.measure(&load, rounds, &host, config).await?;
@@ -128,7 +128,7 @@ impl Cluster {
         host: &RealHost,
         config: ClientConfig,
     ) -> Result<Cluster, Failure> {
-        let topic = find_topic(&Admin::new(host.clone(), config.clone()), load.topic()).await?;
+        let topic = find_served_topic(&Admin::new(host.clone(), config.clone()), load.topic()).await?;
         let addresses: Vec<String> = config.bootstrap.iter().map(ToString::to_string).collect();
         let replicas = topic.partitions.first().map_or(0, |partition| partition.replicas.len());
         let count = |count: usize, name: &str| format!("{count} {name}{}", if count == 1 { "" } else { "s" });
