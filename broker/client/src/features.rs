@@ -69,8 +69,7 @@ impl<H: Host> Admin<H> {
         for (broker, endpoint) in brokers {
             let told = match self.features_of(&endpoint).await {
                 Ok(answer) => {
-                    let finalized = answer.finalized_features.iter().find(|feature| is_metadata(&feature.name));
-                    if let Some(level) = finalized.and_then(|feature| level(feature.max_version_level))
+                    if let Some(level) = finalized(&answer)
                         && newest < answer.finalized_features_epoch
                     {
                         (newest, info.finalized) = (answer.finalized_features_epoch, level);
@@ -130,8 +129,14 @@ fn level(told: i16) -> Option<MetadataVersion> {
     u16::try_from(told).ok().map(MetadataVersion)
 }
 
+/// The cluster's level, if the node knows it.
+pub(crate) fn finalized(answer: &ApiVersionsResponse) -> Option<MetadataVersion> {
+    let feature = answer.finalized_features.iter().find(|feature| is_metadata(&feature.name))?;
+    level(feature.max_version_level)
+}
+
 /// What a broker knows that answers so. One that tells no features is of before there were any.
-fn known(answer: &ApiVersionsResponse) -> MetadataVersions {
+pub(crate) fn known(answer: &ApiVersionsResponse) -> MetadataVersions {
     let told = answer.supported_features.iter().find(|feature| is_metadata(&feature.name));
     told.and_then(|told| Some(MetadataVersions { oldest: level(told.min_version)?, newest: level(told.max_version)? }))
         .unwrap_or_default()

@@ -22,6 +22,7 @@ mod placement;
 mod producer;
 mod quorum;
 mod sizes;
+mod survey;
 mod throttle;
 mod transactions;
 
@@ -47,4 +48,5 @@ pub use producer::{
 pub use protocol::records::{Compression, Record, RecordHeader, StoredRecord};
 pub use quorum::{QuorumInfo, QuorumReplica};
 pub use sizes::Sizes;
+pub use survey::{BrokerInfo, LogDirectoryInfo, NodeInfo};
 pub use transactions::{TransactionInfo, TransactionListing};

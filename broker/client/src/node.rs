@@ -92,7 +92,7 @@ impl Versions {
     }
 }
 
-fn short_name<R>() -> &'static str {
+pub(crate) fn short_name<R>() -> &'static str {
     let name = std::any::type_name::<R>();
     name.rsplit("::").next().unwrap_or(name)
 }

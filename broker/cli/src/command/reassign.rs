@@ -1,5 +1,8 @@
 //! `broker reassign`: partitions move to other brokers while they are written to.
 
+mod replication_factor;
+
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
@@ -51,15 +54,27 @@ enum What {
     },
 }
 
-/// Move a topic, or one of its partitions, to other brokers.
+/// Move a topic, or one of its partitions, to other brokers, or change its replication factor.
+///
+///     broker reassign start orders --to 4,5,6
+///     broker reassign start orders --replicas 3 --wait
 #[derive(Args)]
+#[command(verbatim_doc_comment)]
 struct Start {
     /// The topic.
     name: String,
     /// The ids of the new brokers, separated by commas. With --partition: one for each replica, the preferred leader first. For a
-    /// whole topic: the brokers over which to spread its partitions, each with as many replicas as before.
-    #[arg(long, value_name = "IDS", value_delimiter = ',', required = true)]
+    /// whole topic: the brokers over which to spread its partitions, each with as many replicas as before. With --replicas: the
+    /// brokers to choose from.
+    #[arg(long, value_name = "IDS", value_delimiter = ',', required_unless_present = "replicas")]
     to: Vec<i32>,
+    /// The new replication factor. Existing replicas stay where possible; new ones go to the live brokers, in other racks if there
+    /// are any, that have the fewest replicas of the topic.
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..))]
+    replicas: Option<u16>,
+    /// Print the new replicas of each partition, and change nothing.
+    #[arg(long)]
+    dry_run: bool,
     /// Move only this partition.
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(i32).range(0..))]
     partition: Option<i32>,
@@ -96,14 +111,28 @@ impl Reassign {
 
 impl Start {
     async fn run(self, host: RealHost, config: ClientConfig) -> Result<(), Failure> {
-        let Start { name, to, partition, throttle, wait, cluster: _ } = self;
+        let Start { name, to, replicas, dry_run, partition, throttle, wait, cluster: _ } = self;
         let to: Vec<BrokerId> = to.into_iter().map(BrokerId).collect();
         let admin = Admin::new(host.clone(), config);
         let topic = find_topic(&admin, &name).await?;
-        let targets = match partition {
-            Some(partition) => vec![(TopicPartition::new(&name, partition), Some(to))],
-            None => spread(&name, &topic, &to)?,
+        if dry_run || replicas.is_some() {
+            check(&admin, &topic, partition, &to).await?;
+        }
+        let targets = match (replicas, partition) {
+            (Some(count), _) => {
+                let change = replication_factor::Change { name: &name, count: count.into(), partition, to: &to };
+                change.targets(&admin, &topic).await?
+            }
+            (None, Some(partition)) => vec![(TopicPartition::new(&name, partition), Some(to))],
+            (None, None) => spread(&name, &topic, &to)?,
         };
+        if dry_run {
+            return super::print(&planned(&topic, &targets));
+        }
+        if targets.is_empty() {
+            super::print(&format!("{name} needs no change\n"))?;
+            return if wait { watch(&host, &admin, Some(&name)).await } else { Ok(()) };
+        }
         if let Some(bytes_per_second) = throttle {
             admin.throttle(&targets, bytes_per_second).await.map_err(refused)?;
         }
@@ -125,6 +154,48 @@ impl Start {
     }
 }
 
+/// Refuses what the controller would, so that a dry run does too.
+async fn check(
+    admin: &Admin<RealHost>,
+    topic: &TopicInfo,
+    partition: Option<i32>,
+    to: &[BrokerId],
+) -> Result<(), Failure> {
+    let count = topic.partitions.len();
+    if let Some(partition) = partition.filter(|partition| count <= *partition as usize) {
+        let why = format!("the topic has {count} partition(s): there is no partition {partition}");
+        return Err(Failure::bad_input(why));
+    }
+    let registered = admin.registered_brokers().await.map_err(refused)?;
+    let mut seen = BTreeSet::new();
+    for id in to {
+        if !seen.insert(id) {
+            return Err(Failure::bad_input(format!("--to names broker {id} twice")));
+        }
+        if !registered.contains_key(id) {
+            let known: Vec<BrokerId> = registered.into_keys().collect();
+            return Err(Failure::bad_input(format!("there is no broker {id}: the cluster has {}", joined(&known))));
+        }
+    }
+    Ok(())
+}
+
+fn planned(topic: &TopicInfo, targets: &[Target]) -> String {
+    let line = |(partition, to): &Target| {
+        let from = topic.partitions.get(partition.partition as usize).map_or(&[][..], |known| &known.replicas);
+        format!("{partition}  replicas {} -> {}\n", joined(from), joined(to.as_deref().unwrap_or_default()))
+    };
+    let lines: String = targets.iter().map(line).collect();
+    format!("{lines}dry run: {} partition(s) would be reassigned\n", targets.len())
+}
+
+fn joined(ids: &[BrokerId]) -> String {
+    match ids {
+        [] => "-".to_owned(),
+        ids => ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(","),
+    }
+}
+
 async fn unthrottle(admin: &Admin<RealHost>, name: &str) -> Result<(), Failure> {
     find_topic(admin, name).await?;
     admin.lift_throttle(&[name.into()].into()).await.map_err(refused)?;
@@ -138,13 +209,16 @@ fn spread(name: &str, topic: &TopicInfo, over: &[BrokerId]) -> Result<Vec<Target
         let wanted = partition.replicas.len();
         if over.len() < wanted {
             return Err(Failure::bad_input(format!(
-                "{name}/{index} has {wanted} replicas, and --to names only {} broker(s): name at least {wanted}",
+                "{name}/{index} has {wanted} replicas, and --to names only {} broker(s): name at least {wanted}, or change the replication factor with --replicas",
                 over.len()
             )));
         }
         let from = index as usize % over.len();
         let chosen = over.iter().cycle().skip(from).take(wanted).copied().collect();
         targets.push((TopicPartition::new(name, index), Some(chosen)));
+    }
+    if topic.partitions.iter().all(|partition| partition.replicas.len() < over.len()) {
+        eprintln!("note: each partition keeps its number of replicas; --replicas changes it");
     }
     Ok(targets)
 }
@@ -160,10 +234,6 @@ async fn list(admin: &Admin<RealHost>) -> Result<(), Failure> {
 
 fn told(moving: &Move, sizes: &Sizes) -> String {
     let Move { partition, replicas, adding, removing } = moving;
-    let joined = |ids: &[BrokerId]| match ids {
-        [] => "-".to_owned(),
-        ids => ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(","),
-    };
     let copied = moving.percent(sizes).map_or(String::new(), |percent| format!("  {percent} % copied"));
     format!(
         "{partition}  replicas {}  adding {}  removing {}{copied}\n",
