@@ -6,6 +6,7 @@ mod cluster_access;
 mod completion;
 mod config;
 mod consume;
+mod doctor;
 mod elect;
 mod features;
 mod group;
@@ -31,6 +32,7 @@ use crate::failure::Failure;
 pub(crate) enum Command {
     Serve(serve::Serve),
     Cluster(cluster::Cluster),
+    Doctor(doctor::Doctor),
     Topic(topic::Topic),
     Reassign(reassign::Reassign),
     Elect(elect::Elect),
@@ -54,6 +56,7 @@ impl Command {
         match self {
             Command::Serve(command) => command.run(),
             Command::Cluster(command) => command.run(),
+            Command::Doctor(command) => command.run(),
             Command::Topic(command) => command.run(),
             Command::Reassign(command) => command.run(),
             Command::Elect(command) => command.run(),

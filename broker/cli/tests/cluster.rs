@@ -3,17 +3,24 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test may fail anywhere")]
 #![allow(dead_code, reason = "each test binary uses its part of the support")]
 
+#[path = "operations/controller_address.rs"]
+mod controller_address;
+#[path = "operations/doctor.rs"]
+mod doctor;
 mod support;
 
 use std::fmt::Write;
 use std::net::TcpListener;
+use std::sync::atomic::{AtomicU16, Ordering};
 
 use support::{Running, printed, run, run_with, signal};
 
 /// Three ports in a row that are free now.
 fn ports() -> u16 {
     let is_free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();
-    let mut first = 20_000 + (std::process::id() % 1_000) as u16 * 20;
+    // Tests of this binary run at the same time.
+    static TAKEN: AtomicU16 = AtomicU16::new(0);
+    let mut first = 20_000 + (std::process::id() % 1_000) as u16 * 20 + TAKEN.fetch_add(9, Ordering::Relaxed);
     while !(first..first + 3).all(is_free) {
         first += 3;
     }

@@ -15,6 +15,7 @@ use thiserror::Error;
 
 use crate::config::Config;
 use crate::directories;
+use crate::inventory::Identity;
 use crate::offline::Locked;
 
 const FILE: &str = "meta.properties";
@@ -254,9 +255,14 @@ fn new_cluster_id<H: Host>(config: &Config, host: &H) -> Result<ClusterId, DataD
     }
 }
 
-fn check(config: &Config, directory: &str, text: &str) -> Result<(ClusterId, Option<DirectoryId>), DataDirectoryError> {
-    let directory = directory.to_owned();
-    let malformed = |line: &str| DataDirectoryError::Malformed { directory: directory.clone(), line: line.into() };
+pub(crate) fn identity<D: Disk>(disk: &D, directory: &str) -> std::io::Result<Option<Identity>> {
+    let bytes = storage::checkpoint::read_file(disk, &format!("{directory}/{FILE}"))?;
+    let identity = bytes.map(|bytes| parse(directory, &String::from_utf8_lossy(&bytes))).transpose();
+    identity.map_err(|error| std::io::Error::new(std::io::ErrorKind::InvalidData, error))
+}
+
+fn parse(directory: &str, text: &str) -> Result<Identity, DataDirectoryError> {
+    let malformed = |line: &str| DataDirectoryError::Malformed { directory: directory.into(), line: line.into() };
     let (mut cluster_id, mut node_id, mut directory_id) = (None, None, None);
     for line in text.lines().filter(|line| !line.trim().is_empty() && !line.starts_with('#')) {
         match line.split_once('=') {
@@ -267,7 +273,13 @@ fn check(config: &Config, directory: &str, text: &str) -> Result<(ClusterId, Opt
             _ => return Err(malformed(line)),
         }
     }
-    let (Some(found), Some(node)) = (cluster_id, node_id) else { return Err(malformed("(the file ends)")) };
+    let (Some(cluster), Some(node)) = (cluster_id, node_id) else { return Err(malformed("(the file ends)")) };
+    Ok(Identity { cluster, node, directory: directory_id })
+}
+
+fn check(config: &Config, directory: &str, text: &str) -> Result<(ClusterId, Option<DirectoryId>), DataDirectoryError> {
+    let Identity { cluster: found, node, directory: directory_id } = parse(directory, text)?;
+    let directory = directory.to_owned();
     if let Some(expected) = config.cluster_id.clone().filter(|expected| *expected != found) {
         return Err(DataDirectoryError::OtherCluster { directory, found, expected });
     }

@@ -123,7 +123,7 @@ pub(crate) fn doomed<D: Disk>(disk: &D, log_directory: &str) -> io::Result<Vec<S
 }
 
 /// Is this a name that [`doom`] gives? An operator's `to-delete` is not.
-fn is_doomed(name: &str) -> bool {
+pub(crate) fn is_doomed(name: &str) -> bool {
     let id = name.strip_suffix(DOOMED).and_then(|name| name.rsplit_once('.')).map(|(_, id)| id);
     id.is_some_and(|id| id.len() == 32 && id.bytes().all(|digit| digit.is_ascii_hexdigit()))
 }

@@ -25,6 +25,7 @@ mod errors;
 mod fetch_sessions;
 mod fetcher;
 mod handlers;
+pub mod inventory;
 mod lifecycle;
 mod log_directories;
 mod metadata;

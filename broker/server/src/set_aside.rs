@@ -14,7 +14,7 @@ use storage::checkpoint::{create_directory, read_file, replace_file};
 
 use crate::directories;
 
-const DIRECTORY: &str = "set-aside";
+pub(crate) const DIRECTORY: &str = "set-aside";
 const REASON_FILE: &str = "reason";
 
 /// Logs that were set aside together.

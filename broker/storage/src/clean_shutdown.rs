@@ -49,6 +49,12 @@ pub async fn take<D: Disk>(disk: &D, directory: &str, planted: Planted) -> io::R
     Ok(None)
 }
 
+/// Whether the directory was left in order. Changes nothing.
+pub fn is_left<D: Disk>(disk: &D, directory: &str) -> bool {
+    let found = read_file(disk, &path(directory)).ok().flatten();
+    found.is_some_and(|bytes| std::str::from_utf8(&bytes).ok().and_then(from_text).is_some())
+}
+
 fn path(directory: &str) -> String {
     format!("{directory}/{FILE_NAME}")
 }

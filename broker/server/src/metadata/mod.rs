@@ -16,6 +16,7 @@ pub(crate) mod repair;
 mod snapshot;
 mod snapshots;
 mod state_file;
+pub(crate) mod stored;
 mod task;
 mod wire;
 
