@@ -3,9 +3,9 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test may fail anywhere")]
 #![allow(dead_code, reason = "each test binary uses its part of the support")]
 
-#[path = "operations/controller_address.rs"]
+#[path = "cluster/controller_address.rs"]
 mod controller_address;
-#[path = "operations/doctor.rs"]
+#[path = "cluster/doctor.rs"]
 mod doctor;
 mod support;
 
