@@ -115,7 +115,10 @@ pub(crate) fn readiness<H: Host>(node: &Node<H>) -> Result<(), String> {
     if node.metadata.leader().is_none() {
         let voters: Vec<_> =
             node.metadata.voters().iter().map(|voter| format!("{}@{}", voter.id, voter.endpoint)).collect();
-        return Err(format!("no controller is known: a majority of the voters must be up ({}); if most are gone for good, see `broker quorum recover`", voters.join(", ")));
+        return Err(format!(
+            "no controller is known: a majority of the voters must be up ({}); if most are gone for good, see `broker quorum recover`",
+            voters.join(", ")
+        ));
     }
     if !node.config.is_broker {
         return Ok(());
