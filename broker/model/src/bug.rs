@@ -357,6 +357,12 @@ bugs! {
     InSyncNeverGrows = "in-sync-never-grows", had: "Kafka, where a leader missed the moment to expand the set (KAFKA-9672 and others)", breaks: "after a few restarts, each partition has one copy that counts";
     /// A controller never ends a move: the replicas that should go stay.
     MoveNeverEnds = "move-never-ends", had: "Kafka before 2.4, when the controller failed during a move", breaks: "a broker that is to be taken out still holds data";
+    /// A controller places new replicas only on brokers that are up.
+    DownBrokerGetsNoReplicas = "down-broker-gets-no-replicas", had: "Kafka with ZooKeeper, and this broker", breaks: "while one of three brokers is down, no topic can be created, and the first group cannot start";
+    /// A controller never adds replicas to the internal topics.
+    InternalTopicsNeverGrow = "internal-topics-never-grow", had: "Kafka, by design, and this broker", breaks: "in a cluster that has grown, the failure of its first broker stops every group";
+    /// A coordinator reads a damaged log again and again, although no other replica can restore it.
+    DamageBlocksCoordinator = "damage-blocks-coordinator", had: "this broker", breaks: "one wrong byte in an old record stops groups or transactions for good";
     /// A leader ignores the compression that a topic asks for.
     CompressionSettingIgnored = "compression-setting-ignored", had: "implementations that store batches as they come", breaks: "logs take more space than planned";
     /// A follower that met an error with a partition never fetches it again.

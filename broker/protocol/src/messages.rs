@@ -63,7 +63,7 @@ pub use proto_kafka::messages::{
     update_features_request, update_features_response, update_raft_voter_request, update_raft_voter_response,
     vote_request, vote_response, write_txn_markers_request, write_txn_markers_response,
 };
-pub use proto_kafka::protocol::StrBytes;
+pub use proto_kafka::protocol::{Encodable, StrBytes};
 pub use uuid::Uuid;
 
 pub use crate::request_message::RequestMessage;
@@ -91,6 +91,11 @@ pub fn topic_id(uuid: Uuid) -> TopicId {
 /// A string of the wire.
 pub fn string(text: &str) -> StrBytes {
     StrBytes::from_string(text.to_owned())
+}
+
+/// An error message of the wire. It may quote the request, and is cut where a response could not hold it.
+pub fn error_message(text: &str) -> StrBytes {
+    string(&text[..text.floor_char_boundary(i16::MAX as usize)])
 }
 
 /// A topic's name of the wire.

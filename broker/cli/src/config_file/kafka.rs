@@ -68,8 +68,6 @@ const KEYS: &[(&str, Meaning)] = &[
     ("offsets.load.buffer.size", NoEffect),
     ("offsets.commit.timeout.ms", NoEffect),
     ("offsets.topic.compression.codec", NoEffect),
-    ("transaction.state.log.replication.factor", NoEffect),
-    ("transaction.state.log.min.isr", NoEffect),
     ("share.coordinator.state.topic.replication.factor", NoEffect),
     ("share.coordinator.state.topic.min.isr", NoEffect),
     ("metric.reporters", Refused("remove it: `metrics.listener` serves metrics to Prometheus")),

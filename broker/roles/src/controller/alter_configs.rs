@@ -4,6 +4,7 @@ use model::BrokerId;
 
 use super::draft::Draft;
 use super::record::{BrokerConfig, TopicConfig};
+use super::repeated::repeated;
 use super::topic_settings::{self, Kind, TopicSetting, items};
 use super::{
     AlterConfigs, BrokerSetting, ConfigChanges, ConfigOperation, ConfigResource, Controller, Decision, Record, Refusal,
@@ -14,9 +15,9 @@ impl Controller {
     pub(super) fn alter_configs(&self, request: &AlterConfigs) -> Decision {
         let mut draft = self.draft();
         let mut results = Vec::new();
+        let twice = repeated(request.resources.iter().map(|(resource, _)| resource));
         for (resource, changes) in &request.resources {
-            let is_twice = 1 < request.resources.iter().filter(|(other, _)| other == resource).count();
-            let records = if is_twice {
+            let records = if twice.contains(resource) {
                 Err(Refusal::InvalidRequest("a resource is asked for twice".into()))
             } else {
                 self.changes(&draft, resource, changes)
@@ -41,7 +42,13 @@ impl Controller {
                     let sources = setting.sources(&draft.image, Some(topic), &self.settings.topic_defaults);
                     Ok((setting.kind, sources.first().map_or("", |(_, value)| *value)))
                 };
-                let set: Vec<&str> = topic.configs.keys().map(String::as_str).collect();
+                // The controller's own notes on an internal topic are no settings, and stay.
+                let set: Vec<&str> = topic
+                    .configs
+                    .keys()
+                    .map(String::as_str)
+                    .filter(|name| TopicSetting::of_topic(name).is_some())
+                    .collect();
                 let record = |(name, value)| Record::TopicConfig(TopicConfig { topic: topic.id, name, value });
                 Ok(resolve(changes, &set, value)?.into_iter().map(record).collect())
             }

@@ -120,7 +120,7 @@ pub struct AlterConfigs {
 }
 
 /// Whose settings.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ConfigResource {
     Topic(String),
     /// None: every broker of the cluster.

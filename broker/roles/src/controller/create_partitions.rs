@@ -3,8 +3,10 @@
 use model::BrokerId;
 
 use super::chance::Chance;
-use super::create_topics::{check_replicas, live_brokers, partition_record};
+use super::create_topics::{check_replicas, partition_record};
 use super::draft::Draft;
+use super::internal_topics::is_internal;
+use super::repeated::repeated;
 use super::{Controller, CreatePartitions, Decision, MorePartitions, Record, Refusal, Reply, placement};
 use crate::limits::PARTITIONS_CREATED_AT_ONCE_MAX;
 
@@ -13,9 +15,9 @@ impl Controller {
         let mut chance = Chance::new(chance);
         let mut draft = self.draft();
         let (mut results, mut made) = (Vec::new(), 0);
+        let twice = repeated(request.topics.iter().map(|topic| &topic.name));
         for topic in &request.topics {
-            let is_twice = 1 < request.topics.iter().filter(|other| other.name == topic.name).count();
-            results.push(if is_twice {
+            results.push(if twice.contains(&topic.name) {
                 Err(Refusal::InvalidRequest(format!("topic \"{}\" is asked for twice", topic.name)))
             } else {
                 add(&mut draft, &mut chance, topic, made).map(|more| made += more)
@@ -29,8 +31,14 @@ impl Controller {
 /// How many there are more; `made` were by the same request.
 fn add(draft: &mut Draft, chance: &mut Chance, asked: &MorePartitions, made: usize) -> Result<usize, Refusal> {
     let topic = draft.image.topic_by_name(&asked.name).ok_or(Refusal::UnknownTopicOrPartition)?;
+    if is_internal(&topic.name) {
+        return Err(Refusal::InvalidTopic(format!(
+            "{} cannot get more partitions: groups and transactional ids would move to partitions that do not have their state",
+            topic.name
+        )));
+    }
     let (id, has) = (topic.id, topic.partitions.len());
-    let factor = topic.partitions.first().map_or(1, |partition| partition.replicas.len());
+    let factor = topic.partitions.first().map_or(1, |partition| partition.replicas.len() - partition.adding.len());
     let more = usize::try_from(asked.count).unwrap_or(0).saturating_sub(has);
     if more == 0 {
         return Err(Refusal::NoMorePartitions { has, asked: asked.count });
@@ -43,14 +51,7 @@ fn add(draft: &mut Draft, chance: &mut Chance, asked: &MorePartitions, made: usi
             check(draft, assignments, has, more, factor)?;
             assignments.clone()
         }
-        None => {
-            let brokers = live_brokers(draft);
-            if brokers.len() < factor {
-                let asked = i16::try_from(factor).unwrap_or(i16::MAX);
-                return Err(Refusal::InvalidReplicationFactor { asked, available: brokers.len() });
-            }
-            placement::place(&brokers, more, factor, chance)
-        }
+        None => placement::assign(draft, &[], more, i16::try_from(factor).unwrap_or(i16::MAX), chance)?,
     };
     for (index, replicas) in (has as i32..).zip(assignments) {
         let record = partition_record(draft, id, index, replicas);

@@ -1,12 +1,13 @@
 //! Topics are created: each is checked by itself, and refused or made whole.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use model::{BrokerId, LeaderEpoch, PartitionEpoch, TopicId};
 
 use super::chance::Chance;
 use super::draft::Draft;
 use super::record::{PartitionRecord, TopicConfig, TopicRecord};
+use super::repeated::repeated;
 use super::{
     Controller, CreateTopics, CreatedTopic, Decision, NewTopic, Record, Refusal, Reply, placement, topic_settings,
 };
@@ -20,12 +21,12 @@ impl Controller {
         }
         let mut chance = Chance::new(chance);
         let mut draft = self.draft();
+        let twice = repeated(request.topics.iter().map(|topic| &topic.name));
         let created: Vec<_> = request
             .topics
             .iter()
             .map(|topic| {
-                let is_twice = 1 < request.topics.iter().filter(|other| other.name == topic.name).count();
-                let result = if is_twice {
+                let result = if twice.contains(&topic.name) {
                     Err(Refusal::InvalidRequest(format!("topic \"{}\" is asked for twice", topic.name)))
                 } else {
                     self.create_topic(&mut draft, &mut chance, topic)
@@ -69,6 +70,7 @@ impl Controller {
             let record = partition_record(draft, id, index, replicas);
             draft.push(Record::Partition(record));
         }
+        self.settle_new_topic(draft, id, topic);
         Ok(created)
     }
 
@@ -77,22 +79,14 @@ impl Controller {
             return Err(Refusal::InvalidPartitions(topic.partitions));
         }
         let factor = match topic.replication_factor {
-            -1 => self.settings.default_replication_factor,
+            -1 => self.default_factor(draft, &topic.name),
             factor => factor,
         };
-        let brokers = live_brokers(draft);
-        let replicas = usize::try_from(factor).unwrap_or(0);
-        if replicas == 0 || brokers.len() < replicas {
-            return Err(Refusal::InvalidReplicationFactor { asked: factor, available: brokers.len() });
-        }
-        Ok(placement::place(&brokers, self.partition_count(topic), replicas, chance))
+        // While a new cluster forms, a broker that is starting is not down. The first topic waits for it, or the fastest broker would be
+        // the preferred leader of all its partitions.
+        let awaited: Vec<BrokerId> = self.starting.iter().copied().filter(|_| self.image.topics.is_empty()).collect();
+        placement::assign(draft, &awaited, self.partition_count(topic), factor, chance)
     }
-}
-
-/// Who may take replicas, with their racks.
-pub(super) fn live_brokers(draft: &Draft) -> BTreeMap<BrokerId, Option<&str>> {
-    let live = draft.image.brokers.iter().filter(|(_, registration)| registration.is_active());
-    live.map(|(&broker, registration)| (broker, registration.rack.as_deref())).collect()
 }
 
 /// A partition that begins on these replicas, led by the first that is live.

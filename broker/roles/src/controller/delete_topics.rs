@@ -4,15 +4,17 @@ use model::TopicId;
 
 use super::draft::Draft;
 use super::record::RemoveTopic;
+use super::repeated::repeated;
 use super::{Controller, Decision, Record, Refusal, Reply, TopicReference};
 
 impl Controller {
     pub(super) fn delete_topics(&self, topics: &[TopicReference]) -> Decision {
         let mut draft = self.draft();
         let found: Vec<_> = topics.iter().map(|topic| find(&draft, topic)).collect();
+        let twice = repeated(found.iter().flatten().map(|(id, _)| *id));
         let results = found.iter().map(|result| {
             let (id, name) = result.clone()?;
-            if 1 < found.iter().flatten().filter(|(other, _)| *other == id).count() {
+            if twice.contains(&id) {
                 return Err(Refusal::InvalidRequest(format!("topic \"{name}\" is named twice")));
             }
             Ok((id, name))

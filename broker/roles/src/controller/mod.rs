@@ -28,6 +28,7 @@ mod elect_leaders;
 mod features;
 mod fold;
 mod image;
+mod internal_topics;
 mod omission;
 mod placement;
 mod places;
@@ -35,6 +36,7 @@ mod producer_ids;
 mod reassign;
 mod record;
 mod refusal;
+mod repeated;
 mod snapshot;
 mod take_over;
 #[cfg(test)]
@@ -42,7 +44,7 @@ mod tests;
 mod throttled;
 mod topic_settings;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use model::{BrokerId, MetadataVersion, Planted, Time};
@@ -57,6 +59,7 @@ pub use self::command::{
 pub use self::create_topics::check_topic_name;
 use self::draft::Draft;
 pub use self::image::{Image, Partition, Registration, Topic};
+pub use self::internal_topics::{GROUPS_TOPIC, InternalTopics, TRANSACTIONS_TOPIC};
 pub use self::record::{
     BrokerChange, BrokerConfig, FeatureLevel, NamedEndpoint, PartitionChange, PartitionRecord, ProducerIds, Record,
     RecordError, RegisterBroker, RemoveTopic, TopicConfig, TopicRecord, UnregisterBroker,
@@ -73,6 +76,7 @@ pub struct Settings {
     pub default_partitions: i32,
     /// `default.replication.factor`
     pub default_replication_factor: i16,
+    pub internal_topics: InternalTopics,
     /// `broker.session.timeout.ms`
     pub session_timeout: Duration,
     /// `flush.policy = commit`: what a replica answered for outlives its process and its power.
@@ -102,6 +106,8 @@ pub struct Controller {
     image: Image,
     /// When each broker was last heard. In no log: a new controller gives everybody a whole session from its start.
     heard: BTreeMap<BrokerId, Time>,
+    /// Brokers that have registered here and are about to be unfenced.
+    starting: BTreeSet<BrokerId>,
     started: Time,
     /// When it was last looked whether leaders are where they were meant to be.
     balanced: Time,
@@ -110,13 +116,18 @@ pub struct Controller {
 impl Controller {
     /// The active controller from `now` on. `image` has all that is in the log.
     pub fn new(settings: Settings, image: Image, now: Time) -> Controller {
-        Controller { settings, image, heard: BTreeMap::new(), started: now, balanced: now }
+        Controller { settings, image, heard: BTreeMap::new(), starting: BTreeSet::new(), started: now, balanced: now }
     }
 
     /// Decides, notes who was heard, and takes the records in. They must now be appended to the log, in one batch, at the offset where
     /// the image ended before.
     pub fn step(&mut self, now: Time, chance: u64, command: &Command) -> Result<Decision, Refusal> {
+        let is_starting = |&broker: &BrokerId| !self.image.is_active(broker) && now < self.session_ends(broker);
+        self.starting = self.starting.iter().copied().filter(is_starting).collect();
         let decision = self.decide(now, chance, command)?;
+        if let Command::RegisterBroker(registrant) = command {
+            self.starting.insert(registrant.broker);
+        }
         match command {
             Command::RegisterBroker(Registrant { broker, .. }) | Command::Heartbeat(Heartbeat { broker, .. }) => {
                 self.heard.insert(*broker, now);
@@ -151,7 +162,7 @@ impl Controller {
     pub fn decide(&self, now: Time, chance: u64, command: &Command) -> Result<Decision, Refusal> {
         let decision = match command {
             Command::RegisterBroker(registrant) => self.register_broker(registrant),
-            Command::Heartbeat(heartbeat) => self.heartbeat(heartbeat),
+            Command::Heartbeat(heartbeat) => self.heartbeat(heartbeat).map(|decision| self.with_growth(decision)),
             Command::AlterPartition(request) => self.alter_partition(request),
             Command::AssignDirectories(request) => self.assign_directories(request),
             Command::CreateTopics(request) => self.create_topics(chance, request),

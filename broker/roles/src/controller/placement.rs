@@ -1,13 +1,55 @@
-//! Where the replicas of a new topic go: leaders and followers spread evenly, replicas of one partition over as many racks as there are.
+//! Where the replicas of a new partition go: leaders and followers spread evenly, replicas of one partition over as many racks as there are.
+//!
+//! As in Kafka, a registered broker that is down can be given a replica, so that one failure does not stop the creation of topics. It is
+//! used only when too few brokers are active, never leads, and starts out of sync.
 
 use std::collections::BTreeMap;
 
-use model::BrokerId;
+use model::{BrokerId, Bug};
 
 use super::chance::Chance;
+use super::draft::Draft;
+use super::{Image, Refusal};
 
-/// Replicas for each of `partitions`, the preferred leader first. There must be enough brokers.
-pub(super) fn place(
+/// Replicas for each of `partitions`, the preferred leader first. `awaited` brokers get none.
+pub(super) fn assign(
+    draft: &Draft,
+    awaited: &[BrokerId],
+    partitions: usize,
+    factor: i16,
+    chance: &mut Chance,
+) -> Result<Vec<Vec<BrokerId>>, Refusal> {
+    let image = &draft.image;
+    let (active, mut down): (BTreeMap<_, _>, BTreeMap<_, _>) = (image.brokers.iter())
+        .map(|(&broker, registration)| (broker, registration.rack.as_deref()))
+        .partition(|(broker, _)| image.is_active(*broker));
+    down.retain(|broker, _| !awaited.contains(broker));
+    if active.is_empty() || draft.planted.has(Bug::DownBrokerGetsNoReplicas) {
+        down.clear();
+    }
+    let (replicas, available) = (usize::try_from(factor).unwrap_or(0), active.len() + down.len());
+    if replicas == 0 || available < replicas {
+        return Err(Refusal::InvalidReplicationFactor { asked: factor, available });
+    }
+    let mut placed = place(&active, partitions, replicas.min(active.len()), chance);
+    if active.len() < replicas {
+        model::reached!("a broker that was down was given a new replica");
+        let down: Vec<BrokerId> = down.into_keys().collect();
+        placed.iter_mut().enumerate().for_each(|(turn, chosen)| extend(image, chosen, &down, replicas, turn));
+    }
+    Ok(placed)
+}
+
+/// Adds candidates to `chosen` until it has `replicas`, those in other racks first. `turn` spreads partitions over the candidates.
+pub(super) fn extend(image: &Image, chosen: &mut Vec<BrokerId>, candidates: &[BrokerId], replicas: usize, turn: usize) {
+    let mut candidates: Vec<BrokerId> = candidates.iter().copied().filter(|id| !chosen.contains(id)).collect();
+    let first = turn.checked_rem(candidates.len()).unwrap_or(0);
+    candidates.rotate_left(first);
+    fill(chosen, &candidates, replicas, |broker| image.brokers.get(&broker)?.rack.as_deref());
+}
+
+/// There must be enough brokers.
+fn place(
     brokers: &BTreeMap<BrokerId, Option<&str>>,
     partitions: usize,
     replicas: usize,
@@ -38,20 +80,27 @@ fn choose(
     let candidates: Vec<BrokerId> =
         (0..others).map(|step| circle[(leader + 1 + (turn + step) % others) % circle.len()]).collect();
     let mut chosen = vec![circle[leader]];
-    let rack_is_new = |chosen: &[BrokerId], candidate: BrokerId| {
-        brokers[&candidate].is_some() && chosen.iter().all(|other| brokers[other] != brokers[&candidate])
-    };
-    for &candidate in &candidates {
-        if chosen.len() < replicas && rack_is_new(&chosen, candidate) {
+    fill(&mut chosen, &candidates, replicas, |broker| brokers[&broker]);
+    chosen
+}
+
+fn fill<'a>(
+    chosen: &mut Vec<BrokerId>,
+    candidates: &[BrokerId],
+    replicas: usize,
+    rack: impl Fn(BrokerId) -> Option<&'a str>,
+) {
+    for &candidate in candidates {
+        let rack_is_new = rack(candidate).is_some() && chosen.iter().all(|&other| rack(other) != rack(candidate));
+        if chosen.len() < replicas && rack_is_new {
             chosen.push(candidate);
         }
     }
-    for &candidate in &candidates {
+    for &candidate in candidates {
         if chosen.len() < replicas && !chosen.contains(&candidate) {
             chosen.push(candidate);
         }
     }
-    chosen
 }
 
 /// The brokers, one of each rack in turn.

@@ -10,20 +10,25 @@ use model::{BrokerId, Bug, PartitionId};
 
 use super::draft::Draft;
 use super::record::PartitionChange;
+use super::repeated::repeated;
 use super::{Controller, Decision, Partition, Reassign, Reassignment, Record, Refusal, Reply};
 
 impl Controller {
     pub(super) fn reassign(&self, request: &Reassign) -> Decision {
         let mut draft = self.draft();
         let mut results = Vec::new();
+        let twice = repeated(request.partitions.iter().map(|asked| (&asked.topic, asked.index)));
         for asked in &request.partitions {
-            let same = |other: &&Reassignment| (&other.topic, other.index) == (&asked.topic, asked.index);
-            let change = if 1 < request.partitions.iter().filter(same).count() {
+            let change = if twice.contains(&(&asked.topic, asked.index)) {
                 Err(Refusal::InvalidRequest(format!("{}/{} is moved twice", asked.topic, asked.index)))
             } else {
                 change(&draft, request, asked)
             };
-            results.push(change.map(|change| draft.push(Record::PartitionChange(change))));
+            results.push(change.map(|change| {
+                let id = PartitionId { topic: change.topic, index: change.index };
+                draft.push(Record::PartitionChange(change));
+                self.respect_reassignment(&mut draft, id);
+            }));
         }
         Decision { records: draft.records, reply: Reply::Reassigned(results) }
     }
@@ -56,7 +61,7 @@ fn check(draft: &Draft, target: &[BrokerId]) -> Result<(), Refusal> {
     if target.is_empty() {
         return invalid("a partition has one replica at least".into());
     }
-    if let Some(twice) = target.iter().find(|id| 1 < target.iter().filter(|other| other == id).count()) {
+    if let Some(twice) = repeated(target).first() {
         return invalid(format!("broker {twice} is named twice"));
     }
     if let Some(stranger) = target.iter().find(|id| !draft.image.brokers.contains_key(id)) {
@@ -66,7 +71,7 @@ fn check(draft: &Draft, target: &[BrokerId]) -> Result<(), Refusal> {
 }
 
 /// The partition with these replicas from now on; the move is over at once if everybody who comes is in sync.
-fn moved(
+pub(super) fn moved(
     draft: &Draft,
     id: PartitionId,
     partition: &Partition,

@@ -36,7 +36,7 @@ pub enum Refusal {
     #[error("the topic has {has} partitions: ask for more than that, not for {asked}; partitions are never taken away")]
     NoMorePartitions { has: usize, asked: i32 },
     #[error(
-        "a replication factor of {asked} is not possible with {available} brokers that are up: start more, or ask for fewer"
+        "a replication factor of {asked} is not possible with {available} brokers to place on: start more, or ask for fewer"
     )]
     InvalidReplicationFactor { asked: i16, available: usize },
     #[error(

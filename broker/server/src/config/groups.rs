@@ -10,7 +10,7 @@ use roles::group::{AssignmentFormat, Migration, Settings};
 pub struct GroupConfig {
     /// `offsets.topic.num.partitions`
     pub partitions: i32,
-    /// `offsets.topic.replication.factor`; none: as any topic that says nothing.
+    /// `offsets.topic.replication.factor`; none: automatic.
     pub replication_factor: Option<i16>,
     /// `offsets.topic.segment.bytes`
     pub segment_bytes: i32,

@@ -25,6 +25,7 @@ use model::PartitionId;
 use parking_lot::Mutex;
 use protocol::ErrorCode;
 use roles::controller::Image;
+pub use roles::controller::{GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 use roles::group::{Answer, Ask, Groups, Name};
 use roles::transaction::Transactions;
 use roles::{group, transaction};
@@ -34,11 +35,6 @@ use self::shard::{Answered, Shard};
 use crate::errors::{group_code, transaction_code};
 use crate::node::Node;
 use crate::partition::Decided;
-
-/// How far groups have read, and who is in them.
-pub const GROUPS_TOPIC: &str = "__consumer_offsets";
-/// What became of transactions.
-pub const TRANSACTIONS_TOPIC: &str = "__transaction_state";
 
 /// What the leaders of a topic's partitions decide over.
 pub(crate) fn decided_in(topic: &str) -> Option<Decided> {

@@ -8,7 +8,7 @@ use protocol::messages::incremental_alter_configs_request::AlterableConfig;
 use protocol::messages::incremental_alter_configs_response::AlterConfigsResourceResponse as IncrementalResourceResponse;
 use protocol::messages::{
     AlterConfigsRequest, AlterConfigsResponse, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
-    StrBytes, string,
+    StrBytes, error_message,
 };
 use protocol::{ErrorCode, NO_ERROR, Response};
 use roles::controller::{AlterConfigs, Command, ConfigChanges, ConfigOperation, ConfigResource, Refusal, Reply};
@@ -112,7 +112,7 @@ fn outcomes(asked: &[Asked], reply: Reply) -> Option<Vec<Outcome>> {
     let outcome = |asked: &Asked| {
         let (code, message) = match &asked.change {
             Ok(_) => results.next()?.map_or_else(refused, |()| (NO_ERROR, None)),
-            Err((code, message)) => (*code, Some(string(message))),
+            Err((code, message)) => (*code, Some(error_message(message))),
         };
         Some((asked.kind, asked.name.clone(), code, message))
     };
@@ -120,11 +120,11 @@ fn outcomes(asked: &[Asked], reply: Reply) -> Option<Vec<Outcome>> {
 }
 
 fn refused(refusal: Refusal) -> (i16, Option<StrBytes>) {
-    (controller_code(&refusal), Some(string(&refusal.to_string())))
+    (controller_code(&refusal), Some(error_message(&refusal.to_string())))
 }
 
 fn refuse_all(asked: &[Asked], code: i16, message: &str) -> Vec<Outcome> {
-    asked.iter().map(|asked| (asked.kind, asked.name.clone(), code, Some(string(message)))).collect()
+    asked.iter().map(|asked| (asked.kind, asked.name.clone(), code, Some(error_message(message)))).collect()
 }
 
 fn incremental_response(outcomes: Vec<Outcome>) -> IncrementalAlterConfigsResponse {

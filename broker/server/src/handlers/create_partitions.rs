@@ -6,7 +6,7 @@ use host::Host;
 use model::BrokerId;
 use protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
-use protocol::messages::{CreatePartitionsRequest, CreatePartitionsResponse, string};
+use protocol::messages::{CreatePartitionsRequest, CreatePartitionsResponse, error_message};
 use protocol::{NO_ERROR, Response};
 use roles::controller::{Command, CreatePartitions, MorePartitions, Reply};
 
@@ -33,7 +33,7 @@ pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, request: CreatePartitionsRequ
                     Ok(()) => outcome,
                     Err(refusal) => outcome
                         .with_error_code(controller_code(&refusal))
-                        .with_error_message(Some(string(&refusal.to_string()))),
+                        .with_error_message(Some(error_message(&refusal.to_string()))),
                 }
             });
             Some(CreatePartitionsResponse::default().with_results(outcomes.collect()))
@@ -43,7 +43,7 @@ pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, request: CreatePartitionsRequ
                 CreatePartitionsTopicResult::default()
                     .with_name(topic.name.clone())
                     .with_error_code(undecided.code)
-                    .with_error_message(Some(string(&undecided.message)))
+                    .with_error_message(Some(error_message(&undecided.message)))
             };
             CreatePartitionsResponse::default().with_results(request.topics.iter().map(refused).collect())
         });

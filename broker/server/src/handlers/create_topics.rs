@@ -8,12 +8,15 @@ use host::{Disk, Host, OpenFiles, TooManyFiles, on_disk};
 use model::{BrokerId, TopicId};
 use protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use protocol::messages::create_topics_response::{CreatableTopicConfigs, CreatableTopicResult};
-use protocol::messages::{CreateTopicsRequest, CreateTopicsResponse, TopicName, string, topic_id, topic_name, uuid};
+use protocol::messages::{
+    CreateTopicsRequest, CreateTopicsResponse, TopicName, error_message, string, topic_id, topic_name, uuid,
+};
 use protocol::{ErrorCode, NO_ERROR, Response};
 use roles::controller::{Command, CreateTopics, CreatedTopic, NewTopic, Refusal, Reply};
 
 use super::decided::{Undecided, decide, patience, wait_until_applied};
 use super::describe_configs::describe_topic;
+use crate::config::transactions::TransactionConfig;
 use crate::coordinator::decided_in;
 use crate::errors::controller_code;
 use crate::node::Node;
@@ -37,16 +40,18 @@ pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: Create
 pub(super) async fn create_by_default<H: Host>(node: &Node<H>, names: impl Iterator<Item = TopicName>) {
     let topic = |name: TopicName| {
         let (groups, transactions) = (&node.config.groups, &node.config.transactions);
-        let (partitions, replicas, segment_bytes) = match decided_in(&name) {
-            Some(Decided::Groups) => (groups.partitions, groups.replication_factor, groups.segment_bytes),
+        let topic = match decided_in(&name) {
+            Some(Decided::Groups) => {
+                internal_topic(groups.partitions, groups.replication_factor, groups.segment_bytes, None)
+            }
             Some(Decided::Transactions) => {
-                (transactions.partitions, transactions.replication_factor, transactions.segment_bytes)
+                let TransactionConfig { partitions, replication_factor, segment_bytes, in_sync_min, .. } =
+                    *transactions;
+                internal_topic(partitions, replication_factor, segment_bytes, in_sync_min)
             }
-            None => {
-                return CreatableTopic::default().with_name(name).with_num_partitions(-1).with_replication_factor(-1);
-            }
+            None => CreatableTopic::default().with_num_partitions(-1).with_replication_factor(-1),
         };
-        topic_of_decisions(partitions, replicas, segment_bytes).with_name(name)
+        topic.with_name(name)
     };
     let wait_max = node.config.request_timeout;
     let timeout_ms = i32::try_from(wait_max.as_millis()).unwrap_or(i32::MAX);
@@ -58,8 +63,13 @@ pub(super) async fn create_by_default<H: Host>(node: &Node<H>, names: impl Itera
     wait_until_known(node, &response, wait_max).await;
 }
 
-/// What a topic has that coordinators write.
-fn topic_of_decisions(partitions: i32, replicas: Option<i16>, segment_bytes: i32) -> CreatableTopic {
+/// A topic that coordinators write. The controller chooses what is not configured.
+fn internal_topic(
+    partitions: i32,
+    replicas: Option<i16>,
+    segment_bytes: i32,
+    in_sync_min: Option<i16>,
+) -> CreatableTopic {
     let setting = |(name, value): (&str, String)| {
         CreatableTopicConfig::default().with_name(string(name)).with_value(Some(string(&value)))
     };
@@ -68,10 +78,11 @@ fn topic_of_decisions(partitions: i32, replicas: Option<i16>, segment_bytes: i32
         ("compression.type", "producer".to_owned()),
         ("segment.bytes", segment_bytes.to_string()),
     ];
+    let in_sync_min = in_sync_min.map(|min| ("min.insync.replicas", min.to_string()));
     CreatableTopic::default()
         .with_num_partitions(partitions)
         .with_replication_factor(replicas.unwrap_or(-1))
-        .with_configs(settings.map(setting).into())
+        .with_configs(settings.into_iter().chain(in_sync_min).map(setting).collect())
 }
 
 async fn create<H: Host>(node: &Node<H>, mut request: CreateTopicsRequest) -> CreateTopicsResponse {
@@ -120,7 +131,7 @@ async fn refuse_too_many_files<H: Host>(
         CreatableTopicResult::default()
             .with_name(topic.name)
             .with_error_code(ErrorCode::PolicyViolation.code())
-            .with_error_message(Some(string(&message)))
+            .with_error_message(Some(error_message(&message)))
             .with_num_partitions(-1)
             .with_replication_factor(-1)
     };
@@ -153,7 +164,7 @@ fn outcome(name: &str, result: Result<CreatedTopic, Refusal>) -> CreatableTopicR
             .with_configs(Some(Vec::new())),
         Err(refusal) => answer
             .with_error_code(controller_code(&refusal))
-            .with_error_message(Some(string(&refusal.to_string())))
+            .with_error_message(Some(error_message(&refusal.to_string())))
             .with_num_partitions(-1)
             .with_replication_factor(-1),
     }
@@ -164,7 +175,7 @@ fn refuse_all(request: &CreateTopicsRequest, undecided: &Undecided) -> CreateTop
         CreatableTopicResult::default()
             .with_name(topic.name.clone())
             .with_error_code(undecided.code)
-            .with_error_message(Some(string(&undecided.message)))
+            .with_error_message(Some(error_message(&undecided.message)))
     };
     CreateTopicsResponse::default().with_topics(request.topics.iter().map(refused).collect())
 }

@@ -6,7 +6,7 @@ use host::Host;
 use model::TopicId;
 use protocol::messages::delete_topics_response::DeletableTopicResult;
 use protocol::messages::{
-    DeleteTopicsRequest, DeleteTopicsResponse, TopicName, Uuid, string, topic_id, topic_name, uuid,
+    DeleteTopicsRequest, DeleteTopicsResponse, TopicName, Uuid, error_message, topic_id, topic_name, uuid,
 };
 use protocol::{ErrorCode, NO_ERROR, Response};
 use roles::controller::{Command, Refusal, Reply, TopicReference};
@@ -78,7 +78,7 @@ async fn delete<H: Host>(node: &Node<H>, named: &[Named], timeout_ms: i32) -> De
                 .with_name(name.clone())
                 .with_topic_id(*id)
                 .with_error_code(undecided.code)
-                .with_error_message(Some(string(&undecided.message)))
+                .with_error_message(Some(error_message(&undecided.message)))
         };
         DeleteTopicsResponse::default().with_responses(named.iter().map(refused).collect())
     })
@@ -91,7 +91,7 @@ fn outcome((name, id): &Named, result: Result<(TopicId, String), Refusal>) -> De
             .with_name(name.clone())
             .with_topic_id(*id)
             .with_error_code(controller_code(&refusal))
-            .with_error_message(Some(string(&refusal.to_string()))),
+            .with_error_message(Some(error_message(&refusal.to_string()))),
     }
 }
 

@@ -8,7 +8,7 @@ use protocol::messages::describe_configs_request::DescribeConfigsResource;
 use protocol::messages::describe_configs_response::{
     DescribeConfigsResourceResult, DescribeConfigsResult, DescribeConfigsSynonym,
 };
-use protocol::messages::{DescribeConfigsRequest, DescribeConfigsResponse, string};
+use protocol::messages::{DescribeConfigsRequest, DescribeConfigsResponse, error_message, string};
 use protocol::{ErrorCode, NO_ERROR, Response};
 use roles::controller::{
     BROKER_SETTINGS, BrokerSetting, ConfigResource, Image, Kind, Source, TOPIC_SETTINGS, Topic, TopicSetting,
@@ -41,7 +41,7 @@ pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, request: &DescribeConfigsRequ
             .with_resource_name(resource.resource_name.clone());
         match asked.describe(resource) {
             Ok(configs) => result.with_error_code(NO_ERROR).with_configs(configs),
-            Err((code, message)) => result.with_error_code(code).with_error_message(Some(string(&message))),
+            Err((code, message)) => result.with_error_code(code).with_error_message(Some(error_message(&message))),
         }
     });
     Response::DescribeConfigs(DescribeConfigsResponse::default().with_results(results.collect()))

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use host::Host;
 use model::Bug;
 use protocol::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
-use protocol::messages::{ElectLeadersRequest, ElectLeadersResponse, string, topic_name};
+use protocol::messages::{ElectLeadersRequest, ElectLeadersResponse, error_message, topic_name};
 use protocol::{ErrorCode, NO_ERROR, Response};
 use roles::controller::{Command, ElectLeaders, Election, Image, Reply};
 
@@ -67,7 +67,7 @@ async fn elect<H: Host>(node: &Node<H>, request: &ElectLeadersRequest, election:
                 Ok(()) => outcome,
                 Err(refusal) => outcome
                     .with_error_code(controller_code(&refusal))
-                    .with_error_message(Some(string(&refusal.to_string()))),
+                    .with_error_message(Some(error_message(&refusal.to_string()))),
             });
         }
         let result = |(topic, partitions): (String, _)| {

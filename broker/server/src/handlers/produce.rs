@@ -150,6 +150,9 @@ fn append<H: Host>(
     records: Option<Bytes>,
     asked: &Asked,
 ) -> Result<Taken, Refused> {
+    if crate::coordinator::is_internal(name) {
+        return Err(Refused::new(ErrorCode::InvalidTopicException, "only coordinators write to an internal topic"));
+    }
     let id = topic.map(|topic| PartitionId { topic, index });
     let partition = node.held(id).map_err(|code| Refused { code: code.code(), message: None })?;
     if buggify!(node.host, "a leader denied that it leads", 0.02) {
@@ -240,7 +243,7 @@ fn validate(records: &[u8], batch_bytes_max: usize) -> Result<Option<ProducerSta
             let message = format!("compression type {} is unknown", header.compression());
             return Err(Refused::new(ErrorCode::UnsupportedCompressionType, message));
         }
-        if header.record_count == 0 || header.record_count != header.last_offset_delta + 1 {
+        if header.record_count == 0 || !header.has_all_records() {
             return Err(Refused::new(ErrorCode::InvalidRecord, "a producer's offsets must have no holes"));
         }
         if header.has_log_append_time() {

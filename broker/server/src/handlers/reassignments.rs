@@ -14,7 +14,7 @@ use protocol::messages::list_partition_reassignments_response::{
 };
 use protocol::messages::{
     AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, ListPartitionReassignmentsRequest,
-    ListPartitionReassignmentsResponse, string, topic_name,
+    ListPartitionReassignmentsResponse, error_message, topic_name,
 };
 use protocol::{NO_ERROR, Response};
 use roles::controller::{Command, Image, Reassign, Reassignment, Refusal, Reply, Topic};
@@ -55,7 +55,7 @@ pub(crate) fn handle_alter<H: Host>(
             Some(answer.clone().with_responses(topics.collect::<Option<Vec<_>>>()?))
         });
         let mut response = decided.await.unwrap_or_else(|undecided| {
-            answer.clone().with_error_code(undecided.code).with_error_message(Some(string(&undecided.message)))
+            answer.clone().with_error_code(undecided.code).with_error_message(Some(error_message(&undecided.message)))
         });
         if response.error_code == NO_ERROR {
             wait_until_applied(&node, patience(request.timeout_ms), |image| {
@@ -99,9 +99,9 @@ fn outcome(index: i32, result: Result<(), Refusal>) -> ReassignablePartitionResp
     let outcome = ReassignablePartitionResponse::default().with_partition_index(index).with_error_message(None);
     match result {
         Ok(()) => outcome,
-        Err(refusal) => {
-            outcome.with_error_code(controller_code(&refusal)).with_error_message(Some(string(&refusal.to_string())))
-        }
+        Err(refusal) => outcome
+            .with_error_code(controller_code(&refusal))
+            .with_error_message(Some(error_message(&refusal.to_string()))),
     }
 }
 

@@ -7,7 +7,7 @@ use host::Host;
 use model::{BrokerId, MetadataVersion, MetadataVersions};
 use protocol::messages::update_features_request::FeatureUpdateKey;
 use protocol::messages::update_features_response::UpdatableFeatureResult;
-use protocol::messages::{UpdateFeaturesRequest, UpdateFeaturesResponse, string};
+use protocol::messages::{UpdateFeaturesRequest, UpdateFeaturesResponse, error_message};
 use protocol::{ErrorCode, NO_ERROR, Response};
 use roles::controller::{Command, LevelChange, Reply, UpdateLevel};
 
@@ -40,12 +40,12 @@ pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: Update
                 None => answer.with_results(Vec::new()),
             },
             Err(Undecided { code, message }) if VERSION < version || is_of_the_request(code) => {
-                answer.with_error_code(code).with_error_message(Some(string(&message)))
+                answer.with_error_code(code).with_error_message(Some(error_message(&message)))
             }
             Err(Undecided { code, message }) => answer.with_results(
                 features
                     .into_iter()
-                    .map(|feature| result(feature, code).with_error_message(Some(string(&message))))
+                    .map(|feature| result(feature, code).with_error_message(Some(error_message(&message))))
                     .collect(),
             ),
         })

@@ -346,6 +346,11 @@ pub(crate) async fn open<H: Host>(
     let settings = Settings {
         default_partitions: config.default_partitions,
         default_replication_factor: config.default_replication_factor,
+        internal_topics: roles::controller::InternalTopics {
+            groups_factor: config.groups.replication_factor,
+            transactions_factor: config.transactions.replication_factor,
+            transactions_in_sync_min: config.transactions.in_sync_min,
+        },
         session_timeout: config.broker_session_timeout,
         answers_after_sync: config.flush_policy == FlushPolicy::Commit,
         topic_defaults: config.topic_defaults.clone(),

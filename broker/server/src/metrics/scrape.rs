@@ -197,7 +197,7 @@ fn replicas<H: Host>(page: &mut Page<'_>, node: &Node<H>, image: &Image) -> fmt:
             if partition.leader != Some(id) {
                 continue;
             }
-            let wanted = settings.in_sync_min.clamp(1, partition.replicas.len().max(1));
+            let wanted = settings.in_sync_min.clamp(1, (partition.replicas.len() - partition.adding.len()).max(1));
             led += 1;
             lacking += i64::from(is_under_replicated(partition));
             below += i64::from(partition.in_sync.len() < wanted);

@@ -68,7 +68,8 @@ impl<H: Host> Node<H> {
                 let known = known.and_then(|known| known.partitions.get(index as usize));
                 self.count_change(known, state);
                 let Some(partition) = self.partition(id) else { continue };
-                let has_same_replicas = known.is_some_and(|known| known.replicas == state.replicas);
+                let has_same_replicas =
+                    known.is_some_and(|known| known.replicas == state.replicas && known.adding == state.adding);
                 let is_placed_anew = opened.contains(&id) || !has_same_replicas;
                 if let Err(error) = self.assign(&partition, state, is_placed_anew, settings) {
                     tracing::error!(%id, topic = topic.name, %error, "cannot hold the partition");
@@ -103,8 +104,8 @@ impl<H: Host> Node<H> {
         is_placed_anew: bool,
         settings: TopicSettings,
     ) -> Result<(), PartitionError> {
-        // Never more than there are replicas (KIP-966).
-        let in_sync_min = settings.in_sync_min.clamp(1, state.replicas.len().max(1));
+        // Never more than there are replicas (KIP-966). As in Kafka, those that are still being added do not count.
+        let in_sync_min = settings.in_sync_min.clamp(1, (state.replicas.len() - state.adding.len()).max(1));
         let before = partition.settings();
         partition.configure(settings);
         if is_placed_anew || before.in_sync_min != settings.in_sync_min {

@@ -137,6 +137,7 @@ fn a_new_controller_gives_every_broker_a_whole_session() {
     let settings = Settings {
         default_partitions: 1,
         default_replication_factor: 1,
+        internal_topics: InternalTopics::default(),
         session_timeout: Duration::from_secs(9),
         answers_after_sync: true,
         topic_defaults: TopicDefaults::default(),

@@ -46,6 +46,7 @@ impl Cluster {
         let settings = Settings {
             default_partitions: 2,
             default_replication_factor: 1,
+            internal_topics: InternalTopics::default(),
             session_timeout: Duration::from_secs(9),
             answers_after_sync,
             topic_defaults: TopicDefaults::default(),
@@ -164,6 +165,12 @@ impl Cluster {
     pub(super) fn balance_every(&mut self, check_interval: Duration) {
         let balance = Some(LeaderImbalance { check_interval, percentage_max: 10 });
         let settings = Settings { leader_imbalance: balance, ..self.controller.settings.clone() };
+        self.controller = Controller::new(settings, self.controller.image().clone(), self.now);
+    }
+
+    /// Another controller takes over, which has this configuration.
+    pub(super) fn configure(&mut self, internal_topics: InternalTopics) {
+        let settings = Settings { internal_topics, ..self.controller.settings.clone() };
         self.controller = Controller::new(settings, self.controller.image().clone(), self.now);
     }
 

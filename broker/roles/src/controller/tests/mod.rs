@@ -6,6 +6,7 @@ mod configs;
 mod directories;
 mod features;
 mod in_sync;
+mod internal_topics;
 mod moves;
 mod random;
 mod take_over;

@@ -90,8 +90,39 @@ fn added_partitions_may_be_assigned_by_hand_if_that_makes_sense() {
     assert_eq!((&orders.partitions[1].replicas, orders.partitions[1].leader), (&ids(&[3, 1]), Some(id(3))));
     cluster.fence(1);
     cluster.fence(2);
-    let refused = Refusal::InvalidReplicationFactor { asked: 2, available: 1 };
-    assert_eq!(more(&mut cluster, 3, None), Err(refused));
+    more(&mut cluster, 3, None).unwrap();
+    let added = &cluster.controller.image().topic_by_name("orders").unwrap().partitions[2];
+    assert_eq!((added.replicas.len(), added.leader, &added.in_sync), (2, Some(id(3)), &ids(&[3])));
+}
+
+#[test]
+fn a_broker_that_is_down_gets_replicas_out_of_sync_and_only_if_it_is_needed() {
+    let mut cluster = Cluster::of(3);
+    cluster.fence(2);
+    for (name, factor) in [("two", 2), ("three", 3)] {
+        cluster.create(topic(name, 6, factor)).unwrap();
+        for partition in &cluster.controller.image().topic_by_name(name).unwrap().partitions {
+            assert_eq!(partition.replicas[2..], ids(&[2])[..factor as usize - 2]);
+            assert_eq!(partition.in_sync, partition.replicas[..2]);
+            assert_eq!(partition.leader, Some(partition.replicas[0]));
+        }
+    }
+    cluster.fence(1);
+    cluster.fence(3);
+    let refused = Refusal::InvalidReplicationFactor { asked: 1, available: 0 };
+    assert_eq!(cluster.create(topic("leaderless", 1, 1)), Err(refused));
+}
+
+#[test]
+fn the_first_topic_waits_for_a_broker_that_is_starting_until_its_session_ends() {
+    let mut cluster = Cluster::of(2);
+    cluster.register(3, 1);
+    let refused = Refusal::InvalidReplicationFactor { asked: 3, available: 2 };
+    assert_eq!(cluster.create(topic("orders", 1, 3)), Err(refused));
+    cluster.pass(std::time::Duration::from_secs(9));
+    cluster.create(topic("orders", 1, 3)).unwrap();
+    cluster.register(3, 2);
+    cluster.create(topic("payments", 1, 3)).unwrap();
 }
 
 #[test]
@@ -114,11 +145,11 @@ fn a_name_is_fit_for_directories_and_metrics_or_refused() {
 }
 
 #[test]
-fn more_replicas_than_live_brokers_or_no_partitions_are_refused() {
+fn more_replicas_than_registered_brokers_or_no_partitions_are_refused() {
     let mut cluster = Cluster::of(2);
     cluster.fence(2);
-    let refused = Refusal::InvalidReplicationFactor { asked: 2, available: 1 };
-    assert_eq!(cluster.create(topic("orders", 1, 2)), Err(refused));
+    let refused = Refusal::InvalidReplicationFactor { asked: 3, available: 2 };
+    assert_eq!(cluster.create(topic("orders", 1, 3)), Err(refused));
     assert_eq!(cluster.create(topic("orders", 0, 1)), Err(Refusal::InvalidPartitions(0)));
     assert_eq!(cluster.create(topic("orders", -2, 1)), Err(Refusal::InvalidPartitions(-2)));
     assert!(matches!(cluster.create(topic("orders", 1, 0)), Err(Refusal::InvalidReplicationFactor { .. })));

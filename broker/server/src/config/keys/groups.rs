@@ -25,7 +25,7 @@ pub(super) const KEYS: &[Key] = &[
             set: |config, value| config.groups.replication_factor = Some(value as i16).filter(|factor| 0 < *factor),
         },
         absent: None,
-        means: "The number of replicas of `__consumer_offsets`. 0: the same as `default.replication.factor`. Until that many brokers are up, the topic is not created, and groups wait.",
+        means: "The number of replicas of `__consumer_offsets`. 0: three, or `default.replication.factor` if that is larger, but at most one on each broker. With any other value, groups wait until that many brokers are registered. The controller adds missing replicas when the cluster grows or the value is raised.",
     },
     Key {
         name: "offsets.topic.segment.bytes",

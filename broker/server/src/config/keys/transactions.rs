@@ -37,7 +37,19 @@ pub(super) const KEYS: &[Key] = &[
             },
         },
         absent: None,
-        means: "The number of replicas of `__transaction_state`. 0: the same as `default.replication.factor`.",
+        means: "The number of replicas of `__transaction_state`. It works like `offsets.topic.replication.factor`.",
+    },
+    Key {
+        name: "transaction.state.log.min.isr",
+        shape: Shape::Integer {
+            unit: Unit::Count,
+            from: 0,
+            to: i16::MAX as i64,
+            get: |config| config.transactions.in_sync_min.map_or(0, i64::from),
+            set: |config, value| config.transactions.in_sync_min = Some(value as i16).filter(|min| 0 < *min),
+        },
+        absent: None,
+        means: "The `min.insync.replicas` that `__transaction_state` is created with. 0: that of other topics, but at least 2 once it has three replicas.",
     },
     Key {
         name: "transaction.state.log.segment.bytes",

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use futures_util::future::join_all;
 use host::Host;
 use protocol::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
-use protocol::messages::{DescribeGroupsRequest, DescribeGroupsResponse, GroupId, string};
+use protocol::messages::{DescribeGroupsRequest, DescribeGroupsResponse, GroupId, error_message, string};
 use protocol::{ErrorCode, Response};
 use roles::group::{Answer as Decided, Ask, DescribedMember, Refusal, State};
 
@@ -36,7 +36,7 @@ pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: Descri
                         return dead;
                     }
                     dead.with_error_code(ErrorCode::GroupIdNotFound.code())
-                        .with_error_message(Some(string(&Refusal::GroupIdNotFound.to_string())))
+                        .with_error_message(Some(error_message(&Refusal::GroupIdNotFound.to_string())))
                 }
                 Err(why) => response.with_error_code(why.code()),
             }
