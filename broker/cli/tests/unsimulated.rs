@@ -2,7 +2,13 @@
 #![allow(clippy::unwrap_used, reason = "what does not hold here fails the test, as it should")]
 #![allow(dead_code, reason = "each test binary uses its part of the support")]
 
+#[path = "unsimulated/extremes.rs"]
+mod extremes;
+#[path = "unsimulated/fields.rs"]
+mod fields;
 mod support;
+#[path = "unsimulated/values.rs"]
+mod values;
 
 use std::time::Duration;
 

@@ -8,6 +8,8 @@ use proto_kafka::messages::consumer_protocol_subscription::TopicPartition as Own
 use proto_kafka::messages::{ConsumerProtocolAssignment, ConsumerProtocolSubscription};
 use proto_kafka::protocol::{Decodable, Encodable};
 
+use crate::bounded::Bounded;
+use crate::limits::STRUCTURE_BYTES_MAX;
 use crate::messages::{string, topic_name};
 
 /// Partitions by topic.
@@ -81,7 +83,7 @@ fn encode(version: i16, message: &impl Encodable) -> Bytes {
 }
 
 fn decode<M: Decodable>(bytes: &Bytes, newest: i16) -> Option<M> {
-    let mut bytes = bytes.clone();
+    let mut bytes = Bounded::new(bytes.clone(), STRUCTURE_BYTES_MAX);
     let version = bytes.try_get_i16().ok()?;
     M::decode(&mut bytes, version.clamp(0, newest)).ok()
 }

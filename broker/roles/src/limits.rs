@@ -43,3 +43,13 @@ pub const TOPIC_NAME_LENGTH_MAX: usize = 249;
 
 /// So long a member may wait for its first generation (KIP-389): if it is gone by then nobody has heard of it.
 pub const GROUP_FIRST_JOIN_MAX: Duration = Duration::from_secs(300);
+
+/// Bytes of a group id, a member id, a transactional id or another name: Kafka's records and older responses give its length in an `i16`.
+pub const NAME_BYTES_MAX: usize = i16::MAX as usize;
+
+/// Bytes that the members of one group, its assignments, or one commit may each put into the log. A classic group is a single record, which
+/// followers must be able to fetch. Kafka stops at `max.message.bytes`, 1 MB.
+pub const GROUP_BYTES_MAX: usize = 32 << 20;
+
+/// The shortest time between two looks for static members that miss a rebalance: their rebalance timeout may be zero.
+pub const GROUP_REBALANCE_RETRY_MIN: Duration = Duration::from_millis(100);

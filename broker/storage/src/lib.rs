@@ -59,6 +59,7 @@ mod recovery;
 mod recovery_point;
 mod removal;
 mod retention;
+mod salvage;
 mod scan;
 mod segment;
 mod sent;

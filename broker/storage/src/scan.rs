@@ -133,7 +133,11 @@ impl<D: Disk> Scan<'_, D> {
         segment.begin_with(index);
         if bounds.synced_bytes != u64::MAX {
             model::reached!("a start walked on from what an index of the last segment told");
-            segment.first_time = segment.read_first_time(bounds.file_length)?;
+            segment.first_time = match segment.read_first_time(bounds.file_length) {
+                // It only says when to roll. A reader of that batch reports the damage, and the rest of the log is served.
+                Err(StorageError::Corrupt { .. }) => None,
+                time => time?,
+            };
         }
         Ok(true)
     }

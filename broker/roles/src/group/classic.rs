@@ -29,7 +29,7 @@ use super::{
     Answer, Heartbeat, Identity, JoinGroup, Joined, JoinedMember, Name, Protocol, Refusal, State, Step, SyncGroup,
     Synced,
 };
-use crate::limits::GROUP_FIRST_JOIN_MAX;
+use crate::limits::{GROUP_FIRST_JOIN_MAX, GROUP_REBALANCE_RETRY_MIN, NAME_BYTES_MAX};
 use crate::replica::Ticket;
 
 #[derive(Debug, Default)]
@@ -398,7 +398,7 @@ impl Classic {
         let is_there = |id: &Name| self.members.get(id).is_some_and(|member| member.joining.is_some());
         if !self.leader.as_ref().is_some_and(is_there) {
             let Some(next) = self.members.iter().find(|(_, member)| member.joining.is_some()) else {
-                let wait = self.longest_rebalance_timeout();
+                let wait = self.longest_rebalance_timeout().max(GROUP_REBALANCE_RETRY_MIN);
                 self.phase = Phase::Preparing { until: now + wait, beginning: None };
                 return;
             };
@@ -665,5 +665,7 @@ impl Classic {
 pub(super) fn new_identity(step: &Step<'_>, join: &JoinGroup) -> Name {
     let unique = Builder::from_random_bytes(step.moment.chance.to_be_bytes()).into_uuid();
     let stem = join.instance.as_ref().unwrap_or(&join.client_id);
-    format!("{stem}-{unique}").into()
+    let suffix = format!("-{unique}");
+    let stem = &stem[..stem.floor_char_boundary(NAME_BYTES_MAX - suffix.len())];
+    format!("{stem}{suffix}").into()
 }

@@ -22,6 +22,7 @@ mod consumer;
 mod describe;
 mod offsets;
 mod record;
+mod sizes;
 mod staged;
 #[cfg(test)]
 mod tests;
@@ -269,6 +270,9 @@ impl Groups {
     }
 
     fn asked(&mut self, moment: Moment<'_>, ticket: Ticket, ask: Ask, out: &mut Vec<Output>) {
+        if let Err(refusal) = self.check_sizes(&ask) {
+            return out.push(Output::Reply { ticket, answer: Err(refusal), of: None });
+        }
         let group = ask.group().cloned();
         let answer = match ask {
             Ask::Join(join) => self.join(moment, ticket, join, out),
@@ -407,10 +411,22 @@ impl Groups {
         out: &mut Vec<Output>,
         act: impl FnOnce(&mut Group, &mut Step<'_>) -> Result<T, Refusal>,
     ) -> Result<T, Refusal> {
+        // The group without a name can have offsets, as in Kafka, but no members.
         if name.is_empty() {
             return Err(Refusal::InvalidGroupId);
         }
-        let group = self.groups.get_mut(name).ok_or(Refusal::UnknownMemberId)?;
+        self.visit(moment, name, out, act).unwrap_or(Err(Refusal::UnknownMemberId))
+    }
+
+    /// The same for the coordinator's own work, on any group; none if it is not there.
+    fn visit<T>(
+        &mut self,
+        moment: Moment<'_>,
+        name: &Name,
+        out: &mut Vec<Output>,
+        act: impl FnOnce(&mut Group, &mut Step<'_>) -> T,
+    ) -> Option<T> {
+        let group = self.groups.get_mut(name)?;
         let mut step = Step { settings: &self.settings, moment, group: name, out };
         let done = act(group, &mut step);
         let due = group.deadline();
@@ -420,7 +436,7 @@ impl Groups {
             }
             self.due.extend(due.map(|at| (at, name.clone())));
         }
-        done
+        Some(done)
     }
 
     fn forget(&mut self, name: &Name) {
@@ -431,13 +447,12 @@ impl Groups {
 
     fn tick(&mut self, moment: Moment<'_>, out: &mut Vec<Output>) {
         while let Some((_, name)) = self.due.first().filter(|(at, _)| *at <= moment.now).cloned() {
-            let ticked = self.with(moment, &name, out, |group, step| {
+            let ticked = self.visit(moment, &name, out, |group, step| {
                 group.classic.tick(step);
                 group.consumers.tick(step);
                 group.goes_back(step);
-                Ok(())
             });
-            assert!(ticked.is_ok(), "a group that is due is there");
+            assert!(ticked.is_some(), "a group that is due is there");
             if self.groups.get(&name).is_some_and(Group::is_nothing) {
                 self.forget(&name);
             }

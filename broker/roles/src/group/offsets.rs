@@ -172,16 +172,15 @@ impl Groups {
 
     /// Nothing is left of a group without members and offsets.
     fn end(&mut self, moment: Moment<'_>, name: &Name, out: &mut Vec<Output>) {
-        let ended = self.with(moment, name, out, |group, step| {
+        let ended = self.visit(moment, name, out, |group, step| {
             if !group.consumers.is_nothing() {
                 group.consumers.end(step);
             }
             if !group.classic.is_nothing() {
                 step.append(Record::Classic { group: step.group.clone(), state: None });
             }
-            Ok(())
         });
-        assert!(ended.is_ok(), "a group that ends was there");
+        assert!(ended.is_some(), "a group that ends was there");
         self.forget(name);
     }
 

@@ -1,3 +1,4 @@
+mod extremes;
 mod migration;
 
 use std::collections::{BTreeMap, BTreeSet};

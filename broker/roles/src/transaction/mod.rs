@@ -16,6 +16,7 @@
 //! Absent from here: the wire, logs, clocks, randomness, and ids for producers: whoever may need one brings it.
 
 mod ask;
+mod gaps;
 mod record;
 #[cfg(test)]
 mod tests;
@@ -96,6 +97,8 @@ pub struct Transactions {
     /// Those to be looked at, and when at the latest.
     due: BTreeSet<(Time, Name)>,
     expire_at: Time,
+    /// While the log is replayed: ids whose last record lies before a gap.
+    in_doubt: BTreeSet<Name>,
 }
 
 #[derive(Debug)]
@@ -110,11 +113,18 @@ struct Transaction {
 
 impl Transactions {
     pub fn new(settings: Settings, now: Time) -> Transactions {
-        Transactions { settings, by_id: BTreeMap::new(), due: BTreeSet::new(), expire_at: now + EXPIRY_INTERVAL }
+        Transactions {
+            settings,
+            by_id: BTreeMap::new(),
+            due: BTreeSet::new(),
+            expire_at: now + EXPIRY_INTERVAL,
+            in_doubt: BTreeSet::new(),
+        }
     }
 
     /// Takes in a record of the log, in the log's order, before the first step.
     pub fn replay(&mut self, record: Record) {
+        self.in_doubt.remove(&record.id);
         match record.state {
             Some(state) => {
                 let transaction = Transaction { state, ends_at: None, held: Vec::new(), due: None };
@@ -126,6 +136,7 @@ impl Transactions {
 
     /// The log is taken in: what was decided is finished, and what is open has its whole time again.
     pub fn begin(&mut self, now: Time, out: &mut Vec<Output>) {
+        self.fence_in_doubt(out);
         for (id, transaction) in &mut self.by_id {
             if transaction.state.status == Status::Ongoing {
                 transaction.ends_at = Some(now + transaction.state.timeout);
@@ -218,7 +229,7 @@ impl Transactions {
             }
             Status::Ongoing => {
                 model::reached!("a producer came back while its transaction was open");
-                state.epoch += 1;
+                state.fence();
                 state.decide(false, moment.clock);
                 transaction.ends_at = None;
                 tell(id, state, out);
@@ -252,7 +263,7 @@ impl Transactions {
         if transaction.state.producer != writer.producer {
             return Err(Refusal::UnknownProducer);
         }
-        if transaction.state.epoch != writer.epoch {
+        if transaction.state.epoch != writer.epoch || EPOCH_MAX < writer.epoch {
             return Err(Refusal::Fenced);
         }
         Ok(transaction)
@@ -312,7 +323,7 @@ impl Transactions {
         if !is_again && state.producer != writer.producer {
             return Err(Refusal::UnknownProducer);
         }
-        if !is_again && state.epoch != writer.epoch && !planted.has(Bug::LateEndAccepted) {
+        if EPOCH_MAX < writer.epoch || !is_again && state.epoch != writer.epoch && !planted.has(Bug::LateEndAccepted) {
             return Err(Refusal::Fenced);
         }
         let ends_nothing = match (state.status, is_commit) {
@@ -377,7 +388,7 @@ impl Transactions {
                 model::reached!("a transaction was aborted since its time was up");
                 transaction.ends_at = None;
                 // Whoever wrote in it learns that it is over.
-                transaction.state.epoch += 1;
+                transaction.state.fence();
                 transaction.state.decide(false, moment.clock);
                 tell(&id, &transaction.state, out);
             }

@@ -101,9 +101,14 @@ impl State {
         self.bumps_epoch && (is_before || ran_out)
     }
 
+    /// Raises the epoch. No producer writes under the last one, so that need not rise.
+    pub(super) fn fence(&mut self) {
+        self.epoch = self.epoch.saturating_add(1);
+    }
+
     /// The next transaction has another epoch, and another producer id if there is none left.
     pub(super) fn bump(&mut self, spare: ProducerId) {
-        self.epoch += 1;
+        self.fence();
         if EPOCH_MAX <= self.epoch {
             self.next = Some(spare);
         }

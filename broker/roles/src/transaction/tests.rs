@@ -264,3 +264,70 @@ proptest! {
         world.fail_over();
     }
 }
+
+impl World {
+    /// Another coordinator takes over, and cannot read these records of the log.
+    fn fail_over_without(&mut self, lost: std::ops::Range<usize>) {
+        self.transactions = Transactions::new(settings(), self.now);
+        self.log[..lost.start].iter().for_each(|record| self.transactions.replay(record.clone()));
+        self.transactions.replay_gap();
+        self.log[lost.end..].iter().for_each(|record| self.transactions.replay(record.clone()));
+        let mut out = Vec::new();
+        self.transactions.begin(self.now, &mut out);
+        for output in out {
+            match output {
+                Output::Append(record) => self.log.push(record),
+                Output::Mark(markers) => self.to_write.push(markers),
+                Output::Reply { .. } => panic!("there is no request"),
+            }
+        }
+    }
+}
+
+#[test]
+fn a_producer_whose_last_records_are_lost_is_never_told_of_a_commit() {
+    for (bumps_epoch, lost) in [false, true].into_iter().flat_map(|bumps| (1..=5).map(move |lost| (bumps, lost))) {
+        let mut world = World::new();
+        let mut writer = world.producer();
+        world.add(&writer);
+        world.end(&writer, true, bumps_epoch);
+        world.write_markers();
+        writer.epoch += i16::from(bumps_epoch);
+        world.add(&writer);
+        world.ask(Ask::Add { writer: writer.clone(), partitions: vec![("invoices".into(), 0)] });
+        let end = world.log.len();
+        world.fail_over_without(end - lost..end);
+        world.write_markers();
+        assert!(matches!(world.end(&writer, true, bumps_epoch), Some(Err(_))), "{lost} lost, {bumps_epoch}");
+
+        let next = world.producer();
+        world.fail_over_without(end - lost..end);
+        assert_eq!(world.add(&next), Some(Ok(Answer::Done)), "the same gap fences only once");
+    }
+}
+
+#[test]
+fn a_lost_record_that_a_later_one_replaces_costs_nothing() {
+    let mut world = World::new();
+    let writer = world.producer();
+    world.add(&writer);
+    world.ask(Ask::Add { writer: writer.clone(), partitions: vec![("invoices".into(), 0)] });
+    world.fail_over_without(1..2);
+    assert_eq!(world.end(&writer, true, false), Some(Ok(Answer::Producer(writer.producer, 0))));
+    assert_eq!(world.to_write[0].partitions.len(), 2);
+}
+
+#[test]
+fn the_epoch_that_is_left_for_an_abort_cannot_be_used() {
+    let mut world = World::new();
+    let mut writer = world.producer();
+    writer.epoch = EPOCH_MAX;
+    world.transactions.by_id.get_mut("billing").unwrap().state.epoch = EPOCH_MAX;
+    world.add(&writer);
+    world.pass(2 * MINUTE);
+    world.write_markers();
+    writer.epoch = i16::MAX;
+    assert_eq!(world.add(&writer), Some(Err(Refusal::Fenced)));
+    assert_eq!(world.end(&writer, false, true), Some(Err(Refusal::Fenced)));
+    assert_eq!(world.producer().epoch, 0);
+}

@@ -42,6 +42,15 @@ impl Role for Groups {
         self.replay_marker(marker);
     }
 
+    /// What is lost makes a group rebalance or read again, never skip.
+    fn replay_gap(&mut self) {}
+
+    fn risks(&self) -> Vec<String> {
+        let risk = "groups of this partition may resume from older committed offsets, or have none, and process records again, \
+                    also those of committed transactions; check them with `broker group describe`";
+        vec![risk.into()]
+    }
+
     fn begin(&mut self, moment: Moment<'_>, _out: &mut Vec<Decision<Groups>>) {
         self.begin(moment.now);
     }

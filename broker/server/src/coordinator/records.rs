@@ -16,6 +16,7 @@ use model::{LeaderEpoch, Timestamp};
 use protocol::consumer_protocol::Subscription;
 use protocol::records::Record;
 use roles::group::{self, ClassicMember, ClassicState, Committed, Name};
+use roles::limits::NAME_BYTES_MAX;
 
 const OFFSET: i16 = 1;
 const CLASSIC: i16 = 2;
@@ -233,9 +234,10 @@ fn duration(milliseconds: i32) -> Duration {
     Duration::from_millis(u64::try_from(milliseconds).unwrap_or(0))
 }
 
-/// Whatever comes by the wire has a length that fits.
+/// No request has a longer name. One in a record that a client produced here, as earlier releases allowed, is cut.
 fn put_text(out: &mut Vec<u8>, text: &str) {
-    out.put_i16(i16::try_from(text.len()).unwrap_or_else(|_| panic!("a name came with a length of two bytes")));
+    let text = &text[..text.floor_char_boundary(NAME_BYTES_MAX)];
+    out.put_i16(text.len() as i16);
     out.put_slice(text.as_bytes());
 }
 

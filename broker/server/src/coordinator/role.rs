@@ -65,6 +65,12 @@ pub(super) trait Role: Send + Sized + 'static {
 
     fn replay_marker(&mut self, marker: &Marker);
 
+    /// Records of the log are lost at this place.
+    fn replay_gap(&mut self);
+
+    /// What the gaps may have cost, and what the operator can do: a sentence each. Asked before [`Role::begin`].
+    fn risks(&self) -> Vec<String>;
+
     /// The log is taken in.
     fn begin(&mut self, moment: Moment<'_>, out: &mut Vec<Decision<Self>>);
 

@@ -5,6 +5,8 @@
 //!
 //! Fault model: leadership ends at any moment, and comes back; there may be no room, or too few replicas in sync, for long.
 
+mod loading;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::future::Future;
 use std::marker::PhantomData;
@@ -16,30 +18,24 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
-use host::{Host, Task, buggify, on_disk, spawn};
-use model::{
-    BatchError, BatchHeader, Bug, Event, KeySent, LeaderEpoch, Marker, Offset, ProducerId, Time, mark_transactional,
-};
-use protocol::records::{Compression, ProducerFields, Record, batch_records, encode_batch, record_size};
+use host::{Host, Task, buggify, spawn};
+use model::{BatchHeader, Bug, Event, KeySent, LeaderEpoch, Offset, ProducerId, Time, mark_transactional};
+use protocol::records::{Compression, ProducerFields, Record, encode_batch, record_size};
 use roles::controller::Image;
 use roles::group::Name;
 use roles::replica::Ticket;
-use storage::Records;
 use tokio::sync::{mpsc, oneshot, watch};
 
+use self::loading::Damage;
 use super::Refused;
 use super::role::{Decision, Moment, Role};
 use crate::node::Node;
-use crate::partition::{self, Changes, Partition, PartitionError};
+use crate::partition::{self, Partition, PartitionError};
 
 /// Questions that wait for one coordinator: whoever comes then asks again.
 const CALLS_MAX: usize = 10_000;
 /// What one decision begins, the next ones go into the same batch, up to so many bytes.
 const BATCH_BYTES_MAX: usize = 512 << 10;
-/// What is read of the log at once.
-const READ_BYTES_MAX: usize = 4 << 20;
-/// Up to the end of a log, wherever that is.
-const EVERYTHING: Offset = Offset(i64::MAX);
 /// How soon something is tried again that cannot be done now.
 const PAUSE: Duration = Duration::from_millis(200);
 
@@ -120,11 +116,12 @@ enum Halt {
 
 impl<H: Host, R: Role> Coordinator<H, R> {
     async fn run(self, mut calls: mpsc::Receiver<Call<R>>) {
+        let mut damage = Damage::default();
         loop {
-            let halt = match self.load().await {
+            let halt = match self.load(&mut damage).await {
                 Ok(role) => {
                     self.is_ready.store(true, Ordering::Release);
-                    let ended = Deciding::new(&self, role).run(&mut calls).await;
+                    let ended = Deciding::new(&self, role, damage.was_skipped()).run(&mut calls).await;
                     self.is_ready.store(false, Ordering::Release);
                     ended
                 }
@@ -158,116 +155,14 @@ impl<H: Host, R: Role> Coordinator<H, R> {
             | PartitionError::CoordinatorDeposed => Halt::BeginAgain,
         }
     }
-
-    /// Takes in the log, and waits until all of it is committed: nothing that is answered may be undone.
-    async fn load(&self) -> Result<R, Halt> {
-        let (began, planted) = (self.host.now(), self.host.planted());
-        if planted.has(Bug::CoordinatorBeginsEmpty) {
-            return Ok(R::new(&self.node.config, planted, began));
-        }
-        let to_high_watermark = planted.has(Bug::LoadedToHighWatermark);
-        let end = to_high_watermark.then(|| self.partition.standing().high_watermark);
-        let (role, end) = self.read_log(end.unwrap_or(EVERYTHING)).await?;
-        let changes = Arc::new(Changes::default());
-        while !self.partition.has_committed(self.epoch, end, &changes).map_err(|error| self.halt(error))? {
-            changes.called().await;
-        }
-        if buggify!(self.host, "a coordinator was ready late") {
-            self.host.sleep(crate::LATE).await;
-        }
-        let took_ms = u64::try_from(self.host.now().since(began).as_millis()).unwrap_or(u64::MAX);
-        tracing::debug!(partition = %self.partition.id, %end, took_ms, "coordinates");
-        Ok(role)
-    }
-
-    /// What the log tells up to its end or `until`, whichever comes first, and where that is.
-    async fn read_log(&self, until: Offset) -> Result<(R, Offset), Halt> {
-        let mut role = R::new(&self.node.config, self.host.planted(), self.host.now());
-        let (mut from, mut reading) = (Offset::ZERO, R::Reading::default());
-        while from < until {
-            let (stored, Some(end)) = self.read_some(from).await? else { break };
-            for Stored { batch, content } in stored {
-                let records = match content {
-                    Content::Records(records) => records,
-                    Content::Marker(marker) if from <= batch.base_offset && batch.base_offset < until => {
-                        role.replay_marker(&marker);
-                        continue;
-                    }
-                    Content::Marker(_) => continue,
-                };
-                for (offset, record) in records.into_iter().filter(|(offset, _)| from <= *offset && *offset < until) {
-                    if let Err(error) = role.replay(&batch, &record, &mut reading) {
-                        tracing::warn!(partition = %self.partition.id, %offset, error, "passes over a decision");
-                    }
-                }
-            }
-            from = end;
-        }
-        Ok((role, from))
-    }
-
-    /// The next batches of the log from `from` on, and where the last of them ends; none at its end.
-    async fn read_some(&self, from: Offset) -> Result<(Vec<Stored>, Option<Offset>), Halt> {
-        // What the disk does not give back as it was written is read once more by the log, which knows what to call it.
-        for is_checked in [false, true] {
-            let found = self.partition.read_decisions(self.epoch, from, READ_BYTES_MAX, is_checked);
-            let bytes = match found.map_err(|error| self.halt(error))? {
-                Records::InMemory(bytes) => Ok(bytes),
-                Records::InFile(range) => on_disk(&self.host, &self.directory, async move { range.read() }).await,
-            };
-            let stored = bytes.map_err(|error| error.to_string()).and_then(stored);
-            match stored {
-                Ok(stored) => {
-                    let end = stored.last().map(|last| last.batch.end_offset());
-                    return Ok((stored, end));
-                }
-                Err(error) if is_checked => {
-                    tracing::warn!(partition = %self.partition.id, error, "a coordinator cannot make sense of its log");
-                }
-                Err(_) => model::reached!("a coordinator read something else than was written to its log"),
-            }
-        }
-        Err(Halt::BeginAgain)
-    }
-}
-
-/// A batch of the log.
-struct Stored {
-    batch: BatchHeader,
-    content: Content,
-}
-
-enum Content {
-    Records(Vec<(Offset, Record)>),
-    Marker(Marker),
-}
-
-fn stored(mut bytes: Bytes) -> Result<Vec<Stored>, String> {
-    let mut found = Vec::new();
-    while !bytes.is_empty() {
-        let batch = match BatchHeader::verify(&bytes) {
-            Err(BatchError::Truncated { .. }) => break,
-            batch => batch.map_err(|error| error.to_string())?,
-        };
-        let whole = bytes.split_to(batch.size);
-        let content = match Marker::of(&batch, &whole) {
-            Some(marker) => Content::Marker(marker),
-            None if batch.is_control() => Content::Records(Vec::new()),
-            None => {
-                let mut records = Vec::new();
-                batch_records(&batch, whole, &mut records).map_err(|error| error.to_string())?;
-                Content::Records(records.into_iter().map(|stored| (stored.offset, stored.record)).collect())
-            }
-        };
-        found.push(Stored { batch, content });
-    }
-    Ok(found)
 }
 
 /// A coordinator that knows what its log has.
 struct Deciding<'a, H: Host, R: Role> {
     of: &'a Coordinator<H, R>,
     role: R,
+    /// Records of the log were skipped, so the role cannot be compared with it.
+    has_gaps: bool,
     replies: BTreeMap<Ticket, Reply<R>>,
     next_ticket: u64,
     decisions: Vec<Decision<R>>,
@@ -294,10 +189,11 @@ struct Draft {
 }
 
 impl<'a, H: Host, R: Role> Deciding<'a, H, R> {
-    fn new(of: &'a Coordinator<H, R>, role: R) -> Deciding<'a, H, R> {
+    fn new(of: &'a Coordinator<H, R>, role: R, has_gaps: bool) -> Deciding<'a, H, R> {
         Deciding {
             of,
             role,
+            has_gaps,
             replies: BTreeMap::new(),
             next_ticket: 0,
             decisions: Vec::new(),
@@ -370,7 +266,10 @@ impl<'a, H: Host, R: Role> Deciding<'a, H, R> {
 
     /// Looks whether all that it knows is what its log tells, now that nothing is on its way there.
     async fn compare(&mut self) -> Result<(), Halt> {
-        let (told, _) = self.of.read_log(EVERYTHING).await?;
+        if self.has_gaps {
+            return Ok(());
+        }
+        let told = self.of.read_intact_log().await?;
         let (partition, are_equal) = (self.of.partition.id, self.role.is_as_told(&told));
         self.of.host.witness(Event::DecisionsCompared { partition, are_equal });
         Ok(())

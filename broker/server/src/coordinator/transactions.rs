@@ -7,8 +7,9 @@ use std::sync::Arc;
 use host::Host;
 use model::{BatchHeader, Event, LeaderEpoch, Marker, Planted, Time};
 use protocol::records::Record;
+use roles::group::Name;
 use roles::replica::Ticket;
-use roles::transaction::{self, Answer, Ask, Input, Markers, Output, Refusal, Settings, Transactions};
+use roles::transaction::{self, Answer, Ask, Input, Markers, Output, Refusal, Settings, State, Status, Transactions};
 
 use super::role::{Decision, Moment, Role};
 use super::{markers, transaction_records};
@@ -39,6 +40,36 @@ impl Role for Transactions {
     }
 
     fn replay_marker(&mut self, _: &Marker) {}
+
+    fn replay_gap(&mut self) {
+        self.replay_gap();
+    }
+
+    fn risks(&self) -> Vec<String> {
+        let risk = |(id, state): (&Name, &State)| {
+            let State { producer, status, partitions, .. } = state;
+            let outcome = match status {
+                Status::Ongoing => {
+                    "is aborted; if its commit was among the skipped records, some partitions may have committed it"
+                }
+                Status::PrepareCommit => {
+                    "is committed; if the next one began among the skipped records, a part of that may be committed too"
+                }
+                Status::PrepareAbort => "is aborted",
+                Status::Empty | Status::CompleteCommit | Status::CompleteAbort => {
+                    return format!(
+                        "transactional id {id:?} (producer {producer}) may have lost its state and is expired"
+                    );
+                }
+            };
+            format!(
+                "transactional id {id:?} (producer {producer}) may have lost its state and is fenced: its transaction in {partitions:?} {outcome}"
+            )
+        };
+        let hanging = "a transaction that only the skipped records knew stays open and blocks read_committed consumers; \
+                       find and abort it with `broker transaction hanging`";
+        self.in_doubt().map(risk).chain([hanging.into()]).collect()
+    }
 
     fn begin(&mut self, moment: Moment<'_>, out: &mut Vec<Decision<Transactions>>) {
         let mut outputs = Vec::new();

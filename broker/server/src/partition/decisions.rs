@@ -37,6 +37,29 @@ impl<H: Host> Partition<H> {
         Ok(if is_checked { log.read(from, end, bytes_max)?.into() } else { log.read_to_send(from, end, bytes_max)? })
     }
 
+    /// The first intact batch from `from` on, and where it begins: see [`storage::Log::salvage`].
+    pub(crate) fn salvage_decisions(
+        &self,
+        epoch: LeaderEpoch,
+        from: Offset,
+    ) -> Result<(Offset, Bytes), PartitionError> {
+        let state = self.state.lock();
+        state.replica.check_leads(epoch)?;
+        Ok(state.log.salvage(from)?)
+    }
+
+    /// Whether the producer's transaction that wrote at `offset` was committed; none if it is still open at `end`. The log's producer
+    /// state knows this without the marker.
+    pub(crate) fn outcome(&self, producer: ProducerId, offset: Offset, end: Offset) -> Option<bool> {
+        let state = self.state.lock();
+        let known = state.log.producers().transactions();
+        if known.open(producer).is_some_and(|open| open.first <= offset) {
+            return None;
+        }
+        let aborted = known.aborted_in(offset, offset.plus(1)).find(|ended| ended.producer == producer);
+        aborted.map_or(Some(true), |ended| (ended.marker < end).then_some(false))
+    }
+
     /// Is everything committed that the log of the leader of `epoch` has below `end`? If not, `changes` is told when that may be so.
     pub(crate) fn has_committed(
         &self,

@@ -101,6 +101,28 @@ fn what_lies_before_and_behind_a_damaged_batch_is_served() {
 }
 
 #[test]
+fn whichever_byte_is_damaged_salvage_loses_only_its_batch() {
+    let disk = MemoryDisk::default();
+    let (all, ends) = five(&disk);
+    close(&disk);
+    for position in 0..all.len() {
+        let mut bytes = all.clone();
+        bytes[position] ^= 0x55;
+        disk.overwrite(FIRST_SEGMENT, bytes);
+        let (log, _) = try_open(&disk, large()).unwrap();
+        let (mut from, mut salvaged) = (Offset(0), Vec::new());
+        while from < log.end() {
+            let (base, batch) = log.salvage(from).unwrap();
+            from = model::BatchHeader::parse(&batch).map_or(base, |header| header.end_offset());
+            salvaged.extend_from_slice(&batch);
+        }
+        let before = ends.iter().copied().rfind(|end| *end <= position).unwrap_or(0);
+        let after = ends.iter().copied().find(|end| position < *end).unwrap();
+        assert_eq!(salvaged, [&all[..before], &all[after..]].concat(), "byte {position}");
+    }
+}
+
+#[test]
 fn a_log_that_is_given_up_while_nobody_has_it_open_is_found_empty_where_it_began() {
     let disk = MemoryDisk::default();
     five(&disk);

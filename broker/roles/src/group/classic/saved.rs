@@ -35,6 +35,15 @@ impl Classic {
         Classic { protocol_type, generation, protocol, leader, members, phase, since, ..Classic::default() }
     }
 
+    /// About how many bytes the other members add to the group's record, apart from their assignments.
+    pub(in crate::group) fn bytes_without(&self, member: &Name) -> usize {
+        let bytes = |(id, member): (&Name, &Member)| {
+            let protocols = member.protocols.iter().map(|protocol| protocol.name.len() + protocol.metadata.len());
+            id.len() + member.client_id.len() + protocols.sum::<usize>()
+        };
+        self.members.iter().filter(|(id, _)| *id != member).map(bytes).sum()
+    }
+
     pub(super) fn save(&self, step: &mut Step<'_>) {
         let record = Record::Classic { group: step.group.clone(), state: Some(self.saved()) };
         step.append(record);

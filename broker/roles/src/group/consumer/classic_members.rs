@@ -50,6 +50,16 @@ impl Consumers {
         !self.members.is_empty() && self.members.values().all(|member| member.said.classic.is_some())
     }
 
+    /// About how many bytes the other classic members would add to the record of a classic group.
+    pub(in crate::group) fn bytes_without(&self, member: &Name) -> usize {
+        let bytes = |(id, member): (&Name, &Member)| {
+            let protocols =
+                member.said.classic.as_ref()?.protocols.iter().map(|(name, metadata)| name.len() + metadata.len());
+            Some(id.len() + member.said.client_id.len() + protocols.sum::<usize>())
+        };
+        self.members.iter().filter(|(id, _)| *id != member).filter_map(bytes).sum()
+    }
+
     /// Ends the group. What is left is a classic one with the same members.
     pub(in crate::group) fn give_back(&mut self, step: &mut Step<'_>) -> ClassicState {
         let protocols = |member: &Member| member.said.classic.clone().map_or(Vec::new(), |classic| classic.protocols);

@@ -1,0 +1,241 @@
+//! A coordinator rebuilds its state from its log.
+//!
+//! Fault model: any part of the log may be damaged. While another replica is in sync, this one leaves the in-sync set and that one takes
+//! over. The last in-sync replica waits a while for the others. Then it skips what it cannot read, and logs the offsets and what is at risk.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use host::{Host, buggify, on_disk};
+use model::{BatchHeader, Bug, Marker, Offset, ProducerId, Time};
+use protocol::records::batch_records;
+use storage::Records;
+
+use super::{Coordinator, Halt};
+use crate::coordinator::role::Role;
+use crate::partition::{Changes, PartitionError};
+
+/// What is read of the log at once.
+const READ_BYTES_MAX: usize = 4 << 20;
+/// Up to the end of a log, wherever that is.
+const EVERYTHING: Offset = Offset(i64::MAX);
+/// How long the only replica reads a damaged log again: a read error may pass.
+const PATIENCE_ALONE: Duration = Duration::from_secs(1);
+/// How long the last in-sync replica waits for followers that are up. One that is behind the damage cannot catch up.
+const PATIENCE_FOR_FOLLOWERS: Duration = Duration::from_secs(30);
+/// How long it waits for a follower that is down, and may have the records: enough for a machine to restart.
+const PATIENCE_FOR_RESTART: Duration = Duration::from_secs(300);
+
+/// What a coordinator knows of damage in its log, from one attempt to load it to the next.
+#[derive(Default)]
+pub(super) struct Damage {
+    /// Since when loading has failed on the last in-sync replica.
+    since: Option<Time>,
+    /// What the last successful attempt skipped.
+    skipped: Vec<Range<Offset>>,
+}
+
+impl Damage {
+    pub(super) fn was_skipped(&self) -> bool {
+        !self.skipped.is_empty()
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum OnDamage {
+    Stop,
+    Skip,
+}
+
+/// Why the log was not read to its end.
+enum Unread {
+    Damaged,
+    Halt(Halt),
+}
+
+/// A role, as far as the log has been read.
+struct Replay<R: Role> {
+    role: R,
+    reading: R::Reading,
+    end: Offset,
+    /// The first offset of each producer's open transaction.
+    open: BTreeMap<ProducerId, Offset>,
+    skipped: Vec<Range<Offset>>,
+}
+
+impl<H: Host, R: Role> Coordinator<H, R> {
+    /// Reads the log, and waits until all of it is committed: nothing that is answered may be undone.
+    pub(super) async fn load(&self, damage: &mut Damage) -> Result<R, Halt> {
+        let (began, planted) = (self.host.now(), self.host.planted());
+        if planted.has(Bug::CoordinatorBeginsEmpty) {
+            return Ok(R::new(&self.node.config, planted, began));
+        }
+        let to_high_watermark = planted.has(Bug::LoadedToHighWatermark);
+        let until = if to_high_watermark { self.partition.standing().high_watermark } else { EVERYTHING };
+        let patience = self.patience();
+        let is_over = damage.since.zip(patience).is_some_and(|(since, patience)| since + patience <= began);
+        let on_damage =
+            if is_over && !planted.has(Bug::DamageBlocksCoordinator) { OnDamage::Skip } else { OnDamage::Stop };
+        let Replay { role, end, skipped, .. } = match self.read_log(until, on_damage).await {
+            Ok(replay) => replay,
+            Err(Unread::Halt(halt)) => return Err(halt),
+            Err(Unread::Damaged) => {
+                damage.since = patience.map(|_| damage.since.unwrap_or(began));
+                return Err(Halt::BeginAgain);
+            }
+        };
+        if skipped.is_empty() {
+            damage.since = None;
+        } else if skipped != damage.skipped {
+            self.report(&role, &skipped);
+        }
+        damage.skipped = skipped;
+        let changes = Arc::new(Changes::default());
+        while !self.partition.has_committed(self.epoch, end, &changes).map_err(|error| self.halt(error))? {
+            changes.called().await;
+        }
+        if buggify!(self.host, "a coordinator was ready late") {
+            self.host.sleep(crate::LATE).await;
+        }
+        let took_ms = u64::try_from(self.host.now().since(began).as_millis()).unwrap_or(u64::MAX);
+        tracing::debug!(partition = %self.partition.id, %end, took_ms, "coordinates");
+        Ok(role)
+    }
+
+    /// The role as the whole log has it.
+    pub(super) async fn read_intact_log(&self) -> Result<R, Halt> {
+        match self.read_log(EVERYTHING, OnDamage::Stop).await {
+            Ok(replay) => Ok(replay.role),
+            Err(Unread::Halt(halt)) => Err(halt),
+            Err(Unread::Damaged) => Err(Halt::BeginAgain),
+        }
+    }
+
+    /// How long to wait before damage is skipped; none while another replica is in sync, and will take over.
+    fn patience(&self) -> Option<Duration> {
+        let (cluster, own) = (self.cluster.borrow(), self.node.config.node_id);
+        let partition = cluster.partition(self.partition.id).filter(|partition| partition.in_sync == [own])?;
+        let others = partition.replicas.iter().filter(|&&other| other != own && !partition.adding.contains(&other));
+        let patience = |&other| if cluster.is_active(other) { PATIENCE_FOR_FOLLOWERS } else { PATIENCE_FOR_RESTART };
+        Some(others.map(patience).max().unwrap_or(PATIENCE_ALONE))
+    }
+
+    fn report(&self, role: &R, skipped: &[Range<Offset>]) {
+        let id = self.partition.id;
+        let topic = self.cluster.borrow().topics.get(&id.topic).map(|topic| topic.name.clone()).unwrap_or_default();
+        let partition = format!("{topic}-{}", id.index);
+        for gap in skipped {
+            let (first, last) = (gap.start, gap.end.plus(-1));
+            tracing::error!(partition, %first, %last, "skipped damaged records that no other replica can restore");
+        }
+        role.risks().iter().for_each(|risk| tracing::error!(partition, "{risk}"));
+    }
+
+    /// Replays the log up to its end or `until`, whichever comes first.
+    async fn read_log(&self, until: Offset, on_damage: OnDamage) -> Result<Replay<R>, Unread> {
+        let mut replay = Replay {
+            role: R::new(&self.node.config, self.host.planted(), self.host.now()),
+            reading: R::Reading::default(),
+            end: Offset::ZERO,
+            open: BTreeMap::new(),
+            skipped: Vec::new(),
+        };
+        while replay.end < until {
+            let batches = match self.read_some(replay.end).await {
+                Ok(batches) if batches.is_empty() => break,
+                Err(Unread::Damaged) if on_damage == OnDamage::Skip => self.salvage(&mut replay)?,
+                read => read?,
+            };
+            batches.into_iter().for_each(|(header, batch)| self.replay(&mut replay, &header, batch, until));
+        }
+        Ok(replay)
+    }
+
+    /// The next batches of the log from `from` on; none at its end.
+    async fn read_some(&self, from: Offset) -> Result<Vec<(BatchHeader, Bytes)>, Unread> {
+        // What the disk does not give back as it was written is read once more by the log, which knows what to call it.
+        for is_checked in [false, true] {
+            let found = self.partition.read_decisions(self.epoch, from, READ_BYTES_MAX, is_checked);
+            let bytes = match found.map_err(|error| self.unread(error))? {
+                Records::InMemory(bytes) => Ok(bytes),
+                Records::InFile(range) => on_disk(&self.host, &self.directory, async move { range.read() }).await,
+            };
+            match bytes.ok().and_then(verified) {
+                Some(batches) => return Ok(batches),
+                None => model::reached!("a coordinator read something else than was written to its log"),
+            }
+        }
+        Err(Unread::Damaged)
+    }
+
+    fn unread(&self, error: PartitionError) -> Unread {
+        let is_damage = matches!(&error, PartitionError::Storage(error) if error.is_damage());
+        let halt = self.halt(error);
+        if is_damage { Unread::Damaged } else { Unread::Halt(halt) }
+    }
+
+    /// Skips to the next intact batch, and returns it unless its segment has none.
+    fn salvage(&self, replay: &mut Replay<R>) -> Result<Vec<(BatchHeader, Bytes)>, Unread> {
+        let from = replay.end.max(self.partition.log_start());
+        let (next, batch) = self.partition.salvage_decisions(self.epoch, from).map_err(|error| self.unread(error))?;
+        if from < next {
+            model::reached!("a coordinator skipped damaged records");
+            self.skip(replay, from..next);
+        }
+        replay.end = from.max(next);
+        verified(batch).ok_or(Unread::Damaged)
+    }
+
+    fn skip(&self, replay: &mut Replay<R>, gap: Range<Offset>) {
+        // If a marker is among the lost records, the producer's next marker would otherwise decide two transactions.
+        replay.open.retain(|&producer, &mut first| {
+            let Some(is_commit) = self.partition.outcome(producer, first, gap.end) else { return true };
+            replay.role.replay_marker(&Marker { producer, epoch: 0, is_commit, coordinator_epoch: 0 });
+            false
+        });
+        replay.role.replay_gap();
+        replay.skipped.push(gap);
+    }
+
+    fn replay(&self, replay: &mut Replay<R>, header: &BatchHeader, batch: Bytes, until: Offset) {
+        let wanted = replay.end..until;
+        replay.end = header.end_offset();
+        if header.is_control() {
+            if let Some(marker) = Marker::of(header, &batch).filter(|_| wanted.contains(&header.base_offset)) {
+                replay.open.remove(&marker.producer);
+                replay.role.replay_marker(&marker);
+            }
+            return;
+        }
+        let mut records = Vec::new();
+        if batch_records(header, batch, &mut records).is_err() {
+            // Its checksum is right, so every replica has the same bytes.
+            return self.skip(replay, header.base_offset..header.end_offset());
+        }
+        for stored in records.into_iter().filter(|stored| wanted.contains(&stored.offset)) {
+            let offset = stored.offset;
+            if header.is_transactional() {
+                replay.open.entry(ProducerId(header.producer_id)).or_insert(offset);
+            }
+            if let Err(error) = replay.role.replay(header, &stored.record, &mut replay.reading) {
+                tracing::warn!(partition = %self.partition.id, %offset, error, "skipped a record that cannot be decoded");
+            }
+        }
+    }
+}
+
+/// The batches in `bytes`; none unless each is whole and begins where the one before it ends.
+fn verified(mut bytes: Bytes) -> Option<Vec<(BatchHeader, Bytes)>> {
+    let mut batches: Vec<(BatchHeader, Bytes)> = Vec::new();
+    while !bytes.is_empty() {
+        let header = BatchHeader::verify(&bytes).ok()?;
+        if batches.last().is_some_and(|(last, _)| last.end_offset() != header.base_offset) {
+            return None;
+        }
+        batches.push((header, bytes.split_to(header.size)));
+    }
+    Some(batches)
+}
