@@ -33,6 +33,7 @@ mod metadata_is_understood;
 mod nodes_come_and_go_as_ordered;
 mod nothing_comes_from_nowhere;
 mod offsets_keep_their_order;
+mod one_failure_stays_one_failure;
 mod one_leader_an_epoch;
 mod producer_state_is_its_rebuild;
 mod quorum_commits_by_majority;
@@ -105,6 +106,7 @@ pub(crate) fn needs_all_clients(promise: &str) -> bool {
         "compaction acts in time",
         "the metadata have the version that was ordered",
         "nodes come and go as ordered",
+        "one failure stays one failure",
         "batches are compressed as ordered",
         "a lifted throttle holds nobody back",
         "leaders are given back",
@@ -164,6 +166,7 @@ pub(crate) fn promises(expectations: &Expectations) -> Vec<Box<dyn Promise>> {
         Box::<compaction_acts_in_time::CompactionActsInTime>::default(),
         Box::<levels_are_as_ordered::LevelsAreAsOrdered>::default(),
         Box::<nodes_come_and_go_as_ordered::NodesComeAndGoAsOrdered>::default(),
+        Box::<one_failure_stays_one_failure::OneFailureStaysOneFailure>::default(),
         Box::<batches_are_packed_as_ordered::BatchesArePackedAsOrdered>::default(),
         Box::<lifted_throttles_hold_nobody_back::LiftedThrottlesHoldNobodyBack>::default(),
         Box::<leaders_are_given_back::LeadersAreGivenBack>::default(),

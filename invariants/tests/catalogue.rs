@@ -164,6 +164,8 @@ const PAIRS: &[Pair] = &[
     ("leaders are given back", || ordered::given_back(2), || ordered::given_back(1)),
     ("the metadata have the version that was ordered", || ordered::brought_to(1), || ordered::brought_to(2)),
     ("nodes come and go as ordered", || ordered::votes(&[1, 2]), || ordered::votes(&[1, 2, 3])),
+    ("one failure stays one failure", || ordered::offsets_on(&[1]), || ordered::offsets_on(&[1, 2])),
+    ("one failure stays one failure", || ordered::grown_after(16), || ordered::grown_after(1)),
     ("batches are compressed as ordered", || ordered::packed(0), || ordered::packed(4)),
     ("nothing but a fault holds up commits", || ordered::committed_after(3), || ordered::committed_after(0)),
     ("what waits is answered", || owes(3), || owes(0)),

@@ -51,6 +51,7 @@ fn an_ordinary_run_keeps_every_promise_over_the_trace() {
         "leaders are given back",
         "the metadata have the version that was ordered",
         "nodes come and go as ordered",
+        "one failure stays one failure",
         "batches are compressed as ordered",
         "what waits is answered",
     ];

@@ -285,6 +285,7 @@ pub const PROMISES: &[&str] = &[
     "leaders are given back",
     "the metadata have the version that was ordered",
     "nodes come and go as ordered",
+    "one failure stays one failure",
     "batches are compressed as ordered",
     "nothing but a fault holds up commits",
     "metadata agrees",

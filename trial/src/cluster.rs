@@ -93,9 +93,16 @@ fn transactions(brokers: i32) -> TransactionConfig {
     TransactionConfig {
         partitions: 2,
         replication_factor: Some(brokers.min(3) as i16),
+        // A quiet phase keeps enough brokers for the scenario's own topics only.
+        in_sync_min: Some(1),
         segment_bytes: 1 << 20,
         ..TransactionConfig::default()
     }
+}
+
+/// Zero leaves a key of the internal topics to the controller.
+fn unless_automatic(number: i64) -> Option<i16> {
+    i16::try_from(number).ok().filter(|number| 0 < *number)
 }
 
 /// `data`, `data2`, `data3`, …
@@ -119,6 +126,9 @@ pub(crate) fn configuration(cluster: &Cluster) -> BTreeMap<String, String> {
         ("log.retention.check.interval.ms", config.retention_check_interval.as_millis()),
         ("log.cleaner.backoff.ms", config.cleaner_backoff.as_millis()),
     ];
+    if config.groups.replication_factor.is_none() {
+        asked.push(("offsets.topic.replication.factor", 0));
+    }
     if config.auto_leader_rebalance {
         let every = u128::from(config.leader_imbalance_check_interval.as_secs());
         asked.push(("leader.imbalance.check.interval.seconds", every));
@@ -192,7 +202,7 @@ pub(crate) fn set(config: &mut Config, key: &str, value: &ConfigValue) {
         "release" => config.metadata_version_max = MetadataVersion(u16::try_from(number()).unwrap_or(u16::MAX)),
         "producer.id.expiration.ms" => config.producer_silence_max = millis(),
         "offsets.topic.num.partitions" => config.groups.partitions = int(),
-        "offsets.topic.replication.factor" => config.groups.replication_factor = i16::try_from(number()).ok(),
+        "offsets.topic.replication.factor" => config.groups.replication_factor = unless_automatic(number()),
         "offsets.topic.segment.bytes" => config.groups.segment_bytes = int(),
         "offsets.retention.minutes" => config.groups.offsets_retention = Duration::from_secs(size() as u64 * 60),
         "offsets.retention.check.interval.ms" => config.groups.offsets_check_interval = millis(),
@@ -202,8 +212,9 @@ pub(crate) fn set(config: &mut Config, key: &str, value: &ConfigValue) {
         "group.consumer.heartbeat.interval.ms" => config.groups.consumer_heartbeat_interval = millis(),
         "transaction.state.log.num.partitions" => config.transactions.partitions = int(),
         "transaction.state.log.replication.factor" => {
-            config.transactions.replication_factor = i16::try_from(number()).ok()
+            config.transactions.replication_factor = unless_automatic(number())
         }
+        "transaction.state.log.min.isr" => config.transactions.in_sync_min = unless_automatic(number()),
         "transaction.state.log.segment.bytes" => config.transactions.segment_bytes = int(),
         "transaction.max.timeout.ms" => config.transactions.timeout_max = millis(),
         "transactional.id.expiration.ms" => config.transactions.id_expiration = millis(),

@@ -84,6 +84,25 @@ pub(crate) fn votes(voters: &[i32]) -> Tale {
     asked.says(1, Event::VotersChanged { voters: brokers(voters) }).what(9, What::OrderDone { id: 2 })
 }
 
+/// A cluster has had two brokers for long, and these hold the committed offsets.
+pub(crate) fn offsets_on(replicas: &[i32]) -> Tale {
+    let mut tale = Tale::begin();
+    tale.watch.name_topic("__consumer_offsets", P.topic);
+    let settings = [("offsets.topic.replication.factor".to_owned(), "0".to_owned())].into();
+    let tale = tale.ordered(0, Order::Configure { settings }).assigns(1, 0, replicas).leads(1, 1, 0);
+    let grown = brokers(&[1, 2]).into_iter().fold(tale, |tale, broker| tale.says(1, Event::BrokerUnfenced { broker }));
+    grown.after(Duration::from_secs(20)).stores(1, 0, &[])
+}
+
+/// One of three brokers is down, and a partition is added after so many seconds.
+pub(crate) fn grown_after(seconds: u64) -> Tale {
+    let joined = || Event::QuorumJoined { voters: brokers(&[1, 2, 3]), fetch_timeout_ms: 1000 };
+    let tale = (1..=3).fold(Tale::begin(), |tale, n| tale.says(n, joined())).quorum_leader(1, 1);
+    let down = tale.what(9, What::FaultBegan { id: 0, text: String::new() }).what(3, What::NodeCrashed);
+    let asked = down.what(9, What::Ordered { id: 0, order: Order::GrowTopic { topic: NAME.into(), partitions: 2 } });
+    asked.after(Duration::from_secs(seconds)).what(9, What::OrderDone { id: 0 })
+}
+
 /// Everything is to be compressed by zstd, which is 4, and what comes after that is stored so.
 pub(crate) fn packed(codec: i16) -> Tale {
     let settings = [("compression.type".to_owned(), "zstd".to_owned())].into();

@@ -102,6 +102,9 @@ pub struct SlowDisk {
 pub struct Sectors {
     /// Whose disk.
     pub of: Selector,
+    /// Only in the logs of this topic, which may be an internal one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub topic: Option<String>,
     /// How many, of 512 bytes each.
     #[serde(default = "crate::cluster::one")]
     #[schemars(range(min = 1, max = 1000))]

@@ -18,11 +18,13 @@
 //!     pipelines   who write a result for each record, in transactions
 //!     ordering orders that are seen to be done      reading   readers with habits of their own
 //!     leaving  brokers that are taken out of the list           tuning    settings that most people never touch
+//!   alone     one failure, in the place of all others
 //! ```
 //! Whatever is drawn, a cluster that keeps its promises must survive it: disks sync before an answer, and no machine is lost
 //! for good.
 
 mod aim;
+mod alone;
 mod changes;
 mod clients;
 mod cluster;
@@ -93,7 +95,8 @@ pub fn scenarios(profile: Profile) -> impl Strategy<Value = Scenario> {
         let rest =
             (faults::faults(profile, &topics), quiet(profile), changes(profile, &cluster, &topics), keeping::keeping());
         let seldom = seldom::seldom(profile, &cluster, &topics);
-        (clients, rest, seldom).prop_map(move |((producers, consumers), (faults, quiet, changes, keeping), seldom)| {
+        (clients, rest, seldom, alone::alone(profile)).prop_map(move |(clients, rest, seldom, alone)| {
+            let ((producers, consumers), (faults, quiet, changes, keeping)) = (clients, rest);
             let mut scenario = Scenario {
                 groups: Vec::new(),
                 pipelines: Vec::new(),
@@ -114,6 +117,9 @@ pub fn scenarios(profile: Profile) -> impl Strategy<Value = Scenario> {
             };
             seldom.add_to(&mut scenario);
             changes::add_to(&mut scenario, changes);
+            if let Some(alone) = alone {
+                alone.add_to(&mut scenario);
+            }
             if profile == Profile::Long {
                 pace::stretch(&mut scenario);
             }

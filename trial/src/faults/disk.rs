@@ -69,16 +69,16 @@ pub(super) fn begin(fault: &DiskFault, mut aim: Aim<'_>) -> Begun {
             members.iter().for_each(|&member| disk(member, &aim).set_slowness(*times));
             Undo::Hasten(members.clone())
         }
-        DiskFault::Rot(Sectors { sectors, atlas, .. }) => {
+        DiskFault::Rot(Sectors { topic, sectors, atlas, .. }) => {
             for &member in &members {
-                let scope = scope(*atlas, member, &mut aim);
+                let scope = of_topic(scope(*atlas, member, &mut aim), topic.as_deref(), member, &aim);
                 disk(member, &aim).rot(&scope, *sectors, aim.stream);
             }
             Undo::Attend(members.clone())
         }
-        DiskFault::Unreadable(Sectors { sectors, atlas, .. }) => {
+        DiskFault::Unreadable(Sectors { topic, sectors, atlas, .. }) => {
             for &member in &members {
-                let scope = scope(*atlas, member, &mut aim);
+                let scope = of_topic(scope(*atlas, member, &mut aim), topic.as_deref(), member, &aim);
                 disk(member, &aim).make_unreadable(&scope, *sectors, aim.stream);
             }
             Undo::Attend(members.clone())
@@ -121,6 +121,17 @@ fn scope(atlas: Atlas, member: usize, aim: &mut Aim<'_>) -> Scope {
             aim.stage.spare_no_more(member);
             Scope::Everything
         }
+    }
+}
+
+/// The part of a scope that has the logs of one topic.
+fn of_topic(scope: Scope, topic: Option<&str>, member: usize, aim: &Aim<'_>) -> Scope {
+    let Some(topic) = topic else { return scope };
+    let logs = aim.scene.partitions().filter(|(name, _)| name.topic == topic);
+    let directories = logs.map(|(name, _)| aim.stage.log_directory(member, &name));
+    match scope {
+        Scope::Everything => Scope::Directories(directories.collect()),
+        Scope::Directories(allowed) => Scope::Directories(directories.filter(|one| allowed.contains(one)).collect()),
     }
 }
 

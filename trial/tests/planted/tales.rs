@@ -71,6 +71,7 @@ const LIFTED: &str = "a lifted throttle holds nobody back";
 const GIVEN_BACK: &str = "leaders are given back";
 const ERASED: &str = "deleted records stay deleted";
 const LEVEL: &str = "the metadata have the version that was ordered";
+const ONE_FAILURE: &str = "one failure stays one failure";
 const NODES: &str = "nodes come and go as ordered";
 const PACKED: &str = "batches are compressed as ordered";
 const COMMITS: &str = "nothing but a fault holds up commits";
@@ -193,6 +194,9 @@ tales! {
     unclean_election_answered_only: told(Bug::UncleanElectionAnsweredOnly, "operator-gives-up-what-is-lost", 3, &[GIVEN_BACK]),
     in_sync_never_grows: told(Bug::InSyncNeverGrows, "orders-are-carried-out", 2, &[CONVERGES]),
     move_never_ends: told(Bug::MoveNeverEnds, "orders-are-carried-out", 2, &[LIES, CONVERGES]),
+    down_broker_gets_no_replicas: told(Bug::DownBrokerGetsNoReplicas, "first-group-starts-while-a-broker-is-down", 2, &[ONE_FAILURE]),
+    internal_topics_never_grow: told(Bug::InternalTopicsNeverGrow, "offsets-gain-replicas-as-the-cluster-grows", 2, &[ONE_FAILURE]),
+    damage_blocks_coordinator: told(Bug::DamageBlocksCoordinator, "only-copy-of-the-offsets-is-damaged", 2, &[SETTLES]),
     compression_setting_ignored: told(Bug::CompressionSettingIgnored, "batches-are-compressed-otherwise", 2, &[PACKED]),
     failed_fetch_never_retried: told(Bug::FailedFetchNeverRetried, "orders-are-carried-out", 5, &[CONVERGES]),
     metadata_change_stops_fetching: told(Bug::MetadataChangeStopsFetching, "orders-are-carried-out", 2, &[COMMITS]),

@@ -68,7 +68,12 @@ fn wiped_disk(topics: &[Topic]) -> BoxedStrategy<Fault> {
 }
 
 fn sectors(topics: &[Topic]) -> impl Strategy<Value = Sectors> + use<> {
-    (server(topics), select(&[1, 5, 20][..])).prop_map(|(of, sectors)| Sectors { of, sectors, atlas: Atlas::On })
+    (server(topics), select(&[1, 5, 20][..])).prop_map(|(of, sectors)| Sectors {
+        of,
+        topic: None,
+        sectors,
+        atlas: Atlas::On,
+    })
 }
 
 fn lies(topics: &[Topic]) -> impl Strategy<Value = Lies> + use<> {
