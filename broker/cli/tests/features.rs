@@ -54,7 +54,10 @@ fn directories_of_earlier_formats_are_opened_whole() {
         }
         assert!(!data.join("set-aside").exists());
         let names = std::fs::read_dir(data.join("orders-0")).unwrap().map(|entry| entry.unwrap().file_name());
-        assert!(!names.into_iter().any(|name| name.to_string_lossy().ends_with(".timeindex")), "its indexes were replaced");
+        assert!(
+            !names.into_iter().any(|name| name.to_string_lossy().ends_with(".timeindex")),
+            "its indexes were replaced"
+        );
     }
 }
 

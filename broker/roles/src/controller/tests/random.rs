@@ -134,7 +134,10 @@ fn promises_hold(before: &Image, after: &Image) {
             assert_eq!(is_same, earlier.partition_epoch == partition.partition_epoch);
             assert!(earlier.partition_epoch <= partition.partition_epoch);
             // Whoever came into the set by the change that ended a move may lead by the same change.
-            let may_lead = |leader| earlier.in_sync.contains(&leader) || earlier.adding.contains(&leader);
+            // That may be a replica that stays, if it started out of sync: only the old leader's proposal adds it to the set.
+            let left = earlier.leader.filter(|leader| earlier.removing.contains(leader));
+            let ended_move = left.is_some_and(|leader| after.is_online(earlier, leader)) && !partition.is_moving();
+            let may_lead = |leader| earlier.in_sync.contains(&leader) || earlier.adding.contains(&leader) || ended_move;
             assert!(partition.leader.is_none_or(may_lead), "only who was in sync is elected");
         }
     }
