@@ -15,7 +15,7 @@ use madsim::runtime::Runtime;
 use model::Endpoint;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-use crate::run::{Options, run};
+use crate::run::{Options, run_strict};
 
 /// What goes round: about a small request.
 const MESSAGE: &[u8] = &[7; 64];
@@ -39,7 +39,7 @@ pub fn bare_echo(round_trips: u32) -> Result<Duration, String> {
 /// A sentence if the run failed.
 pub fn our_echo(round_trips: u32) -> Result<Duration, String> {
     timed(move || {
-        let outcome = run(Options { time_limit: A_DAY, ..Options::new(1) }, move |world| async move {
+        let outcome = run_strict(Options { time_limit: A_DAY, ..Options::new(1) }, move |world| async move {
             world.node("server").start(|host| async move { our_server(host).await.map_err(|error| error.to_string()) });
             let (sender, receiver) = channel();
             let client = world.node("client");

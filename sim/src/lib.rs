@@ -1,7 +1,7 @@
 //! The world: a simulated Host on madsim, with our own network, disk and clock. Same binary and seed, same digest.
 //!
 //! ```text
-//!   run(options, |world| …)          a fresh thread, a fresh madsim runtime
+//!   run(options, |world| …)          a fresh thread, a fresh madsim runtime (tests: run_strict)
 //!        │
 //!      World ── node(name) ──► Node  start, crash, power_loss, restart, pause, clock
 //!        │                       └─► SimHost (host::Host): what server::run and client are given
@@ -43,7 +43,7 @@ pub use network::{
 pub use node::Node;
 pub use panics::PANICKED;
 pub use process::SimHost;
-pub use run::{Failure, Observer, Options, Outcome, Reason, run};
+pub use run::{Failure, Observer, Options, Outcome, Reason, run, run_strict};
 pub use seam::DiskSeam;
 pub use streams::{Stream, Streams};
 pub use tally::Tally;

@@ -22,7 +22,7 @@ use model::Timestamp;
 use crate::digest::{Kind, NodeIndex};
 use crate::disk::DiskState;
 use crate::life::Life;
-use crate::panics;
+use crate::panics::{self, PanicEnds};
 use crate::process::{Process, SimHost};
 use crate::seam::DiskSeam;
 use crate::tasks::OnPanic;
@@ -231,9 +231,14 @@ impl Node {
 
     /// What becomes of the process when a task of it panics.
     fn end_by_panic(&self, life: Life) -> OnPanic {
-        panics::watch();
-        let node = self.clone();
-        Some(Box::new(move |panic| node.stopped(&life, Err(panic))))
+        match self.core.panic_ends {
+            PanicEnds::Run => None,
+            PanicEnds::Process => {
+                panics::watch();
+                let node = self.clone();
+                Some(Box::new(move |panic| node.stopped(&life, Err(panic))))
+            }
+        }
     }
 
     /// The program has ended by itself, or panicked.

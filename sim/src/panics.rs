@@ -11,6 +11,13 @@ use std::sync::Once;
 /// How the end of a process that panicked begins to be told.
 pub const PANICKED: &str = "panicked at ";
 
+/// What a panic in a simulated process ends.
+#[derive(Clone, Copy)]
+pub(crate) enum PanicEnds {
+    Process,
+    Run,
+}
+
 thread_local! {
     /// How many simulated processes this thread polls: one at most, but for a poll within a poll.
     static POLLING: Cell<u32> = const { Cell::new(0) };

@@ -19,7 +19,7 @@ use model::{Planted, Time, Timestamp, coverage};
 
 use crate::clock::Clock;
 use crate::digest::Recording;
-use crate::panics::message;
+use crate::panics::{PanicEnds, message};
 use crate::streams::Streams;
 use crate::tally::Tally;
 use crate::wall_clock::WORLD_EPOCH;
@@ -143,16 +143,43 @@ impl std::error::Error for Failure {}
 
 /// Lives one world until `scenario` is done. Everything in it dies with it.
 ///
+/// A panic in a simulated process ends only that process, as a crash would. The run goes on and returns `Ok`; the caller must
+/// look for a [`evidence::What::NodeStopped`] whose error begins with [`crate::PANICKED`]. **Tests use [`run_strict`]**: here an
+/// assertion inside a process cannot fail them.
+///
 /// # Errors
-/// If it panics, takes too long, or is stuck.
+/// If the scenario panics, takes too long, or is stuck.
 pub fn run<F, W, T>(options: Options, scenario: F) -> Result<Outcome<T>, Failure>
 where
     F: FnOnce(World) -> W + Send + 'static,
     W: Future<Output = T> + 'static,
     T: Send + 'static,
 {
+    run_with(PanicEnds::Process, options, scenario)
+}
+
+/// Like [`run`], but a panic in any simulated process fails the run at once. A run without a panic has the same digest.
+///
+/// # Errors
+/// If the scenario or a process panics, or the run takes too long or is stuck.
+pub fn run_strict<F, W, T>(options: Options, scenario: F) -> Result<Outcome<T>, Failure>
+where
+    F: FnOnce(World) -> W + Send + 'static,
+    W: Future<Output = T> + 'static,
+    T: Send + 'static,
+{
+    run_with(PanicEnds::Run, options, scenario)
+}
+
+fn run_with<F, W, T>(panic_ends: PanicEnds, options: Options, scenario: F) -> Result<Outcome<T>, Failure>
+where
+    F: FnOnce(World) -> W + Send + 'static,
+    W: Future<Output = T> + 'static,
+    T: Send + 'static,
+{
     let Options { seed, time_limit, planted, buggify, epoch, record, keep_trace, observer, patience, stuck } = options;
-    let (nodes, keep) = (Nodes { planted, buggify, epoch }, Keep { every_event: record, trace: keep_trace });
+    let (nodes, keep) =
+        (Nodes { planted, buggify, epoch, panic_ends }, Keep { every_event: record, trace: keep_trace });
     let plan = Plan { seed, time_limit, nodes, keep, observer };
     let (sender, receiver) = channel();
     let thread = Builder::new().name(format!("seed {seed}")).stack_size(STACK_LENGTH);

@@ -15,6 +15,7 @@ use crate::digest::{Digest, NodeIndex, Recording};
 use crate::life::Life;
 use crate::network::{Fabric, Network};
 use crate::node::{Node, NodeState};
+use crate::panics::PanicEnds;
 use crate::run::{Keep, Observer, Outcome};
 use crate::streams::{Stream, Streams};
 use crate::tasks::{Crew, Tasks};
@@ -36,6 +37,7 @@ pub(crate) struct Nodes {
     pub(crate) planted: Planted,
     pub(crate) buggify: bool,
     pub(crate) epoch: Timestamp,
+    pub(crate) panic_ends: PanicEnds,
 }
 
 /// What everything in one world shares.
@@ -45,6 +47,7 @@ pub(crate) struct Core {
     /// What the right time was when the run began.
     pub(crate) epoch: Confined<Timestamp>,
     pub(crate) buggify: Buggify,
+    pub(crate) panic_ends: PanicEnds,
     pub(crate) streams: Streams,
     pub(crate) clock: Clock,
     pub(crate) digest: Digest,
@@ -152,7 +155,7 @@ impl Core {
         let fabric = Fabric::new(clock.clone(), digest.clone(), streams.stream("network"));
         let world = fabric.add_machine(WORLD);
         assert_eq!(world, NodeIndex(0));
-        let Nodes { planted, buggify, epoch } = nodes;
+        let Nodes { planted, buggify, epoch, panic_ends } = nodes;
         let buggify = Buggify::new(buggify, streams);
         let tasks = Tasks::new(clock.clone(), streams.stream("tasks"));
         let own_tasks = tasks.begin(&keeper, Life::begin(), None);
@@ -161,6 +164,7 @@ impl Core {
             planted,
             epoch: Confined::new(epoch),
             buggify,
+            panic_ends,
             streams,
             clock,
             digest,

@@ -67,7 +67,7 @@ where
     F: Future<Output = ()> + Send + 'static,
 {
     for seed in 0..5 {
-        let outcome = sim::run(sim::Options::new(seed), move |world| async move {
+        let outcome = sim::run_strict(sim::Options::new(seed), move |world| async move {
             let node = world.node("machine");
             node.start(move |host| async move {
                 body(host).await;

@@ -17,7 +17,7 @@ use sim::{Failure, LinkSettings, Links, Options, Outcome, Reason, SimHost, World
 
 /// A world in which much happens: talk, disks, crashes, losses of power, partitions, pauses.
 fn busy(seed: u64, record: bool) -> Outcome<u64> {
-    sim::run(Options { record, ..Options::new(seed) }, live_busily).unwrap()
+    sim::run_strict(Options { record, ..Options::new(seed) }, live_busily).unwrap()
 }
 
 async fn live_busily(world: World) -> u64 {
@@ -156,30 +156,55 @@ where
     W: Future<Output = T> + 'static,
     T: Send + 'static,
 {
-    sim::run(options, scenario).err().unwrap()
+    sim::run_strict(options, scenario).err().unwrap()
+}
+
+/// A process panics after 3 s, in its main task or in a spawned one. The scenario ends after 10 s.
+async fn panic_in_a_process(world: World, in_task: bool) {
+    let bystander = world.node("bystander");
+    bystander.start(|host| async move {
+        host.sleep(Duration::from_secs(60)).await;
+        Ok(())
+    });
+    let node = world.node("node");
+    node.start(move |host| async move {
+        host.sleep(Duration::from_secs(3)).await;
+        if in_task {
+            host.spawn_detached(async { panic!("an invariant broke") });
+            std::future::pending::<()>().await;
+        }
+        panic!("an invariant broke");
+    });
+    world.sleep(Duration::from_secs(10)).await;
+    assert!(bystander.is_running() && !node.is_running());
 }
 
 #[test]
+fn a_panic_in_a_process_fails_a_strict_run_at_once() {
+    for in_task in [false, true] {
+        let failure = failure(Options::new(77), move |world| panic_in_a_process(world, in_task));
+        assert_eq!(failure.reason, Reason::Panicked("an invariant broke".to_owned()));
+        assert_eq!(failure.outcome.world_time.0 / 1_000_000_000, 3);
+    }
+}
+
+#[test]
+#[should_panic(expected = "an invariant broke")]
+fn an_assertion_in_a_process_fails_a_test_that_uses_the_shared_helper() {
+    common::in_a_world(|world| panic_in_a_process(world, false));
+}
+
+#[test]
+#[allow(clippy::disallowed_methods, reason = "compares the two ways to run")]
+fn a_strict_run_without_a_panic_is_the_same_run() {
+    assert_eq!(sim::run(Options::new(5), live_busily).unwrap().digest, busy(5, false).digest);
+}
+
+#[test]
+#[allow(clippy::disallowed_methods, reason = "tests how `run` reports a panic")]
 fn a_panic_in_a_process_ends_that_process_and_tells_its_place() {
     for in_task in [false, true] {
-        let outcome = sim::run(Options::new(77), move |world| async move {
-            let bystander = world.node("bystander");
-            bystander.start(|host| async move {
-                host.sleep(Duration::from_secs(60)).await;
-                Ok(())
-            });
-            let node = world.node("node");
-            node.start(move |host| async move {
-                host.sleep(Duration::from_secs(3)).await;
-                if in_task {
-                    host.spawn_detached(async { panic!("an invariant broke") });
-                    std::future::pending::<()>().await;
-                }
-                panic!("an invariant broke");
-            });
-            world.sleep(Duration::from_secs(10)).await;
-            assert!(bystander.is_running() && !node.is_running());
-        });
+        let outcome = sim::run(Options::new(77), move |world| panic_in_a_process(world, in_task));
         let outcome = outcome.unwrap();
         assert_eq!(outcome.world_time.0 / 1_000_000_000, 10, "the run goes on");
         let last = outcome.entries.last().unwrap();
@@ -229,7 +254,7 @@ fn the_watchdog_reports_a_task_that_never_waits() {
 
 /// A value that many tasks of one node watch: `watch` wakes them in an order of its own.
 fn watched(seed: u64) -> u64 {
-    let outcome = sim::run(Options::new(seed), |world| async move {
+    let outcome = sim::run_strict(Options::new(seed), |world| async move {
         let node = world.node("node");
         node.start(|host| async move {
             let (sender, receiver) = tokio::sync::watch::channel(0);

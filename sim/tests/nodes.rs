@@ -181,7 +181,7 @@ fn an_observer_can_stop_the_run() {
         }),
         ..Options::new(3)
     };
-    let outcome = sim::run(options, |world| async move {
+    let outcome = sim::run_strict(options, |world| async move {
         let node = world.node("node");
         start_echo(&node);
         let crashing = node.clone();

@@ -66,7 +66,7 @@ fn a_process_that_is_always_busy_gives_way_to_another() {
 
 /// In which order three tasks go on that one wakes.
 fn order_of_waking(seed: u64) -> Vec<String> {
-    let outcome = sim::run(Options::new(seed), |world: World| async move {
+    let outcome = sim::run_strict(Options::new(seed), |world: World| async move {
         let notes = Notes::default();
         let noted = notes.clone();
         world.node("one").start(move |host| {

@@ -199,6 +199,7 @@ fn run_with(scenario: &Scenario, seed: u64, options: &Options, gate: Option<Gate
     let observing = watching.clone();
     world_options.observer = Box::new(move |entry| observing.lock().observe(entry));
     let (play, own) = (scenario.clone(), (recorder.clone(), watching.clone(), conduct.clone()));
+    #[allow(clippy::disallowed_methods, reason = "a panic in a process is read from the trace and fails the run")]
     let result = sim::run(world_options, move |world| async move {
         let (recorder, watching, conduct) = own;
         tokio::select! {

@@ -32,7 +32,7 @@ where
     W: Future<Output = T> + 'static,
     T: Send + 'static,
 {
-    let outcome = sim::run(Options::new(1), |world| {
+    let outcome = sim::run_strict(Options::new(1), |world| {
         world.network().set_default(LinkSettings::constant(LATENCY));
         scenario(world)
     });

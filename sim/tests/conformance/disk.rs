@@ -162,7 +162,7 @@ mod crashes {
 
     #[test]
     fn a_crashed_process_leaves_what_it_wrote_in_the_world() {
-        let outcome = sim::run(sim::Options::new(1), |world| async move {
+        let outcome = sim::run_strict(sim::Options::new(1), |world| async move {
             let node = world.node("machine");
             node.start(|host| async move {
                 if host.disk().list("").unwrap().is_empty() {
@@ -236,7 +236,7 @@ mod power {
         B: Future<Output = ()> + Send + 'static,
         A: Future<Output = ()> + Send + 'static,
     {
-        let outcome = sim::run(sim::Options::new(seed), move |world| async move {
+        let outcome = sim::run_strict(sim::Options::new(seed), move |world| async move {
             let node = world.node("machine");
             node.start(move |host| async move {
                 before(host).await;
@@ -350,7 +350,7 @@ mod power {
 
     #[test]
     fn a_full_disk_takes_a_beginning_and_goes_on_when_there_is_room() {
-        let outcome = sim::run(sim::Options::new(1), |world| async move {
+        let outcome = sim::run_strict(sim::Options::new(1), |world| async move {
             let node = world.node("machine");
             let disk_state = node.disk().clone();
             disk_state.set_capacity(10);
@@ -380,7 +380,7 @@ mod power {
 
     #[test]
     fn operations_that_are_told_to_fail_do_so() {
-        let outcome = sim::run(sim::Options::new(1), |world| async move {
+        let outcome = sim::run_strict(sim::Options::new(1), |world| async move {
             let node = world.node("machine");
             let disk_state = node.disk().clone();
             node.start(move |host| {
