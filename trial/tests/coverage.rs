@@ -2,41 +2,38 @@
 
 #![allow(clippy::unwrap_used, reason = "a test may fail where it stands")]
 
+mod sources;
+
 use std::collections::BTreeSet;
-use std::path::Path;
 
 use scenarios::{Profile, random};
 use trial::Options;
 
-/// The names of the points in the sources below `folder`.
-fn written(folder: &Path, names: &mut BTreeSet<String>) {
-    for entry in std::fs::read_dir(folder).unwrap() {
-        let path = entry.unwrap().path();
-        if path.is_dir() {
-            written(&path, names);
-        } else if path.extension().is_some_and(|extension| extension == "rs") {
-            #[allow(clippy::disallowed_methods, reason = "a test reads the project's own files")]
-            let text = std::fs::read_to_string(&path).unwrap();
-            let code = text.split("#[cfg(test)]").next().unwrap();
-            let lines = code.lines().filter(|line| !line.trim_start().starts_with("//"));
-            let points = lines.filter_map(|line| line.split_once("reached!(\"")?.1.split_once('"'));
-            names.extend(points.map(|(name, _)| name.to_owned()));
-        }
-    }
+/// The names that `code` gives to `reached!` and `buggify!` as literals.
+fn names_in(code: &str) -> impl Iterator<Item = &str> {
+    let reached = code.split("reached!(").skip(1).filter_map(|call| call.trim_start().strip_prefix('"'));
+    let buggified = code.split("buggify!(").skip(1).filter_map(|call| Some(call.split_once('"')?.1));
+    reached.chain(buggified).filter_map(|name| Some(name.split_once('"')?.0))
 }
 
 #[test]
 fn every_point_that_is_written_is_linked_into_this_program() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let mut names = BTreeSet::new();
-    for room in ["model", "protocol", "roles", "storage", "client", "server"] {
-        written(&root.join("broker").join(room).join("src"), &mut names);
-    }
-    written(&root.join("sim/src"), &mut names);
-    assert!(30 < names.len());
-    // Other tests of this program may register points of their own.
-    let linked: BTreeSet<String> = model::coverage::names().into_iter().map(str::to_owned).collect();
-    assert_eq!(names.difference(&linked).collect::<Vec<_>>(), Vec::<&String>::new());
+    let crates = ["model", "protocol", "roles", "storage", "client", "server"];
+    let mut files: Vec<_> = crates.iter().flat_map(|name| sources::below(&format!("broker/{name}/src"))).collect();
+    files.extend(sources::below("sim/src"));
+    let written: BTreeSet<(&str, &str)> =
+        files.iter().flat_map(|(path, code)| names_in(code).map(move |name| (path.as_str(), name))).collect();
+    let linked: BTreeSet<(&str, &str)> = model::coverage::points()
+        .filter(|point| files.iter().any(|(path, _)| path == point.file()))
+        // A macro generates one of these per API, so their names are not in the sources.
+        .filter(|point| !point.name().starts_with("a node was asked by "))
+        .map(|point| (point.file(), point.name()))
+        .collect();
+    assert!(200 < written.len(), "only {} points were found", written.len());
+    let not_linked: Vec<_> = written.difference(&linked).collect();
+    assert!(not_linked.is_empty(), "written but not linked: {not_linked:?}");
+    let not_found: Vec<_> = linked.difference(&written).collect();
+    assert!(not_found.is_empty(), "linked, but the search of the sources misses them: {not_found:?}");
 }
 
 #[test]

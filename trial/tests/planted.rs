@@ -1,5 +1,6 @@
 //! Each promise is shown to fail: a bug is planted, and a scenario must find it within so many seeds, by the promise that it breaks.
 
+mod sources;
 #[path = "planted/tales.rs"]
 mod tales;
 
@@ -464,31 +465,38 @@ fn catalogue() -> String {
     page + include_str!("planted/foot.md")
 }
 
-/// Whatever an operator may write, a server is given no bug: its keys know none, its command line knows none.
+/// Whether `code` looks able to turn a bug on. The fields of `Planted` are private, so that takes a call of `Planted::with`.
+/// Choosing a bug by name takes the catalogue or the name itself.
+fn may_plant(code: &str) -> bool {
+    let is_in_name = |c: char| c.is_alphanumeric() || c == '_';
+    let calls_with = code.split([';', '{', '}']).any(|statement| {
+        let words: Vec<String> = statement.split(|c| !is_in_name(c)).map(str::to_lowercase).collect();
+        let has = |word: &str| words.iter().any(|other| other == word);
+        (statement.contains(".with") || statement.contains("::with")) && has("with") && (has("bug") || has("planted"))
+    });
+    let looks_up = ["Bug::ALL", "Bug::named", "<Bug>"].iter().any(|lookup| code.contains(lookup));
+    calls_with || looks_up || Bug::ALL.iter().any(|bug| code.contains(&format!("{:?}", bug.name())))
+}
+
+/// Only a host provides planted bugs, and the real one provides none: no key, flag or variable can add one.
 #[test]
-fn no_key_and_no_flag_of_a_server_names_a_bug() {
-    let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../broker");
-    let mut rooms = vec![
-        root.join("cli/src"),
-        root.join("host/src"),
-        root.join("protocol/src"),
-        root.join("server/src/config.rs"),
-        root.join("server/src/config"),
-    ];
-    while let Some(room) = rooms.pop() {
-        if room.is_dir() {
-            rooms
-                .extend(std::fs::read_dir(&room).expect("it is there").map(|entry| entry.expect("it is there").path()));
-            continue;
-        }
-        #[allow(clippy::disallowed_methods, reason = "a test reads the project's own files")]
-        let text = std::fs::read_to_string(&room).expect("sources are text");
-        let code = text.split("#[cfg(test)]").next().unwrap_or_default();
-        for bug in Bug::ALL {
-            assert!(!code.contains(&format!("{:?}", bug.name())), "{} names {}", room.display(), bug.name());
-        }
-        for way in [".with(Bug", "from_str::<Bug", "Planted(", "Bug::ALL"] {
-            assert!(!code.contains(way), "{} can make a set of bugs: {way}", room.display());
-        }
+fn no_code_of_the_broker_plants_a_bug() {
+    let planting = sources::below("broker").into_iter().filter(|(_, code)| may_plant(code));
+    assert_eq!(planting.map(|(path, _)| path).collect::<Vec<_>>(), ["broker/model/src/bug.rs"]);
+}
+
+#[test]
+fn code_that_plants_a_bug_is_recognized() {
+    for code in [
+        "Planted::NONE.with(bug)",
+        "host.planted()\n    .with(model::Bug::VoteTwice)",
+        "bugs.fold(Planted::default(), Planted::with)",
+        "Bug::named(&text)",
+        "pub bugs: Vec<Bug>,",
+        r#"Key { name: "vote-twice" }"#,
+    ] {
+        assert!(may_plant(code), "{code}");
     }
+    assert!(!may_plant("if planted.has(Bug::VoteTwice) { Vec::with_capacity(1) }"));
+    assert!(!may_plant("use model::Bug; voters.with(voter)"));
 }

@@ -71,23 +71,61 @@ proptest! {
     }
 
     #[test]
-    fn bent_batches_are_refused_and_never_panic(
+    fn a_corrupted_byte_never_yields_other_records(
+        records in prop::collection::vec(record(), 1..5),
+        compression in compression(),
+        flipped_bits in 1..=u8::MAX,
+    ) {
+        let intact = encode_batch(&records, compression, ProducerFields::default());
+        for at in 0..intact.len() {
+            let mut batch = intact.to_vec();
+            batch[at] ^= flipped_bits;
+            let length = i64::from(i32::from_be_bytes([batch[8], batch[9], batch[10], batch[11]]));
+            let is_cut_short = (batch.len() as i64) < 12 + length;
+            let read = decode_batches(batch.into());
+            let read = read.map(|read| read.into_iter().map(|stored| stored.record).collect::<Vec<_>>());
+            match at {
+                // The checksum does not cover the base offset and the leader epoch, which the leader assigns.
+                0..8 | 12..16 => prop_assert_eq!(read.as_ref(), Ok(&records)),
+                // A longer length looks like a batch that a fetch has cut.
+                8..12 if is_cut_short => prop_assert_eq!(read, Ok(Vec::new())),
+                _ => prop_assert!(matches!(read, Err(DecodeError::Batch(_))), "byte {at}: {read:?}"),
+            }
+        }
+    }
+
+    #[test]
+    fn a_corrupted_batch_with_a_valid_checksum_is_refused_or_matches_its_header(
         records in prop::collection::vec(record(), 1..5),
         compression in compression(),
         changes in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..5),
-        mend in any::<bool>(),
     ) {
         let mut batch = encode_batch(&records, compression, ProducerFields::default()).to_vec();
         for (at, value) in changes {
             let at = at.index(batch.len());
             batch[at] = value;
         }
-        if mend {
-            // A right checksum over wrong content: what a hostile producer would send.
-            let crc = crc32c::crc32c(&batch[21..]);
-            batch[17..21].copy_from_slice(&crc.to_be_bytes());
+        let crc = crc32c::crc32c(&batch[21..]);
+        batch[17..21].copy_from_slice(&crc.to_be_bytes());
+        let header = BatchHeader::verify(&batch).ok().filter(|header| !header.is_control());
+        if let Ok(read) = decode_batches(batch.into()) {
+            prop_assert_eq!(read.len(), header.map_or(0, |header| header.record_count as usize));
         }
-        let _ = decode_batches(batch.into());
+    }
+
+    #[test]
+    fn a_wrong_record_count_is_refused_despite_a_valid_checksum(
+        records in prop::collection::vec(record(), 1..5),
+        compression in compression(),
+        count in 0..8_i32,
+    ) {
+        let mut batch = encode_batch(&records, compression, ProducerFields::default()).to_vec();
+        // The last offset delta, large enough for any of these counts.
+        batch[23..27].copy_from_slice(&8_i32.to_be_bytes());
+        batch[57..61].copy_from_slice(&count.to_be_bytes());
+        let crc = crc32c::crc32c(&batch[21..]);
+        batch[17..21].copy_from_slice(&crc.to_be_bytes());
+        prop_assert_eq!(decode_batches(batch.into()).is_ok(), count as usize == records.len());
     }
 
     #[test]
