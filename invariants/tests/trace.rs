@@ -455,6 +455,32 @@ fn compaction_takes_what_is_superseded_and_tombstones_in_time() {
 }
 
 #[test]
+fn compaction_is_judged_by_the_committed_record_and_not_by_a_truncated_one() {
+    const PROMISE: &str = "compaction keeps the last value of each key";
+    // Epoch 1 wrote keys 1, 2 | 1, 3. Broker 3 lacks the second batch, writes keys 2, 4 there in epoch 2, and is replaced.
+    let replaced = || {
+        let written = Tale::replicated().keys(1, 1, 0, &[(1, false), (2, false), (1, false), (3, false)]).syncs(2, 4);
+        let behind = written.follows(3, 1, 1).appends(3, 1, 0, 10).syncs(3, 2).state(3, 1, 1, 1, &[1, 2, 3]);
+        let brief = behind.state(3, 2, 3, 2, &[2, 3]).leads(3, 2, 2).appends(3, 2, 2, 20);
+        let brief = brief.keys(3, 2, 2, &[(2, false), (4, false)]);
+        brief.state(2, 3, 2, 3, &[2]).leads(2, 3, 4).commits(2, 3, 4)
+    };
+    replaced().compacts(2, 0, 4, &[1, 2, 3]).keeps();
+    // Only the truncated record had the key of offset 1.
+    replaced().compacts(2, 0, 4, &[0, 2, 3]).breaks(PROMISE);
+    replaced().compacts(2, 0, 4, &[1, 2]).breaks(PROMISE);
+
+    // The batch that replaces a truncated one may report no keys: a marker, or records of a leader that does not compact yet.
+    let overwritten = || {
+        let written = Tale::replicated().keys(1, 1, 0, &[(1, false), (2, false), (1, false), (3, false)]);
+        let lost = written.loses_power(2).recovers(2, 2).state(2, 1, 2, 2, &[2]).leads(2, 2, 2);
+        lost.appends(2, 2, 2, 20).syncs(2, 4).commits(2, 2, 4)
+    };
+    overwritten().compacts(2, 0, 4, &[0, 1]).keeps();
+    overwritten().compacts(2, 0, 4, &[1, 2, 3]).breaks(PROMISE);
+}
+
+#[test]
 fn replicas_that_were_compacted_at_different_times_agree_and_other_epochs_do_not() {
     const PROMISE: &str = "replicas agree below the high watermark";
     let leader = || Tale::replicated().commits(1, 1, 4).compacts(1, 0, 4, &[3]);
@@ -540,6 +566,44 @@ fn producers_are_known_by_their_log_and_by_nothing_else() {
     };
     ended(0).knows_since(2, 1, &[]).keeps();
     ended(1).knows_since(2, 1, &[]).breaks(PROMISE);
+}
+
+#[test]
+fn a_log_that_is_reset_beyond_its_end_knows_a_producer_by_the_next_marker() {
+    const PROMISE: &str = "producer state equals its rebuild";
+    // Broker 3 has the first batch of the producer, and the leader deletes both.
+    let behind = || {
+        let written = Tale::replicated().follows(3, 1, 1).appends(3, 1, 0, 10).numbers(3, 0, 0).syncs(3, 2);
+        let asked =
+            written.syncs(2, 4).commits(1, 1, 4).says(1, Event::DeletionAsked { partition: P, below: Offset(4) });
+        asked.advances(1, 4, LogStartReason::Asked).decides_in_one_epoch(1, 0, true)
+    };
+    let recovers_empty = |tale: Tale, at| {
+        let (log_start, log_end) = (Offset(at), Offset(at));
+        tale.crashes(3).says(3, Event::Recovered { partition: P, log_start, log_end, cut_bytes: 0 })
+    };
+    let knows = |tale: Tale, by_marker: bool| {
+        let mut producers = model::Producers::default();
+        if by_marker {
+            let marker = model::Marker { producer: ProducerId(7), epoch: 0, is_commit: true, coordinator_epoch: 0 };
+            producers.end_transaction(&marker, Offset(4), model::Timestamp(0));
+        }
+        let (start, end, digest) = (Offset(4), Offset(5), producers.digest());
+        tale.ends(3, 0, 4, true).says(3, Event::ProducersKnown { partition: P, start, end, digest })
+    };
+    let reset = || behind().advances(3, 4, LogStartReason::BehindLeader);
+    knows(reset(), true).keeps();
+    knows(reset(), false).breaks(PROMISE);
+    // A log that had caught up remembers the producer.
+    let caught_up = || behind().appends(3, 1, 2, 11).advances(3, 4, LogStartReason::Leader);
+    knows(caught_up(), false).keeps();
+    knows(caught_up(), true).breaks(PROMISE);
+    // After a crash the trace does not tell these two apart.
+    knows(recovers_empty(behind(), 4), true).keeps();
+    knows(recovers_empty(caught_up(), 4), false).keeps();
+    // A replica that was removed and added again starts from nothing.
+    let added_again = || recovers_empty(caught_up().says(3, Event::ReplicaRemoved { partition: P }), 0);
+    knows(added_again().advances(3, 4, LogStartReason::BehindLeader), true).keeps();
 }
 
 #[test]

@@ -3,14 +3,18 @@
 //! Broken if a log whose files were compacted lacks (a) a record that was not committed, or has no part in what is committed; (b)
 //! the last committed record of a key; (c) a tombstone that nothing follows, before `delete.retention.ms` have passed since a
 //! compaction first kept it, by the wall clocks of those who compacted. Also if (d) it keeps a record that was never at its offset.
-//! What one node took rightly, others may take at any time. Records whose keys nobody told prove nothing; nor do those, after an unclean
-//! election, that leaders of different epochs had at one offset: the word of the later one may be what was given up.
+//! What one node took rightly, others may take at any time. Records whose keys nobody told prove nothing.
+//!
+//! Leaders of different epochs may write different records at one offset. The one that counts is in the committed log, and need not be
+//! the later one: a leader can be replaced before it replicates anything. After an unclean election more than one may have been
+//! committed, so records at or before such an offset prove nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use evidence::{Entry, What};
 use model::{Event, KeySent, LeaderEpoch, Offset, PartitionId, Timestamp};
 
+use super::shadow::Shadow;
 use super::{NodeId, Promise, World};
 
 pub(crate) const NAME: &str = "compaction keeps the last value of each key";
@@ -33,10 +37,10 @@ struct Kept {
 /// The keys of one partition's records.
 #[derive(Default)]
 struct Keys {
-    /// By offset.
+    /// By offset, then epoch.
     records: Vec<Record>,
     /// Of each key, where its records are.
-    offsets: BTreeMap<u64, Vec<Offset>>,
+    places: BTreeMap<u64, Vec<(Offset, LeaderEpoch)>>,
     /// Leaders of different epochs told of them.
     disputed: BTreeSet<Offset>,
     compactions: Vec<Compaction>,
@@ -58,28 +62,40 @@ struct Compaction {
     delete_retention_ms: i64,
 }
 
+/// The committed log of one partition.
+struct Committed<'a> {
+    log: Option<&'a Shadow>,
+    high_watermark: Offset,
+    /// An unclean election lost a part of it.
+    has_given_up: bool,
+}
+
+impl Committed<'_> {
+    /// False if the record at `offset` is known to be from another epoch.
+    fn may_hold(&self, offset: Offset, epoch: LeaderEpoch) -> bool {
+        self.log.and_then(|log| log.holding(offset)).is_none_or(|batch| batch.epoch == epoch)
+    }
+}
+
 impl Keys {
-    /// The record at `offset` has this key, unless a later leader's word is known.
+    /// The leader of `epoch` wrote a record with this key at `offset`.
     fn tell(&mut self, offset: Offset, epoch: LeaderEpoch, key: KeySent) {
-        let at = self.first_from(offset);
-        match self.records.get_mut(at).filter(|known| known.offset == offset) {
-            Some(known) => {
-                if epoch != known.epoch {
-                    self.disputed.insert(offset);
-                }
-                if epoch < known.epoch {
-                    return;
-                }
-                if let Some(offsets) = self.offsets.get_mut(&known.key.key) {
-                    offsets.retain(|other| *other != offset);
-                }
-                (known.epoch, known.key) = (epoch, key);
-            }
-            None => self.records.insert(at, Record { offset, epoch, key, is_gone: false }),
+        let first = self.first_from(offset);
+        let rivals = &self.records[first..self.first_from(offset.plus(1))];
+        if rivals.iter().any(|rival| rival.epoch != epoch) {
+            self.disputed.insert(offset);
         }
-        let offsets = self.offsets.entry(key.key).or_default();
-        let at = offsets.partition_point(|other| *other < offset);
-        offsets.insert(at, offset);
+        let place = (offset, epoch);
+        let record = Record { offset, epoch, key, is_gone: false };
+        match rivals.binary_search_by_key(&epoch, |rival| rival.epoch) {
+            Ok(at) => {
+                let replaced = std::mem::replace(&mut self.records[first + at], record);
+                self.places.entry(replaced.key.key).or_default().retain(|other| *other != place);
+            }
+            Err(at) => self.records.insert(first + at, record),
+        }
+        let places = self.places.entry(key.key).or_default();
+        places.insert(places.partition_point(|other| *other < place), place);
     }
 
     /// The number of the first record at or after `offset`. Nearly always it is the next to come.
@@ -91,14 +107,16 @@ impl Keys {
     }
 
     /// Why this record may not be gone at the time `now`, if it may not.
-    fn must_stay(&self, record: &Record, now: Timestamp, high_watermark: Offset) -> Option<&'static str> {
+    fn must_stay(&self, record: &Record, now: Timestamp, committed: &Committed<'_>) -> Option<&'static str> {
         let Record { offset, key: record, .. } = *record;
-        if high_watermark <= offset {
+        if committed.high_watermark <= offset {
             return Some("which is not committed");
         }
-        let of_key = &self.offsets[&record.key];
-        let next = of_key.get(of_key.partition_point(|other| *other <= offset));
-        if next.is_some_and(|next| *next < high_watermark) {
+        let of_key = &self.places[&record.key];
+        let later = of_key[of_key.partition_point(|(other, _)| *other <= offset)..].iter();
+        let mut later = later.take_while(|(next, _)| *next < committed.high_watermark);
+        // What an unclean election took from the log may have been committed before.
+        if later.any(|&(next, epoch)| committed.has_given_up || committed.may_hold(next, epoch)) {
             return None;
         }
         if !record.is_tombstone {
@@ -122,6 +140,8 @@ impl CompactionKeepsTheLast {
         self.judged += 1;
         let high_watermark = world.high_watermark(partition);
         let has_given_up = world.partition(partition).is_some_and(|state| state.has_given_up());
+        let log = world.partition(partition).map(|state| &state.canonical);
+        let committed = Committed { log, high_watermark, has_given_up };
         let name = world.name(node);
         let (from, to, now) = (compaction.from, compaction.to, compaction.now);
         if high_watermark < to {
@@ -143,7 +163,10 @@ impl CompactionKeepsTheLast {
                 if record.is_gone || kept.binary_search(&offset).is_ok() || is_in_doubt {
                     continue;
                 }
-                if let Some(why) = keys.must_stay(record, now, high_watermark) {
+                if !committed.may_hold(offset, record.epoch) {
+                    continue;
+                }
+                if let Some(why) = keys.must_stay(record, now, &committed) {
                     return Err(format!("{partition}: {name} takes the record at offset {offset} away, {why}"));
                 }
                 keys.records[at].is_gone = true;

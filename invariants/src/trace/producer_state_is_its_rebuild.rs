@@ -7,6 +7,9 @@
 //! each producer, and any others may go: where an unclean election then takes those that were left, nobody can know what the ones before
 //! them told, and nothing that goes by these is asked for.
 //!
+//! A follower whose log ends below its leader's start offset empties the log and forgets all producers, as Kafka does
+//! (`truncateFullyAndStartAt`). The next marker of a producer is then the first that it knows of that producer.
+//!
 //! Broken, too, if a leader tells a producer that its batch leaves a gap, where the batches between were acknowledged before: a
 //! leader that was deposed knows less than the log has, and must not speak for it.
 
@@ -59,7 +62,10 @@ struct Log {
     /// The last epoch of each producer; and what it was where the log begins, since a broker remembers that.
     epochs: BTreeMap<ProducerId, i16>,
     epochs_below: BTreeMap<ProducerId, i16>,
-    /// Where those begin that compaction may have taken, since later ones told enough, and these are gone.
+    /// Producers that wrote only below the start of a log that was recovered empty: the broker may or may not remember them.
+    maybe_forgotten: BTreeSet<ProducerId>,
+    /// Where the batches begin that the broker may or may not know a producer by: those that compaction may have taken, since later
+    /// ones told enough, and these are gone; and the first marker of a producer in `maybe_forgotten`.
     faded: BTreeSet<Offset>,
     has_forgotten: bool,
     /// Some of it was written before the trace began; or a producer that was forgotten may be known again, since its batches were
@@ -87,6 +93,10 @@ impl Log {
 
     fn push(&mut self, written: Written, base: Offset, end: Offset) {
         let before = self.epochs.insert(written.producer(), written.epoch());
+        let is_marker = matches!(written, Written::Marker(_));
+        if is_marker && before.is_none() && self.maybe_forgotten.contains(&written.producer()) {
+            self.faded.insert(base);
+        }
         let written = match written {
             Written::Marker(marker) if before == Some(marker.epoch) => Written::MarkerWithin(marker),
             written => written,
@@ -111,6 +121,16 @@ impl Log {
             self.faded.extend(self.batches.iter().map(|(_, base, _)| *base).filter(|base| is_faded(*base)));
         }
         self.is_in_doubt |= self.has_forgotten;
+    }
+
+    /// Recovery found no batch. The log may have been reset to `start` just before a crash, which no event reports.
+    fn recover_empty(&mut self, start: Offset) {
+        let before = std::mem::take(self);
+        if Offset::ZERO < start {
+            self.maybe_forgotten = before.maybe_forgotten;
+            self.maybe_forgotten.extend(before.epochs.into_keys());
+            (self.has_forgotten, self.is_in_doubt) = (before.has_forgotten, before.is_in_doubt);
+        }
     }
 
     fn forgets(&mut self, producer: ProducerId) {
@@ -234,14 +254,24 @@ impl Promise for ProducerStateIsItsRebuild {
             Event::Truncated { partition, to, .. } => {
                 self.log(partition, node).ends_at(to, |base| is_faded(before, partition, node, base));
             }
-            Event::Recovered { partition, log_end, .. } => {
+            Event::Recovered { partition, log_start, log_end, .. } => {
                 let is_new = !self.logs.contains_key(&(partition, node));
                 let log = self.log(partition, node);
                 log.ends_at(log_end, |base| is_faded(before, partition, node, base));
                 log.is_in_doubt |= is_new && Offset::ZERO < log_end && !before.is_seen_from_start(node);
+                if log_start == log_end {
+                    log.recover_empty(log_start);
+                }
             }
             Event::LogBegunAnew { partition, .. } => _ = self.logs.insert((partition, node), Log::default()),
-            Event::LogStartAdvanced { partition, to, .. } => self.log(partition, node).begins_at(to),
+            Event::LogStartAdvanced { partition, to, .. } => {
+                let log = self.log(partition, node);
+                if before.replica(partition, node).is_some_and(|replica| replica.end < to) {
+                    *log = Log::default();
+                } else {
+                    log.begins_at(to);
+                }
+            }
             Event::ProducersKnown { partition, start, end, digest } => {
                 let is_hurt = before.replica(partition, node).is_some_and(|replica| replica.is_hurt);
                 let Some(rebuilt) = self.log(partition, node).rebuild(start).filter(|_| !is_hurt) else {
