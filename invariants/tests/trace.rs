@@ -460,7 +460,8 @@ fn compaction_is_judged_by_the_committed_record_and_not_by_a_truncated_one() {
     // Epoch 1 wrote keys 1, 2 | 1, 3. Broker 3 lacks the second batch, writes keys 2, 4 there in epoch 2, and is replaced.
     let replaced = || {
         let written = Tale::replicated().keys(1, 1, 0, &[(1, false), (2, false), (1, false), (3, false)]).syncs(2, 4);
-        let behind = written.follows(3, 1, 1).appends(3, 1, 0, 10).syncs(3, 2).state(3, 1, 1, 1, &[1, 2, 3]);
+        let behind = written.follows(3, 1, 1).appends(3, 1, 0, 10).syncs(3, 2).counts(1, 1, 3, 2);
+        let behind = behind.goes_by(1, 1, &[1, 2], &[1, 2, 3]).state(3, 1, 1, 1, &[1, 2, 3]);
         let brief = behind.state(3, 2, 3, 2, &[2, 3]).leads(3, 2, 2).appends(3, 2, 2, 20);
         let brief = brief.keys(3, 2, 2, &[(2, false), (4, false)]);
         brief.state(2, 3, 2, 3, &[2]).leads(2, 3, 4).commits(2, 3, 4)

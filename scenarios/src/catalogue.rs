@@ -171,6 +171,7 @@ const TALES: &[Tale] = tales![
     "transactions/pipeline-dies-in-the-middle.toml",
     "transactions/pipeline-comes-back-from-the-dead.toml",
     "transactions/pipeline-never-comes-back.toml",
+    "transactions/reset-follower-gets-only-the-marker.toml",
     "transactions/successor-waits-for-the-offsets.toml",
     "transactions/two-pipelines-have-one-id.toml",
     "transactions/aborted-records-lie-between-others.toml",

@@ -182,6 +182,7 @@ tales! {
     pipeline_comes_back_from_the_dead: "transactions/pipeline-comes-back-from-the-dead.toml",
     pipeline_dies_in_the_middle: "transactions/pipeline-dies-in-the-middle.toml",
     pipeline_never_comes_back: "transactions/pipeline-never-comes-back.toml",
+    reset_follower_gets_only_the_marker: "transactions/reset-follower-gets-only-the-marker.toml",
     successor_waits_for_the_offsets: "transactions/successor-waits-for-the-offsets.toml",
     two_pipelines_have_one_id: "transactions/two-pipelines-have-one-id.toml",
     laptop_asleep_for_an_hour: "clients/laptop-asleep-for-an-hour.toml",

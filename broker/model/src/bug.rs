@@ -207,6 +207,8 @@ bugs! {
     RepeatedBatchAckedAtOnce = "repeated-batch-acked-at-once", had: "implementations that treat every duplicate as a success", breaks: "an acknowledged record is lost if its leader fails";
     /// A leader accepts a batch even if it leaves a gap in the producer's sequence numbers.
     GapInSequences = "gap-in-sequences", had: "Redpanda, which accepted sequence number n+1 after n had failed (redpanda 16706)", breaks: "the records of a producer are in the wrong order";
+    /// A leader that knows a producer only by a transaction marker reports its next batch as out of order.
+    MarkerRestartsSequence = "marker-restarts-sequence", had: "Kafka since 2.5, and this broker", breaks: "a producer is told of a gap in its sequence, although all its batches were acknowledged";
     /// A leader does not recognize a retried batch and rejects it as out of order.
     NoRepeatedBatches = "no-repeated-batches", had: "Redpanda 21.10 (redpanda 3039)", breaks: "the producer starts a new producer epoch and writes the batch twice";
     /// A metadata snapshot includes records that are not committed yet.

@@ -274,7 +274,7 @@ impl<H: Host> Partition<H> {
         let mut state = self.state.lock();
         let epoch = state.replica.admit(acks)?;
         let planted = self.host.planted();
-        match stamp.map_or(Ok(Admission::New), |stamp| admit(planted, &state.log, &stamp)) {
+        match stamp.map_or(Ok(Admission::New), |stamp| admit(planted, &state.log, &stamp, transaction)) {
             Ok(Admission::New) => transaction.check(&state.log, stamp, planted)?,
             Ok(Admission::Again { base, end }) => {
                 model::reached!("a batch that came again was not written again");

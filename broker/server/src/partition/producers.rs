@@ -7,7 +7,7 @@ use host::{Disk, Host};
 use model::{Admission, Bug, Event, Offset, Planted, ProducerId, ProducerStamp, Producers, SequenceError};
 use storage::Log;
 
-use super::{Partition, State};
+use super::{Partition, State, Transaction};
 
 /// How often silent producers are looked for (`producer.id.expiration.check.interval.ms` in Kafka).
 const PRODUCERS_CHECK_INTERVAL: Duration = Duration::from_secs(600);
@@ -61,6 +61,7 @@ pub(super) fn admit<D: Disk>(
     planted: Planted,
     log: &Log<D>,
     stamp: &ProducerStamp,
+    transaction: Transaction,
 ) -> Result<Admission, SequenceError> {
     let ProducerStamp { id: producer, first_sequence: asked, .. } = *stamp;
     let log_start = log.start();
@@ -68,7 +69,16 @@ pub(super) fn admit<D: Disk>(
         model::reached!("a leader was asked to go on for a producer that it does not know");
         return Err(SequenceError::UnknownProducer { producer, asked, log_start });
     }
+    // If a producer keeps its epoch across transactions, a marker does not restart its sequence. A log that has only the marker
+    // expects zero, but the batches before it may have been deleted.
+    let may_predate_marker = matches!(transaction, Transaction::Confirmed { .. })
+        && Offset::ZERO < log_start
+        && log.producers().epoch(producer) == Some(stamp.epoch)
+        && !planted.has(Bug::MarkerRestartsSequence);
     match log.producers().admit(stamp) {
+        Err(SequenceError::OutOfOrder { expected: 0, .. }) if may_predate_marker => {
+            Err(SequenceError::UnknownProducer { producer, asked, log_start })
+        }
         Err(SequenceError::OutOfOrder { .. }) if planted.has(Bug::GapInSequences) => Ok(Admission::New),
         Ok(Admission::Again { .. }) if planted.has(Bug::NoRepeatedBatches) => {
             let ProducerStamp { id: producer, epoch, first_sequence: asked, last_sequence, .. } = *stamp;
