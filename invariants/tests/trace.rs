@@ -688,3 +688,47 @@ fn a_stretch_that_nobody_witnessed_proves_nothing() {
     let tale = Tale::replicated().crashes(2).recovers(2, 6).state(2, 1, 2, 2, &[2]).leads(2, 2, 6).commits(2, 2, 6);
     tale.appends(2, 2, 6, 30).commits(2, 2, 8).acks(2, 2, 4, 1).keeps();
 }
+
+#[test]
+fn a_preferred_leader_gets_its_partition_back_within_two_check_intervals() {
+    let verdict = |seconds| {
+        let verdicts = tale::ordered::led_by_another_for(seconds).watch.finish(&History::default()).unwrap();
+        outcome(&verdicts, "leaders are given back")
+    };
+    assert_ne!(verdict(3), Outcome::Broken);
+    assert_eq!(verdict(5), Outcome::Broken);
+}
+
+#[test]
+fn commits_may_pause_only_while_too_few_replicas_are_in_sync() {
+    let committed_late = |in_sync_min| {
+        let waiting = Tale::replicated().places(1, &[1, 2, 3], in_sync_min).syncs(2, 4);
+        waiting.after(std::time::Duration::from_secs(3)).commits(1, 1, 4).violation.map(|violation| violation.promise)
+    };
+    const PROMISE: &str = "nothing but a fault holds up commits";
+    assert_eq!(committed_late(1), Some(PROMISE));
+    assert_eq!(committed_late(2), Some(PROMISE));
+    assert_ne!(committed_late(3), Some(PROMISE));
+}
+
+#[test]
+fn a_partition_epoch_never_falls_within_one_leader_epoch() {
+    let at_two = || Tale::begin().state(1, 2, 1, 3, &[1, 2]);
+    at_two().state(1, 1, 1, 3, &[1, 2]).breaks("epochs never fall");
+    at_two().state(1, 3, 1, 2, &[1, 2]).breaks("epochs never fall");
+    at_two().state(1, 2, 1, 3, &[1, 2]).state(1, 3, 1, 3, &[1]).keeps();
+}
+
+#[test]
+fn a_batch_may_land_in_a_recreated_topic_but_not_in_another_one() {
+    let sent_to = |name| {
+        let earlier = PartitionId { topic: model::TopicId(8), index: 0 };
+        let mut tale = Tale::begin();
+        tale.watch.name_topic(name, earlier.topic);
+        tale.watch.name_topic("orders", P.topic);
+        let sent = tale.says(9, Event::BatchSent { partition: P, crc: 9 });
+        sent.says(9, Event::BatchSent { partition: earlier, crc: 10 }).leads(1, 1, 0).appends(1, 1, 0, 10)
+    };
+    sent_to("orders").keeps();
+    sent_to("invoices").breaks("nothing comes from nowhere");
+}

@@ -287,3 +287,36 @@ fn an_order_of_waking_that_no_seed_chose_is_not_seen() {
         watched(seed);
     }
 }
+
+#[test]
+fn a_fingerprint_depends_on_every_kind_of_field() {
+    use sim::digest::fingerprint;
+    let values = [
+        (0_u32, 0_u64, 0_usize, 0_u128, "a"),
+        (1, 0, 0, 0, "a"),
+        (0, 1, 0, 0, "a"),
+        (0, 0, 1, 0, "a"),
+        (0, 0, 0, 1, "a"),
+        (0, 0, 0, 1 << 64, "a"),
+        (0, 0, 0, 0, "b"),
+    ];
+    let fingerprints: std::collections::BTreeSet<u64> = values.iter().map(fingerprint).collect();
+    assert_eq!(fingerprints.len(), values.len());
+}
+
+#[test]
+fn one_more_random_draw_changes_the_digest() {
+    let digest = |draws: u32| {
+        let outcome = common::in_a_world(move |world| async move {
+            let node = world.node("node");
+            common::start(&node, move |host| async move {
+                for _ in 0..draws {
+                    host.entropy();
+                }
+            });
+            common::ended(&world, &node).await;
+        });
+        outcome.digest
+    };
+    assert_ne!(digest(1), digest(2));
+}

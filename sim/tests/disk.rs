@@ -313,3 +313,66 @@ fn a_directory_that_was_moved_away_does_not_come_back() {
         ended(&world, &node).await;
     });
 }
+
+#[test]
+fn a_write_to_the_first_bytes_of_an_unreadable_sector_fails() {
+    in_a_world(|world| async move {
+        let node = world.node("node");
+        make_file(&world, &node, "data/file").await;
+        node.disk().make_unreadable(&Scope::Everything, 1, &mut world.stream("latent"));
+        look(&world, &node, "data/file", |file| {
+            let starts = (0..8).map(|number| number * SECTOR as u64);
+            assert_eq!(starts.filter(|start| file.write_at(*start, &[9; SECTOR - 1]).is_err()).count(), 1);
+        })
+        .await;
+    });
+}
+
+#[test]
+fn a_failure_in_one_directory_spares_the_others() {
+    let faults: [fn(&sim::DiskState); 2] = [
+        |disk| disk.die("data"),
+        |disk| {
+            disk.fail_only_in(Operation::Write, Scope::Directories(vec!["data".into()]));
+            disk.fail_next(Operation::Write, 9);
+        },
+    ];
+    for fault in faults {
+        in_a_world(move |world| async move {
+            let node = world.node("node");
+            let state = node.disk().clone();
+            start(&node, move |host| {
+                let state = state.clone();
+                async move {
+                    let [inside, outside] = ["data", "data-2"].map(|directory| {
+                        host.disk().create_directory(directory).unwrap();
+                        host.disk().create(&format!("{directory}/file")).unwrap()
+                    });
+                    fault(&state);
+                    assert!(inside.write_at(0, b"bytes").is_err());
+                    outside.write_at(0, b"bytes").unwrap();
+                }
+            });
+            ended(&world, &node).await;
+        });
+    }
+}
+
+#[test]
+fn a_power_loss_may_keep_any_prefix_of_the_unsynced_changes_to_a_directory() {
+    let outcome = in_a_world(|world| async move {
+        let mut counts = std::collections::BTreeSet::new();
+        for number in 0..40 {
+            let node = world.node(&format!("node {number}"));
+            start(&node, |host| async move {
+                host.disk().create("first").unwrap();
+                host.disk().create("second").unwrap();
+            });
+            ended(&world, &node).await;
+            node.power_loss();
+            counts.insert(node.disk().look().list("").unwrap().len());
+        }
+        counts
+    });
+    assert_eq!(Vec::from_iter(outcome.value), [0, 1, 2]);
+}

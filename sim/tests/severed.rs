@@ -324,3 +324,29 @@ fn who_waits_for_nothing_waits_through_any_partition() {
         assert!(client.is_running());
     });
 }
+
+#[test]
+fn a_server_that_is_blocked_in_a_write_gives_up_behind_a_partition() {
+    in_a_world(|world| async move {
+        let [server, client] = ["server", "client"].map(|name| world.node(name));
+        start(&server, |host| async move {
+            let listener = host.listen(&at("server")).await.unwrap();
+            let (_reader, mut writer) = listener.accept().await.unwrap().split();
+            host.sleep(seconds(2)).await;
+            let begin = host.now();
+            let result = writer.write(&[Bytes::from(vec![0; 2 * sim::WINDOW])]).await;
+            assert_eq!(told(&result), "TimedOut");
+            let took = host.now() - begin;
+            assert!(took.abs_diff(GIVEN_UP_AFTER) < seconds(1), "{took:?}");
+        });
+        start(&client, |host| async move {
+            host.sleep(LATENCY).await;
+            let _connection = host.connect(&at("server")).await.unwrap();
+            std::future::pending::<()>().await;
+        });
+        world.sleep(seconds(1)).await;
+        let _never_lifted = world.network().partition(&between(&world));
+        world.sleep(GIVEN_UP_AFTER + seconds(5)).await;
+        assert!(!server.is_running());
+    });
+}

@@ -77,6 +77,12 @@ pub(crate) fn given_back(leader: i32) -> Tale {
     tale.ordered(2, Order::GiveBack { topic: NAME.into(), partitions: vec![0] })
 }
 
+/// Broker 1 is the preferred leader and in sync, and broker 2 has led for so many seconds in the end.
+pub(crate) fn led_by_another_for(seconds: u64) -> Tale {
+    let tale = topic(&[]).assigns(1, 0, &[1, 2]).state(1, 0, 2, 1, &[1, 2]);
+    tale.after(Duration::from_secs(seconds)).keeps_files(1, 1)
+}
+
 /// Node 3 is to vote, and these do.
 pub(crate) fn votes(voters: &[i32]) -> Tale {
     let order = Order::Vote { node: BrokerId(3), votes: true };
