@@ -477,8 +477,12 @@ fn compaction_is_judged_by_the_committed_record_and_not_by_a_truncated_one() {
         let lost = written.loses_power(2).recovers(2, 2).state(2, 1, 2, 2, &[2]).leads(2, 2, 2);
         lost.appends(2, 2, 2, 20).syncs(2, 4).commits(2, 2, 4)
     };
-    overwritten().compacts(2, 0, 4, &[0, 1]).keeps();
-    overwritten().compacts(2, 0, 4, &[1, 2, 3]).breaks(PROMISE);
+    let (from, to, epoch) = (Offset(2), Offset(4), LeaderEpoch(2));
+    overwritten()
+        .says(2, Event::BatchCompacted { partition: P, epoch, base: from, end: to, crc: 99, kept: Vec::new() })
+        .says(2, Event::Compacted { partition: P, from, to, now: Timestamp(0), delete_retention_ms: 100 })
+        .keeps();
+    overwritten().compacts(2, 0, 2, &[1]).breaks(PROMISE);
 }
 
 #[test]
