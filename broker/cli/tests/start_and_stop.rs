@@ -189,3 +189,41 @@ fn a_failure_is_the_last_that_is_said() {
     assert!(said.lines().last().unwrap().contains("somebody else listens there"), "{said}");
     assert_eq!(node.child.wait().unwrap().code(), Some(1));
 }
+
+/// Starts one node from a shell, after `prelude`: a command that ends in one which runs the rest of the line.
+#[cfg(target_os = "linux")]
+fn start_after(prelude: &str, data: &std::path::Path) -> Logged {
+    let script = format!("{prelude} \"$0\" serve --listen 127.0.0.1:0 --data \"$1\"");
+    let mut command = std::process::Command::new("sh");
+    command.args(["-c", &script, env!("CARGO_BIN_EXE_broker")]).arg(data).env_remove("RUST_LOG");
+    let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let log = BufReader::new(child.stderr.take().unwrap());
+    Logged { child, log }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn sighup_shuts_a_node_down_cleanly_unless_it_runs_under_nohup() {
+    let data = tempfile::tempdir().unwrap();
+    let mut node = start_after("exec env --default-signal=HUP", data.path());
+    node.address();
+    node.stop("HUP");
+    assert!(data.path().join(".kafka_cleanshutdown").exists());
+
+    let mut node = start_after("exec nohup", data.path());
+    let address = node.address();
+    signal("HUP", node.child.id());
+    printed(run(&["topic", "create", "orders", "--bootstrap", &address]));
+    assert_eq!(node.child.try_wait().unwrap(), None);
+    node.stop("TERM");
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_limit_on_the_size_of_files_is_logged_and_does_not_kill_the_node() {
+    let data = tempfile::tempdir().unwrap();
+    let mut node = start_after("ulimit -f 128; exec", data.path());
+    node.tells("File too large");
+    node.address();
+    node.stop("TERM");
+}

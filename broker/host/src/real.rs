@@ -5,7 +5,7 @@
 //! ```text
 //!  network.rs     tokio's TCP, and sendfile          sync.rs          one thread that makes written bytes safe, in groups
 //!  disk.rs        positional reads and writes, here  disk_threads.rs  where somebody may wait for a disk
-//!  cold.rs        what must be read before it is sent
+//!  cold.rs        what must be read before it is sent  file_system.rs   where syncfs can replace many syncs
 //!  open_files.rs  how many there may be              usage.rs         memory, files and time of this process
 //!  witness.rs     what the broker says of itself, for logs    entropy.rs  random numbers
 //! ```
@@ -15,6 +15,7 @@ mod cold;
 mod disk;
 mod disk_threads;
 mod entropy;
+mod file_system;
 mod network;
 mod open_files;
 mod sync;
@@ -191,6 +192,7 @@ mod tests {
             include_str!("real/cold.rs"),
             include_str!("real/disk.rs"),
             include_str!("real/disk_threads.rs"),
+            include_str!("real/file_system.rs"),
             include_str!("real/network.rs"),
             include_str!("real/open_files.rs"),
             include_str!("real/sync.rs"),

@@ -9,6 +9,7 @@ use clap::Args;
 use host::real::RealHost;
 use host::{Disk, Host};
 use model::Endpoint;
+use signal_hook::consts::{SIGHUP, SIGXFSZ};
 use tokio::io::AsyncReadExt;
 use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{SignalKind, signal};
@@ -23,7 +24,7 @@ const WORKERS_MIN: usize = 2;
 /// How long a node that is broken may take to say why.
 const LAST_WORDS_MAX: Duration = Duration::from_secs(3);
 
-/// Run one node of a cluster. Ctrl-c or SIGTERM shuts it down cleanly.
+/// Run one node of a cluster. Ctrl-c, SIGTERM or SIGHUP shuts it down cleanly.
 ///
 /// Without a configuration file it runs a cluster of one node on localhost:9092, with its data in ./data. Once clients can
 /// write to it, it prints one line that begins with "ready". It logs to standard error; `log.level` sets how much.
@@ -103,11 +104,24 @@ fn stop_the_node_on_panic() {
     }));
 }
 
-/// Resolves on the first ctrl-c, SIGTERM or, if asked for, end of standard input. A second signal ends the process at once.
+/// True if the process was started to outlive its terminal, as by `nohup`. Where the system does not tell, it is assumed.
+#[allow(clippy::disallowed_methods, reason = "signals belong to the process, not to the node")]
+fn ignores_hangup() -> bool {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let mask = status.lines().find_map(|line| u128::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
+    mask.is_none_or(|mask| mask & (1 << (SIGHUP - 1)) != 0)
+}
+
+/// Resolves on the first ctrl-c, SIGTERM, SIGHUP or, if asked for, end of standard input. A second ctrl-c or SIGTERM ends the process at
+/// once; a second SIGHUP does not, since a terminal that closes may send two.
 fn stop_requested(stop_with_stdin: bool) -> Result<impl Future<Output = ()> + Send, Failure> {
     let no_signals = |error| Failure::failed(format!("cannot listen for signals: {error}"));
     let mut interrupt = signal(SignalKind::interrupt()).map_err(no_signals)?;
     let mut terminate = signal(SignalKind::terminate()).map_err(no_signals)?;
+    let stops_on_hangup = !ignores_hangup();
+    let mut hangup = signal(SignalKind::hangup()).map_err(no_signals)?;
+    // A write past `ulimit -f` then fails with an error that is logged. The handler stays when this is dropped.
+    drop(signal(SignalKind::from_raw(SIGXFSZ)).map_err(no_signals)?);
     let (sender, receiver) = tokio::sync::oneshot::channel();
     #[allow(clippy::disallowed_methods, reason = "signals belong to the process, not to the node")]
     tokio::spawn(async move {
@@ -122,6 +136,7 @@ fn stop_requested(stop_with_stdin: bool) -> Result<impl Future<Output = ()> + Se
             biased;
             _ = interrupt.recv() => {}
             _ = terminate.recv() => {}
+            _ = hangup.recv(), if stops_on_hangup => {}
             () = stdin_ended => {}
         }
         tracing::info!("shutting down cleanly; press ctrl-c again to exit at once");

@@ -31,7 +31,8 @@ pub(super) async fn bring(file: &Arc<File>, from: u64, to: u64, threads: &DiskTh
 fn is_in_memory(file: &File, position: u64) -> bool {
     let mut byte = [0];
     let read = preadv2(file, &mut [IoSliceMut::new(&mut byte)], position, ReadWriteFlags::NOWAIT);
-    read != Err(Errno::AGAIN)
+    // Linux 5.9 and 5.10 may return 0 instead of EAGAIN: see BUGS in readv(2).
+    !matches!(read, Err(Errno::AGAIN) | Ok(0))
 }
 
 /// Has the system keep what is there. An error is not told: whoever sends the bytes meets it.

@@ -1,24 +1,32 @@
 //! Files below one directory, or below several of them. Reads and writes are the page cache's and happen here; syncs are the affair of their
 //! directory's threads, so that a device which stalls holds up no other.
 
-use std::fs::{File, OpenOptions};
+use std::fs::{File, Metadata, OpenOptions};
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use model::Timestamp;
 use rustix::fs::{FlockOperation, flock, statvfs};
+use rustix::io::Errno;
 
 use super::disk_threads::DiskThreads;
 use super::open_files;
-use super::sync::{FILES_MAX, Kind, LastSync};
+use super::sync::{self, FILES_MAX, Kind, LastSync};
 use crate::file_range::{FileRange, Source};
 use crate::{OpenFiles, TooManyFiles, disk};
 
 /// What a file system has in its first directory for itself, and none but root may read.
 const LOST_AND_FOUND: &str = "lost+found";
+
+/// The space of a file system that reports none: the most that Kafka's protocol can express. Failed writes tell when it is full.
+const UNLIMITED: disk::Space = disk::Space { total: i64::MAX as u64, free: i64::MAX as u64 };
+
+/// A sync of a directory waits so many times for a free file descriptor, ten seconds in all: its failure would be final.
+const OPEN_ATTEMPTS_MAX: u32 = 200;
+const OPEN_BACKOFF: Duration = Duration::from_millis(50);
 
 /// The files below one directory, or below several.
 #[derive(Clone)]
@@ -44,10 +52,11 @@ impl Root {
     fn new(name: &str, directory: &Path) -> io::Result<Root> {
         // Fixed now, so that a later change of the working directory moves no file.
         let directory = std::path::absolute(directory)?;
-        if !directory.exists() {
+        let missing = directory.ancestors().take_while(|ancestor| !ancestor.exists()).count();
+        if 0 < missing {
             std::fs::create_dir_all(&directory)?;
-            if let Some(parent) = directory.parent() {
-                File::open(parent)?.sync_all()?;
+            for parent in directory.ancestors().skip(1).take(missing) {
+                sync::sync_directory(&File::open(parent)?)?;
             }
         }
         if !directory.is_dir() {
@@ -65,6 +74,22 @@ impl Root {
         }
         let inside = path.strip_prefix(&self.name)?;
         if inside.is_empty() { Some(inside) } else { inside.strip_prefix('/') }
+    }
+
+    #[allow(clippy::disallowed_methods, reason = "the Host is where files and timers are touched")]
+    async fn sync_directory(&self, place: &Path) -> io::Result<()> {
+        let syncer = self.threads.syncer();
+        let mut attempts = 0;
+        loop {
+            attempts += 1;
+            match File::open(place).map_err(open_files::explain) {
+                Ok(directory) => return syncer.sync(Arc::new(directory), Kind::Directory).await,
+                Err(error) if TooManyFiles::of(&error).is_none() || attempts == OPEN_ATTEMPTS_MAX => return Err(error),
+                // This needs no descriptor.
+                Err(_) if syncer.covers(&place.metadata()?) => return syncer.sync_file_system().await,
+                Err(_) => tokio::time::sleep(OPEN_BACKOFF).await,
+            }
+        }
     }
 
     fn opened(&self, file: File) -> RealFile {
@@ -171,11 +196,18 @@ impl disk::Disk for RealDisk {
     }
 
     fn remove(&self, path: &str) -> io::Result<()> {
-        std::fs::remove_file(self.place(path)?.1)
+        let (_, place) = self.place(path)?;
+        match std::fs::remove_file(&place) {
+            // For a directory POSIX and macOS give EPERM, and Linux EISDIR.
+            Err(error) if error.kind() == io::ErrorKind::PermissionDenied && place.is_dir() => {
+                Err(io::ErrorKind::IsADirectory.into())
+            }
+            result => result,
+        }
     }
 
     fn remove_directory(&self, path: &str) -> io::Result<()> {
-        std::fs::remove_dir_all(self.place(path)?.1)
+        std::fs::remove_dir_all(self.place(path)?.1).map_err(open_files::explain)
     }
 
     async fn sync_directory(&self, path: &str) -> io::Result<()> {
@@ -183,33 +215,23 @@ impl disk::Disk for RealDisk {
             return Ok(());
         }
         let (root, place) = self.place(path)?;
-        match File::open(place).map_err(open_files::explain) {
-            Ok(directory) => root.threads.syncer().sync(Arc::new(directory), Kind::Directory).await,
-            // What was written is not in doubt for that: it goes with everything else.
-            Err(error) if TooManyFiles::of(&error).is_some() && root.threads.syncer().has_file_systems() => {
-                root.threads.syncer().sync_file_system().await
-            }
-            Err(error) => Err(error),
-        }
+        root.sync_directory(&place).await
     }
 
-    /// A few directories one by one; of many the whole file system, once.
+    /// Many directories on one file system with one sync of it, where that can be trusted; all others one by one.
     async fn sync_names_below(&self, path: &str) -> io::Result<()> {
         let (root, place) = self.place(path)?;
-        let mut directories = vec![place];
-        let mut listed = 0;
-        while listed < directories.len()
-            && (directories.len() <= FILES_MAX || !root.threads.syncer().has_file_systems())
-        {
-            let below = directories_in(&directories[listed])?;
-            directories.extend(below);
-            listed += 1;
+        let syncer = root.threads.syncer();
+        let (covered, mut single): (Vec<_>, Vec<_>) =
+            directories_below(&place)?.into_iter().partition(|(_, metadata)| syncer.covers(metadata));
+        if covered.len() <= FILES_MAX || syncer.sync_file_system().await.is_err() {
+            single.extend(covered);
         }
-        if listed < directories.len() {
-            return root.threads.syncer().sync_file_system().await;
-        }
-        for directory in directories {
-            root.threads.syncer().sync(Arc::new(File::open(directory)?), Kind::Directory).await?;
+        for (directory, _) in single {
+            match root.sync_directory(&directory).await {
+                Err(error) if directory != place && is_not_ours(&error) => {}
+                result => result?,
+            }
         }
         Ok(())
     }
@@ -219,29 +241,71 @@ impl disk::Disk for RealDisk {
     }
 
     fn space(&self, directory: &str) -> io::Result<disk::Space> {
-        let space = statvfs(&self.place(directory)?.1)?;
+        let (_, place) = self.place(directory)?;
+        let space = match rustix::io::retry_on_intr(|| statvfs(&place)) {
+            Err(Errno::NOSYS) => return Ok(UNLIMITED),
+            result => result?,
+        };
         let bytes = |blocks: u64| blocks.saturating_mul(space.f_frsize);
-        Ok(disk::Space { total: bytes(space.f_blocks), free: bytes(space.f_bavail) })
+        // ramfs and some FUSE file systems report zeros.
+        match bytes(space.f_blocks) {
+            0 => Ok(UNLIMITED),
+            total => Ok(disk::Space { total, free: bytes(space.f_bavail) }),
+        }
     }
 
     /// An advisory lock on a file that stays where it is: removing it would let two processes lock two files of one name.
     fn lock(&self, path: &str) -> io::Result<Box<dyn Send + Sync>> {
-        let file = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(self.place(path)?.1)?;
-        flock(&file, FlockOperation::NonBlockingLockExclusive)?;
+        let file = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(self.place(path)?.1);
+        let file = file.map_err(open_files::explain)?;
+        rustix::io::retry_on_intr(|| flock(&file, FlockOperation::NonBlockingLockExclusive)).map_err(explain_lock)?;
         Ok(Box::new(file))
     }
 }
 
-/// The directories in one, but for that of the file system.
-fn directories_in(directory: &Path) -> io::Result<Vec<PathBuf>> {
-    let mut found = Vec::new();
-    for entry in std::fs::read_dir(directory)? {
-        let entry = entry?;
-        if entry.file_type()?.is_dir() && entry.file_name() != LOST_AND_FOUND {
-            found.push(entry.path());
+fn explain_lock(code: Errno) -> io::Error {
+    let error = io::Error::from(code);
+    if ![Errno::NOLCK, Errno::NOSYS, Errno::NOTSUP].contains(&code) {
+        return error;
+    }
+    let why = format!(
+        "its file system gives no lock ({error}), so a second process could corrupt it: enable locking for this mount, or use a \
+         local disk"
+    );
+    io::Error::new(io::ErrorKind::Unsupported, why)
+}
+
+/// `top` and the directories below it, including mount points. A linked directory is included but not searched: it may lead anywhere.
+fn directories_below(top: &Path) -> io::Result<Vec<(PathBuf, Metadata)>> {
+    let mut found = vec![(top.to_owned(), top.metadata()?)];
+    let mut unlisted = vec![top.to_owned()];
+    while let Some(directory) = unlisted.pop() {
+        let entries = match std::fs::read_dir(&directory) {
+            Err(error) if directory != top && is_not_ours(&error) => continue,
+            entries => entries.map_err(open_files::explain)?,
+        };
+        for entry in entries {
+            let entry = entry?;
+            if entry.file_type().is_ok_and(|kind| kind.is_file()) || entry.file_name() == LOST_AND_FOUND {
+                continue;
+            }
+            let path = entry.path();
+            match path.metadata() {
+                Ok(metadata) if metadata.is_dir() => {
+                    unlisted.extend((!path.is_symlink()).then(|| path.clone()));
+                    found.push((path, metadata));
+                }
+                Err(error) if !is_not_ours(&error) && !path.is_symlink() => return Err(error),
+                _ => {}
+            }
         }
     }
     Ok(found)
+}
+
+/// The directory was removed meanwhile, or this user may not read it: either way no log there will be opened.
+fn is_not_ours(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::PermissionDenied)
 }
 
 impl disk::File for RealFile {
@@ -389,14 +453,43 @@ mod tests {
         }
     }
 
-    #[test]
-    fn what_the_file_system_keeps_for_itself_is_passed_over() {
+    #[tokio::test]
+    async fn names_are_synced_at_any_depth_and_behind_links_but_not_in_lost_and_found() {
         let (directory, disk) = disk();
-        for name in ["orders-0", LOST_AND_FOUND] {
+        for name in ["orders-0", "mount/orders-1", "mount/lost+found", LOST_AND_FOUND] {
             disk.create_directory(name).unwrap();
         }
+        disk.create("orders-0/file").unwrap();
         let root = directory.path().join("root");
-        assert_eq!(directories_in(&root).unwrap(), [root.join("orders-0")]);
+        for (link, target) in [("moved-0", "/dev"), ("parent", ".."), ("dangling", "nowhere"), ("loop", "loop")] {
+            std::os::unix::fs::symlink(target, root.join(link)).unwrap();
+        }
+        let mut found = directories_below(&root).unwrap();
+        found.sort_by(|(one, _), (other, _)| one.cmp(other));
+        let paths: Vec<_> = found.iter().map(|(path, _)| path.strip_prefix(&root).unwrap().to_str().unwrap()).collect();
+        assert_eq!(paths, ["", "mount", "mount/orders-1", "moved-0", "orders-0", "parent"]);
+        assert!(!disk.threads("").unwrap().syncer().covers(&found[3].1), "it is on another file system");
+        disk.sync_names_below("").await.unwrap();
+        assert_eq!(disk.sync_names_below("missing").await.unwrap_err().kind(), io::ErrorKind::NotFound);
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn a_file_system_that_reports_no_size_is_not_full() {
+        assert_eq!(RealDisk::new(Path::new("/proc")).unwrap().space("").unwrap(), UNLIMITED);
+    }
+
+    #[test]
+    fn a_file_system_without_locks_is_told_from_a_lock_that_is_held() {
+        assert_eq!(explain_lock(Errno::WOULDBLOCK).kind(), io::ErrorKind::WouldBlock);
+        assert!(explain_lock(Errno::NOLCK).to_string().contains("enable locking for this mount"));
+    }
+
+    #[test]
+    fn a_directory_is_not_removed_as_a_file() {
+        let (_directory, disk) = disk();
+        disk.create_directory("inner").unwrap();
+        assert_eq!(disk.remove("inner").unwrap_err().kind(), io::ErrorKind::IsADirectory);
     }
 
     #[test]

@@ -2,9 +2,7 @@
 
 use std::cell::RefCell;
 
-use rustix::rand::{GetRandomFlags, getrandom};
-
-/// Up to so many bytes the kernel gives all or, before its pool is ready, waits: it can neither fail nor give fewer.
+/// Bytes that are fetched with one system call.
 const AT_ONCE: usize = 256;
 
 struct Drawn {
@@ -20,7 +18,7 @@ thread_local! {
 pub(super) fn draw() -> u64 {
     DRAWN.with_borrow_mut(|drawn| {
         if drawn.taken == AT_ONCE {
-            assert_eq!(getrandom(&mut drawn.bytes, GetRandomFlags::empty()), Ok(AT_ONCE), "the kernel gives entropy");
+            assert_eq!(getrandom::fill(&mut drawn.bytes), Ok(()), "the kernel gives entropy");
             drawn.taken = 0;
         }
         let mut number = [0; 8];

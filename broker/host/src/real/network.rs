@@ -11,6 +11,7 @@ use bytes::{Bytes, BytesMut};
 use model::Endpoint;
 #[cfg(target_os = "linux")]
 use rustix::fs::sendfile;
+use rustix::io::Errno;
 use rustix::net::sockopt;
 use tokio::io::AsyncWriteExt;
 #[cfg(target_os = "linux")]
@@ -49,19 +50,29 @@ pub struct RealListener {
 
 impl RealListener {
     pub(super) async fn bind(endpoint: Endpoint) -> io::Result<RealListener> {
-        let mut addresses = resolve(&endpoint).await?;
-        if endpoint.port == 0 {
-            // A port that is free at one address may be taken at another.
-            addresses.truncate(1);
-        }
+        let addresses = resolve(&endpoint).await?;
+        RealListener::bind_each(endpoint, addresses, TcpListener::bind).await
+    }
+
+    async fn bind_each<F: Future<Output = io::Result<TcpListener>>>(
+        endpoint: Endpoint,
+        addresses: Vec<SocketAddr>,
+        bind: impl Fn(SocketAddr) -> F,
+    ) -> io::Result<RealListener> {
         let mut sockets = Vec::new();
         let mut refused = None;
         for address in addresses {
-            match TcpListener::bind(address).await {
+            match bind(address).await {
                 Ok(socket) => sockets.push(socket),
                 // A name may have an address of a kind that is switched off here, as ::1 without IPv6.
-                Err(error) if error.kind() == io::ErrorKind::AddrNotAvailable => refused = Some(error),
+                Err(error) if is_unusable_address(&error) => {
+                    refused = Some(io::Error::new(io::ErrorKind::AddrNotAvailable, error));
+                }
                 Err(error) => return Err(error),
+            }
+            // A port that is free at one address may be taken at another.
+            if endpoint.port == 0 && !sockets.is_empty() {
+                break;
             }
         }
         match (sockets.first(), refused) {
@@ -115,19 +126,38 @@ impl network::Listener for RealListener {
     }
 }
 
+fn is_any_of(error: &io::Error, codes: &[Errno]) -> bool {
+    Errno::from_io_error(error).is_some_and(|code| codes.contains(&code))
+}
+
+/// The kernel lacks the address family, or has no address or route in it.
+fn is_unusable_address(error: &io::Error) -> bool {
+    is_any_of(error, &[Errno::AFNOSUPPORT, Errno::PROTONOSUPPORT, Errno::ADDRNOTAVAIL, Errno::NETUNREACH])
+}
+
+/// An error of the new connection, not of the listener. Linux passes pending network errors on: see accept(2).
 fn is_gone(error: &io::Error) -> bool {
-    matches!(
-        error.kind(),
-        io::ErrorKind::ConnectionAborted | io::ErrorKind::ConnectionReset | io::ErrorKind::Interrupted
-    )
+    const CODES: &[Errno] = &[
+        Errno::CONNABORTED,
+        Errno::CONNRESET,
+        Errno::INTR,
+        Errno::TIMEDOUT,
+        Errno::NETDOWN,
+        Errno::NETUNREACH,
+        Errno::HOSTDOWN,
+        Errno::HOSTUNREACH,
+        Errno::PROTO,
+        Errno::NOPROTOOPT,
+        Errno::OPNOTSUPP,
+        #[cfg(target_os = "linux")]
+        Errno::NONET,
+    ];
+    is_any_of(error, CODES)
 }
 
 /// Too many open files here or on the whole machine, or no memory for another socket.
 fn is_short_of_room(error: &io::Error) -> bool {
-    use rustix::io::Errno;
-    error.raw_os_error().is_some_and(|code| {
-        [Errno::MFILE, Errno::NFILE, Errno::NOBUFS, Errno::NOMEM].contains(&Errno::from_raw_os_error(code))
-    })
+    is_any_of(error, &[Errno::MFILE, Errno::NFILE, Errno::NOBUFS, Errno::NOMEM])
 }
 
 /// One TCP connection, without Nagle's delay; it ends when the peer's machine is gone.
@@ -140,27 +170,36 @@ impl RealConnection {
     fn new(stream: TcpStream) -> io::Result<RealConnection> {
         stream.set_nodelay(true)?;
         sockopt::set_socket_keepalive(&stream, true)?;
-        sockopt::set_tcp_keepidle(&stream, SILENCE_MAX)?;
-        sockopt::set_tcp_keepintvl(&stream, PROBE_INTERVAL)?;
-        sockopt::set_tcp_keepcnt(&stream, PROBES_MAX)?;
+        let tuned = sockopt::set_tcp_keepidle(&stream, SILENCE_MAX)
+            .and_then(|()| sockopt::set_tcp_keepintvl(&stream, PROBE_INTERVAL))
+            .and_then(|()| sockopt::set_tcp_keepcnt(&stream, PROBES_MAX));
+        if let Err(error) = tuned {
+            tracing::debug!(%error, "cannot set the keepalive times; the system's defaults apply");
+        }
         let peer = stream.peer_addr()?.to_string();
         Ok(RealConnection { stream, peer })
     }
 
     pub(super) async fn open(endpoint: Endpoint) -> io::Result<RealConnection> {
-        let mut refused = unknown_name(&endpoint.host);
+        let mut errors = Vec::new();
         for address in resolve(&endpoint).await? {
             match TcpStream::connect(address).await {
                 // TCP may join a socket to itself if its own free port is the one that it asks for.
                 Ok(stream) if stream.local_addr()? == address => {
-                    refused = io::ErrorKind::ConnectionRefused.into();
+                    errors.push(io::ErrorKind::ConnectionRefused.into());
                 }
                 Ok(stream) => return RealConnection::new(stream),
-                Err(error) => refused = error,
+                Err(error) => errors.push(error),
             }
         }
-        Err(refused)
+        Err(most_telling(errors).unwrap_or_else(|| unknown_name(&endpoint.host)))
     }
+}
+
+/// The last error of an address that this machine can use. Failure detection relies on a refusal, which an address of a disabled family
+/// must not hide.
+fn most_telling(errors: Vec<io::Error>) -> Option<io::Error> {
+    errors.into_iter().max_by_key(|error| !is_unusable_address(error))
 }
 
 impl network::Connection for RealConnection {
@@ -219,13 +258,14 @@ impl network::Writer for RealWriter {
     async fn send_file(&mut self, range: &FileRange) -> io::Result<()> {
         let FileRange { source, position, length } = range;
         let Source::Kernel(file, threads) = source else { return self.write(&[range.read()?]).await };
-        let (stream, mut position, end) = (self.0.as_ref(), *position, *position + *length as u64);
+        let (mut position, end) = (*position, *position + *length as u64);
         let mut in_memory = position;
         while position < end {
             if position == in_memory {
                 in_memory = end.min(position + cold::STRETCH);
                 cold::bring(file, position, in_memory, threads).await;
             }
+            let stream = self.0.as_ref();
             stream.writable().await?;
             let rest = (in_memory - position) as usize;
             let sent = stream.try_io(Interest::WRITABLE, || Ok(sendfile(stream, file, Some(&mut position), rest)?));
@@ -233,6 +273,11 @@ impl network::Writer for RealWriter {
                 Ok(0) => return Err(io::ErrorKind::UnexpectedEof.into()),
                 Ok(_) => {}
                 Err(error) if matches!(error.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::Interrupted) => {}
+                // This file system does not support sendfile.
+                Err(error) if is_any_of(&error, &[Errno::INVAL, Errno::NOSYS]) => {
+                    self.write(&[FileRange { source: source.clone(), position, length: rest }.read()?]).await?;
+                    position = in_memory;
+                }
                 Err(error) => return Err(error),
             }
         }
@@ -352,5 +397,50 @@ mod tests {
         let closed = RealListener::bind(Endpoint::new("127.0.0.1", 0)).await.unwrap().endpoint();
         let refused = RealConnection::open(closed).await.err().unwrap();
         assert_eq!(refused.kind(), io::ErrorKind::ConnectionRefused);
+    }
+
+    #[tokio::test]
+    async fn a_kernel_without_ipv6_listens_at_the_other_addresses_of_a_name() {
+        let without_ipv6 = |address: SocketAddr| async move {
+            if address.is_ipv6() { Err(Errno::AFNOSUPPORT.into()) } else { TcpListener::bind(address).await }
+        };
+        let [six, four]: [SocketAddr; 2] = ["[::1]:0", "127.0.0.1:0"].map(|address| address.parse().unwrap());
+        let bind = |addresses| RealListener::bind_each(Endpoint::new("localhost", 0), addresses, without_ipv6);
+        let listener = bind(vec![six, four, four]).await.unwrap();
+        let bound: Vec<_> = listener.sockets.iter().map(|socket| socket.local_addr().unwrap().ip()).collect();
+        assert_eq!(bound, [four.ip()]);
+        assert_eq!(bind(vec![six]).await.err().unwrap().kind(), io::ErrorKind::AddrNotAvailable);
+    }
+
+    #[test]
+    fn an_address_of_a_disabled_family_hides_no_refusal() {
+        for unusable in [Errno::AFNOSUPPORT, Errno::ADDRNOTAVAIL, Errno::NETUNREACH] {
+            for codes in [[Errno::CONNREFUSED, unusable], [unusable, Errno::CONNREFUSED]] {
+                let told = most_telling(codes.map(io::Error::from).into()).unwrap();
+                assert_eq!(told.kind(), io::ErrorKind::ConnectionRefused, "{codes:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_network_error_of_one_connection_does_not_pause_the_listener() {
+        assert!([Errno::HOSTUNREACH, Errno::PROTO, Errno::NETDOWN].into_iter().all(|code| is_gone(&code.into())));
+        assert!(![Errno::BADF, Errno::INVAL, Errno::MFILE].into_iter().any(|code| is_gone(&code.into())));
+    }
+
+    #[tokio::test]
+    #[cfg(target_os = "linux")]
+    #[allow(clippy::disallowed_methods, reason = "sendfile refuses this file")]
+    async fn a_file_that_the_kernel_cannot_send_is_read_and_written() {
+        let (near, far) = pair().await;
+        let ((_near_reader, mut writer), (mut reader, _far_writer)) = (near.split(), far.split());
+        let bytes = std::fs::read("/proc/self/cmdline").unwrap();
+        let file = Arc::new(std::fs::File::open("/proc/self/cmdline").unwrap());
+        let source = Source::Kernel(file, DiskThreads::start("/proc".as_ref()).unwrap());
+        writer.send_file(&FileRange { source, position: 2, length: bytes.len() - 2 }).await.unwrap();
+        writer.shutdown().await.unwrap();
+        let mut received = BytesMut::new();
+        while reader.read(&mut received).await.unwrap() != 0 {}
+        assert_eq!(received, bytes[2..]);
     }
 }

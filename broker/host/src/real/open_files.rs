@@ -15,9 +15,15 @@ const RESERVE_MAX: u64 = 4096;
 /// gives.
 pub(super) fn raise_limit() {
     let limit = getrlimit(Resource::Nofile);
-    if limit.current != limit.maximum {
-        let _refused = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit });
-    }
+    let _is_raised =
+        higher_limits(limit).any(|current| setrlimit(Resource::Nofile, Rlimit { current, ..limit }).is_ok());
+}
+
+/// The limits to try, highest first; `None` is no limit. macOS has no hard limit, but refuses a soft one above `kern.maxfilesperproc`.
+fn higher_limits(limit: Rlimit) -> impl Iterator<Item = Option<u64>> {
+    let [current, maximum] = [limit.current, limit.maximum].map(|limit| limit.unwrap_or(u64::MAX));
+    let lower = (10..=20).rev().map(|power| 1 << power).filter(move |&lower| lower < maximum).map(Some);
+    std::iter::once(limit.maximum).chain(lower).filter(move |tried| current < tried.unwrap_or(u64::MAX))
 }
 
 fn limit() -> u64 {
@@ -27,9 +33,18 @@ fn limit() -> u64 {
 #[allow(clippy::disallowed_methods, reason = "the Host is where files are touched")]
 pub(super) fn count() -> OpenFiles {
     let limit = limit();
-    // Where the system does not tell them there are enough.
-    let open = std::fs::read_dir("/dev/fd").map_or(0, Iterator::count);
-    let left = limit.saturating_sub(open as u64 + (limit / 4).min(RESERVE_MAX));
+    left_of(limit, std::fs::read_dir("/dev/fd").map(Iterator::count))
+}
+
+fn left_of(limit: u64, open: io::Result<usize>) -> OpenFiles {
+    let open = match open.map_err(explain) {
+        Ok(open) => open as u64,
+        // Counting them takes one, too.
+        Err(error) if TooManyFiles::of(&error).is_some() => limit,
+        // Where the system does not tell them there are enough.
+        Err(_) => 0,
+    };
+    let left = limit.saturating_sub(open).saturating_sub((limit / 4).min(RESERVE_MAX));
     OpenFiles { limit, left: usize::try_from(left).unwrap_or(usize::MAX) }
 }
 
@@ -63,5 +78,19 @@ mod tests {
         assert!((before as u64) < limit);
         let held: Vec<_> = (0..MANY).map(|_| tempfile::tempfile().unwrap()).collect();
         assert!(count().left + held.len() / 2 < before);
+    }
+
+    #[test]
+    fn nothing_is_left_when_open_files_cannot_be_counted_for_lack_of_one() {
+        assert_eq!(left_of(1024, Err(Errno::MFILE.into())).left, 0);
+        assert_eq!(left_of(1024, Err(Errno::NOENT.into())).left, 768);
+    }
+
+    #[test]
+    fn lower_limits_are_tried_after_the_hard_limit() {
+        let tried = |current, maximum| higher_limits(Rlimit { current: Some(current), maximum }).collect::<Vec<_>>();
+        assert_eq!(tried(1024, Some(5000)), [5000, 4096, 2048].map(Some));
+        assert_eq!(tried(300_000, None), [None, Some(1 << 20), Some(1 << 19)]);
+        assert_eq!(tried(4096, Some(4096)), []);
     }
 }

@@ -6,18 +6,20 @@
 //! as long as a short read takes.
 //!
 //! Where many files wait the whole file system is synced once in their place, as when ten thousand logs are opened or closed. What others
-//! have written there goes with it; so few files are synced one by one. Only on a Linux that says when that failed (5.8): then everybody
-//! who waited hears of it.
+//! have written there goes with it; so few files are synced one by one. [`file_system`] says where that can be trusted.
 
 use std::collections::BTreeSet;
-use std::fs::File;
+use std::fs::{File, Metadata};
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use rustix::io::Errno;
 use tokio::sync::oneshot;
+
+use super::file_system::{self, FileSystem};
 
 /// As many files are synced one by one.
 pub(super) const FILES_MAX: usize = 64;
@@ -53,7 +55,7 @@ pub(super) enum Kind {
 #[derive(Clone)]
 pub(super) struct Syncer {
     requests: mpsc::Sender<Request>,
-    file_system: Option<Arc<File>>,
+    file_system: Option<Arc<FileSystem>>,
     device: Arc<Device>,
 }
 
@@ -78,7 +80,7 @@ impl Device {
 
     fn sync(&self, file: &File) -> io::Result<()> {
         let began = self.now();
-        let result = file.sync_data();
+        let result = or_plain_fsync(file, file.sync_data());
         self.last_took.store(self.now() - began, Ordering::Relaxed);
         result
     }
@@ -104,36 +106,35 @@ impl Syncer {
     /// # Errors
     /// What the system says if it gives no thread.
     pub(super) fn start(root: File) -> io::Result<Syncer> {
-        // It hears of what failed since it was opened.
-        let file_system = tells_failures().then(|| Arc::new(root));
+        let file_system = FileSystem::of(root).map(Arc::new);
         let device = Arc::new(Device::new());
         Self::start_with(file_system, Arc::clone(&device), move |file, kind| match kind {
             Kind::Data => device.sync(file),
-            Kind::Directory => file.sync_all(),
-            Kind::FileSystem => sync_file_system(file),
+            Kind::Directory => sync_directory(file),
+            Kind::FileSystem => file_system::sync(file),
         })
     }
 
     fn start_with(
-        file_system: Option<Arc<File>>,
+        file_system: Option<Arc<FileSystem>>,
         device: Arc<Device>,
         sync: impl FnMut(&Arc<File>, Kind) -> io::Result<()> + Send + 'static,
     ) -> io::Result<Syncer> {
         let (sender, requests) = mpsc::channel();
         let all = file_system.clone();
-        thread::Builder::new().name("disk-sync".into()).spawn(move || run(&requests, all.as_ref(), sync))?;
+        thread::Builder::new().name("disk-sync".into()).spawn(move || run(&requests, all.as_deref(), sync))?;
         Ok(Syncer { requests: sender, file_system, device })
     }
 
-    /// Can all be synced at once?
-    pub(super) fn has_file_systems(&self) -> bool {
-        self.file_system.is_some()
+    /// True if [`Syncer::sync_file_system`] makes this file durable.
+    pub(super) fn covers(&self, file: &Metadata) -> bool {
+        self.file_system.as_ref().is_some_and(|file_system| file_system.covers(file))
     }
 
     /// Answers once everything written to the file system before the call is on the device.
     pub(super) async fn sync_file_system(&self) -> io::Result<()> {
         match &self.file_system {
-            Some(file_system) => self.sync(file_system.clone(), Kind::FileSystem).await,
+            Some(file_system) => self.sync(file_system.root().clone(), Kind::FileSystem).await,
             None => Err(io::ErrorKind::Unsupported.into()),
         }
     }
@@ -156,48 +157,67 @@ impl Syncer {
     }
 }
 
-/// Does the system say when it could not write what a sync of the whole file system was to write?
-#[cfg(target_os = "linux")]
-#[allow(clippy::disallowed_methods, reason = "the Host is where files are touched")]
-fn tells_failures() -> bool {
-    let release = std::fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
-    let mut numbers = release.split('.').map_while(|part| part.parse::<u32>().ok());
-    (Some(5), Some(8)) <= (numbers.next(), numbers.next())
+/// Makes the entries of a directory durable.
+pub(super) fn sync_directory(directory: &File) -> io::Result<()> {
+    match or_plain_fsync(directory, directory.sync_all()) {
+        // Some network and shared file systems have no such operation, and so nothing to wait for.
+        Err(error) if is_unsupported(&error) => Ok(()),
+        result => result,
+    }
 }
 
-#[cfg(not(target_os = "linux"))]
-fn tells_failures() -> bool {
-    false
+/// On macOS the standard library syncs with `F_FULLFSYNC`, which also flushes the device's cache. SMB mounts and others refuse that.
+fn or_plain_fsync(file: &File, result: io::Result<()>) -> io::Result<()> {
+    match result {
+        Err(error) if cfg!(target_vendor = "apple") && is_unsupported(&error) => Ok(rustix::fs::fsync(file)?),
+        result => result,
+    }
 }
 
-#[cfg(target_os = "linux")]
-fn sync_file_system(root: &File) -> io::Result<()> {
-    Ok(rustix::fs::syncfs(root)?)
+fn is_unsupported(error: &io::Error) -> bool {
+    Errno::from_io_error(error).is_some_and(|code| [Errno::INVAL, Errno::NOTSUP, Errno::NOTTY].contains(&code))
 }
 
-#[cfg(not(target_os = "linux"))]
-fn sync_file_system(_root: &File) -> io::Result<()> {
-    Err(io::ErrorKind::Unsupported.into())
+/// If the file system covers many of the waiting files, syncs it once and answers their requests. After a failure they stay in
+/// `waiting`: the sync of each file then tells whether it is affected.
+fn sync_together(
+    waiting: &mut Vec<Request>,
+    file_system: &FileSystem,
+    sync: &mut impl FnMut(&Arc<File>, Kind) -> io::Result<()>,
+) {
+    if waiting.len() <= FILES_MAX {
+        return;
+    }
+    let is_covered = |request: &&Request| request.file.metadata().is_ok_and(|file| file_system.covers(&file));
+    let covered: Vec<&Request> = waiting.iter().filter(is_covered).collect();
+    let files: BTreeSet<*const File> = covered.iter().map(|request| Arc::as_ptr(&request.file)).collect();
+    if files.len() <= FILES_MAX || sync(file_system.root(), Kind::FileSystem).is_err() {
+        return;
+    }
+    // Some file systems leave to a file's own sync what the device still has in its cache. Its error is reported only once.
+    let result = sync(&covered[0].file, covered[0].kind);
+    for request in waiting.extract_if(.., |request| files.contains(&Arc::as_ptr(&request.file))) {
+        let _gone = request.answer.send(copy(&result));
+    }
 }
 
 fn run(
     requests: &mpsc::Receiver<Request>,
-    file_system: Option<&Arc<File>>,
+    file_system: Option<&FileSystem>,
     mut sync: impl FnMut(&Arc<File>, Kind) -> io::Result<()>,
 ) {
+    let mut sync = |file: &Arc<File>, kind| {
+        let result = sync(file, kind);
+        if let (Err(error), Kind::FileSystem, Some(file_system)) = (&result, kind, file_system) {
+            file_system.distrust(error);
+        }
+        result
+    };
     while let Ok(first) = requests.recv() {
         // Taken before the first sync: a request that comes later may speak of bytes that came later.
         let mut waiting: Vec<Request> = std::iter::once(first).chain(requests.try_iter()).collect();
-        let files: BTreeSet<*const File> = waiting.iter().map(|request| Arc::as_ptr(&request.file)).collect();
-        if FILES_MAX < files.len()
-            && let Some(all) = file_system
-        {
-            // Some file systems leave to a file's own sync what the device still has in its cache.
-            let result = sync(all, Kind::FileSystem).and_then(|()| sync(&waiting[0].file, waiting[0].kind));
-            for request in waiting {
-                let _gone = request.answer.send(copy(&result));
-            }
-            continue;
+        if let Some(file_system) = file_system {
+            sync_together(&mut waiting, file_system, &mut sync);
         }
         while let Some(file) = waiting.first().map(|request| Arc::clone(&request.file)) {
             let result = sync(&file, waiting[0].kind);
@@ -237,15 +257,11 @@ mod tests {
     }
 
     fn device() -> Tested {
-        device_with(None)
-    }
-
-    fn device_with(file_system: Option<Arc<File>>) -> Tested {
         let (begin, began) = tokio::sync::mpsc::unbounded_channel();
         let (finish, finished) = mpsc::channel();
         let calls = Calls::default();
         let noted = Arc::clone(&calls);
-        let syncer = Syncer::start_with(file_system, Arc::new(Device::new()), move |file, _| {
+        let syncer = Syncer::start_with(None, Arc::new(Device::new()), move |file, _| {
             noted.lock().unwrap().push(Arc::clone(file));
             begin.send(()).unwrap();
             finished.recv().unwrap()
@@ -287,30 +303,65 @@ mod tests {
         assert!(Arc::ptr_eq(&calls[1], &left) && Arc::ptr_eq(&calls[2], &right));
     }
 
-    #[tokio::test]
-    async fn many_files_that_wait_share_one_sync_of_their_file_system_and_hear_of_its_failure() {
-        for fails in [false, true] {
-            let all = file();
-            let mut device = device_with(Some(all.clone()));
-            let first = file();
-            let begun = request(&device.syncer, &first);
-            device.began.recv().await.unwrap();
-            let files: Vec<_> = (0..=FILES_MAX).map(|_| file()).collect();
-            let waiting: Vec<_> = files.iter().map(|file| request(&device.syncer, file)).collect();
-            for _ in &files {
-                tokio::task::yield_now().await;
-            }
-            device.finish.send(Ok(())).unwrap();
-            begun.await.unwrap().unwrap();
-            device.finish.send(if fails { Err(io::Error::other("a bad block")) } else { Ok(()) }).unwrap();
-            device.finish.send(Ok(())).unwrap();
-            for request in waiting {
-                assert_eq!(request.await.unwrap().is_err(), fails);
-            }
-            let calls = device.calls.lock().unwrap();
-            assert_eq!(calls.len(), if fails { 2 } else { 3 });
-            assert!(Arc::ptr_eq(&calls[1], &all));
-        }
+    /// Has all `files` wait at once. Gives what was synced, and which of the requests succeeded; the syncs of `failing` fail.
+    fn sync_group(all: &FileSystem, files: &[Arc<File>], failing: &[&Arc<File>]) -> (Vec<*const File>, Vec<bool>) {
+        let (sender, requests) = mpsc::channel();
+        let ask = |file: &Arc<File>| {
+            let (answer, answered) = oneshot::channel();
+            sender.send(Request { file: file.clone(), kind: Kind::Data, answer }).unwrap();
+            answered
+        };
+        let answers: Vec<_> = files.iter().map(ask).collect();
+        drop(sender);
+        let mut synced = Vec::new();
+        run(&requests, Some(all), |file, _| {
+            synced.push(Arc::as_ptr(file));
+            let fails = failing.iter().any(|failing| Arc::ptr_eq(failing, file));
+            if fails { Err(io::Error::other("a bad block")) } else { Ok(()) }
+        });
+        (synced, answers.into_iter().map(|mut answer| answer.try_recv().unwrap().is_ok()).collect())
+    }
+
+    fn many_files() -> (FileSystem, Vec<Arc<File>>) {
+        (FileSystem::trusted(tempfile::tempfile().unwrap()).unwrap(), (0..=FILES_MAX).map(|_| file()).collect())
+    }
+
+    #[test]
+    fn many_files_that_wait_share_one_sync_of_their_file_system() {
+        let (all, files) = many_files();
+        let (synced, results) = sync_group(&all, &files, &[]);
+        assert_eq!(synced, [all.root(), &files[0]].map(Arc::as_ptr));
+        assert_eq!(results, [true; FILES_MAX + 1]);
+        assert_eq!(sync_group(&all, &files, &[&files[0]]).1, [false; FILES_MAX + 1]);
+    }
+
+    #[test]
+    #[allow(clippy::disallowed_methods, reason = "a file of another file system")]
+    fn a_file_on_another_file_system_gets_its_own_sync() {
+        let (all, mut files) = many_files();
+        files.insert(0, Arc::new(File::open("/dev/null").unwrap()));
+        assert_eq!(sync_group(&all, &files, &[]).0, [all.root(), &files[1], &files[0]].map(Arc::as_ptr));
+    }
+
+    #[test]
+    fn after_a_failed_sync_of_the_file_system_each_file_reports_its_own_error() {
+        let (all, files) = many_files();
+        let (_, results) = sync_group(&all, &files, &[all.root()]);
+        assert_eq!(results, [true; FILES_MAX + 1], "none of these was affected");
+        // The kernel reports the error once, and the file that has it comes only now.
+        let (synced, results) = sync_group(&all, &files, &[&files[7]]);
+        assert_eq!(synced, files.iter().map(Arc::as_ptr).collect::<Vec<_>>());
+        assert_eq!(results, (0..files.len()).map(|index| index != 7).collect::<Vec<_>>());
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    #[allow(clippy::disallowed_methods, reason = "a directory of a file system without fsync")]
+    fn a_file_system_that_cannot_sync_directories_can_be_used_but_not_one_that_cannot_sync_files() {
+        let directory = File::open("/proc").unwrap();
+        assert!(directory.sync_all().is_err());
+        sync_directory(&directory).unwrap();
+        assert!(Device::new().sync(&File::open("/proc/version").unwrap()).is_err());
     }
 
     #[tokio::test]
