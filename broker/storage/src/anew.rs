@@ -29,7 +29,7 @@ pub struct PendingAnew<D: Disk> {
 }
 
 /// For [`Log::finish_anew`]: a start that comes now finds the log given up.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 #[must_use = "the log must hear of it"]
 pub struct AnewKept {
     to: Offset,
@@ -57,9 +57,13 @@ impl<D: Disk> Log<D> {
     /// The log is empty and begins where it was to; it takes records once it has [settled](Log::settled).
     ///
     /// # Errors
-    /// Those of the disk, final.
+    /// `Full` if the empty segment cannot be created. A restart would find the log given up: call this again, and append nothing before.
+    /// Others are final.
     pub fn finish_anew(&mut self, AnewKept { to }: AnewKept) -> Result<PendingSettling<D>, StorageError> {
         self.may_change()?;
+        let path = segment_path(&self.directory, to);
+        // A file of the old log may have the same name.
+        let file = self.create_in_place_of(&path).map_err(|error| self.failure.note_unless_for_want(&path, &error))?;
         model::reached!("a log was given up, and begun anew before its start");
         self.is_settled = false;
         self.truncations += 1;
@@ -67,10 +71,7 @@ impl<D: Disk> Log<D> {
         if self.recovery_point.take().is_some() {
             self.remove(&format!("{}/{}", self.directory, recovery_point::FILE_NAME))?;
         }
-        let path = segment_path(&self.directory, to);
         self.directory_changes += 1;
-        // A file of the old log may have the same name.
-        let file = self.create_in_place_of(&path).map_err(|error| self.failure.note(&path, &error))?;
         let next = Segment::new(to, path, file, &self.config);
         for segment in std::mem::replace(&mut self.segments, vec![next]) {
             if segment.base == to {
@@ -139,17 +140,14 @@ impl<D: Disk> PendingSettling<D> {
     /// Waits for the device.
     ///
     /// # Errors
-    /// Those of the disk, final.
+    /// `Full` if there is no space to rename the file: [begin](Log::begin_settling) again. Others are final.
     pub async fn run(self) -> Result<Settled, StorageError> {
         let PendingSettling { disk, directory, failure } = self;
         failure.check()?;
         let (path, place) = (format!("{directory}/{FILE_NAME}"), format!("{directory}/{}", log_start::FILE_NAME));
-        let settled = async {
-            disk.sync_directory(&directory).await?;
-            disk.rename(&path, &place)?;
-            disk.sync_directory(&directory).await
-        };
-        settled.await.map_err(|error| failure.note(&path, &error))?;
+        disk.sync_directory(&directory).await.map_err(|error| failure.note(&path, &error))?;
+        disk.rename(&path, &place).map_err(|error| failure.note_unless_for_want(&path, &error))?;
+        disk.sync_directory(&directory).await.map_err(|error| failure.note(&path, &error))?;
         Ok(Settled(()))
     }
 }

@@ -15,8 +15,9 @@ pub const FILE_BYTES_MAX: u64 = 16 << 20;
 pub async fn replace_file<D: Disk>(disk: &D, path: &str, bytes: &[u8]) -> io::Result<()> {
     let temporary = format!("{path}{TEMPORARY}");
     write_temporary(disk, &temporary, bytes).await?;
-    disk.rename(&temporary, path)?;
-    disk.sync_directory(parent(path)).await
+    disk.rename(&temporary, path).inspect_err(|_| discard(disk, &temporary))?;
+    // Without its kind, so that no caller takes a lack of space here for a refusal that changed nothing.
+    disk.sync_directory(parent(path)).await.map_err(|error| io::Error::other(error.to_string()))
 }
 
 /// The content of the file at `path`, if there is one. An earlier life may have died between putting it there and syncing the directory:
@@ -82,8 +83,13 @@ pub(crate) async fn write_temporary<D: Disk>(disk: &D, path: &str, bytes: &[u8])
         }
         other => other?,
     };
-    file.write_at(0, bytes)?;
-    file.sync().await
+    file.write_at(0, bytes).inspect_err(|_| discard(disk, path))?;
+    file.sync().await.inspect_err(|_| discard(disk, path))
+}
+
+/// Removes a temporary file that will not be used: on a full disk it may hold the last free bytes.
+pub(crate) fn discard<D: Disk>(disk: &D, temporary: &str) {
+    let _is_left_for_the_next_start = disk.remove(temporary);
 }
 
 /// The directory that holds `path`; the empty string is the host's root.

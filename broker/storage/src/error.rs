@@ -94,6 +94,14 @@ impl Failure {
         self.keep(StorageError::Failed { file: file.into(), reason: error.to_string() })
     }
 
+    /// The error of a step that changed nothing: final, unless it failed [for want](StorageError::is_for_want) of something.
+    pub(crate) fn note_unless_for_want(&self, file: &str, error: &io::Error) -> StorageError {
+        match StorageError::of(file, error) {
+            wanting if wanting.is_for_want() => wanting,
+            _ => self.note(file, error),
+        }
+    }
+
     /// Makes `error` final, unless there was one before it.
     pub(crate) fn keep(&self, error: StorageError) -> StorageError {
         self.0.get_or_init(|| error).clone()

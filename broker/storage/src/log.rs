@@ -527,10 +527,7 @@ impl<D: Disk> Log<D> {
 
     /// The error of a file that could not be made: final, unless only the disk was full.
     fn refused(&self, path: &str, error: &std::io::Error) -> StorageError {
-        match StorageError::of(path, error) {
-            wanting if wanting.is_for_want() => wanting,
-            _ => self.failure.note(path, error),
-        }
+        self.failure.note_unless_for_want(path, error)
     }
 
     /// The log is empty, and the batch that holds its start begins at `base`, before it (KAFKA-6975).
@@ -539,7 +536,7 @@ impl<D: Disk> Log<D> {
         self.directory_changes += 1;
         let active = self.segments.len() - 1;
         let renamed = self.disk.rename(&self.segments[active].path, &path);
-        renamed.map_err(|error| self.failure.note(&path, &error))?;
+        renamed.map_err(|error| self.refused(&path, &error))?;
         let segment = &mut self.segments[active];
         (segment.base, segment.end, segment.path) = (base, base, path);
         Ok(())

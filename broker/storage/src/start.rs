@@ -26,7 +26,7 @@ pub struct PendingStart<D: Disk> {
 }
 
 /// A log start that is safe, for [`Log::finish_start`].
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 #[must_use = "the log must hear of it"]
 pub struct StartKept {
     to: Offset,
@@ -49,7 +49,7 @@ impl<D: Disk> Log<D> {
     /// The log begins where it is known to be safe that it does, and whole segments below are removed.
     ///
     /// # Errors
-    /// Those of the disk, final.
+    /// As for [`Log::let_go`].
     pub fn finish_start(&mut self, kept: StartKept) -> Result<(), StorageError> {
         let removal = self.let_go(kept)?;
         self.remove_now(removal)
@@ -59,7 +59,8 @@ impl<D: Disk> Log<D> {
     /// anew before its start: its files might have their names.
     ///
     /// # Errors
-    /// Those of the disk, final.
+    /// `Full` if the start is beyond the log's end and its segment cannot be created. The log is then as it was, but a restart would find
+    /// the new start: call this again. Others are final.
     pub fn let_go(&mut self, kept: StartKept) -> Result<PendingRemoval<D>, StorageError> {
         self.may_change()?;
         if kept.to <= self.start {
@@ -109,15 +110,15 @@ impl<D: Disk> Log<D> {
 
     /// Puts an empty segment that begins at `start`, beyond the log's end, in the place of all that there is.
     fn begin_anew(&mut self, start: Offset) -> Result<PendingRemoval<D>, StorageError> {
+        let path = segment_path(&self.directory, start);
+        let file = self.disk.create(&path).map_err(|error| self.failure.note_unless_for_want(&path, &error))?;
         model::reached!("a log was begun anew beyond its end");
         self.truncations += 1;
         self.forget_compaction_from(Offset::ZERO)?;
         if self.recovery_point.take().is_some() {
             self.remove(&format!("{}/{}", self.directory, recovery_point::FILE_NAME))?;
         }
-        let path = segment_path(&self.directory, start);
         self.directory_changes += 1;
-        let file = self.disk.create(&path).map_err(|error| self.failure.note(&path, &error))?;
         let next = Segment::new(start, path, file, &self.config);
         let gone = std::mem::replace(&mut self.segments, vec![next]);
         let removal = self.removal(gone, start.plus(1));
@@ -154,10 +155,7 @@ impl<D: Disk> PendingStart<D> {
         let start = (format!("{directory}/{}", log_start::FILE_NAME), log_start::to_text(to).into_bytes());
         for (path, bytes) in snapshot.into_iter().chain((!is_planted).then_some(start)) {
             let kept = checkpoint::replace_file(&disk, &path, &bytes).await;
-            kept.map_err(|error| match StorageError::of(&path, &error) {
-                wanting if wanting.is_for_want() => wanting,
-                _ => failure.note(&path, &error),
-            })?;
+            kept.map_err(|error| failure.note_unless_for_want(&path, &error))?;
         }
         Ok(StartKept { to, has_snapshot })
     }

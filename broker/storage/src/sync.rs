@@ -241,24 +241,30 @@ impl<D: Disk> Log<D> {
             self.snapshots.binary_search_by_key(&offset, |snapshot| snapshot.offset).is_err()
         });
         checkpoint.remove_temporary(&self.disk, gone);
-        for path in checkpoint.paths(&self.directory) {
-            if let Err(error) = self.disk.rename(&checkpoint.temporary(&path), &path) {
-                tracing::warn!(path, %error, "the recovery point stays where it was");
-                return;
+        let paths = checkpoint.paths(&self.directory);
+        let rename = |path: &&String| {
+            let renamed = self.disk.rename(&checkpoint.temporary(path), path);
+            renamed.inspect_err(|error| tracing::warn!(path, %error, "the recovery point stays where it was")).is_ok()
+        };
+        let placed = paths.iter().take_while(rename).count();
+        checkpoint.remove_temporary(&self.disk, paths[placed..].iter().cloned());
+        // The log must know each file that is in place, even if the rest is not: a truncation has to remove or replace it.
+        let placed_snapshots = placed.saturating_sub(usize::from(checkpoint.epochs.is_some()));
+        for (offset, _) in checkpoint.snapshots.iter().take(placed_snapshots) {
+            if let Ok(index) = self.snapshots.binary_search_by_key(offset, |snapshot| snapshot.offset) {
+                self.snapshots[index].unkept = None;
             }
+        }
+        if checkpoint.epochs.is_some() && 0 < placed {
+            self.kept_epochs = checkpoint.epochs;
+        }
+        if placed < paths.len() {
+            return;
         }
         for &(base, changes) in &checkpoint.indexes {
             if let Ok(index) = self.segments.binary_search_by_key(&base, |segment| segment.base) {
                 self.segments[index].index.synced(changes);
             }
-        }
-        for (offset, _) in &checkpoint.snapshots {
-            if let Ok(index) = self.snapshots.binary_search_by_key(offset, |snapshot| snapshot.offset) {
-                self.snapshots[index].unkept = None;
-            }
-        }
-        if checkpoint.epochs.is_some() {
-            self.kept_epochs = checkpoint.epochs;
         }
         self.recovery_point = Some(checkpoint.point);
         self.remove_passed_snapshots();

@@ -66,6 +66,9 @@ impl<H: Host> Node<H> {
         match on_disk(&self.host, log_directory, dooming).await {
             (Ok(doomed), _) => self.remove_later(directory, doomed, delay),
             (Err(error), name) => {
+                if let storage::StorageError::Full { .. } = storage::StorageError::of(&name, &error) {
+                    self.holdings.rooms[directory].refused();
+                }
                 tracing::error!(name, %error, "cannot remove the directory of a partition that is gone: it is tried again");
                 self.leave_over(Leftover { directory, name, topic });
             }

@@ -9,10 +9,11 @@ use host::Host;
 use model::{Event, Offset};
 use parking_lot::MutexGuard;
 use roles::replica::{Assignment, Input};
-use storage::{AnewKept, Settled, StorageError};
+use storage::{AnewKept, PendingSettling, Settled, StorageError};
 
 use super::watchers::{Change, wake};
 use super::{Errand, Partition, PartitionError, State};
+use crate::room::RETRY_INTERVAL;
 
 /// What was said of the partition since it began.
 #[derive(Default)]
@@ -27,6 +28,8 @@ pub(crate) type GivingUpStep = Pin<Box<dyn Future<Output = Result<StepDone, Stor
 pub(crate) enum StepDone {
     Kept(AnewKept),
     Settled(Settled),
+    /// There was no space for the second step.
+    NotSettled(StorageError),
 }
 
 impl<H: Host> Partition<H> {
@@ -49,16 +52,20 @@ impl<H: Host> Partition<H> {
         }
         match done {
             Ok(StepDone::Kept(kept)) => {
-                let settling = state.log.finish_anew(kept)?;
+                let settling = match state.log.finish_anew(kept.clone()) {
+                    Err(error) if error.is_for_want() => return self.retry(error, async { Ok(StepDone::Kept(kept)) }),
+                    settling => settling?,
+                };
                 self.host.witness(Event::LogBegunAnew { partition: self.id, to: state.log.start() });
                 self.step(&mut state, Input::BegunAnew)?;
-                self.go_on(Box::pin(async move { settling.run().await.map(StepDone::Settled) }));
+                self.go_on(Box::pin(settle::<H>(settling)));
                 Ok(())
             }
             Ok(StepDone::Settled(settled)) => {
                 state.log.settled(settled);
                 self.is_over(&mut state)
             }
+            Ok(StepDone::NotSettled(error)) => self.retry(error, settle::<H>(state.log.begin_settling())),
             // There was no room to say so: all is as it was, and the leader says it again.
             Err(error) if error.is_for_want() => self.is_over(&mut state).and(Err(error.into())),
             Err(error) => Err(error.into()),
@@ -77,6 +84,20 @@ impl<H: Host> Partition<H> {
         }
     }
 
+    /// Once the first step is done there is no way back, so a step that lacked space is repeated. Gives its error.
+    fn retry(
+        &self,
+        error: StorageError,
+        step: impl Future<Output = Result<StepDone, StorageError>> + Send + 'static,
+    ) -> Result<(), PartitionError> {
+        let host = self.host.clone();
+        self.go_on(Box::pin(async move {
+            host.sleep(RETRY_INTERVAL).await;
+            step.await
+        }));
+        Err(error.into())
+    }
+
     fn go_on(&self, step: GivingUpStep) {
         // Whoever gives the partition up waits for it.
         let turn = self.starting.clone().try_lock_owned();
@@ -85,5 +106,12 @@ impl<H: Host> Partition<H> {
             step.await
         };
         let _node_stops = self.errands.send(Errand::GiveUp(self.id, Box::pin(step)));
+    }
+}
+
+async fn settle<H: Host>(settling: PendingSettling<H::Disk>) -> Result<StepDone, StorageError> {
+    match settling.run().await {
+        Err(error) if error.is_for_want() => Ok(StepDone::NotSettled(error)),
+        settled => settled.map(StepDone::Settled),
     }
 }

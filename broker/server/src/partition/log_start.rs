@@ -15,6 +15,7 @@ use tokio::sync::Notify;
 use super::watchers::{Change, wake, watch};
 use super::{Errand, Partition, PartitionError, State};
 use crate::directories::remove_in_steps;
+use crate::room::RETRY_INTERVAL;
 
 /// One step, on its way to the disk. It must be seen to its end.
 pub(crate) type StartStep = Pin<Box<dyn Future<Output = Result<StartStepDone, StorageError>> + Send>>;
@@ -117,9 +118,21 @@ impl<H: Host> Partition<H> {
 
     /// A new log start is safe.
     fn start_kept(&self, state: &mut MutexGuard<'_, State<H>>, kept: StartKept) -> Result<(), PartitionError> {
-        let next = state.next_start.take();
         let from = state.log.start();
-        let removal = state.log.let_go(kept)?;
+        let removal = match state.log.let_go(kept.clone()) {
+            // The start is on disk and cannot be taken back.
+            Err(error) if error.is_for_want() => {
+                let host = self.host.clone();
+                self.step_start(state, async move {
+                    host.sleep(RETRY_INTERVAL).await;
+                    Ok(StartStepDone::Kept(kept))
+                });
+                return Err(error.into());
+            }
+            removal => removal,
+        };
+        let next = state.next_start.take();
+        let removal = removal?;
         self.remove_aside(state, removal);
         let to = state.log.start();
         if let Some((_, reason)) = next.filter(|_| from < to) {

@@ -52,10 +52,7 @@ impl<D: Disk> Compaction<D> {
         self.failure.check()?;
         let path = temporary(&self.directory);
         let written = checkpoint::write_temporary(&self.disk, &path, log_start::to_text(self.end).as_bytes()).await;
-        written.map_err(|error| match StorageError::of(&path, &error) {
-            wanting if wanting.is_for_want() => wanting,
-            _ => self.failure.note(&path, &error),
-        })?;
+        written.map_err(|error| self.failure.note_unless_for_want(&path, &error))?;
         Ok(KeptCompaction { end: self.end, truncations: self.truncations })
     }
 }
@@ -64,7 +61,7 @@ impl<D: Disk> Log<D> {
     /// The log is compacted up to there from now on.
     ///
     /// # Errors
-    /// Those of the disk, final.
+    /// As for [`Compaction::keep`].
     pub fn finish_compaction(&mut self, kept: KeptCompaction) -> Result<(), StorageError> {
         self.may_change()?;
         if kept.truncations != self.truncations {
@@ -72,7 +69,7 @@ impl<D: Disk> Log<D> {
         }
         let (from, to) = (temporary(&self.directory), path(&self.directory));
         self.directory_changes += 1;
-        self.disk.rename(&from, &to).map_err(|error| self.failure.note(&to, &error))?;
+        self.disk.rename(&from, &to).map_err(|error| self.failure.note_unless_for_want(&to, &error))?;
         self.compacted = Some(kept.end);
         Ok(())
     }

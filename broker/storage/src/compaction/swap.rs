@@ -70,7 +70,7 @@ impl<D: Disk> Log<D> {
     /// done, and the compaction is over.
     ///
     /// # Errors
-    /// Those of the disk, final.
+    /// `Full` if there is no space to rename the file: the log keeps the old ones. Others are final.
     pub fn swap(&mut self, swap: Swap<D::File>) -> Result<bool, StorageError> {
         self.may_change()?;
         let Swap { mut segment, temporary, replaced, truncations } = swap;
@@ -89,7 +89,10 @@ impl<D: Disk> Log<D> {
         self.directory_changes += 1;
         self.rewrites += 1;
         let path = segment.path.clone();
-        self.disk.rename(&temporary, &path).map_err(|error| self.failure.note(&path, &error))?;
+        if let Err(error) = self.disk.rename(&temporary, &path) {
+            crate::checkpoint::discard(&self.disk, &temporary);
+            return Err(self.failure.note_unless_for_want(&path, &error));
+        }
         segment.rest_if_there_is_room(&self.disk, &self.directory);
         // Oldest first: the new file ends where the first begins that is still there.
         let old: Vec<Segment<D::File>> = self.segments.splice(range, [segment]).collect();

@@ -22,6 +22,9 @@ struct State {
     entry_versions: Vec<BTreeMap<String, usize>>,
     capacity: Option<u64>,
     syncs_fail: bool,
+    /// How many more files can be created or renamed.
+    names_left: Option<usize>,
+    directory_syncs_are_refused: bool,
     /// How many changes and syncs there will be before the process dies.
     left: Option<usize>,
     syncs: usize,
@@ -51,6 +54,16 @@ impl MemoryDisk {
 
     pub(crate) fn limit(&self, capacity: Option<u64>) {
         self.state().capacity = capacity;
+    }
+
+    /// After so many creations and renames there is no space for another.
+    pub(crate) fn refuse_names_after(&self, allowed: Option<usize>) {
+        self.state().names_left = allowed;
+    }
+
+    /// There is no space to sync a directory.
+    pub(crate) fn refuse_directory_syncs(&self) {
+        self.state().directory_syncs_are_refused = true;
     }
 
     pub(crate) fn fail_syncs(&self) {
@@ -139,9 +152,19 @@ impl State {
         }
     }
 
+    fn take_name(&mut self) -> io::Result<()> {
+        if let Some(left) = &mut self.names_left {
+            *left = left.checked_sub(1).ok_or(ErrorKind::StorageFull)?;
+        }
+        Ok(())
+    }
+
     /// These names are now as they are seen, whatever happens to others.
     fn sync_names(&mut self, covers: impl Fn(&str) -> bool) -> io::Result<()> {
         self.act()?;
+        if self.directory_syncs_are_refused {
+            return Err(ErrorKind::StorageFull.into());
+        }
         let State { entries, durable_entries, entry_versions, .. } = self;
         for known in entry_versions.iter_mut().chain([durable_entries]) {
             known.retain(|name, _| !covers(name));
@@ -173,6 +196,7 @@ impl Disk for MemoryDisk {
             return Err(ErrorKind::AlreadyExists.into());
         }
         state.act()?;
+        state.take_name()?;
         let number = state.files.len();
         state.files.push(Content::default());
         state.entries.insert(path.into(), number);
@@ -196,6 +220,7 @@ impl Disk for MemoryDisk {
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
         let mut state = self.state();
         state.act()?;
+        state.take_name()?;
         let number = state.entries.remove(from).ok_or(ErrorKind::NotFound)?;
         state.entries.insert(to.into(), number);
         state.changed();

@@ -5,6 +5,7 @@ mod batch;
 mod clean_shutdown;
 mod compaction;
 mod disk;
+mod full_disk;
 mod histories;
 mod indexes;
 mod inspect;
