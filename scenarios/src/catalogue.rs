@@ -104,6 +104,8 @@ const TALES: &[Tale] = tales![
     "storage/power-fails-while-logs-are-compacted.toml",
     "storage/disk-fills-up.toml",
     "storage/full-disk-hands-over.toml",
+    "storage/retention-under-a-quota.toml",
+    "storage/inodes-run-out.toml",
     "storage/bits-rot.toml",
     "storage/sectors-become-unreadable.toml",
     "storage/unopened-logs-are-deleted.toml",

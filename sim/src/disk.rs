@@ -10,7 +10,7 @@
 //!   directory happen in their order up to some point; directories do not wait for each other, nor files for directories. A
 //!   file whose directory is gone is gone.
 //! - A sync makes safe what was written before it began. While it runs, what it will make safe is in doubt.
-//! - A full disk takes the beginning of a write and refuses the rest; room that is made later counts at once.
+//! - Space, a quota or inodes run out, for writes and for names: see `space.rs`.
 //! - Reads, writes and syncs can be made to fail, to stall or to be slow: see `trouble.rs`. After a failed sync the page cache
 //!   shows every byte and counts none of them as dirty: any sector of what was not safe may never reach the device, whatever
 //!   later syncs say, until it is written again.
@@ -28,6 +28,7 @@ mod harm;
 mod images;
 mod names;
 mod pages;
+mod space;
 mod trouble;
 
 use std::io;
@@ -48,6 +49,7 @@ use damage::Lying;
 pub use file::SimFile;
 pub use harm::Scope;
 use names::Names;
+use space::Limits;
 use trouble::Trouble;
 
 /// How long syncs take: `least`, plus an exponential share, plus the time to write what is dirty. One in a hundred takes
@@ -98,6 +100,7 @@ struct State {
     /// Bytes of all files that have a name.
     used: u64,
     capacity: u64,
+    limits: Limits,
     /// Writes and syncs so far, and how many there were when no file had anything that was not safe: none but they change that.
     changes: u64,
     clean_at: Option<u64>,
@@ -136,6 +139,7 @@ impl DiskState {
             names: Names::default(),
             used: 0,
             capacity: CAPACITY,
+            limits: Limits::default(),
             changes: 0,
             clean_at: None,
             awaiting: Vec::new(),
@@ -277,6 +281,7 @@ impl host::Disk for SimDisk {
     fn create(&self, path: &str) -> io::Result<SimFile> {
         self.check_at(path)?;
         self.state.charge(Kind::DiskCreated, fingerprint(path), 0);
+        self.state.0.state.lock().check_creation(path)?;
         let inode = self.state.0.state.lock().names.create(path)?;
         Ok(self.file(path, inode))
     }
@@ -284,6 +289,7 @@ impl host::Disk for SimDisk {
     fn create_directory(&self, path: &str) -> io::Result<()> {
         self.check_at(path)?;
         self.state.charge(Kind::DiskDirectory, fingerprint(path), 0);
+        self.state.0.state.lock().check_creation(path)?;
         self.state.0.state.lock().names.create_directory(path)
     }
 
@@ -295,6 +301,7 @@ impl host::Disk for SimDisk {
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
         self.check_at(to)?;
         self.state.charge(Kind::DiskRenamed, fingerprint(from), fingerprint(to));
+        self.state.0.state.lock().check_rename(from)?;
         self.change(|names| names.rename(from, to).map(|replaced| ((), replaced)))
     }
 
@@ -345,6 +352,7 @@ impl host::Disk for SimDisk {
     fn lock(&self, path: &str) -> io::Result<Box<dyn Send + Sync>> {
         self.check_at(path)?;
         self.state.charge(Kind::DiskLocked, fingerprint(path), 0);
+        self.state.0.state.lock().check_creation(path)?;
         let names = &mut self.state.0.state.lock().names;
         // The lock is a file that stays, as on a real disk.
         match names.create(path) {

@@ -88,8 +88,13 @@ pub(crate) fn leave(
             && stream.chance(0.2)
             && stage.has_reserve(member)
         {
-            stage.fill_disk(member);
-            told.push(format!("{} has a full disk", stage.node(member).name()));
+            if stage.world.stream("quiet quota").chance(0.5) {
+                stage.node(member).disk().exhaust_quota();
+                told.push(format!("{} has exhausted its disk quota", stage.node(member).name()));
+            } else {
+                stage.fill_disk(member);
+                told.push(format!("{} has a full disk", stage.node(member).name()));
+            }
             left.remove(&member);
         }
     }

@@ -340,6 +340,7 @@ impl Stage {
 
     pub(crate) fn free_disk(&self, member: usize) {
         self.node(member).disk().set_capacity(DISK_CAPACITY);
+        self.node(member).disk().lift_limits();
     }
 
     pub(crate) fn set_clock_right(&self, member: usize) {

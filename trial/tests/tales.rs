@@ -87,6 +87,8 @@ tales! {
     power_fails_while_logs_are_compacted: "storage/power-fails-while-logs-are-compacted.toml",
     disk_fills_up: "storage/disk-fills-up.toml",
     full_disk_hands_over: "storage/full-disk-hands-over.toml",
+    retention_under_a_quota: "storage/retention-under-a-quota.toml",
+    inodes_run_out: "storage/inodes-run-out.toml",
     follower_returns_below_its_leaders_start: "storage/follower-returns-below-its-leaders-start.toml",
     records_go_while_their_reader_sleeps: "storage/records-go-while-their-reader-sleeps.toml",
     bits_rot: "storage/bits-rot.toml",

@@ -171,6 +171,8 @@ bugs! {
     DamageStopsNode = "damage-stops-node", had: "this broker, until manual operation showed it; Kafka also takes the log directory offline if it cannot read an old segment", breaks: "one corrupt byte stops the node, and stops it again after each restart";
     /// A leader whose disk is full stays leader and rejects every record.
     FullDiskKeepsLeading = "full-disk-keeps-leading", had: "this broker, until manual operation showed it", breaks: "a partition accepts no records, although other replicas have room";
+    /// A broker whose writes failed for lack of space accepts records again as soon as the disk reports free space.
+    FreeSpaceTrusted = "free-space-trusted", had: "this broker, until a test under a disk quota showed it", breaks: "under a disk quota retention frees nothing, and a leader that cannot write stays leader";
     /// The controller still counts a replica as in sync after the disk that held its log was replaced.
     ReplacedDiskStaysInSync = "replaced-disk-stays-in-sync", had: "prevented by the directory ids that KIP-858 keeps in the metadata", breaks: "a replica with an empty log leads, and the other replicas truncate theirs to match";
     /// A voter that loses contact with the quorum leader never starts an election.

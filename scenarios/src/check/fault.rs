@@ -86,6 +86,8 @@ fn disk(scenario: &Scenario, path: Vec<Step>, fault: &DiskFault) -> Checked {
             between(here("sectors"), "sectors", *sectors, 1, 1_000)
         }
         DiskFault::Full(_)
+        | DiskFault::Quota(_)
+        | DiskFault::NoInodes(_)
         | DiskFault::Error(_)
         | DiskFault::Dead(_)
         | DiskFault::Stalled(_)

@@ -2,6 +2,8 @@
 //!
 //! ```text
 //! full_disk           no byte more can be written
+//! disk_quota          the same, while free space is reported
+//! no_inodes           no more files or directories can be created
 //! disk_error          reads, writes or syncs fail: the next one, or some for a while
 //! dead_disk           nothing works: no read, write or sync, no name; what was stored is there when the fault ends
 //! stalled_disk        no sync ends
@@ -39,6 +41,8 @@ use crate::words::{Chance, LogDir, Selector};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DiskFault {
     Full(Selector),
+    Quota(Selector),
+    NoInodes(Selector),
     Error(DiskError),
     Dead(DeadDisk),
     Stalled(Selector),
@@ -159,7 +163,7 @@ impl DiskFault {
     /// Whose disk.
     pub fn of(&self) -> &Selector {
         match self {
-            DiskFault::Full(of) | DiskFault::Stalled(of) => of,
+            DiskFault::Full(of) | DiskFault::Quota(of) | DiskFault::NoInodes(of) | DiskFault::Stalled(of) => of,
             DiskFault::Error(error) => &error.of,
             DiskFault::Dead(dead) => &dead.of,
             DiskFault::Slow(slow) => &slow.of,
@@ -176,6 +180,8 @@ impl DiskFault {
             | DiskFault::Dead(DeadDisk { log_dir, .. })
             | DiskFault::Wiped(Wiped { log_dir, .. }) => log_dir.as_ref(),
             DiskFault::Full(_)
+            | DiskFault::Quota(_)
+            | DiskFault::NoInodes(_)
             | DiskFault::Stalled(_)
             | DiskFault::Slow(_)
             | DiskFault::Rot(_)
@@ -192,7 +198,7 @@ impl DiskFault {
 
     pub(super) fn selectors(&self) -> Named<'_> {
         let key = match self {
-            DiskFault::Full(_) | DiskFault::Stalled(_) => None,
+            DiskFault::Full(_) | DiskFault::Quota(_) | DiskFault::NoInodes(_) | DiskFault::Stalled(_) => None,
             DiskFault::Error(_)
             | DiskFault::Dead(_)
             | DiskFault::Slow(_)
@@ -212,6 +218,8 @@ impl fmt::Display for DiskFault {
             self.log_dir().map_or_else(|| self.of().to_string(), |log_dir| format!("{}, log_dir {log_dir}", self.of()));
         match self {
             DiskFault::Full(_) => write!(f, "full disk of {of}"),
+            DiskFault::Quota(_) => write!(f, "exhausted disk quota of {of}"),
+            DiskFault::NoInodes(_) => write!(f, "no free inodes on the disk of {of}"),
             DiskFault::Error(DiskError { on, chance, .. }) => {
                 let operation = match on {
                     Operation::Read => "read",

@@ -108,6 +108,10 @@ kinds! {
     clock: Clock => Clock(ClockFault::Wrong),
     /// No byte more can be written.
     full_disk: Selector => Disk(DiskFault::Full),
+    /// No byte more can be written, while free space is reported.
+    disk_quota: Selector => Disk(DiskFault::Quota),
+    /// No more files or directories can be created.
+    no_inodes: Selector => Disk(DiskFault::NoInodes),
     /// Operations of the disk fail.
     disk_error: DiskError => Disk(DiskFault::Error),
     /// Nothing works on the disk.

@@ -6,7 +6,7 @@
 //! node.rs     crash  power_loss  restart  reconfigure  pause
 //! network.rs  partition  bridge  ring  swizzle  flap  hold  slow  lossy  bandwidth
 //!             refuse  ignore  reset  half_open  strand
-//! disk.rs     full_disk  disk_error  dead_disk  stalled_disk  slow_disk
+//! disk.rs     full_disk  disk_quota  no_inodes  disk_error  dead_disk  stalled_disk  slow_disk
 //!             bit_rot  unreadable_sectors  lost_writes  misdirected_writes  wiped_disk
 //! clock.rs    clock
 //! file.rs     how a fault is written, and which key means which kind

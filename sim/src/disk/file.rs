@@ -80,7 +80,7 @@ impl host::File for SimFile {
             return Err(self.0.disk.state.refuse(Operation::Write, position));
         }
         let growth = (position + bytes.len() as u64).saturating_sub(content.length());
-        let room = state.capacity.saturating_sub(state.used);
+        let room = state.writable_bytes();
         // A hole before the bytes needs room too: no file here is sparse.
         let refused = growth.saturating_sub(room).min(bytes.len() as u64) as usize;
         let taken = &bytes[..bytes.len() - refused];
@@ -89,7 +89,7 @@ impl host::File for SimFile {
         }
         drop(content);
         self.0.disk.state.charge(Kind::DiskWrote, position, taken.len() as u64);
-        if 0 < refused { Err(io::ErrorKind::StorageFull.into()) } else { Ok(()) }
+        if 0 < refused { Err(state.no_space()) } else { Ok(()) }
     }
 
     /// Not of bytes that have rotted. Whoever is sent them must find that by their checksum, which does not cover a batch's offset: neither
@@ -120,8 +120,8 @@ impl host::File for SimFile {
         state.note_write();
         let mut content = self.0.inode.lock();
         let growth = length.saturating_sub(content.length());
-        if state.capacity.saturating_sub(state.used) < growth {
-            return Err(io::ErrorKind::StorageFull.into());
+        if state.writable_bytes() < growth {
+            return Err(state.no_space());
         }
         let (grown, freed) = content.set_length(length);
         state.used = state.used + grown - freed;

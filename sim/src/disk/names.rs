@@ -212,6 +212,20 @@ impl Names {
         gone
     }
 
+    pub(super) fn exists(&self, path: &str) -> bool {
+        self.seen.file(path).is_some() || self.seen.has_directory(path)
+    }
+
+    /// How many of `path` and its parents do not exist.
+    pub(super) fn missing(&self, path: &str) -> usize {
+        std::iter::successors(Some(path), |path| Some(directory_of(path))).take_while(|path| !self.exists(path)).count()
+    }
+
+    /// How many files and directories there are.
+    pub(super) fn inodes(&self) -> usize {
+        self.seen.0.values().map(|directory| usize::from(directory.is_there) + directory.files.len()).sum()
+    }
+
     pub(super) fn open(&self, path: &str) -> io::Result<Inode> {
         self.seen.file(path).cloned().ok_or_else(|| io::ErrorKind::NotFound.into())
     }

@@ -378,6 +378,65 @@ mod power {
         outcome.unwrap();
     }
 
+    /// Runs `body` on a disk that has a file of ten bytes in a directory, with its limits.
+    fn with_a_file(body: fn(&sim::DiskState, &sim::SimDisk)) {
+        let outcome = sim::run(sim::Options::new(1), move |world| async move {
+            let state = world.node("machine").disk().clone();
+            let disk = state.look();
+            disk.create_directory("log").unwrap();
+            disk.create("log/file").unwrap().write_at(0, &[1; 10]).unwrap();
+            body(&state, &disk);
+        });
+        outcome.unwrap();
+    }
+
+    fn refuses_new_names(disk: &sim::SimDisk, error: ErrorKind) {
+        assert_eq!(kind(disk.create("log/new")), error);
+        assert_eq!(kind(disk.create_directory("new")), error);
+        assert_eq!(kind(disk.lock("log/.lock")), error);
+        assert_eq!(kind(disk.create("log/file")), ErrorKind::AlreadyExists);
+        assert_eq!(kind(disk.rename("log/missing", "log/new")), ErrorKind::NotFound);
+        disk.create_directory("log").unwrap();
+    }
+
+    #[test]
+    fn a_full_disk_creates_and_renames_nothing_until_something_is_removed() {
+        with_a_file(|state, disk| {
+            state.fill();
+            refuses_new_names(disk, ErrorKind::StorageFull);
+            assert_eq!(kind(disk.rename("log", "other")), ErrorKind::StorageFull);
+            assert_eq!(kind(disk.rename("log/file", "log/new")), ErrorKind::StorageFull);
+            disk.remove("log/file").unwrap();
+            disk.create("log/new").unwrap();
+            disk.rename("log", "other").unwrap();
+        });
+    }
+
+    #[test]
+    fn an_exhausted_quota_refuses_writes_and_names_while_free_space_is_reported() {
+        with_a_file(|state, disk| {
+            state.exhaust_quota();
+            assert!(1 << 30 < disk.space("log").unwrap().free);
+            refuses_new_names(disk, ErrorKind::QuotaExceeded);
+            assert_eq!(kind(disk.open("log/file").unwrap().write_at(10, b"1")), ErrorKind::QuotaExceeded);
+            state.lift_limits();
+            disk.open("log/file").unwrap().write_at(10, b"1").unwrap();
+        });
+    }
+
+    #[test]
+    fn without_inodes_files_grow_and_a_new_one_needs_another_to_go() {
+        with_a_file(|state, disk| {
+            state.exhaust_inodes();
+            refuses_new_names(disk, ErrorKind::StorageFull);
+            disk.open("log/file").unwrap().write_at(10, b"1").unwrap();
+            disk.rename("log/file", "log/old").unwrap();
+            disk.remove("log/old").unwrap();
+            assert_eq!(kind(disk.create_directory("two/levels")), ErrorKind::StorageFull);
+            disk.create("log/new").unwrap();
+        });
+    }
+
     #[test]
     fn operations_that_are_told_to_fail_do_so() {
         let outcome = sim::run_strict(sim::Options::new(1), |world| async move {

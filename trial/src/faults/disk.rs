@@ -32,6 +32,14 @@ pub(super) fn begin(fault: &DiskFault, mut aim: Aim<'_>) -> Begun {
             members.iter().for_each(|&member| aim.stage.fill_disk(member));
             Undo::Free(members.clone())
         }
+        DiskFault::Quota(_) => {
+            members.iter().for_each(|&member| disk(member, &aim).exhaust_quota());
+            Undo::Free(members.clone())
+        }
+        DiskFault::NoInodes(_) => {
+            members.iter().for_each(|&member| disk(member, &aim).exhaust_inodes());
+            Undo::Free(members.clone())
+        }
         DiskFault::Error(DiskError { on, chance, log_dir, .. }) => {
             let operation = match on {
                 Operation::Read => sim::Operation::Read,

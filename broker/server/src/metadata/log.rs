@@ -68,7 +68,13 @@ impl<H: Host> MetadataLog<H> {
         let newest = config.metadata_version_max;
         let segment_bytes = config.metadata_segment_bytes;
         let config = LogConfig { segment_bytes, planted: host.planted(), ..LogConfig::default() };
-        let (log, recovery) = Log::open(host.disk(), &directory, config).await?;
+        let (log, recovery) = match Log::open(host.disk(), &directory, config).await {
+            Err(StorageError::Full { .. }) => {
+                room.release();
+                Log::open(host.disk(), &directory, config).await?
+            }
+            opened => opened?,
+        };
         Ok((MetadataLog { host: host.clone(), directory, log, newest, room }, recovery))
     }
 
@@ -172,7 +178,7 @@ impl<H: Host> MetadataLog<H> {
     ) -> Result<(), StorageError> {
         match write(&mut self.log) {
             Err(StorageError::Full { .. }) => {
-                self.room.refused();
+                self.room.release();
                 write(&mut self.log)
             }
             written => written,
@@ -219,7 +225,7 @@ impl<H: Host> MetadataLog<H> {
     /// A snapshot stands for what lies below.
     pub(super) fn finish_start(&mut self, kept: StartKept) -> Result<(), StorageError> {
         let from = self.log.start();
-        self.log.finish_start(kept)?;
+        self.with_reserve(|log| log.finish_start(kept.clone()))?;
         let (partition, to, reason) = (PartitionId::METADATA, self.log.start(), LogStartReason::Snapshot);
         self.host.witness(Event::LogStartAdvanced { partition, from, to, reason });
         Ok(())
@@ -227,30 +233,32 @@ impl<H: Host> MetadataLog<H> {
 
     /// Moves the log's start up to `to`, and waits for it.
     pub(super) async fn begin_at(&mut self, to: Offset) -> Result<(), StorageError> {
-        match self.begin_start(to) {
-            Some(start) => {
-                let kept = start.run().await?;
-                self.finish_start(kept)
-            }
-            None => Ok(()),
+        self.keep_start(to).await?.map_or(Ok(()), |kept| self.finish_start(kept))
+    }
+
+    /// Makes a new start durable, with the reserve if the disk is full: otherwise the node could not start there.
+    async fn keep_start(&mut self, to: Offset) -> Result<Option<StartKept>, StorageError> {
+        let Some(start) = self.begin_start(to) else { return Ok(None) };
+        match start.run().await {
+            Err(StorageError::Full { .. }) => self.room.release(),
+            kept => return kept.map(Some),
         }
+        let Some(start) = self.begin_start(to) else { return Ok(None) };
+        start.run().await.map(Some)
     }
 
     /// The log has nothing, and begins at `to`: what it had belongs to another history, or lies below.
     pub(super) async fn begin_anew(&mut self, to: Offset) -> Result<(), StorageError> {
-        let kept = match self.begin_start(to) {
-            Some(start) => Some(start.run().await?),
-            None => None,
-        };
+        let kept = self.keep_start(to).await?;
         self.finish_anew(kept)
     }
 
     /// The same, where it is safe already that the log begins there.
     pub(super) fn finish_anew(&mut self, kept: Option<StartKept>) -> Result<(), StorageError> {
         if !self.host.planted().has(Bug::InstallKeepsTail) {
-            self.log.truncate_to(self.log.start())?;
+            self.with_reserve(|log| log.truncate_to(log.start()))?;
         }
-        kept.map_or(Ok(()), |kept| self.log.finish_start(kept))
+        kept.map_or(Ok(()), |kept| self.with_reserve(|log| log.finish_start(kept.clone())))
     }
 
     /// The snapshot that stands for all below `end`.
