@@ -41,6 +41,8 @@ spec:
         - name: fuzz
           image: trial
           command: [trial, fuzz]
+          # With an object store as `--out`, the working copy is in ./runs.
+          workingDir: /work
           args:
             - --seeds=100000
             - --shards=4
@@ -50,6 +52,9 @@ spec:
             requests: { cpu: "4", memory: 2Gi }
           volumeMounts:
             - { name: fuzz, mountPath: /fuzz }
+            - { name: work, mountPath: /work }
       volumes:
         - name: fuzz
           persistentVolumeClaim: { claimName: fuzz }
+        - name: work
+          emptyDir: {}

@@ -1,4 +1,4 @@
-# Three nodes, each a broker and a voter with its own disk. Clients in the Kubernetes cluster bootstrap from broker:9092.
+# Three nodes, each a broker and a voter with its own disk. Clients in any namespace bootstrap from broker.NAMESPACE:9092.
 # Set `image` to an image built from the Dockerfile in this directory, then run: kubectl apply -f kubernetes.yaml
 apiVersion: v1
 kind: Service
@@ -6,7 +6,7 @@ metadata:
   name: broker
 spec:
   clusterIP: None
-  # The nodes must find each other before any of them can be ready.
+  # A node is ready only after it has reached the quorum and its leaders, so its name must resolve before that.
   publishNotReadyAddresses: true
   selector: { app: broker }
   ports:
@@ -55,17 +55,22 @@ spec:
       containers:
         - name: broker
           image: broker
+          env:
+            - name: NAMESPACE
+              valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
           # The pod's name ends in its number, which starts at 0. node.id is that number plus 1.
           command: ["/bin/sh", "-ec"]
           args:
             - |
               id=$((${HOSTNAME##*-} + 1))
+              # Resolves in every namespace, whatever the cluster's domain is.
+              domain=broker.$NAMESPACE.svc
               cat > /tmp/broker.toml <<END
               "node.id" = $id
               "cluster.id" = "orders"
               "listeners" = "0.0.0.0:9092"
-              "advertised.listeners" = "$HOSTNAME.broker:9092"
-              "controller.quorum.voters" = "1@broker-0.broker:9092,2@broker-1.broker:9092,3@broker-2.broker:9092"
+              "advertised.listeners" = "$HOSTNAME.$domain:9092"
+              "controller.quorum.voters" = "1@broker-0.$domain:9092,2@broker-1.$domain:9092,3@broker-2.$domain:9092"
               "metrics.listener" = "0.0.0.0:9404"
               "log.dirs" = "/var/lib/broker"
               "default.replication.factor" = 3
@@ -75,18 +80,24 @@ spec:
           ports:
             - { name: kafka, containerPort: 9092 }
             - { name: metrics, containerPort: 9404 }
-          # Recovery after a kill may take a while, so only a node that reports a failure is restarted.
+          # /health answers once the data directory and the metadata log are open, which may take long after a power loss.
+          startupProbe:
+            httpGet: { path: /health, port: metrics }
+            periodSeconds: 5
+            timeoutSeconds: 5
+            failureThreshold: 360
+          # Never /ready here: recovery and catching up take a while, and only a node that reports a failure is to be restarted.
           livenessProbe:
             httpGet: { path: /health, port: metrics }
-            initialDelaySeconds: 10
             periodSeconds: 10
+            timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
             httpGet: { path: /ready, port: metrics }
             periodSeconds: 5
           resources:
             requests: { cpu: 500m, memory: 256Mi }
-            # The page cache counts towards the limit, but is freed when memory is needed. The process itself stays under 200 MB.
+            # The page cache counts towards the limit, but is freed when memory is needed. The process itself stays under 256 MB.
             limits: { memory: 1Gi }
           volumeMounts:
             - { name: data, mountPath: /var/lib/broker }

@@ -9,4 +9,6 @@ FROM debian:bookworm-slim
 # For the TLS of object stores.
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build /src/target/release/trial /usr/local/bin/trial
+# Results and working copies go to ./runs, which is /runs. Any user may write there, since a job chooses its own.
+RUN install -d -m 1777 /runs
 ENTRYPOINT ["/usr/local/bin/trial"]
