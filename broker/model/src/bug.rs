@@ -167,6 +167,14 @@ bugs! {
     OfflineDirectoryKeepsLeading = "offline-directory-keeps-leading", had: "early versions of Kafka in KRaft mode, which supported only one log directory per broker for that reason (KIP-858)", breaks: "partitions in that directory keep a leader that cannot serve them, for as long as the broker runs";
     /// A broker with a single log directory gives it no id, so the controller cannot tell it from an empty replacement.
     OnlyDirectoryWithoutId = "only-directory-without-id", had: "this broker, until manual operation showed it; every Kafka version before directories had ids (KIP-858)", breaks: "a broker whose disk is not mounted leads with an empty log, and the other replicas truncate theirs to match";
+    /// The controller accepts the registration of a second process with the node id of a running broker.
+    DuplicateIdAccepted = "duplicate-id-accepted", had: "this broker, until manual operation showed it; Kafka answers DUPLICATE_BROKER_REGISTRATION (KIP-631)", breaks: "the two processes take the registration from each other, and their partitions keep losing their leader";
+    /// The controller still counts replicas as in sync after their log directory was restored from an older snapshot.
+    RolledBackDiskLeads = "rolled-back-disk-leads", had: "this broker, until manual operation showed it", breaks: "a replica that lacks committed records leads, and the other replicas truncate theirs to match";
+    /// A restarted leader makes a follower truncate although the follower's log only extends its own.
+    NoHandoverToLongerLog = "no-handover-to-longer-log", had: "this broker, until manual operation showed it", breaks: "a disk that is restored from a snapshot of a running broker erases committed records on the other replicas";
+    /// A follower truncates records that it knew to be committed without saving a copy.
+    CommittedTailNotSetAside = "committed-tail-not-set-aside", had: "this broker, until manual operation showed it", breaks: "the last copy of acknowledged records is destroyed";
     /// A broker treats a damaged log as a disk failure and takes the whole log directory offline.
     DamageStopsNode = "damage-stops-node", had: "this broker, until manual operation showed it; Kafka also takes the log directory offline if it cannot read an old segment", breaks: "one corrupt byte stops the node, and stops it again after each restart";
     /// A leader whose disk is full stays leader and rejects every record.

@@ -16,7 +16,7 @@ use protocol::messages::{
     AssignReplicasToDirsRequest, AssignReplicasToDirsResponse, BrokerId as WireBrokerId, directory_uuid, topic_id, uuid,
 };
 use protocol::{ErrorCode, NO_ERROR};
-use roles::controller::{Image, Topic};
+use roles::controller::{Image, ROLLED_BACK, Topic};
 
 use crate::log_directories::LOST;
 use crate::node::Node;
@@ -53,11 +53,15 @@ pub(crate) async fn run<H: Host>(node: Arc<Node<H>>) {
     }
     warn_of_missing(&node, &node.image());
     let mut assignments = Assignments::default();
+    let mut has_reported_rollback = false;
     loop {
         applied.mark_unchanged();
         failures.mark_unchanged();
         let untold = assignments.untold(&node);
         let epoch = *node.broker_epoch.lock();
+        if !has_reported_rollback && !untold.is_empty() {
+            has_reported_rollback = report_rollback(&node, &node.image());
+        }
         if let Some(epoch) = epoch.filter(|_| !untold.is_empty()) {
             let request = AssignReplicasToDirsRequest::default()
                 .with_broker_id(WireBrokerId(node.config.node_id.0))
@@ -148,6 +152,16 @@ impl Assignments {
                 }
             }
         }
+        let (rolled_back, offline): (Vec<_>, Vec<_>) =
+            offline.into_iter().partition(|&id| is_rolled_back(node, &image, id));
+        if !rolled_back.is_empty() {
+            tracing::error!(
+                partitions = names(&image, &rolled_back),
+                "these partitions have no leader: this broker's replicas were rolled back and may lack acknowledged records. Start the \
+                 brokers of the other replicas. If no in-sync replica is left, `broker elect TOPIC --unclean` elects another replica, or \
+                 this one if there is no other, and gives up the records that it lacks"
+            );
+        }
         if !offline.is_empty() {
             tracing::error!(
                 partitions = names(&image, &offline),
@@ -159,11 +173,31 @@ impl Assignments {
     }
 }
 
+fn is_rolled_back<H: Host>(node: &Node<H>, image: &Image, id: PartitionId) -> bool {
+    image.partition(id).is_some_and(|partition| partition.directories.get(&node.config.node_id) == Some(&ROLLED_BACK))
+}
+
+/// Logs the replicas that the controller found to be rolled back. False if there are none.
+fn report_rollback<H: Host>(node: &Node<H>, image: &Image) -> bool {
+    let replicas: Vec<_> = image.partitions().map(|(id, _)| id).filter(|&id| is_rolled_back(node, image, id)).collect();
+    if replicas.is_empty() {
+        return false;
+    }
+    tracing::error!(
+        partitions = names(image, &replicas),
+        log_dirs = node.config.log_directories.join(","),
+        "a log directory was rolled back: it is older than this broker's previous run, as after a restore from a snapshot. Its replicas \
+         do not count as in sync until they have caught up with their leaders"
+    );
+    true
+}
+
 /// Says what the metadata knows in directories that this start did not find.
 fn warn_of_missing<H: Host>(node: &Node<H>, image: &Image) {
     let own = node.config.node_id;
     let mut missing: BTreeMap<DirectoryId, Vec<PartitionId>> = BTreeMap::new();
-    let here = [node.holdings.directories.online_ids(), node.holdings.directories.offline_ids()].concat();
+    let here =
+        [node.holdings.directories.online_ids(), node.holdings.directories.offline_ids(), vec![ROLLED_BACK]].concat();
     for (id, partition) in image.partitions().filter(|(_, partition)| partition.replicas.contains(&own)) {
         if let Some(place) = partition.directories.get(&own).filter(|place| !here.contains(place)) {
             missing.entry(*place).or_default().push(id);

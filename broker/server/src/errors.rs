@@ -109,6 +109,7 @@ pub(crate) fn controller_code(refusal: &controller::Refusal) -> i16 {
     match refusal {
         Refusal::BrokerIdNotRegistered(_) => ErrorCode::BrokerIdNotRegistered,
         Refusal::StaleBrokerEpoch { .. } => ErrorCode::StaleBrokerEpoch,
+        Refusal::DuplicateBrokerRegistration { .. } => ErrorCode::DuplicateBrokerRegistration,
         Refusal::UnknownTopicId => ErrorCode::UnknownTopicId,
         Refusal::UnknownTopicOrPartition => ErrorCode::UnknownTopicOrPartition,
         Refusal::FencedLeaderEpoch => ErrorCode::FencedLeaderEpoch,

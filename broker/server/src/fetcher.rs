@@ -43,11 +43,13 @@ pub(crate) async fn run<H: Host>(node: Arc<Node<H>>) {
     loop {
         let image = applied.borrow_and_update().clone();
         let own = node.config.node_id;
+        // A process that was replaced must not fetch: leaders would count its log as that of the registered one.
+        let is_registered = node.is_registered_in(&image);
         let leaders: BTreeSet<BrokerId> = image
             .topics
             .values()
             .flat_map(|topic| &topic.partitions)
-            .filter(|partition| partition.replicas.contains(&own))
+            .filter(|partition| is_registered && partition.replicas.contains(&own))
             .filter_map(|partition| partition.leader)
             .filter(|&leader| leader != own)
             .collect();

@@ -20,6 +20,7 @@ mod controller_channel;
 mod coordinator;
 mod data_directory;
 mod directories;
+mod directory_epochs;
 mod errands;
 mod errors;
 mod fetch_sessions;

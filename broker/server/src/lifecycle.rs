@@ -4,17 +4,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use host::{Host, buggify};
-use model::{BrokerEpoch, Bug, MetadataVersion, MetadataVersions};
+use model::{BrokerEpoch, Bug, MetadataVersion, MetadataVersions, Time};
 use protocol::messages::broker_registration_request::{Feature, Listener};
 use protocol::messages::{
     BrokerHeartbeatRequest, BrokerId as WireBrokerId, BrokerRegistrationRequest, Uuid, directory_uuid, string,
 };
 use protocol::{ErrorCode, NO_ERROR};
+use roles::controller::DirectoryEpochs;
 use tokio::sync::watch;
 
-use crate::Failure;
 use crate::handlers::api_versions::on_the_wire;
 use crate::node::Node;
+use crate::{Failure, directory_epochs};
 
 /// What a broker says that has nothing to tell of its log directories, one that has (KIP-858), and one that was left in order (KIP-966).
 const REGISTRATION_VERSIONS: [i16; 3] = [1, 2, 3];
@@ -24,6 +25,18 @@ const HEARTBEAT_VERSIONS: [i16; 2] = [0, 1];
 const BACKOFF: Duration = Duration::from_millis(50);
 /// While fenced or stopping, a broker asks more often: somebody waits for it.
 const EAGER_INTERVAL: Duration = Duration::from_millis(100);
+/// How often a process that is refused as a duplicate tries again, and how often it logs the refusal.
+const DUPLICATE_BACKOFF: Duration = Duration::from_millis(250);
+const REMINDER_INTERVAL: Duration = Duration::from_secs(10);
+
+/// This process, as the controller sees it.
+#[derive(Default)]
+pub(crate) struct Process {
+    /// Random, new with each start; none on a node that is no broker.
+    pub(crate) incarnation: Option<u128>,
+    /// Why the controller refuses its registration, and what the operator can do.
+    pub(crate) refusal: Option<String>,
+}
 
 /// Where a broker stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,15 +55,24 @@ pub(crate) async fn run<H: Host>(
     mut stopping: watch::Receiver<bool>,
 ) {
     let incarnation = (u128::from(node.host.entropy()) << 64) | u128::from(node.host.entropy());
+    node.process.lock().incarnation = Some(incarnation);
+    let mut epochs = directory_epochs::read(&node);
     loop {
-        let epoch = register(&node, incarnation).await;
+        let epoch = register(&node, incarnation, &epochs).await;
+        node.process.lock().refusal = None;
         *node.broker_epoch.lock() = Some(epoch);
         node.registered.notify_one();
-        keep_session(&node, epoch, &standing, &mut stopping).await;
+        keep_session(&node, epoch, &mut epochs, &standing, &mut stopping).await;
+        // Another process may hold the registration for a long time, and until it ends no metadata reaches the partitions.
+        for partition in node.partitions() {
+            if let Err(error) = partition.resign() {
+                node.note(partition.id, &error);
+            }
+        }
     }
 }
 
-async fn register<H: Host>(node: &Node<H>, incarnation: u128) -> BrokerEpoch {
+async fn register<H: Host>(node: &Node<H>, incarnation: u128, epochs: &DirectoryEpochs) -> BrokerEpoch {
     // The first one is that of brokers.
     let listeners = node.config.listeners_of_clients().map(|listener| {
         let advertised = listener.advertised();
@@ -76,7 +98,9 @@ async fn register<H: Host>(node: &Node<H>, incarnation: u128) -> BrokerEpoch {
         .with_features(vec![feature])
         .with_rack(node.config.rack.as_deref().map(string))
         .with_log_dirs(directories)
-        .with_previous_broker_epoch(previous.map_or(-1, |epoch| epoch.0));
+        .with_previous_broker_epoch(previous.map_or(-1, |epoch| epoch.0))
+        .with_unknown_tagged_fields(directory_epochs::to_tagged_fields(epochs));
+    let mut reminded: Option<Time> = None;
     loop {
         match node.controller.call(version, &request).await {
             Ok(response) if response.error_code == NO_ERROR => return BrokerEpoch(response.broker_epoch),
@@ -85,6 +109,16 @@ async fn register<H: Host>(node: &Node<H>, incarnation: u128) -> BrokerEpoch {
                     "the controller refuses this broker, since it knows metadata.version {known} and the cluster is at another: run a newer release here"
                 )));
                 std::future::pending().await
+            }
+            Ok(response) if response.error_code == ErrorCode::DuplicateBrokerRegistration.code() => {
+                let refusal = duplicate_message(node);
+                if reminded.is_none_or(|at| REMINDER_INTERVAL <= node.host.now().since(at)) {
+                    reminded = Some(node.host.now());
+                    tracing::error!("{refusal}");
+                }
+                node.process.lock().refusal = Some(refusal);
+                node.host.sleep(DUPLICATE_BACKOFF).await;
+                continue;
             }
             Ok(response) => {
                 let error = ErrorCode::try_from_code(response.error_code);
@@ -97,14 +131,27 @@ async fn register<H: Host>(node: &Node<H>, incarnation: u128) -> BrokerEpoch {
     }
 }
 
+fn duplicate_message<H: Host>(node: &Node<H>) -> String {
+    let id = node.config.node_id;
+    let place = node.endpoint(id).map(|endpoint| format!(" at {endpoint}")).unwrap_or_default();
+    format!(
+        "the controller refused the registration (DUPLICATE_BROKER_REGISTRATION): another process with node.id {id} is registered\
+         {place}. If that broker is running, stop this process and give it its own node.id and empty log.dirs. If it has stopped, this \
+         process registers when its session expires (broker.session.timeout.ms)"
+    )
+}
+
 /// Returns when the registration is not the current one any more.
 async fn keep_session<H: Host>(
     node: &Node<H>,
     epoch: BrokerEpoch,
+    epochs: &mut DirectoryEpochs,
     standing: &watch::Sender<Standing>,
     stopping: &mut watch::Receiver<bool>,
 ) {
     let mut failures = node.holdings.directories.failures();
+    // The controller must see the old epochs of the directories before they are overwritten, and the new ones before this broker leads.
+    let mut has_written_epochs = false;
     loop {
         let wants_to_stop = *stopping.borrow_and_update();
         failures.mark_unchanged();
@@ -117,9 +164,10 @@ async fn keep_session<H: Host>(
             .with_broker_epoch(epoch.0)
             .with_current_metadata_offset(node.partitions_end.lock().0)
             // Nobody may count on what is not here: first the controller hears of that.
-            .with_want_fence(!node.holdings.directories.vanished().is_empty())
+            .with_want_fence(!has_written_epochs || !node.holdings.directories.vanished().is_empty())
             .with_want_shut_down(wants_to_stop)
-            .with_offline_log_dirs(lost);
+            .with_offline_log_dirs(lost)
+            .with_unknown_tagged_fields(directory_epochs::to_tagged_fields(epochs));
         let mut interval = BACKOFF;
         match node.controller.call(version, &request).await {
             Ok(response) => match ErrorCode::try_from_code(response.error_code) {
@@ -134,6 +182,12 @@ async fn keep_session<H: Host>(
                     standing.send_replace(now);
                     let is_settled = now == Standing::Serving && !wants_to_stop;
                     interval = if is_settled { node.config.broker_heartbeat_interval } else { EAGER_INTERVAL };
+                    if !has_written_epochs {
+                        let began = node.host.now();
+                        directory_epochs::write(node, epoch, epochs).await;
+                        has_written_epochs = true;
+                        interval = interval.saturating_sub(node.host.now().since(began));
+                    }
                 }
                 Some(ErrorCode::StaleBrokerEpoch | ErrorCode::BrokerIdNotRegistered) => {
                     model::reached!("a broker learned that its registration is void");

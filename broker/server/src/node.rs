@@ -26,6 +26,7 @@ use crate::coordinator::Coordinators;
 use crate::data_directory::DataDirectories;
 use crate::fetch_sessions::FetchSessions;
 use crate::handlers::wanted_topics::WantedTopics;
+use crate::lifecycle::Process;
 use crate::metadata::Metadata;
 use crate::metrics::Metrics;
 use crate::partition::Errand;
@@ -49,6 +50,7 @@ pub(crate) struct Node<H: Host> {
     pub(crate) partitions_end: Mutex<Offset>,
     /// This node's registration; none before the first.
     pub(crate) broker_epoch: Mutex<Option<BrokerEpoch>>,
+    pub(crate) process: Mutex<Process>,
     /// Tells whoever applies the metadata that there is another one.
     pub(crate) registered: Notify,
     /// The registration under which the process before left every log directory in order; none if it did not.
@@ -91,6 +93,7 @@ impl<H: Host> Node<H> {
             applied: watch::Sender::new(Arc::new(Image::default())),
             partitions_end: Mutex::new(Offset::ZERO),
             broker_epoch: Mutex::new(None),
+            process: Mutex::default(),
             registered: Notify::new(),
             left_in_order: directories.left_in_order,
             errands,

@@ -402,6 +402,16 @@ impl<H: Host> Partition<H> {
         Ok(self.begin_sync(&mut state))
     }
 
+    /// The registration of this process is void, so any leadership has ended. Waiting clients are sent to the new leader.
+    pub(crate) fn resign(&self) -> Result<(), PartitionError> {
+        let mut state = self.state.lock();
+        if state.replica.is_leader() {
+            self.step(&mut state, Input::Removed)?;
+            state.fetches.tell(Change::Leader);
+        }
+        Ok(())
+    }
+
     /// This replica is given up: whoever waits here learns it now. Returns when nothing touches its files any more.
     pub(crate) async fn remove(&self) {
         self.abandon();

@@ -7,7 +7,7 @@
 use model::{BrokerId, Bug, DirectoryId, PartitionId};
 
 use super::draft::{Draft, changed};
-use super::{AssignDirectories, Controller, Decision, Partition, Record, Refusal, Reply};
+use super::{AssignDirectories, Controller, Decision, Partition, ROLLED_BACK, Record, Refusal, Reply};
 
 impl Controller {
     pub(super) fn assign_directories(&self, request: &AssignDirectories) -> Result<Decision, Refusal> {
@@ -27,6 +27,11 @@ fn assign(draft: &mut Draft, broker: BrokerId, id: PartitionId, directory: Direc
     }
     if partition.directories.get(&broker) == Some(&directory) {
         return Ok(());
+    }
+    // Until there is a leader to copy from, an unclean election must be able to tell which replicas were rolled back.
+    let is_rolled_back = partition.directories.get(&broker) == Some(&ROLLED_BACK);
+    if is_rolled_back && partition.leader.is_none() && !draft.elects_unclean(id) {
+        return Err(Refusal::IneligibleReplica(broker));
     }
     let mut next = partition.clone();
     let is_empty = draft.image.is_in_lost_directory(partition, broker);

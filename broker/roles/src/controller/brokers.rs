@@ -4,16 +4,25 @@ use model::{BrokerEpoch, BrokerId, Bug, DirectoryId, Time};
 
 use super::draft::Draft;
 use super::record::RegisterBroker;
+use super::rollback::inherited_epochs;
 use super::{Controller, Decision, Heartbeat, HeartbeatReply, Image, Record, Refusal, Registrant, Registration, Reply};
 
 impl Controller {
-    /// A new process of a broker puts an end to the one before, at once: what that one still asks is void.
-    pub(super) fn register_broker(&self, registrant: &Registrant) -> Result<Decision, Refusal> {
+    /// A new process of a broker replaces the previous one at once, unless that one may still be running.
+    pub(super) fn register_broker(&self, now: Time, registrant: &Registrant) -> Result<Decision, Refusal> {
         self.check_versions(registrant)?;
         if let Some(known) = self.image.brokers.get(&registrant.broker)
             && known.incarnation == registrant.incarnation
         {
             return Ok(Decision { records: Vec::new(), reply: Reply::Registered { epoch: known.epoch } });
+        }
+        if let Some(known) = self.image.brokers.get(&registrant.broker)
+            && self.has_session(now, registrant.broker, known)
+            && !is_successor(registrant, known)
+            && !self.settings.planted.has(Bug::DuplicateIdAccepted)
+        {
+            let (broker, endpoint) = (registrant.broker, known.endpoint.clone());
+            return Err(Refusal::DuplicateBrokerRegistration { broker, endpoint });
         }
         if self.image.brokers.get(&registrant.broker).is_some_and(|known| !known.fenced) {
             model::reached!("a new process of a broker came before the old one's session ended");
@@ -29,6 +38,7 @@ impl Controller {
             versions: Some(registrant.versions),
             directories: (!registrant.directories.is_empty()).then(|| registrant.directories.clone()),
             listeners: (!registrant.listeners.is_empty()).then(|| registrant.listeners.clone()),
+            directory_epochs: Some(inherited_epochs(&self.image, registrant)).filter(|epochs| !epochs.is_empty()),
         }));
         // What the last registration wrote is all there. A later one may have written more.
         let known = self.image.brokers.get(&registrant.broker).map(|known| known.epoch);
@@ -49,6 +59,10 @@ impl Controller {
         let registration = self.registration(heartbeat.broker, heartbeat.epoch)?;
         let is_caught_up = heartbeat.epoch.0 < heartbeat.metadata_end.0;
         let mut draft = None;
+        let epochs = registration.changed_directory_epochs(heartbeat);
+        if !epochs.is_empty() {
+            draft.get_or_insert_with(|| self.draft()).take_directory_epochs(heartbeat.broker, registration, &epochs);
+        }
         let is_lost = |directory: &DirectoryId| heartbeat.offline_directories.contains(directory);
         if registration.directories.iter().any(is_lost) {
             model::reached!("a controller learned that a broker had lost a log directory");
@@ -104,6 +118,21 @@ impl Controller {
         self.fence(gone)
     }
 
+    /// These processes are gone, so others may register in their place at once.
+    pub(super) fn forget_sessions(&mut self, gone: &[(BrokerId, BrokerEpoch)]) {
+        for &(broker, epoch) in gone {
+            if self.registration(broker, epoch).is_ok() {
+                self.heard.remove(&broker);
+            }
+        }
+    }
+
+    /// True if the registered process may still be running. A fenced one has a session while it sends heartbeats, as during its recovery.
+    fn has_session(&self, now: Time, broker: BrokerId, known: &Registration) -> bool {
+        let is_gone = known.fenced && (known.in_controlled_shutdown || !self.heard.contains_key(&broker));
+        !is_gone && now < self.session_ends(broker)
+    }
+
     fn fence(&self, silent: Vec<BrokerId>) -> Decision {
         if silent.is_empty() {
             return Decision { records: Vec::new(), reply: Reply::SessionsExpired };
@@ -133,6 +162,19 @@ impl Controller {
         }
         self.heard.get(&broker).copied().unwrap_or(self.started) + self.settings.session_timeout
     }
+}
+
+/// True if the registered process must have ended for `registrant` to run, so that a restart need not wait for the session to expire.
+fn is_successor(registrant: &Registrant, known: &Registration) -> bool {
+    // The node id of the active controller is its own, and a clean shutdown is the last thing that a process records.
+    if registrant.is_controller || registrant.previous_epoch == Some(known.epoch) {
+        return true;
+    }
+    // A process locks its directories and binds its address. A clone of the disk has the same ids, but another address or an older epoch.
+    let shares_directory =
+        known.directories.is_empty() || known.directories.iter().any(|id| registrant.directories.contains(id));
+    let is_older_copy = registrant.directory_epochs.iter().any(|&(id, epoch)| known.is_rolled_back(id, epoch));
+    registrant.endpoint == known.endpoint && shares_directory && !is_older_copy
 }
 
 fn leads_anything(image: &Image, broker: BrokerId) -> bool {

@@ -7,7 +7,7 @@ use model::{
     PartitionEpoch, PartitionId, ProducerId, TopicId,
 };
 
-use super::{NamedEndpoint, Record, Refusal};
+use super::{DirectoryEpochs, NamedEndpoint, Record, Refusal};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Command {
@@ -53,6 +53,10 @@ pub struct Registrant {
     pub directories: Vec<DirectoryId>,
     /// Where clients find it, by the names of its listeners; none if that is where everybody does.
     pub listeners: Vec<NamedEndpoint>,
+    /// The broker epoch that it found in each log directory; empty from a release that keeps none.
+    pub directory_epochs: DirectoryEpochs,
+    /// It is the process in which the active controller runs.
+    pub is_controller: bool,
 }
 
 /// A broker keeps its session (BrokerHeartbeat, KIP-631).
@@ -66,6 +70,8 @@ pub struct Heartbeat {
     pub wants_shut_down: bool,
     /// The log directories that failed since it registered (KIP-858).
     pub offline_directories: Vec<DirectoryId>,
+    /// The broker epoch that each log directory has now; empty from a release that keeps none.
+    pub directory_epochs: DirectoryEpochs,
 }
 
 /// A broker says in which of its log directories its replicas lie (AssignReplicasToDirs, KIP-858).

@@ -87,7 +87,7 @@ impl Draft {
         self.settle_partitions_of(&[broker]);
     }
 
-    fn change_broker(&mut self, broker: BrokerId, change: impl FnOnce(&mut BrokerChange)) {
+    pub(super) fn change_broker(&mut self, broker: BrokerId, change: impl FnOnce(&mut BrokerChange)) {
         let Some(registration) = self.image.brokers.get(&broker) else { return };
         let mut changed = BrokerChange { broker, epoch: registration.epoch, ..BrokerChange::default() };
         change(&mut changed);
@@ -112,7 +112,7 @@ impl Draft {
         });
     }
 
-    fn change_partitions_of(
+    pub(super) fn change_partitions_of(
         &mut self,
         brokers: &[BrokerId],
         change: impl Fn(&Draft, PartitionId, &Partition) -> Option<PartitionChange>,
@@ -130,7 +130,7 @@ impl Draft {
     }
 
     /// Does its topic rather lose records than be without a leader (`unclean.leader.election.enable`)?
-    fn elects_unclean(&self, id: PartitionId) -> bool {
+    pub(super) fn elects_unclean(&self, id: PartitionId) -> bool {
         let Some(setting) = TopicSetting::of_topic("unclean.leader.election.enable") else { return false };
         let topic = self.image.topics.get(&id.topic).map(|topic| &**topic);
         setting.sources(&self.image, topic, &self.defaults).first().is_some_and(|(_, value)| *value == "true")

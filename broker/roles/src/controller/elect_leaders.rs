@@ -9,7 +9,7 @@ use model::{BrokerId, PartitionId};
 
 use super::draft::{Draft, changed};
 use super::record::PartitionChange;
-use super::{Controller, Decision, ElectLeaders, Election, Record, Refusal, Reply};
+use super::{Controller, Decision, ElectLeaders, Election, ROLLED_BACK, Record, Refusal, Reply};
 use crate::limits::LEADERS_MOVED_AT_ONCE_MAX;
 
 impl Controller {
@@ -86,13 +86,15 @@ fn elect(draft: &Draft, election: Election, id: PartitionId) -> Result<Partition
             if partition.leader.is_some() {
                 return Err(Refusal::ElectionNotNeeded);
             }
-            let is_there = |replica: &BrokerId| draft.image.is_active(*replica);
-            let on_a_lost_disk = || partition.replicas.iter().copied().find(is_there);
+            // A replica that was rolled back has some of the records; one whose disk is gone has none.
+            let has_nothing = |replica: &BrokerId| partition.directories.get(replica) != Some(&ROLLED_BACK);
+            let active = partition.replicas.iter().copied().filter(|&replica| draft.image.is_active(replica));
+            let on_a_lost_disk = || active.min_by_key(has_nothing);
             let any = draft.any_live(partition).or_else(on_a_lost_disk).ok_or(Refusal::NoEligibleLeader)?;
             model::reached!("a replica that was not in sync was elected by order");
             let mut change = changed(id, partition, Some(any), vec![any], false);
             if !may_lead(&any) {
-                // The disk that it lay on is gone: it begins with nothing, wherever its broker says.
+                // The disk that it lay on is gone or was rolled back: it leads with what it has, wherever its broker says.
                 let others = partition.directories.iter().filter(|(replica, _)| **replica != any);
                 change.directories = Some(others.map(|(&replica, &directory)| (replica, directory)).collect());
             }

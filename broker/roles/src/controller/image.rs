@@ -54,6 +54,8 @@ pub struct Registration {
     pub directories: Vec<DirectoryId>,
     /// Where clients find it, by the names of its listeners; none if that is where everybody does.
     pub listeners: Vec<NamedEndpoint>,
+    /// The last broker epoch that each log directory is known to have.
+    pub directory_epochs: Vec<(DirectoryId, BrokerEpoch)>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -193,6 +195,7 @@ impl Image {
             in_controlled_shutdown: false,
             directories: register.directories.clone().unwrap_or_default(),
             listeners: register.listeners.clone().unwrap_or_default(),
+            directory_epochs: register.directory_epochs.clone().unwrap_or_default(),
         };
         self.enters(&(register.broker, &registration));
         if let Some(before) = self.brokers.insert(register.broker, registration) {
@@ -211,6 +214,9 @@ impl Image {
             change.in_controlled_shutdown.unwrap_or(registration.in_controlled_shutdown);
         if let Some(directories) = &change.directories {
             registration.directories.clone_from(directories);
+        }
+        if let Some(epochs) = &change.directory_epochs {
+            registration.directory_epochs.clone_from(epochs);
         }
         let after = Fold::of(&(change.broker, &*registration));
         self.replaces(before, after);
@@ -394,6 +400,7 @@ mod tests {
             versions: None,
             directories: None,
             listeners: None,
+            directory_epochs: None,
         })
     }
 

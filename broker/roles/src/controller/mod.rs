@@ -37,6 +37,7 @@ mod reassign;
 mod record;
 mod refusal;
 mod repeated;
+mod rollback;
 mod snapshot;
 mod take_over;
 #[cfg(test)]
@@ -65,6 +66,7 @@ pub use self::record::{
     RecordError, RegisterBroker, RemoveTopic, TopicConfig, TopicRecord, UnregisterBroker,
 };
 pub use self::refusal::Refusal;
+pub use self::rollback::{DirectoryEpochs, ROLLED_BACK};
 pub use self::take_over::TakeOver;
 pub use self::throttled::is_throttled;
 pub use self::topic_settings::{Kind, Source, TOPIC_SETTINGS, TopicDefaults, TopicSetting, Unit};
@@ -132,6 +134,7 @@ impl Controller {
             Command::RegisterBroker(Registrant { broker, .. }) | Command::Heartbeat(Heartbeat { broker, .. }) => {
                 self.heard.insert(*broker, now);
             }
+            Command::EndSessions(gone) => self.forget_sessions(gone),
             Command::AlterPartition(_)
             | Command::AssignDirectories(_)
             | Command::CreateTopics(_)
@@ -145,8 +148,7 @@ impl Controller {
             | Command::UpdateLevel(_)
             | Command::TakeOver(_)
             | Command::BalanceLeaders
-            | Command::ExpireSessions
-            | Command::EndSessions(_) => {}
+            | Command::ExpireSessions => {}
         }
         if *command == Command::BalanceLeaders {
             self.balanced = now;
@@ -161,8 +163,8 @@ impl Controller {
     /// What to do about `command`; `chance` is 64 random bits.
     pub fn decide(&self, now: Time, chance: u64, command: &Command) -> Result<Decision, Refusal> {
         let decision = match command {
-            Command::RegisterBroker(registrant) => self.register_broker(registrant),
             Command::Heartbeat(heartbeat) => self.heartbeat(heartbeat).map(|decision| self.with_growth(decision)),
+            Command::RegisterBroker(registrant) => self.register_broker(now, registrant),
             Command::AlterPartition(request) => self.alter_partition(request),
             Command::AssignDirectories(request) => self.assign_directories(request),
             Command::CreateTopics(request) => self.create_topics(chance, request),

@@ -75,6 +75,9 @@ pub struct RegisterBroker {
     /// Where clients find it, by the names of its listeners; none of a broker that has one for everybody.
     #[n(17)]
     pub listeners: Option<Vec<NamedEndpoint>>,
+    /// The last broker epoch that each log directory is known to have.
+    #[n(18)]
+    pub directory_epochs: Option<Vec<(DirectoryId, BrokerEpoch)>>,
 }
 
 /// Where those are served who come by the listeners of this name.
@@ -103,6 +106,9 @@ pub struct BrokerChange {
     /// The log directories that are left to it.
     #[n(16)]
     pub directories: Option<Vec<DirectoryId>>,
+    /// The last broker epoch that each log directory is known to have.
+    #[n(17)]
+    pub directory_epochs: Option<Vec<(DirectoryId, BrokerEpoch)>>,
 }
 
 /// A topic was created. Its partitions follow in the same batch.
@@ -320,6 +326,7 @@ mod tests {
             versions: Some(MetadataVersions::up_to(MetadataVersion::NEWEST)),
             directories: Some(vec![DirectoryId(5), DirectoryId(u128::MAX)]),
             listeners: Some(vec![NamedEndpoint { name: "HOST".into(), endpoint: Endpoint::new("localhost", 9093) }]),
+            directory_epochs: Some(vec![(DirectoryId(5), BrokerEpoch(12))]),
         })
     }
 

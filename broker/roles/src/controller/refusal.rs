@@ -1,6 +1,6 @@
 //! Why the controller does not do what it is asked: Kafka's error of each name, with what to do about it.
 
-use model::{BrokerEpoch, BrokerId};
+use model::{BrokerEpoch, BrokerId, Endpoint};
 use thiserror::Error;
 
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -9,6 +9,8 @@ pub enum Refusal {
     BrokerIdNotRegistered(BrokerId),
     #[error("broker {broker} has registered anew with epoch {current}: this request of epoch {asked} is void")]
     StaleBrokerEpoch { broker: BrokerId, current: BrokerEpoch, asked: BrokerEpoch },
+    #[error("broker {broker} is already running at {endpoint}: give the second process its own node.id, or stop it")]
+    DuplicateBrokerRegistration { broker: BrokerId, endpoint: Endpoint },
     #[error("no topic has this id")]
     UnknownTopicId,
     #[error("there is no such topic or partition")]

@@ -55,6 +55,7 @@ fn tell_broker(broker: BrokerId, registration: &Registration, records: &mut Vec<
         in_controlled_shutdown,
         directories,
         listeners,
+        directory_epochs,
     } = registration;
     records.push(Record::RegisterBroker(RegisterBroker {
         broker,
@@ -65,6 +66,7 @@ fn tell_broker(broker: BrokerId, registration: &Registration, records: &mut Vec<
         versions: Some(*versions),
         directories: (!directories.is_empty()).then(|| directories.clone()),
         listeners: (!listeners.is_empty()).then(|| listeners.clone()),
+        directory_epochs: (!directory_epochs.is_empty()).then(|| directory_epochs.clone()),
     }));
     records.push(Record::BrokerChange(BrokerChange {
         broker,
@@ -72,6 +74,7 @@ fn tell_broker(broker: BrokerId, registration: &Registration, records: &mut Vec<
         fenced: Some(*fenced),
         in_controlled_shutdown: Some(*in_controlled_shutdown),
         directories: None,
+        directory_epochs: None,
     }));
 }
 

@@ -8,6 +8,7 @@ use protocol::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse, direct
 use protocol::{ErrorCode, Response};
 use roles::controller::{Command, Heartbeat, Reply};
 
+use crate::directory_epochs;
 use crate::errors::submit_code;
 use crate::node::Node;
 use crate::router::Answer;
@@ -22,6 +23,7 @@ pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, request: BrokerHeartbeatReque
             wants_fence: request.want_fence,
             wants_shut_down: request.want_shut_down,
             offline_directories: request.offline_log_dirs.into_iter().filter_map(directory_id).collect(),
+            directory_epochs: directory_epochs::from_tagged_fields(&request.unknown_tagged_fields),
         };
         let answer = BrokerHeartbeatResponse::default().with_is_fenced(true);
         Response::BrokerHeartbeat(match node.metadata.submit(Command::Heartbeat(heartbeat)).await {

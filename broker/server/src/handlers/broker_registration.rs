@@ -10,6 +10,7 @@ use protocol::{ErrorCode, Response};
 use roles::controller::{Command, NamedEndpoint, Refusal, Registrant, Reply};
 
 use super::api_versions::versions;
+use crate::directory_epochs;
 use crate::errors::submit_code;
 use crate::metadata::SubmitError;
 use crate::node::Node;
@@ -49,6 +50,8 @@ async fn register<H: Host>(node: &Node<H>, request: BrokerRegistrationRequest) -
         versions,
         previous_epoch: Some(BrokerEpoch(request.previous_broker_epoch)).filter(|epoch| 0 <= epoch.0),
         directories: request.log_dirs.into_iter().filter_map(directory_id).collect(),
+        directory_epochs: directory_epochs::from_tagged_fields(&request.unknown_tagged_fields),
+        is_controller: node.process.lock().incarnation == Some(request.incarnation_id.as_u128()),
     };
     match node.metadata.submit(Command::RegisterBroker(registrant)).await {
         Ok(Reply::Registered { epoch }) => Ok(epoch.0),

@@ -123,6 +123,9 @@ pub(crate) fn readiness<H: Host>(node: &Node<H>) -> Result<(), String> {
     if !node.config.is_broker {
         return Ok(());
     }
+    if let Some(refusal) = node.process.lock().refusal.clone() {
+        return Err(refusal);
+    }
     if node.is_recovering() {
         return Err("this broker recovers its partitions".into());
     }

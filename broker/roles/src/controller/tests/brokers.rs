@@ -37,6 +37,8 @@ fn a_broker_is_found_by_the_name_of_the_listener_that_a_client_came_by() {
         versions: MetadataVersions::up_to(MetadataVersion::NEWEST),
         directories: Vec::new(),
         listeners: vec![place("INTERNAL", 1), place("HOST", 2)],
+        directory_epochs: Vec::new(),
+        is_controller: false,
     };
     cluster.ask(Command::RegisterBroker(registrant)).unwrap();
     let image = cluster.controller.image();

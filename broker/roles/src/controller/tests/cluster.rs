@@ -74,21 +74,34 @@ impl Cluster {
         self.register_after(broker, incarnation, None)
     }
 
-    fn register_after(&mut self, broker: i32, incarnation: u128, previous_epoch: Option<BrokerEpoch>) -> BrokerEpoch {
+    /// A new process of the broker, at its usual address.
+    pub(super) fn registrant(&self, broker: i32) -> Registrant {
         let endpoint = Endpoint::new(format!("broker-{broker}"), 9092);
         let versions = MetadataVersions::up_to(MetadataVersion::NEWEST);
         let directories = self.directories.get(&broker).cloned().unwrap_or_default();
-        let registrant = Registrant {
+        Registrant {
             broker: id(broker),
-            incarnation,
+            incarnation: u128::from(self.chance) << 8,
             endpoint,
             rack: None,
-            previous_epoch,
+            previous_epoch: None,
             versions,
             directories,
             listeners: Vec::new(),
-        };
-        match self.ask(Command::RegisterBroker(registrant)).unwrap().reply {
+            directory_epochs: Vec::new(),
+            is_controller: false,
+        }
+    }
+
+    fn register_after(&mut self, broker: i32, incarnation: u128, previous_epoch: Option<BrokerEpoch>) -> BrokerEpoch {
+        let registrant = Registrant { incarnation, previous_epoch, ..self.registrant(broker) };
+        let mut decision = self.ask(Command::RegisterBroker(registrant.clone()));
+        if let Err(Refusal::DuplicateBrokerRegistration { .. }) = decision {
+            // A broker with other disks waits until its predecessor is known to be gone.
+            self.ask(Command::EndSessions(vec![(id(broker), self.epoch_of(broker))])).unwrap();
+            decision = self.ask(Command::RegisterBroker(registrant));
+        }
+        match decision.unwrap().reply {
             Reply::Registered { epoch } => epoch,
             other => panic!("{other:?}"),
         }
@@ -124,6 +137,7 @@ impl Cluster {
             wants_fence: false,
             wants_shut_down: false,
             offline_directories: Vec::new(),
+            directory_epochs: Vec::new(),
         }
     }
 

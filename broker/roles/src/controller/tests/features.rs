@@ -37,6 +37,8 @@ fn old(broker: i32, incarnation: u128) -> Command {
         versions: MetadataVersions::default(),
         directories: Vec::new(),
         listeners: Vec::new(),
+        directory_epochs: Vec::new(),
+        is_controller: false,
     })
 }
 
