@@ -38,6 +38,18 @@ pub const PRODUCER_IDS_AT_ONCE: i32 = 1000;
 /// Leaders that one look at the balance moves: the records of one decision stand in one batch, and clients learn step by step.
 pub const LEADERS_MOVED_AT_ONCE_MAX: usize = 1_000;
 
+/// A leader gives up a handover after this long: its partition accepts no records meanwhile.
+pub const HANDOVER_TIME_MAX: Duration = Duration::from_secs(10);
+
+/// A follower that is to take over a partition fetches many times a second. One that is silent for this long is not waited for.
+pub const HANDOVER_SILENCE_MAX: Duration = Duration::from_secs(2);
+
+/// A leader epoch is raised this far above that of a log which is newer than the metadata, since other replicas may have later ones still.
+pub const LEADER_EPOCH_RAISE_MARGIN: i32 = 1_000;
+
+/// A higher leader epoch in a log is damage, and no reason to raise the partition's: elections do not come this far.
+pub const LEADER_EPOCH_RAISED_MAX: LeaderEpoch = LeaderEpoch(1 << 30);
+
 /// Kafka's: a name with its partition's index must be fit for a directory.
 pub const TOPIC_NAME_LENGTH_MAX: usize = 249;
 

@@ -189,9 +189,10 @@ impl<H: Host> Partition<H> {
         directory: usize,
         of_node: OfNode<H>,
         settings: TopicSettings,
-        replica: Replica,
+        mut replica: Replica,
         log: Log<H::Disk>,
     ) -> Partition<H> {
+        replica.distrust_log();
         let OfNode { host, flush_policy, errands, metrics, room, decides_over } = of_node;
         let state = State {
             replica,
@@ -363,6 +364,14 @@ impl<H: Host> Partition<H> {
     }
 
     fn assigned(&self, state: &mut MutexGuard<'_, State<H>>, assignment: Assignment) -> Result<(), PartitionError> {
+        if let Some(log_epoch) = state.log.epochs().last().filter(|last| assignment.leader_epoch < *last) {
+            tracing::warn!(
+                log = state.log.directory(),
+                %log_epoch,
+                metadata_epoch = %assignment.leader_epoch,
+                "the log is newer than the metadata, as after a restore of the controllers; asking for a higher leader epoch"
+            );
+        }
         self.step(state, Input::Assigned(assignment))?;
         state.fetches.tell(Change::Leader);
         self.sync_if_needed(state);
@@ -541,6 +550,15 @@ impl<H: Host> Partition<H> {
                 }
                 Output::LeadershipChanged => {}
                 Output::AlterInSync(proposal) => {
+                    if let [(successor, _)] = proposal.in_sync[..]
+                        && !state.replica.is_local(successor)
+                    {
+                        tracing::warn!(
+                            log = state.log.directory(),
+                            %successor,
+                            "a follower has records that this leader lacks since its restart; handing the partition over to it"
+                        );
+                    }
                     let _node_stops = self.errands.send(Errand::AlterInSync(self.id, proposal));
                 }
                 Output::FetchRefused(refusal) => refused = Some(refusal),

@@ -3,8 +3,11 @@
 //! Whoever names the set without itself leaves it, be it the leader: its log is damaged, or its disk full, and others are to lead and to be
 //! waited for. Kafka refuses that. The leader epoch rises with it, so that no fetch which was sent before brings the replica back: it may
 //! give up its log.
+//!
+//! An empty set with a leader epoch that the partition has not reached comes from a replica whose log has that epoch: the metadata is older
+//! than the replica's disk. The partition continues in a higher epoch.
 
-use model::{BrokerId, Bug, Planted};
+use model::{BrokerId, Bug, LeaderEpoch, Planted};
 
 use super::draft::{Draft, changed};
 use super::reassign::{completed, difference};
@@ -12,6 +15,7 @@ use super::{
     AlterPartition, Controller, Decision, Image, InSyncChange, Partition, PartitionChange, PartitionState, Record,
     Refusal, Reply,
 };
+use crate::limits::{LEADER_EPOCH_RAISE_MARGIN, LEADER_EPOCH_RAISED_MAX};
 
 impl Controller {
     pub(super) fn alter_partition(&self, request: &AlterPartition) -> Result<Decision, Refusal> {
@@ -26,7 +30,11 @@ impl Controller {
 
 fn alter(draft: &mut Draft, broker: BrokerId, change: &InSyncChange) -> Result<PartitionState, Refusal> {
     let leaves = !change.in_sync.is_empty() && change.in_sync.iter().all(|&(member, _)| member != broker);
-    let change_made = if leaves { leave(draft, broker, change)? } else { propose(draft, broker, change)? };
+    let change_made = match raise_epoch(draft, broker, change) {
+        Some(raised) => raised,
+        None if leaves => leave(draft, broker, change)?,
+        None => propose(draft, broker, change)?,
+    };
     let state = PartitionState {
         leader: change_made.leader,
         leader_epoch: change_made.leader_epoch,
@@ -35,6 +43,16 @@ fn alter(draft: &mut Draft, broker: BrokerId, change: &InSyncChange) -> Result<P
     };
     draft.push(Record::PartitionChange(change_made));
     Ok(state)
+}
+
+/// None unless `change` asks for a higher leader epoch.
+fn raise_epoch(draft: &Draft, broker: BrokerId, change: &InSyncChange) -> Option<PartitionChange> {
+    let partition = draft.image.partition(change.partition).filter(|partition| partition.replicas.contains(&broker))?;
+    let is_ahead = partition.leader_epoch < change.leader_epoch && change.leader_epoch <= LEADER_EPOCH_RAISED_MAX;
+    (change.in_sync.is_empty() && is_ahead).then(|| PartitionChange {
+        leader_epoch: LeaderEpoch(change.leader_epoch.0 + LEADER_EPOCH_RAISE_MARGIN),
+        ..changed(change.partition, partition, partition.leader, partition.in_sync.clone(), true)
+    })
 }
 
 fn propose(draft: &Draft, broker: BrokerId, change: &InSyncChange) -> Result<PartitionChange, Refusal> {

@@ -6,14 +6,30 @@ use super::{FetchPosition, LogView, Output, Refusal, Replica, Role};
 
 pub(crate) struct Follower {
     pub(crate) leader: BrokerId,
+    /// An epoch of which this log has all that the leader has, and more records after it. Fetches name it as their last epoch, so that
+    /// the leader learns this and can hand the partition over (`handover.rs`). Such a fetch always diverges, and is never served.
+    pub(crate) shared_epoch: Option<LeaderEpoch>,
+}
+
+/// What a follower does about a diverging epoch.
+enum Cut {
+    /// It first reports the shared epoch, which the leader cannot tell from a last epoch that it does not know.
+    NotYet,
+    Tail {
+        to: Offset,
+    },
+    /// It gives up its log, and continues at the leader's start.
+    All {
+        start: Offset,
+    },
 }
 
 /// Where a leader says that its log parts from a follower's: it ends `epoch` at `end`.
-#[derive(Clone, Copy)]
-pub(super) struct Parting {
-    pub(super) epoch: LeaderEpoch,
-    pub(super) end: Offset,
-    pub(super) leader_start: Option<Offset>,
+#[derive(Clone, Copy, Debug)]
+pub struct Parting {
+    pub epoch: LeaderEpoch,
+    pub end: Offset,
+    pub leader_start: Option<Offset>,
 }
 
 impl Replica {
@@ -21,11 +37,12 @@ impl Replica {
     /// counts what it asks from as replicated.
     pub fn fetch_position(&self, log: LogView<'_>) -> Option<FetchPosition> {
         let Role::Follower(follower) = &self.role else { return None };
+        let last_epoch = log.epochs.epoch_at(log.safe_end.plus(-1)).unwrap_or(LeaderEpoch::NONE);
         Some(FetchPosition {
             leader: follower.leader,
             leader_epoch: self.leader_epoch,
             offset: log.safe_end,
-            last_epoch: log.epochs.epoch_at(log.safe_end.plus(-1)).unwrap_or(LeaderEpoch::NONE),
+            last_epoch: follower.shared_epoch.map_or(last_epoch, |shared| shared.min(last_epoch)),
             log_start: log.start,
         })
     }
@@ -82,43 +99,72 @@ impl Replica {
     }
 
     pub(super) fn follower_appended(&mut self, log: LogView<'_>, leader_high_watermark: Offset, out: &mut Vec<Output>) {
-        if let Role::Follower(_) = &self.role {
+        if let Role::Follower(follower) = &mut self.role {
+            follower.shared_epoch = None;
+            self.may_lack_records &= log.end < leader_high_watermark;
             self.raise_high_watermark(leader_high_watermark.min(log.end), out);
         }
     }
 
-    /// Cuts the log where it parts from the leader's: by epoch, never by the high watermark (KIP-101, KIP-279).
+    /// The first offset that this follower would remove if it took this response of the leader of `leader_epoch` now.
+    pub fn first_removed(&self, log: LogView<'_>, leader_epoch: LeaderEpoch, parting: Parting) -> Option<Offset> {
+        match self.cut(log, leader_epoch, parting)? {
+            Cut::NotYet => None,
+            Cut::Tail { to } => Some(to),
+            Cut::All { .. } => Some(log.start),
+        }
+    }
+
     pub(super) fn diverging(
         &mut self,
         log: LogView<'_>,
         leader_epoch: LeaderEpoch,
-        Parting { epoch, end, leader_start }: Parting,
+        parting: Parting,
         out: &mut Vec<Output>,
     ) {
-        let Role::Follower(_) = &self.role else { return };
+        let Some(cut) = self.cut(log, leader_epoch, parting) else { return };
+        let Role::Follower(follower) = &mut self.role else { return };
+        let Parting { epoch, end, .. } = parting;
+        follower.shared_epoch = None;
+        match cut {
+            Cut::NotYet => follower.shared_epoch = Some(epoch),
+            Cut::Tail { to } => {
+                self.high_watermark = self.high_watermark.min(to);
+                let partition = self.partition;
+                out.push(Output::Witness(Event::LogsParted { partition, leader_epoch, epoch, end }));
+                out.push(Output::Truncate { to });
+            }
+            Cut::All { start } => self.give_up(log, start, out),
+        }
+    }
+
+    /// The log is cut where it parts from the leader's: by epoch, never by the high watermark (KIP-101, KIP-279).
+    fn cut(&self, log: LogView<'_>, leader_epoch: LeaderEpoch, parting: Parting) -> Option<Cut> {
+        let Parting { epoch, end, leader_start } = parting;
+        let Role::Follower(follower) = &self.role else { return None };
         if leader_epoch != self.leader_epoch && !self.planted.has(Bug::StaleFetchAnswer) {
             model::reached!("the leader changed while a follower was to truncate");
-            return;
+            return None;
         }
         // What lies below a start was committed; whoever lacks it was elected all the same, uncleanly, and later than any of this was written.
         let is_older = log.epochs.entries().last().is_some_and(|last| last.epoch < leader_epoch);
-        if let Some(to) = leader_start.filter(|&to| is_older && to <= end && end < log.start)
+        if let Some(start) = leader_start.filter(|&to| is_older && to <= end && end < log.start)
             && leader_epoch == self.leader_epoch
             && self.may_give_up()
         {
-            return self.give_up(log, to, out);
+            return Some(Cut::All { start });
         }
         let own_end = log.epochs.end_of(epoch, log.end).map_or(log.start, |(_, end)| end);
         let to = own_end.min(end).max(log.start);
-        if to < log.end {
-            if own_end < end {
-                model::reached!("a follower lacked the end of an epoch that its leader has");
-            }
-            self.high_watermark = self.high_watermark.min(to);
-            let partition = self.partition;
-            out.push(Output::Witness(Event::LogsParted { partition, leader_epoch, epoch, end }));
-            out.push(Output::Truncate { to });
+        if log.end <= to {
+            return None;
         }
+        if own_end < end {
+            model::reached!("a follower lacked the end of an epoch that its leader has");
+        }
+        let has_prefix = log.epochs.epoch_at(end.plus(-1)) == Some(epoch);
+        let is_news = follower.shared_epoch.is_none() && Some(epoch) < log.epochs.last();
+        Some(if has_prefix && is_news { Cut::NotYet } else { Cut::Tail { to } })
     }
 
     /// The leader's log ends before this one, which is empty, begins: the same, of a follower that has no records any more.

@@ -6,7 +6,7 @@
 
 use model::{BrokerEpoch, BrokerId, Bug, Event, PartitionEpoch, Time};
 
-use super::{InSyncProposal, LogView, Output, Replica};
+use super::{InSyncProposal, LogView, Output, Replica, Role};
 
 /// Where a proposal stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,6 +20,10 @@ pub(crate) enum Change {
 
 impl Replica {
     pub(super) fn tick(&mut self, now: Time, log: LogView<'_>, out: &mut Vec<Output>) {
+        if let Role::Waiting = self.role {
+            self.ask_for_higher_epoch(log, out);
+        }
+        self.expire_handover(now);
         self.advance(log, out);
         self.propose_in_sync(now, None, out);
     }
@@ -39,7 +43,9 @@ impl Replica {
         let belongs = |id: BrokerId| {
             id == local
                 || leader.followers.get(&id).is_some_and(|progress| {
-                    if leader.in_sync.contains(id) {
+                    if let Some(successor) = leader.successor {
+                        id == successor.id
+                    } else if leader.in_sync.contains(id) {
                         now.since(progress.caught_up_at) <= lag_max
                     } else {
                         // Having reached the high watermark is not enough: it may be stale at a leader's start (KAFKA-7128).
@@ -64,7 +70,7 @@ impl Replica {
         }
         is_wanted &= count == leader.in_sync.len();
         if is_wanted && leader.change == Change::None {
-            return;
+            return self.leave_to_successor(out);
         }
         let wanted: Vec<BrokerId> = wanted().collect();
         if leader.change == Change::InDoubt {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use model::{BrokerEpoch, BrokerId, Bug, Event, LeaderEpoch, Offset, Time};
 
+use super::handover::Successor;
 use super::in_sync::Change;
 use super::members::Members;
 use super::withheld::Refusals;
@@ -25,6 +26,7 @@ pub(crate) struct Leader {
     /// Since the metadata last moved, a proposal was made that may yet get through.
     pub(crate) has_doubt: bool,
     pub(crate) followers: BTreeMap<BrokerId, Progress>,
+    pub(crate) successor: Option<Successor>,
     waiting_for_leader: VecDeque<Waiting>,
     waiting_for_all: VecDeque<Waiting>,
     pub(super) refusals: Refusals,
@@ -77,6 +79,7 @@ impl Leader {
             change: Change::None,
             has_doubt: false,
             followers: assignment.replicas.iter().filter(|&&id| id != local).map(|&id| (id, unknown)).collect(),
+            successor: None,
             waiting_for_leader: VecDeque::new(),
             waiting_for_all: VecDeque::new(),
             refusals: Refusals::default(),
@@ -93,6 +96,7 @@ impl Leader {
         self.change = Change::None;
         self.has_doubt = false;
         self.followers.retain(|id, _| assignment.replicas.contains(id));
+        self.successor = self.successor.filter(|successor| assignment.replicas.contains(&successor.id));
         for &id in assignment.replicas.iter().filter(|&&id| id != local) {
             self.followers.entry(id).or_insert_with(|| Progress::unknown(now, log_end));
         }
@@ -146,6 +150,9 @@ impl Replica {
     /// `NotLeaderOrFollower`; `NotEnoughReplicas` for acks=all below `min.insync.replicas`.
     pub fn admit(&self, acks: Acks) -> Result<LeaderEpoch, Refusal> {
         let Role::Leader(leader) = &self.role else { return Err(Refusal::NotLeaderOrFollower) };
+        if leader.successor.is_some() {
+            return Err(Refusal::NotLeaderOrFollower);
+        }
         if acks == Acks::All && leader.in_sync.len() < leader.in_sync_min {
             model::reached!("a producer was refused for want of in-sync replicas");
             return Err(Refusal::NotEnoughReplicas);
@@ -243,7 +250,8 @@ impl Replica {
 
     pub(super) fn fetch(&mut self, now: Time, log: LogView<'_>, fetch: FollowerFetch, out: &mut Vec<Output>) {
         if let Err(refusal) = self.admit_fetch(log, &fetch) {
-            out.push(Output::FetchRefused(refusal));
+            let must_wait = matches!(refusal, Refusal::Diverging { .. }) && self.hand_over(now, log, &fetch, out);
+            out.push(Output::FetchRefused(if must_wait { Refusal::NotLeaderOrFollower } else { refusal }));
             return;
         }
         let Role::Leader(leader) = &mut self.role else { return };
@@ -279,8 +287,10 @@ impl Replica {
     /// `NotLeaderOrFollower`, `FencedLeaderEpoch`, `UnknownLeaderEpoch`, `UnknownReplica`, `OffsetOutOfRange`, `Diverging`.
     pub fn admit_fetch(&self, log: LogView<'_>, fetch: &FollowerFetch) -> Result<(), Refusal> {
         let leader = self.leading(fetch.leader_epoch)?;
-        if !leader.followers.contains_key(&fetch.replica) {
-            return Err(Refusal::UnknownReplica);
+        let progress = leader.followers.get(&fetch.replica).ok_or(Refusal::UnknownReplica)?;
+        // The log of a process that was replaced says nothing about that of the registered one (KIP-903).
+        if progress.broker_epoch.is_some_and(|known| (BrokerEpoch(0)..known).contains(&fetch.broker_epoch)) {
+            return Err(Refusal::NotLeaderOrFollower);
         }
         // Whoever has nothing that is still here need not cut anything off: it begins anew.
         if fetch.offset < log.start {
@@ -316,7 +326,11 @@ impl Replica {
         let Role::Leader(leader) = &mut self.role else { return };
         // With fewer in-sync replicas than the minimum a commit could be lost with the last of them (KIP-966).
         if leader.in_sync_min <= leader.in_sync.len() || self.planted.has(Bug::CommitBelowMinimum) {
-            let to = leader.replicated_end(self.local, log, self.planted);
+            let mut to = leader.replicated_end(self.local, log, self.planted);
+            if leader.successor.is_some() {
+                to = to.min(leader.epoch_start);
+            }
+            self.may_lack_records &= to <= leader.epoch_start;
             self.raise_high_watermark(to, out);
         } else if self.high_watermark < log.safe_end {
             model::reached!("the high watermark waited for the minimum of in-sync replicas");

@@ -12,6 +12,7 @@
 //! Absent from here: bytes, sockets, files, clocks. Time comes with the input.
 
 mod follower;
+mod handover;
 mod in_sync;
 mod leader;
 mod members;
@@ -28,8 +29,10 @@ use model::{
 };
 use thiserror::Error;
 
-use self::follower::{Follower, Parting};
+use self::follower::Follower;
+pub use self::follower::Parting;
 use self::leader::{Leader, Waiting};
+use crate::limits::LEADER_EPOCH_RAISED_MAX;
 
 /// The right to one answer. The shell keeps whom it belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -205,7 +208,8 @@ pub struct InSyncProposal {
     pub leader_epoch: LeaderEpoch,
     /// The state that it changes: the controller refuses it on any other.
     pub partition_epoch: PartitionEpoch,
-    /// Members and, for followers, the registration under which each fetched (KIP-903).
+    /// Members and, for followers, the registration under which each fetched (KIP-903). Empty to ask for a leader epoch above
+    /// `leader_epoch`, which this replica's log has and the metadata has not reached.
     pub in_sync: Vec<(BrokerId, Option<BrokerEpoch>)>,
 }
 
@@ -243,6 +247,8 @@ pub struct Replica {
     pub(crate) leader_epoch: LeaderEpoch,
     pub(crate) partition_epoch: PartitionEpoch,
     pub(crate) high_watermark: Offset,
+    /// Nothing has shown since the start that the log has every committed record (`handover.rs`).
+    may_lack_records: bool,
     role: Role,
 }
 
@@ -271,6 +277,7 @@ impl Replica {
             leader_epoch: LeaderEpoch::NONE,
             partition_epoch: PartitionEpoch(-1),
             high_watermark,
+            may_lack_records: false,
             role: Role::Waiting,
         }
     }
@@ -319,6 +326,10 @@ impl Replica {
         self.high_watermark
     }
 
+    pub fn is_local(&self, broker: BrokerId) -> bool {
+        self.local == broker
+    }
+
     pub fn is_leader(&self) -> bool {
         matches!(self.role, Role::Leader(_))
     }
@@ -338,6 +349,9 @@ impl Replica {
         let is_new_leadership = self.leader_epoch < assignment.leader_epoch;
         self.partition_epoch = assignment.partition_epoch;
         self.leader_epoch = assignment.leader_epoch;
+        if self.ask_for_higher_epoch(log, out) {
+            return self.step_down(Role::Waiting, out);
+        }
         match assignment.leader {
             Some(leader) if leader == self.local => match &mut self.role {
                 Role::Leader(state) if !is_new_leadership => {
@@ -354,6 +368,17 @@ impl Replica {
             },
             None => self.step_down(Role::Waiting, out),
         }
+    }
+
+    /// True if the log has a later leader epoch than the metadata, which must have been restored from an older backup. As leader the
+    /// replica would append records with a falling epoch, and as follower it would truncate. So it waits until the controller raises the epoch.
+    fn ask_for_higher_epoch(&self, log: LogView<'_>, out: &mut Vec<Output>) -> bool {
+        let is_ahead = |last: &LeaderEpoch| self.leader_epoch < *last && *last <= LEADER_EPOCH_RAISED_MAX;
+        let is_assigned = self.leader_epoch != LeaderEpoch::NONE;
+        let Some(leader_epoch) = log.epochs.last().filter(|last| is_assigned && is_ahead(last)) else { return false };
+        let partition_epoch = self.partition_epoch;
+        out.push(Output::AlterInSync(InSyncProposal { leader_epoch, partition_epoch, in_sync: Vec::new() }));
+        true
     }
 
     fn become_leader(&mut self, now: Time, log: LogView<'_>, assignment: &Assignment, out: &mut Vec<Output>) {
@@ -376,7 +401,7 @@ impl Replica {
     }
 
     fn become_follower(&mut self, log: LogView<'_>, leader: BrokerId, out: &mut Vec<Output>) {
-        self.step_down(Role::Follower(Follower { leader }), out);
+        self.step_down(Role::Follower(Follower { leader, shared_epoch: None }), out);
         out.push(Output::Witness(Event::BecameFollower {
             partition: self.partition,
             epoch: self.leader_epoch,

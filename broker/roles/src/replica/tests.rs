@@ -2,6 +2,7 @@
 
 mod log_start;
 mod reading;
+mod rollback;
 mod schedules;
 
 use super::*;

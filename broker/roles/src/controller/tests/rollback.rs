@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use model::{BrokerEpoch, Bug, DirectoryId, PartitionId, Planted};
+use model::{BrokerEpoch, Bug, DirectoryId, LeaderEpoch, PartitionId, Planted};
 
 use super::cluster::{Cluster, id, ids};
 use crate::controller::*;
@@ -118,4 +118,15 @@ fn only_an_older_disk_is_taken_for_a_rollback() {
     assert_eq!(cluster.partition(orders).leader, Some(id(1)), "a delayed heartbeat");
     start(&mut cluster, 1, BrokerEpoch(1 << 40));
     assert_eq!(cluster.partition(orders).leader, Some(id(1)), "metadata that is older than the disk");
+}
+
+#[test]
+fn the_leader_epoch_is_raised_above_that_of_a_log_that_is_newer_than_the_metadata() {
+    let (mut cluster, orders, _) = cluster(Planted::NONE, &[1, 2]);
+    let ahead = InSyncChange { leader_epoch: LeaderEpoch(9), ..cluster.change(orders, &[]) };
+    assert!(cluster.alter(3, ahead.clone()).is_err(), "broker 3 has no replica");
+    assert!(cluster.alter(2, InSyncChange { leader_epoch: LeaderEpoch(i32::MAX), ..ahead.clone() }).is_err());
+    let state = cluster.alter(2, ahead.clone()).unwrap();
+    assert_eq!((state.leader, state.leader_epoch, state.in_sync), (Some(id(1)), LeaderEpoch(1009), ids(&[1, 2])));
+    assert_eq!(cluster.alter(2, ahead), Err(Refusal::FencedLeaderEpoch));
 }

@@ -1,0 +1,98 @@
+//! A restarted leader hands its partition to a follower whose log extends its own, instead of making that follower truncate.
+//!
+//! A disk that is restored from a snapshot of a running broker looks like one after a crash, so the controller may elect it. The records
+//! that only the follower has may then be committed. If the leader's log up to its election is a prefix of the follower's and the leader
+//! has committed nothing since, the follower has every committed record in either case, and it is the safer leader.
+//!
+//! ```text
+//!  in sync {leader, …} ── AlterPartition ──▶ {leader, follower} ── AlterPartition ──▶ {follower}, which is elected
+//! ```
+//! Both are ordinary changes of the in-sync set, so the usual rules for proposals in doubt apply. Meanwhile the leader accepts no records
+//! and commits nothing beyond the prefix.
+
+use model::{BrokerId, Bug, Event, Offset, Time};
+
+use super::in_sync::Change;
+use super::{FollowerFetch, InSyncProposal, LogView, Output, Replica};
+use crate::limits::{HANDOVER_SILENCE_MAX, HANDOVER_TIME_MAX};
+
+/// The follower that is to lead.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Successor {
+    pub(crate) id: BrokerId,
+    chosen_at: Time,
+    fetched_at: Time,
+}
+
+impl Replica {
+    /// The log was read from a disk, which may have been rolled back. That is assumed until the replica catches up with a leader, or
+    /// commits a record as leader.
+    pub fn distrust_log(&mut self) {
+        self.may_lack_records = !self.planted.has(Bug::NoHandoverToLongerLog);
+    }
+
+    /// Takes a fetch that diverges from the leader's log. True if the follower must not truncate, because a handover is under way.
+    pub(super) fn hand_over(
+        &mut self,
+        now: Time,
+        log: LogView<'_>,
+        fetch: &FollowerFetch,
+        out: &mut Vec<Output>,
+    ) -> bool {
+        let (partition, epoch, may_lack_records) = (self.partition, self.leader_epoch, self.may_lack_records);
+        let Some(leader) = self.leader_state().filter(|_| may_lack_records) else { return false };
+        let end = leader.epoch_start;
+        let Some(progress) = leader.followers.get_mut(&fetch.replica) else { return false };
+        if end < progress.end || !extends(fetch, log, end) {
+            return false;
+        }
+        let successor =
+            leader.successor.get_or_insert(Successor { id: fetch.replica, chosen_at: now, fetched_at: now });
+        if successor.id == fetch.replica {
+            successor.fetched_at = now;
+            progress.broker_epoch = Some(fetch.broker_epoch);
+            if progress.end != end {
+                model::reached!("a restarted leader began a handover to a follower with a longer log");
+                progress.end = end;
+                out.push(Output::Witness(Event::FollowerCounted { partition, epoch, follower: fetch.replica, end }));
+            }
+            self.propose_in_sync(now, None, out);
+        }
+        true
+    }
+
+    /// The second step: the leader leaves the in-sync set, of which the successor is the only other member.
+    pub(super) fn leave_to_successor(&mut self, out: &mut Vec<Output>) {
+        let (leader_epoch, partition_epoch) = (self.leader_epoch, self.partition_epoch);
+        let Some(leader) = self.leader_state() else { return };
+        let Some(successor) = leader.successor else { return };
+        leader.change = Change::Proposed;
+        let in_sync = vec![(successor.id, None)];
+        out.push(Output::AlterInSync(InSyncProposal { leader_epoch, partition_epoch, in_sync }));
+    }
+
+    /// Resumes as leader if the successor has stopped fetching, or for good if the controller does not accept it.
+    pub(super) fn expire_handover(&mut self, now: Time) {
+        let Some(leader) = self.leader_state() else { return };
+        let Some(successor) = leader.successor else { return };
+        if HANDOVER_SILENCE_MAX < now.since(successor.fetched_at) {
+            leader.successor = None;
+        } else if HANDOVER_TIME_MAX < now.since(successor.chosen_at) {
+            leader.successor = None;
+            self.may_lack_records = false;
+        }
+    }
+}
+
+/// True if the follower's log continues what the leader's `log` has below `end`.
+fn extends(fetch: &FollowerFetch, log: LogView<'_>, end: Offset) -> bool {
+    // A follower that starts earlier would bring deleted records back.
+    if fetch.offset <= end || fetch.log_start < log.start {
+        return false;
+    }
+    match log.epochs.epoch_at(end.plus(-1)) {
+        // Either both logs are copies of what one leader wrote, or the follower's is newer and has deleted all that the leader has.
+        Some(last) => last == fetch.last_epoch || (last < fetch.last_epoch && end <= fetch.log_start),
+        None => end == Offset::ZERO,
+    }
+}

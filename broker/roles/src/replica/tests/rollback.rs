@@ -1,0 +1,137 @@
+//! A leader whose disk may have been rolled back, and a log that is newer than the metadata.
+
+use super::*;
+
+/// A replica that has just opened a log with records of these epochs.
+fn restarted(local: BrokerId, planted: Planted, records: &[i32]) -> Bench {
+    let mut bench = Bench::planted(local, planted);
+    bench.records = records.to_vec();
+    bench.safe = records.len();
+    bench.replica.distrust_log();
+    bench
+}
+
+/// The same, elected in epoch 5 as the only in-sync replica.
+fn elected(records: &[i32]) -> Bench {
+    let mut leader = restarted(LEADER, Planted::NONE, records);
+    leader.assign(LEADER, 5, 1, &[LEADER]);
+    leader
+}
+
+fn makes_truncate(outputs: &[Output]) -> bool {
+    outputs.iter().any(|output| matches!(output, Output::FetchRefused(Refusal::Diverging { .. })))
+}
+
+/// The follower sends one fetch and acts on a diverging epoch. The leader's outputs.
+fn exchange(leader: &mut Bench, follower: &mut Bench) -> Vec<Output> {
+    let position = follower.with_log(|replica, log| replica.fetch_position(log)).unwrap();
+    let outputs = leader.fetched_by(follower.local, position.offset.0, position.last_epoch.0);
+    if let Some(&Output::FetchRefused(Refusal::Diverging { epoch, end })) = outputs.last() {
+        follower.step(Input::Diverging { leader_epoch: position.leader_epoch, epoch, end, leader_start: None });
+    }
+    outputs
+}
+
+#[test]
+fn a_restarted_leader_hands_over_to_a_follower_whose_log_extends_its_own() {
+    for (own, longer) in [(&[1, 1][..], &[1, 1, 1][..]), (&[1, 1], &[1, 1, 1, 3]), (&[1, 1], &[1, 1, 3]), (&[], &[2])] {
+        let mut leader = elected(own);
+        let mut follower = restarted(FOLLOWER, Planted::NONE, longer);
+        follower.assign(LEADER, 5, 1, &[LEADER]);
+        let outputs: Vec<Output> = (0..3).flat_map(|_| exchange(&mut leader, &mut follower)).collect();
+        assert_eq!(proposals(&outputs), [[LEADER, FOLLOWER]], "{own:?} and {longer:?}");
+        assert_eq!(leader.produce(1, Acks::Leader).unwrap_err(), Refusal::NotLeaderOrFollower);
+        leader.assign(LEADER, 5, 2, &[LEADER, FOLLOWER]);
+        assert_eq!(proposals(&exchange(&mut leader, &mut follower)), [[FOLLOWER]]);
+        assert_eq!(follower.records, longer);
+    }
+}
+
+#[test]
+fn a_follower_whose_log_is_no_extension_truncates() {
+    for (other, left) in [(&[1, 1, 1, 1][..], 2), (&[1, 1, 2, 4, 4], 3)] {
+        let mut leader = elected(&[1, 1, 2, 2]);
+        let mut follower = restarted(FOLLOWER, Planted::NONE, other);
+        follower.assign(LEADER, 5, 1, &[LEADER]);
+        assert_eq!(proposals(&exchange(&mut leader, &mut follower)), Vec::<Vec<BrokerId>>::new());
+        assert_eq!(follower.records.len(), left);
+    }
+}
+
+#[test]
+fn a_leader_that_has_committed_or_caught_up_since_its_start_keeps_the_partition() {
+    let mut committed = restarted(LEADER, Planted::NONE, &[1, 1]);
+    committed.in_sync_min = 1;
+    committed.assign(LEADER, 5, 1, &[LEADER]);
+    committed.produce(1, Acks::All).unwrap();
+    let mut caught_up = restarted(LEADER, Planted::NONE, &[1, 1]);
+    caught_up.assign(OTHER, 4, 0, &[OTHER]);
+    caught_up.step(Input::FollowerAppended { leader_high_watermark: Offset(2) });
+    let planted = restarted(LEADER, Planted::NONE.with(Bug::NoHandoverToLongerLog), &[1, 1]);
+    for mut leader in [committed, caught_up, planted] {
+        leader.assign(LEADER, 5, 1, &[LEADER]);
+        let mut follower = restarted(FOLLOWER, Planted::NONE, &[1, 1, 1, 3]);
+        follower.assign(LEADER, 5, 1, &[LEADER]);
+        assert!(makes_truncate(&exchange(&mut leader, &mut follower)));
+        assert!(makes_truncate(&exchange(&mut leader, &mut follower)));
+        assert_eq!(follower.records, [1, 1]);
+    }
+}
+
+#[test]
+fn nothing_new_is_committed_during_a_handover_and_it_ends_when_the_successor_is_silent() {
+    let mut leader = restarted(LEADER, Planted::NONE, &[1, 1]);
+    leader.assign(LEADER, 5, 1, &[LEADER, OTHER]);
+    leader.produce(1, Acks::All).unwrap();
+    assert_eq!(proposals(&leader.fetched_by(FOLLOWER, 4, 1)), [[LEADER, FOLLOWER]]);
+    leader.step(Input::InSyncRefused { partition_epoch: PartitionEpoch(1) });
+    assert_eq!(replies(&leader.fetched_by(OTHER, 3, 5)), []);
+    assert_eq!(leader.replica.high_watermark(), Offset(2));
+    leader.step(Input::InSyncRefused { partition_epoch: PartitionEpoch(1) });
+    leader.now = leader.now + Duration::from_secs(3);
+    assert_eq!(replies(&leader.step(Input::Tick)), [Ok(Offset(2))]);
+    assert!(makes_truncate(&leader.fetched_by(FOLLOWER, 4, 1)));
+}
+
+#[test]
+fn a_successor_that_the_controller_never_accepts_truncates_in_the_end() {
+    let mut leader = elected(&[1, 1]);
+    for _ in 0..=10 {
+        assert!(!makes_truncate(&leader.fetched_by(FOLLOWER, 4, 1)));
+        leader.step(Input::InSyncRefused { partition_epoch: PartitionEpoch(1) });
+        leader.now = leader.now + Duration::from_secs(1);
+        leader.step(Input::Tick);
+    }
+    assert!(makes_truncate(&leader.fetched_by(FOLLOWER, 4, 1)));
+}
+
+#[test]
+fn a_fetch_of_a_replaced_process_is_not_counted() {
+    let mut leader = Bench::new(LEADER);
+    leader.assign(LEADER, 1, 1, &[LEADER, FOLLOWER]);
+    leader.produce(1, Acks::All).unwrap();
+    leader.fetched_by(FOLLOWER, 0, -1);
+    let outputs = leader.step(Input::Fetch(FollowerFetch {
+        replica: FOLLOWER,
+        broker_epoch: BrokerEpoch(0),
+        leader_epoch: LeaderEpoch(1),
+        offset: Offset(1),
+        last_epoch: LeaderEpoch(1),
+        log_start: Offset(0),
+        sent_after: None,
+    }));
+    assert_eq!(outputs, [Output::FetchRefused(Refusal::NotLeaderOrFollower)]);
+}
+
+#[test]
+fn a_log_that_is_newer_than_the_metadata_waits_for_a_higher_leader_epoch() {
+    let request = InSyncProposal { leader_epoch: LeaderEpoch(7), partition_epoch: PartitionEpoch(1), in_sync: vec![] };
+    for leader in [LEADER, OTHER] {
+        let mut bench = restarted(LEADER, Planted::NONE, &[1, 7]);
+        assert_eq!(bench.assign(leader, 5, 1, &[leader]), [Output::AlterInSync(request.clone())]);
+        assert_eq!(bench.step(Input::Tick), [Output::AlterInSync(request.clone())]);
+        assert_eq!((bench.replica.is_leader(), bench.replica.follows()), (false, None));
+        bench.assign(leader, 1007, 2, &[leader]);
+        assert!(bench.replica.is_leader() || bench.replica.follows() == Some(OTHER));
+    }
+}
