@@ -3,6 +3,8 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test may fail anywhere")]
 #![allow(dead_code, reason = "each test binary uses its part of the support")]
 
+#[path = "lost_directory/rollback.rs"]
+mod rollback;
 mod support;
 
 use std::net::TcpListener;

@@ -10,6 +10,7 @@ use bytes::{BufMut, Bytes};
 use host::Host;
 use model::{BrokerEpoch, DirectoryId};
 use roles::controller::DirectoryEpochs;
+use storage::StorageError;
 use storage::checkpoint::{read_file, replace_file, seal, unseal};
 
 use crate::node::Node;
@@ -24,7 +25,7 @@ const NEVER_USED: BrokerEpoch = BrokerEpoch(-1);
 
 /// The epochs of the usable log directories. One whose file is damaged is left out, since damage is no evidence of a rollback.
 pub(crate) fn read<H: Host>(node: &Node<H>) -> DirectoryEpochs {
-    let epochs = files(node).filter_map(|(id, path)| {
+    let epochs = files(node).filter_map(|(_, id, path)| {
         let epoch = match read_file(node.host.disk(), &path) {
             Ok(None) => Some(NEVER_USED),
             Ok(Some(bytes)) => unseal(&bytes).and_then(|bytes| bytes.try_into().ok()).map(epoch_from),
@@ -41,11 +42,14 @@ pub(crate) fn read<H: Host>(node: &Node<H>) -> DirectoryEpochs {
 /// Writes `epoch` to every usable log directory and updates `epochs`. A directory that cannot be written keeps its older entry.
 pub(crate) async fn write<H: Host>(node: &Node<H>, epoch: BrokerEpoch, epochs: &mut DirectoryEpochs) {
     let bytes = seal(&epoch.0.to_be_bytes());
-    for (id, path) in files(node).collect::<Vec<_>>() {
+    for (number, id, path) in files(node).collect::<Vec<_>>() {
         match replace_file(node.host.disk(), &path, &bytes).await {
             Ok(()) => {
                 epochs.retain(|(other, _)| *other != id);
                 epochs.push((id, epoch));
+            }
+            Err(error) if StorageError::of(&path, &error).is_final() => {
+                node.fail_directory(number, &StorageError::of(&path, &error).to_string());
             }
             Err(error) => {
                 tracing::warn!(path, %error, "cannot write the file; a rollback to before this start will not be detected");
@@ -54,10 +58,10 @@ pub(crate) async fn write<H: Host>(node: &Node<H>, epoch: BrokerEpoch, epochs: &
     }
 }
 
-fn files<H: Host>(node: &Node<H>) -> impl Iterator<Item = (DirectoryId, String)> {
+fn files<H: Host>(node: &Node<H>) -> impl Iterator<Item = (usize, DirectoryId, String)> {
     let directories = &node.holdings.directories;
     let online = directories.online().into_iter();
-    online.filter_map(|number| Some((directories.id(number)?, format!("{}/{FILE}", directories.path(number)))))
+    online.filter_map(|number| Some((number, directories.id(number)?, format!("{}/{FILE}", directories.path(number)))))
 }
 
 fn epoch_from(bytes: [u8; 8]) -> BrokerEpoch {

@@ -17,7 +17,7 @@ use protocol::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTop
 use protocol::messages::fetch_response::PartitionData;
 use protocol::messages::{BrokerId as WireBrokerId, FetchRequest, FetchResponse, topic_id, uuid};
 use roles::controller::Image;
-use roles::replica::FetchPosition;
+use roles::replica::{FetchPosition, Parting};
 use tokio::sync::watch;
 
 use crate::errands;
@@ -315,7 +315,7 @@ impl<H: Host> Drop for Syncs<'_, H> {
 }
 
 fn take_one<H: Host>(
-    node: &Node<H>,
+    node: &Arc<Node<H>>,
     id: PartitionId,
     position: &FetchPosition,
     data: PartitionData,
@@ -331,8 +331,13 @@ fn take_one<H: Host>(
     if 0 <= data.diverging_epoch.end_offset {
         let end = Offset(data.diverging_epoch.end_offset);
         let leader_start = (0 <= data.log_start_offset).then_some(Offset(data.log_start_offset));
-        let epoch = LeaderEpoch(data.diverging_epoch.epoch);
-        return partition.diverging(position.leader_epoch, epoch, end, leader_start);
+        let parting = Parting { epoch: LeaderEpoch(data.diverging_epoch.epoch), end, leader_start };
+        if partition.save_before_truncation(node, position.leader_epoch, parting) {
+            return Err(roles::replica::Refusal::OffsetNotAvailable.into());
+        }
+        let syncing = partition.diverging(position.leader_epoch, parting);
+        node.high_watermarks.update(&partition);
+        return syncing;
     }
     let records = data.records.unwrap_or_default();
     if goes_by(node, &partition) {

@@ -26,6 +26,7 @@ mod errors;
 mod fetch_sessions;
 mod fetcher;
 mod handlers;
+mod high_watermarks;
 pub mod inventory;
 mod lifecycle;
 mod log_directories;
@@ -174,6 +175,7 @@ pub async fn run<H: Host>(
         tasks.push(spawn(&host, errands::tick(node.clone())));
         tasks.push(spawn(&host, errands::retain(node.clone())));
         tasks.push(spawn(&host, cleaner::run(node.clone())));
+        tasks.push(spawn(&host, high_watermarks::run(node.clone())));
         tasks.push(spawn(&host, fetcher::run(node.clone())));
         tasks.push(spawn(&host, unfit::leave_in_sync_sets(node.clone())));
         tasks.push(spawn(&host, lifecycle::run(node.clone(), standing, wants_to_stop)));
@@ -235,6 +237,7 @@ pub async fn run<H: Host>(
         Some(Failure::Refused(failure)) => Err(StartError::Refused(failure)),
         None => {
             let metadata_is_safe = node.metadata.close().await;
+            high_watermarks::write(&node).await;
             node.close(metadata_is_safe).await;
             Ok(())
         }

@@ -26,6 +26,7 @@ use crate::coordinator::Coordinators;
 use crate::data_directory::DataDirectories;
 use crate::fetch_sessions::FetchSessions;
 use crate::handlers::wanted_topics::WantedTopics;
+use crate::high_watermarks::HighWatermarks;
 use crate::lifecycle::Process;
 use crate::metadata::Metadata;
 use crate::metrics::Metrics;
@@ -64,6 +65,7 @@ pub(crate) struct Node<H: Host> {
     pub(crate) turns: Turns,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) holdings: Holdings<H>,
+    pub(crate) high_watermarks: HighWatermarks,
     /// When each leader that this node follows last answered.
     leaders_heard: Mutex<BTreeMap<BrokerId, Time>>,
     /// What stops the node, as a disk does that failed for good, if it has the metadata or is the last: the first failure is kept.
@@ -105,6 +107,7 @@ impl<H: Host> Node<H> {
             turns: Turns::default(),
             metrics: Arc::default(),
             holdings,
+            high_watermarks: HighWatermarks::default(),
             leaders_heard: Mutex::default(),
             failed: watch::Sender::new(None),
         }

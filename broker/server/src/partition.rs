@@ -11,6 +11,7 @@ mod log_start;
 mod look_up;
 mod producers;
 mod reads;
+mod saving;
 mod transactions;
 mod watchers;
 
@@ -38,6 +39,7 @@ pub(crate) use self::following::Fetched;
 pub(crate) use self::log_start::{StartStep, StartStepDone};
 use self::producers::admit;
 pub(crate) use self::reads::{Isolation, Read};
+use self::saving::Saving;
 pub(crate) use self::transactions::Transaction;
 use self::watchers::{Change, Fetches};
 pub(crate) use self::watchers::{Changes, Watcher};
@@ -159,6 +161,7 @@ struct State<H: Host> {
     is_removing: bool,
     /// All of the log is about to go.
     giving_up: Option<GivingUp>,
+    saving: Saving,
     /// Of each producer where its last batch ended when that was last looked at, and since when it is so.
     producers_heard: BTreeMap<ProducerId, (Offset, Time)>,
     producers_checked: Time,
@@ -206,6 +209,7 @@ impl<H: Host> Partition<H> {
             next_start: None,
             is_removing: false,
             giving_up: None,
+            saving: Saving::Idle,
             producers_heard: BTreeMap::new(),
             producers_checked: host.now(),
             fetches: Fetches::default(),

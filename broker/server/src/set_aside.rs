@@ -78,7 +78,6 @@ pub(crate) async fn move_in<D: Disk>(
     Ok(entry)
 }
 
-#[expect(dead_code)]
 /// Makes an empty directory for a part of the log `name` in a new entry, and returns its path.
 pub(crate) async fn create<D: Disk>(
     disk: &D,

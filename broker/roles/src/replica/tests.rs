@@ -264,12 +264,11 @@ fn a_follower_that_parted_is_told_where_and_cuts_by_epoch_not_by_high_watermark(
     follower.safe = 5;
     follower.assign(LEADER, 4, 1, &[LEADER, FOLLOWER]);
     assert_eq!(follower.records.len(), 5, "a new leader alone cuts nothing");
-    follower.step(Input::Diverging {
-        leader_epoch: LeaderEpoch(4),
-        epoch: LeaderEpoch(1),
-        end: Offset(3),
-        leader_start: None,
-    });
+    let diverging =
+        || Input::Diverging { leader_epoch: LeaderEpoch(4), epoch: LeaderEpoch(1), end: Offset(3), leader_start: None };
+    assert_eq!(follower.step(diverging()), [], "it first tells the leader that it has all of epoch 1");
+    assert_eq!(leader.fetched_by(FOLLOWER, 5, 1), outputs);
+    follower.step(diverging());
     assert_eq!(follower.records, [1, 1, 1]);
 }
 

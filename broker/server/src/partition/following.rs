@@ -3,9 +3,10 @@
 use bytes::Bytes;
 use host::Host;
 use model::{BrokerId, Bug, LeaderEpoch, LogStartReason, Offset};
-use roles::replica::{FetchPosition, Input, Refusal};
+use roles::replica::{FetchPosition, Input, Parting, Refusal};
 
 use super::producers::forget_all;
+use super::saving::Saving;
 use super::{Partition, PartitionError, Syncing};
 
 /// What a leader answered to this follower's fetch.
@@ -43,7 +44,8 @@ impl<H: Host> Partition<H> {
         }
         let view = state.view(self.flush_policy);
         let begins_anew = state.next_start.is_some_and(|(to, _)| view.end < to);
-        if state.rests || view.safe_end < view.end || begins_anew || state.giving_up.is_some() {
+        let is_busy = begins_anew || state.giving_up.is_some() || state.saving == Saving::Running;
+        if state.rests || view.safe_end < view.end || is_busy {
             return None;
         }
         state.replica.fetch_position(view)
@@ -95,9 +97,7 @@ impl<H: Host> Partition<H> {
     pub(crate) fn diverging(
         &self,
         leader_epoch: LeaderEpoch,
-        epoch: LeaderEpoch,
-        end: Offset,
-        leader_start: Option<Offset>,
+        Parting { epoch, end, leader_start }: Parting,
     ) -> Result<Option<Syncing>, PartitionError> {
         let mut state = self.state.lock();
         self.step(&mut state, Input::Diverging { leader_epoch, epoch, end, leader_start })?;
