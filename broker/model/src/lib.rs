@@ -2,6 +2,7 @@
 //!
 //! Absent from here: sockets, files, clocks, tasks, wire formats other than the record batch header, and decisions.
 
+mod aborted;
 mod batch;
 mod bug;
 pub mod coverage;

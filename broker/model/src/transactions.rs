@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use minicbor::{Decode, Encode};
 
+use crate::aborted::Aborted;
 use crate::{Marker, Offset, ProducerId, Timestamp};
 
 /// The transactions of one log.
@@ -17,9 +18,8 @@ use crate::{Marker, Offset, ProducerId, Timestamp};
 pub struct Transactions {
     #[n(0)]
     open: BTreeMap<ProducerId, Open>,
-    /// In the order of their markers.
     #[n(1)]
-    aborted: VecDeque<Ended>,
+    aborted: Aborted,
     /// Decided, while nobody can be sure yet that the marker stays: in the order of their markers.
     #[n(2)]
     unsettled: VecDeque<Ended>,
@@ -73,7 +73,7 @@ impl Transactions {
         let ended = Ended { producer, first, marker: offset };
         self.unsettled.push_back(ended);
         if !is_commit {
-            self.aborted.push_back(ended);
+            self.aborted.push(ended);
         }
     }
 
@@ -91,13 +91,12 @@ impl Transactions {
 
     /// The log begins at `start` now.
     pub fn begin_at(&mut self, start: Offset) {
-        while self.aborted.pop_front_if(|ended| ended.marker < start).is_some() {}
+        self.aborted.remove_below(start);
     }
 
     /// The aborted transactions that a reader of `from..below` may meet.
     pub fn aborted_in(&self, from: Offset, below: Offset) -> impl Iterator<Item = &Ended> {
-        let first = self.aborted.partition_point(|ended| ended.marker < from);
-        self.aborted.range(first..).filter(move |ended| ended.first < below)
+        self.aborted.overlapping(from, below)
     }
 
     /// All that are open, and where each begins.
@@ -108,6 +107,17 @@ impl Transactions {
     /// All that were aborted and lie in the log.
     pub fn all_aborted(&self) -> impl Iterator<Item = &Ended> {
         self.aborted.iter()
+    }
+
+    /// The memory that the list of aborted transactions takes.
+    pub fn aborted_memory_bytes(&self) -> usize {
+        self.aborted.memory_bytes()
+    }
+
+    /// An estimate of the memory that the rest takes. The nodes of a B-tree are about half full.
+    pub(crate) fn memory_bytes(&self) -> usize {
+        2 * (self.open.len() * size_of::<(ProducerId, Open)>()
+            + self.markers.len() * size_of::<(ProducerId, LastMarker)>())
     }
 
     pub fn open(&self, producer: ProducerId) -> Option<Open> {
