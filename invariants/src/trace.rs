@@ -28,6 +28,7 @@ mod leaders_count_what_followers_have;
 mod levels_are_as_ordered;
 mod lifted_throttles_hold_nobody_back;
 mod logs_lie_where_ordered;
+mod memory_stays_within_budget;
 mod metadata_agrees;
 mod metadata_is_understood;
 mod nodes_come_and_go_as_ordered;
@@ -170,6 +171,7 @@ pub(crate) fn promises(expectations: &Expectations) -> Vec<Box<dyn Promise>> {
         Box::<batches_are_packed_as_ordered::BatchesArePackedAsOrdered>::default(),
         Box::<lifted_throttles_hold_nobody_back::LiftedThrottlesHoldNobodyBack>::default(),
         Box::<leaders_are_given_back::LeadersAreGivenBack>::default(),
+        Box::<memory_stays_within_budget::MemoryStaysWithinBudget>::default(),
         Box::<commits_go_on::CommitsGoOn>::default(),
         Box::new(what_waits_is_answered::WhatWaitsIsAnswered::new(expectations.flush_on_commit)),
     ];

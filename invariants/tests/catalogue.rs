@@ -168,6 +168,7 @@ const PAIRS: &[Pair] = &[
     ("one failure stays one failure", || ordered::grown_after(16), || ordered::grown_after(1)),
     ("batches are compressed as ordered", || ordered::packed(0), || ordered::packed(4)),
     ("nothing but a fault holds up commits", || ordered::committed_after(3), || ordered::committed_after(0)),
+    ("accounted memory stays within its budget", || uses_memory(65_537), || uses_memory(65_536)),
     ("what waits is answered", || owes(3), || owes(0)),
     (
         "acks are honest",
@@ -181,6 +182,10 @@ const PAIRS: &[Pair] = &[
 fn knows_committed(to: i64) -> Tale {
     let (partition, epoch, to) = (PartitionId::METADATA, LeaderEpoch(1), Offset(to));
     Tale::begin().quorum_leader(1, 1).says(1, Event::HighWatermarkAdvanced { partition, epoch, to })
+}
+
+fn uses_memory(peak: u64) -> Tale {
+    Tale::begin().says(1, Event::MemoryUsed { peak, budget: 65_536, waits: 0 })
 }
 
 fn compared(are_equal: bool) -> Tale {

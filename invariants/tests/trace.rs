@@ -54,6 +54,7 @@ fn an_ordinary_run_keeps_every_promise_over_the_trace() {
         "one failure stays one failure",
         "batches are compressed as ordered",
         "what waits is answered",
+        "accounted memory stays within its budget",
     ];
     for verdict in trace {
         let expected = if unknown.contains(&verdict.promise) { Outcome::Unknown } else { Outcome::Kept };

@@ -338,6 +338,9 @@ fn witnessed(event: &Event, names: &Names) -> Telling {
         Event::Burden { answers, fetches } => {
             Telling::new('w', Flow, format!("{answers} answers and {fetches} fetches wait"))
         }
+        Event::MemoryUsed { peak, budget, waits } => {
+            Telling::new('w', Flow, format!("has used {peak} of {budget} bytes of memory; {waits} waits for it"))
+        }
         Event::HeldBack { partition, replica, .. } => {
             Telling::new('=', Flow, format!("holds broker {replica} back")).on(*partition)
         }

@@ -203,6 +203,7 @@ const TALES: &[Tale] = tales![
     "quorum/release-is-taken-back.toml",
     "quorum/controller-is-back-at-once.toml",
     "clients/laptop-asleep-for-an-hour.toml",
+    "clients/memory-runs-short.toml",
     "clients/producer-returns-as-a-zombie.toml",
     "clients/consumer-paused-through-elections.toml",
     "clients/clients-crash.toml",

@@ -179,6 +179,7 @@ pub const SERVER_KEYS: &[ServerKey] = &[
     number("metadata.max.retention.ms", -1),
     number("request.timeout.ms", 1),
     number("socket.request.max.bytes", 1024),
+    number("memory.budget.bytes", 64 << 10),
     number("message.max.bytes", 1024),
     number("max.connections", 1),
     number("connections.max.idle.ms", 1),

@@ -120,6 +120,8 @@ reaches! {
     PartitionOffline = "partition offline",
     /// The controller fenced a broker.
     BrokerFenced = "broker fenced",
+    /// A broker's memory budget was used up, and a request or response had to wait.
+    WaitedForMemory = "waited for memory",
     /// A replica threw away the tail of its log to agree with its leader.
     LogTruncated = "log truncated",
     /// Recovery cut a torn tail.
@@ -302,6 +304,7 @@ pub const PROMISES: &[&str] = &[
     "a coordinator tells what is committed",
     "a coordinator's state equals its rebuild",
     "what waits is answered",
+    "accounted memory stays within its budget",
     "clients read only what is committed",
     "clients hear only what brokers vouched for",
     "the cluster converges after healing",

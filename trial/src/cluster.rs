@@ -192,6 +192,7 @@ pub(crate) fn set(config: &mut Config, key: &str, value: &ConfigValue) {
         }
         "request.timeout.ms" => config.request_timeout = millis(),
         "socket.request.max.bytes" => config.request_bytes_max = size(),
+        "memory.budget.bytes" => config.memory_bytes_max = size(),
         "max.connections" => config.connections_max = size(),
         "connections.max.idle.ms" => config.connection_idle_max = millis(),
         "leader.imbalance.check.interval.seconds" => {

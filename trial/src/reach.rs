@@ -48,6 +48,7 @@ impl Reached {
             What::NodeStarted if self.dead.remove(&entry.node) => self.note(Reach::ClientReturned),
             What::NodeResumed if is_client(&entry.node) => self.note(Reach::ClientReturned),
             What::Witnessed(Event::BrokerFenced { .. }) => self.note(Reach::BrokerFenced),
+            What::Witnessed(Event::MemoryUsed { waits: 1.., .. }) => self.note(Reach::WaitedForMemory),
             What::Witnessed(Event::Truncated { from, to, .. }) if to < from => self.note(Reach::LogTruncated),
             What::Witnessed(Event::Recovered { cut_bytes, .. }) => {
                 self.note(Reach::LogRecovered);

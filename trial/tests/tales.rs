@@ -187,6 +187,7 @@ tales! {
     reset_follower_gets_only_the_marker: "transactions/reset-follower-gets-only-the-marker.toml",
     successor_waits_for_the_offsets: "transactions/successor-waits-for-the-offsets.toml",
     two_pipelines_have_one_id: "transactions/two-pipelines-have-one-id.toml",
+    memory_runs_short: "clients/memory-runs-short.toml",
     laptop_asleep_for_an_hour: "clients/laptop-asleep-for-an-hour.toml",
     producer_returns_as_a_zombie: "clients/producer-returns-as-a-zombie.toml",
     consumer_paused_through_elections: "clients/consumer-paused-through-elections.toml",

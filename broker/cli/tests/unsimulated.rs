@@ -6,6 +6,8 @@
 mod extremes;
 #[path = "unsimulated/fields.rs"]
 mod fields;
+#[path = "unsimulated/memory.rs"]
+mod memory;
 mod support;
 #[path = "unsimulated/values.rs"]
 mod values;

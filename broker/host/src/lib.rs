@@ -105,6 +105,9 @@ pub trait Host: Clone + Send + Sync + 'static {
         None
     }
 
+    /// Returns memory that the allocator keeps after it was freed to the operating system. May take milliseconds.
+    fn release_free_memory(&self) {}
+
     /// The bugs planted here: [`Planted::NONE`] on every real host.
     fn planted(&self) -> Planted;
 }

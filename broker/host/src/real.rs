@@ -150,6 +150,16 @@ impl Host for RealHost {
         false
     }
 
+    /// By itself, glibc returns only the top of each thread's heap.
+    #[cfg(all(target_os = "linux", target_env = "gnu"))]
+    #[allow(unsafe_code, reason = "malloc_trim(3) takes no pointer and is thread-safe")]
+    fn release_free_memory(&self) {
+        unsafe extern "C" {
+            safe fn malloc_trim(pad: usize) -> std::ffi::c_int;
+        }
+        malloc_trim(0);
+    }
+
     fn usage(&self) -> Option<Usage> {
         usage::now()
     }

@@ -231,6 +231,10 @@ bugs! {
     InstallKeepsTail = "install-keeps-tail", had: "Raft without step 7 of InstallSnapshot (Ongaro and Ousterhout, figure 13)", breaks: "a deposed leader applies metadata that was never committed";
     /// A replication throttle also limits in-sync replicas.
     ThrottleInSync = "throttle-in-sync", had: "prevented by KIP-73, which exempts in-sync replicas because producers wait for them", breaks: "a reassignment that was throttled to protect producers slows down the replicas that they wait for";
+    /// A broker reads every request at once, however much memory other requests hold.
+    RequestsIgnoreBudget = "requests-ignore-budget", had: "this broker before it had a memory budget; Kafka unless queued.max.request.bytes is set (KIP-72)", breaks: "many producers that send large batches at the same time exhaust the broker's memory";
+    /// A broker reads all records of a fetch response into memory, however much memory is in use.
+    FetchesIgnoreBudget = "fetches-ignore-budget", had: "this broker before it had a memory budget, for compacted topics", breaks: "slow consumers each hold a whole response and exhaust the broker's memory";
     /// A metadata snapshot omits which producer ids are already allocated.
     SnapshotForgetsProducerIds = "snapshot-forgets-producer-ids", had: "snapshots that omit one type of record (KAFKA-13968 and similar bugs)", breaks: "two nodes have different metadata, and two producers get the same id";
     /// The controller writes metadata that needs the newest metadata.version, even if the cluster is at an older one.

@@ -416,6 +416,12 @@ pub enum Event {
         answers: u32,
         fetches: u32,
     },
+    /// The most bytes of its memory budget that this process has used so far, and how often connections have waited for memory.
+    MemoryUsed {
+        peak: u64,
+        budget: u64,
+        waits: u64,
+    },
     /// A throttle has let pass all that it may for now, and this replica is left out: by its leader, or by itself. This node goes by this
     /// state of the partition.
     HeldBack {

@@ -265,6 +265,12 @@ impl Producers {
         self.known.is_empty() && self.transactions.is_empty()
     }
 
+    /// An estimate of the memory that this takes, without the list of aborted transactions. The nodes of a B-tree are about half full.
+    pub fn memory_bytes(&self) -> usize {
+        let each = 2 * size_of::<(ProducerId, Producer)>() + PRODUCER_BATCHES_KEPT * size_of::<ProducerBatch>();
+        self.known.len() * each + self.transactions.memory_bytes()
+    }
+
     /// A hash of all that admission goes by, the same for the same batches in one build.
     pub fn digest(&self) -> u64 {
         let mut hasher = DefaultHasher::new();

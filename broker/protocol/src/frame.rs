@@ -16,12 +16,12 @@ pub enum FrameError {
     TooLarge { claimed: usize, max: usize },
 }
 
-/// Takes the first whole frame out of `buffer`, without its length and without a copy; none if it has not all arrived.
+/// The size of the frame that `bytes` begin with, its length included; none if the length has not arrived.
 ///
 /// # Errors
-/// If the length is negative or more than `bytes_max`. Nothing can follow on this stream.
-pub fn next_frame(buffer: &mut BytesMut, bytes_max: usize) -> Result<Option<Bytes>, FrameError> {
-    let Some(length) = buffer.first_chunk::<LENGTH_SIZE>() else {
+/// As for [`next_frame`].
+pub fn frame_size(bytes: &[u8], bytes_max: usize) -> Result<Option<usize>, FrameError> {
+    let Some(length) = bytes.first_chunk::<LENGTH_SIZE>() else {
         return Ok(None);
     };
     let length = i32::from_be_bytes(*length);
@@ -29,7 +29,17 @@ pub fn next_frame(buffer: &mut BytesMut, bytes_max: usize) -> Result<Option<Byte
     if claimed > bytes_max {
         return Err(FrameError::TooLarge { claimed, max: bytes_max });
     }
-    let whole = LENGTH_SIZE + claimed;
+    Ok(Some(LENGTH_SIZE + claimed))
+}
+
+/// Takes the first whole frame out of `buffer`, without its length and without a copy; none if it has not all arrived.
+///
+/// # Errors
+/// If the length is negative or more than `bytes_max`. Nothing can follow on this stream.
+pub fn next_frame(buffer: &mut BytesMut, bytes_max: usize) -> Result<Option<Bytes>, FrameError> {
+    let Some(whole) = frame_size(buffer, bytes_max)? else {
+        return Ok(None);
+    };
     if buffer.len() < whole {
         // Never on a mere claim: at most as much again as has arrived, or a small constant.
         let missing = whole - buffer.len();

@@ -164,6 +164,8 @@ pub struct Config {
     pub request_timeout: Duration,
     /// `socket.request.max.bytes`: a frame that claims more closes its connection.
     pub request_bytes_max: usize,
+    /// `memory.budget.bytes` (ours): for requests, responses and producer state together.
+    pub memory_bytes_max: usize,
     /// `max.connections`
     pub connections_max: usize,
     /// `connections.max.idle.ms`: a connection that asks nothing for so long ends.
@@ -234,6 +236,7 @@ impl Config {
             metadata_retention: Duration::from_secs(7 * 86_400),
             request_timeout: Duration::from_secs(5),
             request_bytes_max: 100 << 20,
+            memory_bytes_max: 128 << 20,
             connections_max: 10_000,
             connection_idle_max: Duration::from_secs(600),
             producer_silence_max: Duration::from_secs(86_400),

@@ -7,16 +7,19 @@
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use host::Host;
 use model::Time;
 use parking_lot::Mutex;
 use protocol::Request;
+use protocol::messages::ApiKey;
 use tokio::sync::oneshot;
 
+use crate::memory::{Account, STALL_CHECK_INTERVAL, Stalls};
+use crate::metrics::Count;
 use crate::node::Node;
 
 /// Where all clients are at work, so many of them that came last make room for each other; the others are left alone.
@@ -29,6 +32,8 @@ pub(crate) struct Connections {
     max: usize,
     idle_max: Duration,
     open: Mutex<Open>,
+    /// Connections that were closed because they held memory without making progress.
+    pub(crate) stalled: Count,
 }
 
 #[derive(Default)]
@@ -39,7 +44,7 @@ struct Open {
 }
 
 /// What a connection is used for.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(crate) struct InUse {
     /// When something was last read or answered.
     last: AtomicU64,
@@ -48,6 +53,8 @@ pub(crate) struct InUse {
     has_spoken: AtomicBool,
     /// It speaks as only nodes of the cluster do.
     is_of_a_node: AtomicBool,
+    /// What it holds of the memory budget.
+    pub(crate) account: OnceLock<Arc<Account>>,
 }
 
 impl InUse {
@@ -107,7 +114,7 @@ impl Drop for Place {
 
 impl Connections {
     pub(crate) fn new(max: usize, idle_max: Duration) -> Connections {
-        Connections { max, idle_max, open: Mutex::default() }
+        Connections { max, idle_max, open: Mutex::default(), stalled: Count::default() }
     }
 
     pub(crate) fn count(&self) -> usize {
@@ -148,6 +155,24 @@ impl Connections {
         });
         next.max(now + self.idle_max / LOOKS)
     }
+
+    /// Closes the connections that keep others waiting for memory.
+    fn end_stalled(&self, now: Time, grants: u64, stalls: &mut Stalls) {
+        let places = &mut self.open.lock().places;
+        let accounts = places.iter().filter_map(|(&number, (in_use, _))| Some((number, &**in_use.account.get()?)));
+        let stalled = stalls.check(now, grants, accounts);
+        if !stalled.is_empty() {
+            let connections = stalled.len();
+            tracing::warn!(
+                connections,
+                "memory.budget.bytes is used up; closing connections that hold memory and make no progress"
+            );
+            self.stalled.add(connections as u64);
+        }
+        for number in stalled {
+            places.remove(&number);
+        }
+    }
 }
 
 impl Open {
@@ -159,12 +184,35 @@ impl Open {
     }
 }
 
-/// Ends connections that are idle for too long (`connections.max.idle.ms`), for as long as the node lives.
-pub(crate) async fn end_idle<H: Host>(node: Arc<Node<H>>) {
-    loop {
-        let next = node.connections.end_idle(node.host.now());
-        node.host.sleep_until(next).await;
-    }
+/// Closes connections that are idle for too long (`connections.max.idle.ms`), and those that stall while others wait for memory.
+pub(crate) async fn close_inactive<H: Host>(node: Arc<Node<H>>) {
+    let idle = async {
+        loop {
+            let next = node.connections.end_idle(node.host.now());
+            node.host.sleep_until(next).await;
+        }
+    };
+    let stalled = async {
+        let mut stalls = Stalls::default();
+        loop {
+            node.memory.shortage().await;
+            node.connections.end_stalled(node.host.now(), node.memory.usage().grants, &mut stalls);
+            node.host.sleep(STALL_CHECK_INTERVAL).await;
+        }
+    };
+    futures_util::future::join(idle, stalled).await;
+}
+
+/// True if a request that begins with these bytes comes from another node, by the client id that nodes of every release send. The
+/// request itself cannot tell before it has been read: a follower's id is at the very end of its fetch.
+pub(crate) fn begins_as_of_a_node(request: &[u8]) -> bool {
+    // API key, version, correlation id, length of the client id.
+    let Some((header, rest)) = request.split_first_chunk::<10>() else { return false };
+    let length = usize::try_from(i16::from_be_bytes([header[8], header[9]])).unwrap_or(0);
+    let client_id = &rest[..length.min(rest.len())];
+    let node_id = client_id.strip_prefix(b"broker-").or_else(|| client_id.strip_prefix(b"quorum-"));
+    let is_produce = i16::from_be_bytes([header[0], header[1]]) == ApiKey::Produce as i16;
+    !is_produce && node_id.and_then(<[u8]>::first).is_some_and(u8::is_ascii_digit)
 }
 
 /// True of what only nodes of the cluster ask each other.
@@ -204,6 +252,18 @@ mod tests {
     fn ended(places: &[Place]) -> Vec<usize> {
         let is_open = |place: &Place| place.connections.open.lock().places.contains_key(&place.number);
         (0..).zip(places).filter(|(_, place)| !is_open(place)).map(|(number, _)| number).collect()
+    }
+
+    #[test]
+    fn a_node_is_recognized_by_the_header_of_its_first_request() {
+        let of_a_node = |key: ApiKey, id: &str| {
+            let header =
+                [&(key as i16).to_be_bytes()[..], &[0; 6], &(id.len() as i16).to_be_bytes(), id.as_bytes(), b"7"];
+            begins_as_of_a_node(&header.concat())
+        };
+        assert!(of_a_node(ApiKey::Fetch, "broker-2-fetcher") && of_a_node(ApiKey::Fetch, "quorum-1"));
+        assert!(!of_a_node(ApiKey::Fetch, "broker-") && !of_a_node(ApiKey::Fetch, "broker-cli"));
+        assert!(!of_a_node(ApiKey::Produce, "broker-2") && !begins_as_of_a_node(&[0, 1]));
     }
 
     #[test]

@@ -17,6 +17,7 @@ use tokio::sync::mpsc;
 
 use crate::LATE;
 use crate::controller_channel::ControllerError;
+use crate::memory::StateBytes;
 use crate::node::Node;
 use crate::partition::{Errand, PartitionError, StartStep, StartStepDone, StepDone, Syncing};
 
@@ -126,15 +127,18 @@ pub(crate) async fn tick<H: Host>(node: Arc<Node<H>>) {
     let mut burden = (0, 0);
     loop {
         node.host.sleep(if buggify!(node.host, "time passed late for partitions") { 4 * TICK } else { TICK }).await;
-        let mut now = (0, 0);
+        let (mut now, mut state) = ((0, 0), StateBytes::default());
+        let expiration = node.memory.producers.expiration(node.config.producer_silence_max);
         for partition in node.partitions() {
-            let result = partition.forget_abandoned().and_then(|()| partition.tick(node.config.producer_silence_max));
+            let result = partition.forget_abandoned().and_then(|()| partition.tick(expiration));
             if let Err(error) = result {
                 node.note(partition.id, &error);
             }
             let (answers, fetches) = partition.waiting();
             now = (now.0 + answers, now.1 + fetches);
+            state += partition.state_bytes();
         }
+        node.memory.tick(&node.host, state);
         // Who still owes something says so at each look: then it is known that it looked.
         if now != burden || 0 < now.0 {
             burden = now;

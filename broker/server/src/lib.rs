@@ -30,6 +30,7 @@ mod high_watermarks;
 pub mod inventory;
 mod lifecycle;
 mod log_directories;
+mod memory;
 mod metadata;
 mod metrics;
 mod node;
@@ -159,7 +160,7 @@ pub async fn run<H: Host>(
     for (name, listener) in listeners {
         tasks.push(spawn(&host, connection::accept(node.clone(), name, listener)));
     }
-    tasks.push(spawn(&host, connections::end_idle(node.clone())));
+    tasks.push(spawn(&host, connections::close_inactive(node.clone())));
     if let Some(listener) = metrics_listener {
         tasks.push(spawn(&host, metrics::serve(node.clone(), listener)));
     }

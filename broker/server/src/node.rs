@@ -28,6 +28,7 @@ use crate::fetch_sessions::FetchSessions;
 use crate::handlers::wanted_topics::WantedTopics;
 use crate::high_watermarks::HighWatermarks;
 use crate::lifecycle::Process;
+use crate::memory::Memory;
 use crate::metadata::Metadata;
 use crate::metrics::Metrics;
 use crate::partition::Errand;
@@ -45,6 +46,7 @@ pub(crate) struct Node<H: Host> {
     pub(crate) controller: ControllerChannel<H>,
     pub(crate) peers: Peers<H>,
     pub(crate) connections: Arc<Connections>,
+    pub(crate) memory: Arc<Memory>,
     /// Committed metadata as this node has applied it to its partitions.
     pub(crate) applied: watch::Sender<Arc<Image>>,
     /// Its partitions are as the metadata below says; zero until they are recovered after a start.
@@ -86,6 +88,7 @@ impl<H: Host> Node<H> {
         let holdings = Holdings::new(&config, directories, &host, &metadata);
         Node {
             connections: Arc::new(Connections::new(config.connections_max, config.connection_idle_max)),
+            memory: Arc::new(Memory::new(config.memory_bytes_max, host.planted())),
             config,
             cluster_id: directories.cluster_id.clone(),
             host,

@@ -24,6 +24,7 @@ use crate::handlers::{
     fetch, init_producer_id, list_config_resources, list_offsets, metadata, offset_for_leader_epoch, produce, quorum,
     raft_voters, reassignments, unregister_broker, update_features,
 };
+use crate::memory::{Account, Charge};
 use crate::node::Node;
 
 /// An answer, and what is sent with it.
@@ -31,11 +32,13 @@ pub(crate) struct Reply {
     pub(crate) response: Response,
     /// Of each partition of a fetch: records that go from their file to the client, in the place of those in the response.
     pub(crate) in_files: Vec<Option<FileRange>>,
+    /// The memory of a fetch response, which is charged while it is put together.
+    pub(crate) charge: Option<Charge>,
 }
 
 impl From<Response> for Reply {
     fn from(response: Response) -> Reply {
-        Reply { response, in_files: Vec::new() }
+        Reply { response, in_files: Vec::new(), charge: None }
     }
 }
 
@@ -68,6 +71,7 @@ pub(crate) struct Origin<'a> {
     /// When the answer before its own left.
     pub(crate) answered: Option<Time>,
     pub(crate) client: Client<'a>,
+    pub(crate) account: &'a Arc<Account>,
 }
 
 /// What a client says of itself, and where it is.
@@ -77,15 +81,41 @@ pub(crate) struct Client<'a> {
     pub(crate) host: &'a Arc<str>,
 }
 
+/// True if the response can be far larger than the request, and the request can be processed twice without harm.
+pub(crate) fn is_query(request: &Request) -> bool {
+    matches!(
+        request,
+        Request::Metadata(_)
+            | Request::DescribeTopicPartitions(_)
+            | Request::DescribeConfigs(_)
+            | Request::DescribeLogDirs(_)
+            | Request::DescribeProducers(_)
+            | Request::DescribeGroups(_)
+            | Request::DescribeTransactions(_)
+            | Request::ConsumerGroupDescribe(_)
+            | Request::OffsetFetch(_)
+            | Request::ListGroups(_)
+            | Request::ListTransactions(_)
+            | Request::ListConfigResources(_)
+            | Request::ListPartitionReassignments(_)
+    )
+}
+
+/// False if little of the request stays in memory while its response waits. Records are in the log by then, unless the coordinator of
+/// their transaction must be asked first.
+pub(crate) fn stays_in_memory(request: &Request) -> bool {
+    !matches!(request, Request::Produce(produce) if produce.transactional_id.is_none())
+}
+
 /// Begins a request's work.
 pub(crate) fn route<H: Host>(node: &Arc<Node<H>>, origin: Origin<'_>, request: Request) -> Answer {
-    let Origin { version, listener, answered, client } = origin;
+    let Origin { version, listener, answered, client, account } = origin;
     asked::note(&request);
     match request {
         Request::ApiVersions(request) => Answer::now(api_versions::handle(node, version, &request)),
         Request::Metadata(request) => metadata::handle(node, version, listener.clone(), request),
         Request::Produce(request) => produce::handle(node, version, request),
-        Request::Fetch(request) => fetch::handle(node, version, answered, request),
+        Request::Fetch(request) => fetch::handle(node, version, answered, account, request),
         Request::ListOffsets(request) => Answer::now(list_offsets::handle(node, version, request)),
         Request::OffsetForLeaderEpoch(request) => Answer::now(offset_for_leader_epoch::handle(node, request)),
         Request::DescribeLogDirs(request) => Answer::now(describe_log_dirs::handle(node, &request)),

@@ -42,7 +42,7 @@ impl<D: Disk> Log<D> {
     }
 
     /// Where the first batch begins that holds records and ends after `from`; none if it does not begin below `below`.
-    fn first_with_records(&self, from: Offset, below: Offset) -> Result<Option<Offset>, StorageError> {
+    pub(crate) fn first_with_records(&self, from: Offset, below: Offset) -> Result<Option<Offset>, StorageError> {
         let is_found = |header: &BatchHeader| !header.is_emptied() || below <= header.base_offset;
         for segment in &self.segments[self.segment_of(from)..] {
             // From its own base, so that the few batches of a file that was compacted are known without reading: there may be thousands.

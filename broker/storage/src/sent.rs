@@ -35,3 +35,12 @@ impl From<Bytes> for Records {
         Records::InMemory(bytes)
     }
 }
+
+/// How much one read may return.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ReadLimits {
+    /// The first batch is returned even if it is larger.
+    pub bytes_max: usize,
+    /// More than this is not read into memory, but returned as a part of the file.
+    pub memory_bytes_max: usize,
+}

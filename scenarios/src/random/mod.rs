@@ -18,6 +18,7 @@
 //!     pipelines   who write a result for each record, in transactions
 //!     ordering orders that are seen to be done      reading   readers with habits of their own
 //!     leaving  brokers that are taken out of the list           tuning    settings that most people never touch
+//!     memory   a small memory budget, and more clients than it has space for
 //!   alone     one failure, in the place of all others
 //! ```
 //! Whatever is drawn, a cluster that keeps its promises must survive it: disks sync before an answer, and no machine is lost
@@ -35,6 +36,7 @@ mod handover;
 mod keeping;
 mod leaving;
 mod losing;
+mod memory;
 mod moving;
 mod ordering;
 mod pace;

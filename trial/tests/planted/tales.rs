@@ -45,6 +45,7 @@ macro_rules! tales {
 }
 
 const DAMAGE: &str = "damage stays with its log";
+const BUDGET: &str = "accounted memory stays within its budget";
 const SPARED: &str = "throttles spare those in sync";
 const AVAILABLE: &str = "available again within a bound after healing";
 const COMPACTION: &str = "compaction keeps the last value of each key";
@@ -87,6 +88,8 @@ tales! {
     zombie_leader: told(Bug::ZombieLeader, "follower-of-an-older-epoch", 3, &[COUNT]),
     follower_serves_uncommitted: told(Bug::FollowerServesUncommitted, "follower-shows-what-is-committed", 3, &[READ]),
     damage_stops_node: told(Bug::DamageStopsNode, "bits-rot", 3, &[DAMAGE]),
+    requests_ignore_budget: told(Bug::RequestsIgnoreBudget, "memory-runs-short", 8, &[BUDGET]),
+    fetches_ignore_budget: told(Bug::FetchesIgnoreBudget, "memory-runs-short", 3, &[BUDGET]),
     throttle_in_sync: told(Bug::ThrottleInSync, "move-leaves-room", 3, &[SPARED]),
     never_fence: told(Bug::NeverFence, "leader-never-comes-back", 2, &[CONVERGES]),
     isr_join_too_early: told(Bug::IsrJoinTooEarly, "follower-back-too-early", 5, &[IN_SYNC]),

@@ -10,6 +10,8 @@ use super::entries::{Entries, Entry, Value};
 enum Meaning {
     /// This key of ours, whose unit has so many in it.
     Is(&'static str, i64),
+    /// This key of ours from this number on. Anything else, such as -1 for no limit, has no effect.
+    IsFrom(&'static str, i64),
     /// Nothing depends on it.
     NoEffect,
     /// It is always so here; another value would be a promise that nobody keeps.
@@ -18,7 +20,7 @@ enum Meaning {
     Refused(&'static str),
 }
 
-use Meaning::{Always, Is, NoEffect, Refused};
+use Meaning::{Always, Is, IsFrom, NoEffect, Refused};
 
 const MINUTE: i64 = 60 * 1000;
 const HOUR: i64 = 60 * MINUTE;
@@ -36,6 +38,7 @@ const KEYS: &[(&str, Meaning)] = &[
     ("log.roll.jitter.hours", Is("log.roll.jitter.ms", HOUR)),
     ("log.dir", Is("log.dirs", 1)),
     ("broker.id", Is("node.id", 1)),
+    ("queued.max.request.bytes", IsFrom("memory.budget.bytes", 64 << 10)),
     ("controlled.shutdown.enable", Always(true)),
     ("delete.topic.enable", Always(true)),
     ("log.cleaner.enable", Always(true)),
@@ -47,7 +50,6 @@ const KEYS: &[(&str, Meaning)] = &[
     ("num.replica.alter.log.dirs.threads", NoEffect),
     ("background.threads", NoEffect),
     ("queued.max.requests", NoEffect),
-    ("queued.max.request.bytes", NoEffect),
     ("socket.send.buffer.bytes", NoEffect),
     ("socket.receive.buffer.bytes", NoEffect),
     ("socket.listen.backlog.size", NoEffect),
@@ -98,6 +100,12 @@ pub(super) fn translate(entries: &mut Entries) -> Vec<&'static str> {
     let mut idle = Vec::new();
     for (name, meaning) in KEYS {
         let Some(entry) = entries.get(name) else { continue };
+        let meaning = match (meaning, &entry.value) {
+            (IsFrom(ours, min), Value::Integer(digits)) if digits.parse().is_ok_and(|bytes: i64| *min <= bytes) => {
+                &Is(ours, 1)
+            }
+            _ => meaning,
+        };
         match (meaning, &entry.value) {
             (Is(ours, unit), value) => {
                 let Some(value) = in_unit(value, *unit) else { continue };
@@ -110,7 +118,7 @@ pub(super) fn translate(entries: &mut Entries) -> Vec<&'static str> {
                 }
             }
             (Always(always), Value::Boolean(said)) if said == always => drop(entries.take(name)),
-            (NoEffect, _) => {
+            (NoEffect | IsFrom(..), _) => {
                 entries.take(name);
                 idle.push(*name);
             }
@@ -143,7 +151,7 @@ pub(super) fn why_not(name: &str) -> Option<(String, String)> {
         Some((_, Is(ours, _))) => {
             Some((format!("{name} takes a whole number"), format!("write digits only, or use {ours}")))
         }
-        Some((_, NoEffect)) | None => {
+        Some((_, NoEffect | IsFrom(..))) | None => {
             FAMILIES.iter().find(|(begin, _)| name.starts_with(begin)).map(|(_, remedy)| unknown(remedy))
         }
     }

@@ -151,6 +151,8 @@ fn kafkas_other_names_say_the_same_and_the_finest_unit_has_the_last_word() {
     assert_eq!(retention("log.retention.ms = 5\nlog.retention.hours = 2\nlog.retention.minutes = 3"), "5");
     assert_eq!(number("log.roll.hours = 1", "log.roll.ms"), "3600000");
     assert_eq!(number("log.dir = \"elsewhere\"", "log.dirs"), "elsewhere");
+    assert_eq!(number("queued.max.request.bytes = 5000000000", "memory.budget.bytes"), "5000000000");
+    assert_eq!(read("queued.max.request.bytes = -1").unwrap(), default_config());
     assert_eq!(number("broker.id = 7", "node.id"), "7");
 }
 

@@ -225,10 +225,12 @@ impl network::Reader for RealReader {
         loop {
             self.0.readable().await?;
             // Made only now, so that a connection that says nothing holds no memory.
+            let had_none = buffer.capacity() == 0;
             if buffer.capacity() - buffer.len() < READ_BYTES_MIN {
                 buffer.reserve(READ_BYTES);
             }
             match self.0.try_read_buf(buffer) {
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock && had_none => *buffer = BytesMut::new(),
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
                 result => return result,
             }

@@ -17,7 +17,7 @@ pub use compression::{Compression, DecompressError, Level};
 pub use decode::{DecodeError, batch_records, decode_batches};
 pub use encode::{ProducerFields, encode_batch, record_size};
 use model::{LeaderEpoch, Offset, Timestamp};
-pub use recompress::{Recompression, check_records, recompress};
+pub use recompress::{Recompression, check_records, each_key, recompress};
 pub use times::{Times, times_of_plain};
 
 /// A name and a value beside a record; names may repeat.

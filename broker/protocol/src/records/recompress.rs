@@ -35,10 +35,29 @@ pub fn check_records(header: &BatchHeader, batch: &Bytes) -> Result<Times, Decod
     let mut plain = Plain { stream: BufReader::new(stream), read: 0 };
     let mut times = Times::NONE;
     for index in 0..header.record_count {
-        times.note(header, plain.record(index)?);
+        times.note(header, plain.record(index, &mut io::sink())?.timestamp_delta);
     }
     plain.end()?;
     Ok(times)
+}
+
+/// Calls `take` with the key of each record of a producer's batch, and whether the record is a tombstone. Values are not kept in memory.
+///
+/// # Errors
+/// As for [`check_records`].
+pub fn each_key(
+    header: &BatchHeader,
+    batch: &Bytes,
+    mut take: impl FnMut(Option<&[u8]>, bool),
+) -> Result<(), DecodeError> {
+    let stream = compression::plain(codec_of(header)?, batch.slice(BATCH_HEADER_LENGTH..), DECOMPRESSED_BYTES_MAX)?;
+    let (mut plain, mut key) = (Plain { stream: BufReader::new(stream), read: 0 }, Vec::new());
+    for index in 0..header.record_count {
+        key.clear();
+        let Passed { has_key, has_value, .. } = plain.record(index, &mut key)?;
+        take(has_key.then_some(key.as_slice()), !has_value);
+    }
+    plain.end()
 }
 
 /// The same records, compressed otherwise, with everything else as it was. The checksum is made new; that of `batch` is the caller's
@@ -68,9 +87,17 @@ struct Plain {
     read: u64,
 }
 
+/// A record that was passed over.
+struct Passed {
+    /// From the batch's base timestamp.
+    timestamp_delta: i64,
+    has_key: bool,
+    has_value: bool,
+}
+
 impl Plain {
-    /// Passes over the next record, and gives its timestamp's distance from the batch's base.
-    fn record(&mut self, index: i32) -> Result<i64, DecodeError> {
+    /// Passes over the next record, and writes its key to `key`.
+    fn record(&mut self, index: i32, key: &mut impl io::Write) -> Result<Passed, DecodeError> {
         let length = self.length()?.ok_or(DecodeError::Record("it has no length"))?;
         let end = self.read + length;
         if self.byte()? != 0 {
@@ -80,7 +107,7 @@ impl Plain {
         if self.number()? != i64::from(index) {
             return Err(DecodeError::Record("its offset is not the next"));
         }
-        let (_key, _value) = (self.field(end)?, self.field(end)?);
+        let (has_key, has_value) = (self.field_to(end, key)?.is_some(), self.field(end)?.is_some());
         let headers = self.number()?;
         if headers < 0 {
             return Err(DecodeError::Record("its header count is negative"));
@@ -89,16 +116,24 @@ impl Plain {
             self.field(end)?.ok_or(DecodeError::Record("a header has no name"))?;
             self.field(end)?;
         }
-        if self.read == end { Ok(timestamp_delta) } else { Err(DecodeError::Record("its length is another")) }
+        if self.read == end {
+            Ok(Passed { timestamp_delta, has_key, has_value })
+        } else {
+            Err(DecodeError::Record("its length is another"))
+        }
     }
 
     /// Passes over bytes with their length in front, which end before `end`. None is allowed.
     fn field(&mut self, end: u64) -> Result<Option<()>, DecodeError> {
+        self.field_to(end, &mut io::sink())
+    }
+
+    fn field_to(&mut self, end: u64, out: &mut impl io::Write) -> Result<Option<()>, DecodeError> {
         let Some(length) = self.length()? else { return Ok(None) };
         if end < self.read.saturating_add(length) {
             return Err(DecodeError::Record("a length goes past the end"));
         }
-        let copied = io::copy(&mut self.stream.by_ref().take(length), &mut io::sink());
+        let copied = io::copy(&mut self.stream.by_ref().take(length), out);
         match copied.map_err(|error| self.failed(&error))? {
             skipped if skipped == length => self.read += length,
             _ => return Err(self.failed(&ErrorKind::UnexpectedEof.into())),

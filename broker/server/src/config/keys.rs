@@ -72,6 +72,7 @@ pub fn keys() -> impl Iterator<Item = Key> {
         Some(Key { name: setting.broker_key?, shape: Shape::Topics(setting), absent: None, means: setting.means })
     };
     KEYS.iter()
+        .chain(connections::KEYS)
         .chain(groups::KEYS)
         .chain(transactions::KEYS)
         .copied()
@@ -129,6 +130,7 @@ macro_rules! milliseconds {
 }
 
 /// The node's own keys, in the order in which a person meets them.
+mod connections;
 mod groups;
 mod transactions;
 
@@ -497,32 +499,6 @@ const KEYS: &[Key] = &[
         shape: milliseconds!(request_timeout, 100),
         absent: None,
         means: "How long a node waits for the response of another node.",
-    },
-    Key {
-        name: "socket.request.max.bytes",
-        shape: bytes!(request_bytes_max as usize, 1024),
-        absent: None,
-        means: "The largest request. If a client announces a larger one, its connection is closed.",
-    },
-    Key {
-        name: "max.connections",
-        shape: count!(connections_max as usize, 1, 1_000_000),
-        absent: None,
-        means: "The largest number of open connections. One more replaces another: first that of a client that has not sent anything, then the one that has been idle for longest. Connections of other nodes are kept.",
-    },
-    Key {
-        name: "connections.max.idle.ms",
-        shape: Shape::Integer {
-            unit: Unit::Milliseconds,
-            from: -1,
-            to: i64::MAX,
-            get: |config| i64::try_from(config.connection_idle_max.as_millis()).unwrap_or(-1),
-            set: |config, value| {
-                config.connection_idle_max = u64::try_from(value).map_or(Duration::MAX, Duration::from_millis)
-            },
-        },
-        absent: None,
-        means: "A connection is closed after this time without a request, unless it is waiting for a response. -1: never.",
     },
     Key {
         name: "max.incremental.fetch.session.cache.slots",

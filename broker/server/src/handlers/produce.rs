@@ -17,7 +17,9 @@ use model::{
 use protocol::messages::produce_request::TopicProduceData;
 use protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
 use protocol::messages::{ApiKey, ProduceRequest, ProduceResponse, TopicName, string, topic_name};
-use protocol::records::{Compression, DecodeError, DecompressError, batch_records, check_records, recompress};
+use protocol::records::{
+    Compression, DecodeError, DecompressError, batch_records, check_records, each_key, recompress,
+};
 use protocol::{ErrorCode, NO_ERROR, Response};
 use roles::group::Name;
 use roles::replica::{Acks, Refusal};
@@ -164,6 +166,15 @@ fn append<H: Host>(
         settings.recompression = None;
     }
     let stamp = validate(&records, settings.batch_bytes_max)?;
+    if let Some(stamp) = &stamp
+        && node.memory.producers.refuses_unknown(stamp.first_sequence)
+        && !partition.knows_producer(stamp.id)
+    {
+        // Clients retry after this error, and it tells them that nothing was written.
+        let message =
+            "the broker has no memory for another producer; raise memory.budget.bytes, or wait until others expire";
+        return Err(Refused::new(ErrorCode::NotEnoughReplicas, message));
+    }
     let is_transactional = BatchHeader::parse(&records).is_ok_and(|header| header.is_transactional());
     let now = node.host.wall_clock();
     let append_time = settings.stamps_append_time.then_some(now);
@@ -351,14 +362,22 @@ fn keys_of(records: &Bytes) -> Result<Vec<KeySent>, Refused> {
     let mut rest = records.clone();
     while !rest.is_empty() {
         let header = BatchHeader::verify(&rest).map_err(corrupt)?;
-        let mut decoded = Vec::new();
-        batch_records(&header, rest.split_to(header.size), &mut decoded).map_err(unreadable)?;
-        for stored in decoded {
-            let Some(key) = &stored.record.key else {
-                let message = "a record has no key, and the topic's cleanup.policy is compact";
-                return Err(Refused::new(ErrorCode::InvalidRecord, message));
-            };
-            keys.push(KeySent::new(key, stored.record.value.is_none()));
+        let (batch, mut lacks_key) = (rest.split_to(header.size), false);
+        let mut take = |key: Option<&[u8]>, is_tombstone| match key {
+            Some(key) => keys.push(KeySent::new(key, is_tombstone)),
+            None => lacks_key = true,
+        };
+        if header.compression() == Compression::None as i16 {
+            let mut decoded = Vec::new();
+            batch_records(&header, batch, &mut decoded).map_err(unreadable)?;
+            decoded.iter().for_each(|stored| take(stored.record.key.as_deref(), stored.record.value.is_none()));
+        } else {
+            // Decompressed as a whole, a batch can be thousands of times its size.
+            each_key(&header, &batch, take).map_err(unreadable)?;
+        }
+        if lacks_key {
+            let message = "a record has no key, and the topic's cleanup.policy is compact";
+            return Err(Refused::new(ErrorCode::InvalidRecord, message));
         }
     }
     Ok(keys)

@@ -14,6 +14,7 @@ use roles::controller::{Image, Partition};
 
 use super::Count;
 use super::lag::Readers;
+use crate::memory::Usage;
 use crate::node::Node;
 use crate::partition::Standing;
 use crate::throttle::Throttle;
@@ -55,6 +56,7 @@ impl<H: Host> Collector for Scrape<H> {
         let mut page = Page(encoder);
         let (node, image) = (&*self.node, self.node.image());
         node_wide(&mut page, node)?;
+        memory(&mut page, node)?;
         process(&mut page, node)?;
         disks(&mut page, node)?;
         logs(&mut page, node, &image)?;
@@ -86,6 +88,18 @@ fn node_wide<H: Host>(page: &mut Page<'_>, node: &Node<H>) -> fmt::Result {
     let name = "kafka_log_logflushstats_logflush_seconds";
     let flushes = page.0.encode_descriptor(name, "syncs of partitions' logs", None, MetricType::Histogram)?;
     metrics.flushes.encode(flushes)
+}
+
+fn memory<H: Host>(page: &mut Page<'_>, node: &Node<H>) -> fmt::Result {
+    let Usage { transfers, state, waiting, waits, .. } = node.memory.usage();
+    page.gauge("kafka_server_memory_limit_bytes", "memory.budget.bytes", node.config.memory_bytes_max)?;
+    page.gauge("kafka_server_memory_used_bytes", "requests, responses and producer state", transfers + state)?;
+    page.gauge("kafka_server_memory_producer_state_bytes", "producer state and aborted transactions", state)?;
+    page.gauge("kafka_server_memory_waiting_connections", "connections that wait for memory", waiting)?;
+    let help = "how often a connection had to wait for memory";
+    encode_count(&mut page.0.encode_descriptor("kafka_server_memory_waits", help, None, MetricType::Counter)?, waits)?;
+    let stalled = "connections that were closed because they held memory without making progress";
+    page.counter("kafka_server_memory_stalled_connections", stalled, &node.connections.stalled)
 }
 
 /// What the process takes of its machine, by the names that Prometheus' own clients give it.

@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use host::{Disk, Host};
-use model::{Admission, Bug, Event, Offset, Planted, ProducerId, ProducerStamp, Producers, SequenceError};
+use model::{Admission, Bug, Event, Offset, Planted, ProducerId, ProducerStamp, Producers, SequenceError, Time};
 use storage::Log;
 
 use super::{Partition, State, Transaction};
+use crate::memory::StateBytes;
 
 /// How often silent producers are looked for (`producer.id.expiration.check.interval.ms` in Kafka).
 const PRODUCERS_CHECK_INTERVAL: Duration = Duration::from_secs(600);
@@ -16,6 +17,18 @@ impl<H: Host> Partition<H> {
     /// What is known of the producers of its log.
     pub(crate) fn producers(&self) -> Producers {
         self.state.lock().log.producers().clone()
+    }
+
+    pub(crate) fn knows_producer(&self, id: ProducerId) -> bool {
+        self.state.lock().log.producers().knows(id)
+    }
+
+    /// An estimate of the memory that its producer state takes.
+    pub(crate) fn state_bytes(&self) -> StateBytes {
+        let state = self.state.lock();
+        let (known, heard) = (state.log.producers(), state.producers_heard.len());
+        let producers = known.memory_bytes() + 2 * heard * size_of::<(ProducerId, Offset, Time)>();
+        StateBytes { producers, aborted: known.transactions().aborted_memory_bytes() }
     }
 
     /// Says what is known of the producers, wherever it did not just come from a batch.
@@ -47,6 +60,7 @@ impl<H: Host> Partition<H> {
         for producer in silent {
             model::reached!("a producer was silent for so long that it was forgotten");
             state.log.forget_producer(producer);
+            heard.remove(&producer);
             self.host.witness(Event::ProducerForgotten { partition: self.id, producer });
         }
         state.producers_heard = heard;

@@ -3,7 +3,7 @@
 use host::Host;
 use model::{BrokerId, Offset, ProducerId};
 use roles::replica::{ConsumerFetch, FollowerFetch, Input};
-use storage::Records;
+use storage::{ReadLimits, Records};
 
 use super::watchers::{Change, Watcher, wake};
 use super::{Partition, PartitionError, State};
@@ -41,12 +41,12 @@ impl<H: Host> Partition<H> {
         &self,
         fetch: ConsumerFetch,
         isolation: Isolation,
-        bytes_max: usize,
+        limits: ReadLimits,
         watcher: Option<Watcher<'_>>,
     ) -> Result<Read, PartitionError> {
         let state = &mut *self.state.lock();
         let below = state.replica.admit_read(state.view(self.flush_policy), &fetch)?;
-        self.read_committed(state, fetch.offset, below, isolation, bytes_max, watcher)
+        self.read_committed(state, fetch.offset, below, isolation, limits, watcher)
     }
 
     /// Reads committed batches for a consumer, as leader or as follower (KIP-392).
@@ -54,13 +54,13 @@ impl<H: Host> Partition<H> {
         &self,
         fetch: ConsumerFetch,
         isolation: Isolation,
-        bytes_max: usize,
+        limits: ReadLimits,
         watcher: Option<Watcher<'_>>,
     ) -> Result<Read, PartitionError> {
         let state = &mut *self.state.lock();
         let view = state.view(self.flush_policy);
         let below = state.replica.admit_read_near(view, &fetch, state.leader_high_watermark)?;
-        self.read_committed(state, fetch.offset, below, isolation, bytes_max, watcher)
+        self.read_committed(state, fetch.offset, below, isolation, limits, watcher)
     }
 
     fn read_committed(
@@ -69,19 +69,20 @@ impl<H: Host> Partition<H> {
         offset: Offset,
         below: Offset,
         isolation: Isolation,
-        bytes_max: usize,
+        limits: ReadLimits,
         watcher: Option<Watcher<'_>>,
     ) -> Result<Read, PartitionError> {
         let below = match isolation {
             Isolation::ReadUncommitted => below,
             Isolation::ReadCommitted => self.decided_end(&state.log, below),
         };
-        let is_there = offset < below && 0 < bytes_max;
-        let records = if is_there { state.log.read_records(offset, below, bytes_max)? } else { Records::default() };
-        let mut read = found(state, records);
-        if is_there && isolation == Isolation::ReadCommitted {
-            read.aborted = self.aborted_in(&state.log, offset, below);
-        }
+        let is_there = offset < below && 0 < limits.bytes_max;
+        let (records, aborted) = match isolation {
+            _ if !is_there => Default::default(),
+            Isolation::ReadUncommitted => (state.log.read_records_within(offset, below, limits)?, Vec::new()),
+            Isolation::ReadCommitted => self.read_with_aborted(&state.log, offset..below, limits)?,
+        };
+        let read = Read { aborted, ..found(state, records) };
         // More is there for it once more is committed.
         let is_settled = state.fetches.watch_if_too_little(watcher, Change::Commit, &read) && below <= offset;
         Ok(Read { is_settled, ..read })
@@ -99,7 +100,7 @@ impl<H: Host> Partition<H> {
     pub(crate) fn read_for_follower(
         &self,
         fetch: FollowerFetch,
-        bytes_max: usize,
+        limits: ReadLimits,
         watcher: Option<Watcher<'_>>,
     ) -> Result<Read, PartitionError> {
         let mut state = self.state.lock();
@@ -108,19 +109,19 @@ impl<H: Host> Partition<H> {
         }
         // It told where its log begins.
         wake(&mut state.start_watchers);
-        read_to_end(&mut state, fetch.offset, bytes_max, watcher)
+        read_to_end(&mut state, fetch.offset, limits, watcher)
     }
 
     /// Reads again for a follower whose fetch waits. Its word was taken when it came: what it has now it tells with its next.
     pub(crate) fn read_again_for_follower(
         &self,
         fetch: FollowerFetch,
-        bytes_max: usize,
+        limits: ReadLimits,
         watcher: Option<Watcher<'_>>,
     ) -> Result<Read, PartitionError> {
         let mut state = self.state.lock();
         state.replica.admit_fetch(state.view(self.flush_policy), &fetch)?;
-        read_to_end(&mut state, fetch.offset, bytes_max, watcher)
+        read_to_end(&mut state, fetch.offset, limits, watcher)
     }
 }
 
@@ -134,12 +135,12 @@ fn found<H: Host>(state: &State<H>, records: Records) -> Read {
 fn read_to_end<H: Host>(
     state: &mut State<H>,
     offset: Offset,
-    bytes_max: usize,
+    limits: ReadLimits,
     watcher: Option<Watcher<'_>>,
 ) -> Result<Read, PartitionError> {
     let end = state.log.end();
-    let is_there = offset < end && 0 < bytes_max;
-    let records = if is_there { state.log.read_to_send(offset, end, bytes_max)? } else { Records::default() };
+    let is_there = offset < end && 0 < limits.bytes_max;
+    let records = if is_there { state.log.read_to_send_within(offset, end, limits)? } else { Records::default() };
     let read = found(state, records);
     // More is there for it once the log grows.
     let is_watched = state.fetches.watch_if_too_little(watcher, Change::End, &read);

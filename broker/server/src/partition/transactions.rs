@@ -1,10 +1,13 @@
 //! Transactions as the leader of a partition minds them: who may write in one, and where each ends.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 use host::{Disk, Host};
 use model::{BatchHeader, Bug, Event, Marker, Offset, Planted, ProducerId, ProducerStamp, SequenceError};
+use protocol::messages::fetch_response::AbortedTransaction;
 use roles::replica::Acks;
-use storage::Log;
+use storage::{Log, ReadLimits, Records, StorageError};
 
 use super::{Answer, Partition, PartitionError};
 
@@ -107,15 +110,42 @@ impl<H: Host> Partition<H> {
         if self.host.planted().has(Bug::UndecidedServed) { high_watermark } else { log.stable_end(high_watermark) }
     }
 
-    /// The aborted transactions that a reader meets from `offset` on, as far as one answer goes: producer and first offset.
-    pub(super) fn aborted_in(&self, log: &Log<H::Disk>, offset: Offset, below: Offset) -> Vec<(ProducerId, Offset)> {
-        let planted = self.host.planted();
-        if planted.has(Bug::AbortedUnlisted) {
-            return Vec::new();
+    /// Records from the offsets `asked`, and the aborted transactions among them. The list counts as memory of the response, so there
+    /// are fewer records if it would be too long.
+    pub(super) fn read_with_aborted(
+        &self,
+        log: &Log<H::Disk>,
+        asked: Range<Offset>,
+        limits: ReadLimits,
+    ) -> Result<(Records, Vec<(ProducerId, Offset)>), StorageError> {
+        let read = |below| {
+            let records = log.read_records_within(asked.start, below, limits)?;
+            self.aborted_in(log, &records, asked.start..below).map(|aborted| (records, aborted))
+        };
+        let (records, aborted) = read(asked.end)?;
+        let listed_max = limits.memory_bytes_max / size_of::<AbortedTransaction>();
+        let mut known = log.producers().transactions().aborted_in(asked.start, asked.end);
+        match (listed_max < aborted.len()).then(|| known.nth(listed_max)).flatten() {
+            Some(last) => read(asked.end.min(last.marker.plus(1))),
+            None => Ok((records, aborted)),
         }
-        let aborted = log.producers().transactions().aborted_in(offset, log.end_of_segment(offset).min(below));
-        let is_listed = |first: Offset| offset <= first || !planted.has(Bug::AbortedListedByBeginning);
-        aborted.map(|ended| (ended.producer, ended.first)).filter(|(_, first)| is_listed(*first)).collect()
+    }
+
+    /// The aborted transactions that overlap `records`, which were read from the offsets `asked`: producer and first offset.
+    fn aborted_in(
+        &self,
+        log: &Log<H::Disk>,
+        records: &Records,
+        asked: Range<Offset>,
+    ) -> Result<Vec<(ProducerId, Offset)>, StorageError> {
+        let (planted, known) = (self.host.planted(), log.producers().transactions());
+        if planted.has(Bug::AbortedUnlisted) || known.aborted_in(asked.start, asked.end).next().is_none() {
+            return Ok(Vec::new());
+        }
+        let read = log.offsets_of(records, asked.start, asked.end)?;
+        let aborted = known.aborted_in(read.start.max(asked.start), read.end.min(asked.end));
+        let is_listed = |first: Offset| asked.start <= first || !planted.has(Bug::AbortedListedByBeginning);
+        Ok(aborted.map(|ended| (ended.producer, ended.first)).filter(|(_, first)| is_listed(*first)).collect())
     }
 
     /// May this decision still be written here?

@@ -3,7 +3,7 @@
 use host::Host;
 use host::real::{RealDisk, RealHost};
 use model::{BatchHeader, Offset, batches};
-use storage::{CleanupPolicy, Log, LogConfig, Records, StorageError};
+use storage::{CleanupPolicy, Log, LogConfig, ReadLimits, Records, StorageError};
 use tokio::runtime::Builder;
 
 use crate::batch::batch;
@@ -53,6 +53,36 @@ fn many_batches_are_sent_from_their_file_and_are_those_that_a_read_gives() {
 }
 
 #[test]
+fn records_that_do_not_fit_into_memory_are_the_same_from_their_file() {
+    let directory = tempfile::tempdir().unwrap();
+    let runtime = Builder::new_current_thread().enable_all().build().unwrap();
+    let host = runtime.block_on(async { RealHost::new(directory.path()).unwrap() });
+    let mut log = filled(host.disk());
+    for cleanup_policy in [CleanupPolicy::Delete, CleanupPolicy::Compact] {
+        log.reconfigure(LogConfig { cleanup_policy, ..LogConfig::default() });
+        for (from, below) in (0..60).flat_map(|from| [(from, from + 1), (from, from + 9), (from, 240)]) {
+            for (bytes_max, memory_bytes_max) in
+                [(1, 0), (1, 20_000), (60_000, 20_000), (1 << 20, 0), (1 << 20, 300_000)]
+            {
+                let (from, below, limits) = (Offset(from), Offset(below), ReadLimits { bytes_max, memory_bytes_max });
+                let expected = log.read(from, below, bytes_max).unwrap();
+                let consumed = log.read_records_within(from, below, limits).unwrap();
+                let offsets = log.offsets_of(&expected.clone().into(), from, below).unwrap();
+                assert!(offsets.contains(&from));
+                assert_eq!(log.offsets_of(&consumed, from, below).unwrap(), offsets, "{from} {below} {limits:?}");
+                for records in [consumed, log.read_to_send_within(from, below, limits).unwrap()] {
+                    let (bytes, in_memory) = match records {
+                        Records::InFile(range) => (range.read().unwrap(), 0),
+                        Records::InMemory(bytes) => (bytes.clone(), bytes.len()),
+                    };
+                    assert!(bytes == expected && in_memory <= memory_bytes_max, "{from} {below} {limits:?}");
+                }
+            }
+        }
+    }
+}
+
+#[test]
 fn a_batch_whose_count_rotted_is_damage_and_not_an_empty_one() {
     let disk = MemoryDisk::default();
     let (mut log, _) = try_open(&disk, small()).unwrap();
@@ -89,4 +119,9 @@ fn a_consumer_gets_no_empty_batch_however_many_bytes_it_asks_for() {
     let (start, end) = (Offset::ZERO, log.end());
     assert_eq!(counts(log.read_records(start, end, 1 << 20).unwrap()), [2; 100]);
     assert_eq!(counts(log.read_to_send(start, end, 1 << 20).unwrap()).len(), 200, "a follower gets all");
+    let without_memory = ReadLimits { bytes_max: 1 << 20, memory_bytes_max: 0 };
+    let part = log.read_records_within(Offset(2), end, without_memory).unwrap();
+    assert!(matches!(part, Records::InFile(_)));
+    assert_eq!(log.offsets_of(&part, Offset(2), end).unwrap(), Offset(52)..Offset(54));
+    assert_eq!(counts(part), [2], "a part of a file lies between empty batches");
 }

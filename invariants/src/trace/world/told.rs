@@ -320,6 +320,7 @@ impl World {
             | Event::BatchRecompressed { .. }
             | Event::CompactedRead { .. }
             | Event::Burden { .. }
+            | Event::MemoryUsed { .. }
             | Event::HeldBack { .. }
             | Event::RoomAgain { .. } => {}
         }

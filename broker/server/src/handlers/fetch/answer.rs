@@ -36,6 +36,12 @@ impl PartitionAnswer {
         self.error_code != NO_ERROR || self.parting.is_some() || self.nearer.is_some()
     }
 
+    /// The memory that its records and aborted transactions take until they are sent.
+    pub(crate) fn memory_bytes(&self) -> usize {
+        let records = if let Records::InMemory(bytes) = &self.records { bytes.len() } else { 0 };
+        records + self.aborted.len() * size_of::<AbortedTransaction>()
+    }
+
     /// What lies in a file is left out, and comes beside it.
     pub(crate) fn into_wire(self, partition: i32) -> (PartitionData, Option<FileRange>) {
         let (records, in_file) = match self.records {

@@ -13,18 +13,19 @@ use protocol::messages::{ApiKey, FetchRequest, FetchResponse, topic_id, uuid};
 use protocol::{ErrorCode, Response};
 use roles::controller::Registration;
 use roles::replica::{ConsumerFetch, FollowerFetch, Refusal};
-use storage::StorageError;
+use storage::{ReadLimits, StorageError};
 
 pub(crate) use self::answer::PartitionAnswer;
 use crate::config::{Config, ReplicaSelector};
 use crate::errors::{error_code, known_to};
 use crate::fetch_sessions::{Answered, Ask, Asked, Begun, Context, Key, Topic};
+use crate::memory::{Account, Charge};
 use crate::metrics::Traffic;
 use crate::node::Node;
 use crate::partition::{Changes, Isolation, Partition, PartitionError, Read, Watcher};
 use crate::router::{Answer, Reply};
 
-/// Bytes of records in one answer, whatever the request says: what one answer may cost in memory.
+/// Bytes of records in one answer, whatever the request says.
 const RESPONSE_BYTES_MAX: usize = 64 << 20;
 
 /// First version in which a consumer tells its rack, and may be sent to a follower there (KIP-392).
@@ -48,6 +49,7 @@ pub(crate) fn handle<H: Host>(
     node: &Arc<Node<H>>,
     version: i16,
     answered: Option<Time>,
+    account: &Arc<Account>,
     request: FetchRequest,
 ) -> Answer {
     if node.metadata.is_metadata_fetch(version, &request) {
@@ -82,7 +84,8 @@ pub(crate) fn handle<H: Host>(
         deadline: now + Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0)),
         changes: (0 < request.max_wait_ms).then_some(changes),
     };
-    let mut found = Found::default();
+    let mut found =
+        Found { answers: Vec::new(), bytes: 0, memory_bytes: 0, charge: account.charge(0), is_urgent: false };
     if fetch.look(&mut found) || fetch.deadline <= now {
         Answer::now(fetch.answer(found))
     } else {
@@ -150,12 +153,14 @@ enum Look {
 }
 
 /// What is to be answered, as far as it was looked for.
-#[derive(Default)]
 struct Found {
     /// As many as are wanted, in the same places.
     answers: Vec<PartitionAnswer>,
     /// Bytes of records in all of them.
     bytes: usize,
+    /// Of these, the bytes in memory, and those of the lists of aborted transactions.
+    memory_bytes: usize,
+    charge: Charge,
     /// One of them must not wait for records.
     is_urgent: bool,
 }
@@ -232,8 +237,14 @@ impl<H: Host> Fetch<H> {
     fn look_at(&self, place: usize, look: Look, room_max: usize, found: &mut Found) {
         let wanted = &self.wanted[place];
         found.bytes -= found.answers[place].records.len();
-        let answer = self.one(wanted, look, room_max.saturating_sub(found.bytes));
+        found.memory_bytes -= found.answers[place].memory_bytes();
+        let memory_bytes_max = found.charge.fetch_bytes_max().saturating_sub(found.memory_bytes);
+        let answer =
+            self.one(wanted, look, ReadLimits { bytes_max: room_max.saturating_sub(found.bytes), memory_bytes_max });
         found.bytes += answer.records.len();
+        found.memory_bytes += answer.memory_bytes();
+        let structure_bytes = self.wanted.len() * (size_of::<Wanted<H>>() + size_of::<PartitionAnswer>());
+        found.charge.cover_response(structure_bytes + found.memory_bytes);
         found.is_urgent |= answer.is_urgent() || self.is_awaited(wanted, &answer);
         found.answers[place] = answer;
     }
@@ -281,13 +292,13 @@ impl<H: Host> Fetch<H> {
         serves && matches!(self.fetcher, Fetcher::Follower { .. })
     }
 
-    fn one(&self, wanted: &Wanted<H>, look: Look, room: usize) -> PartitionAnswer {
+    fn one(&self, wanted: &Wanted<H>, look: Look, room: ReadLimits) -> PartitionAnswer {
         let partition = match &wanted.found {
             Ok(partition) => partition,
             Err(code) => return failed(code.code()),
         };
         let Asked { offset, leader_epoch, last_epoch, log_start, bytes_max } = wanted.asked;
-        let bytes_max = room.min(usize::try_from(bytes_max).unwrap_or(0));
+        let limits = ReadLimits { bytes_max: room.bytes_max.min(usize::try_from(bytes_max).unwrap_or(0)), ..room };
         let consumers = ConsumerFetch { leader_epoch, offset, last_epoch };
         if !self.near.is_empty()
             && let Some((reader, read)) = partition.nearer_reader(consumers, &self.near)
@@ -299,21 +310,21 @@ impl<H: Host> Fetch<H> {
         let (number, bytes_min) = (wanted.number, self.bytes_min);
         let watcher = self.changes.as_ref().map(|changes| Watcher { changes, number, bytes_min, awaits_commits });
         let read = match self.fetcher {
-            Fetcher::Consumer => partition.read(consumers, self.isolation, bytes_max, watcher),
+            Fetcher::Consumer => partition.read(consumers, self.isolation, limits, watcher),
             Fetcher::Roamer if self.is_cut_off(partition) => Err(Refusal::NotLeaderOrFollower.into()),
-            Fetcher::Roamer => partition.read_near(consumers, self.isolation, bytes_max, watcher),
+            Fetcher::Roamer => partition.read_near(consumers, self.isolation, limits, watcher),
             Fetcher::Follower { replica, broker_epoch } => {
                 let room = self.throttled_room(partition, replica);
                 if room == Some(0) && matches!(look, Look::First) {
                     self.node.held_back(partition.id, replica);
                 }
-                let bytes_max = room.map_or(bytes_max, |room| room.min(bytes_max));
+                let limits = ReadLimits { bytes_max: limits.bytes_max.min(room.unwrap_or(usize::MAX)), ..limits };
                 let sent_after = self.sent_after;
                 let fetch =
                     FollowerFetch { replica, broker_epoch, leader_epoch, offset, last_epoch, log_start, sent_after };
                 match look {
-                    Look::First => partition.read_for_follower(fetch, bytes_max, watcher),
-                    Look::Again => partition.read_again_for_follower(fetch, bytes_max, watcher),
+                    Look::First => partition.read_for_follower(fetch, limits, watcher),
+                    Look::Again => partition.read_again_for_follower(fetch, limits, watcher),
                 }
             }
         };
@@ -343,7 +354,7 @@ impl<H: Host> Fetch<H> {
         PartitionAnswer { log_start: log_start.0, leader, ..failed(error_code(error)) }
     }
 
-    fn answer(self, Found { answers, .. }: Found) -> Reply {
+    fn answer(self, Found { answers, charge, .. }: Found) -> Reply {
         for (wanted, answer) in self.wanted.iter().zip(&answers) {
             if let Ok(partition) = &wanted.found {
                 self.count_throttled(partition, answer.records.len());
@@ -370,7 +381,7 @@ impl<H: Host> Fetch<H> {
             Ok(id) => {
                 let (topics, in_files) = by_topic(answered);
                 let response = Response::Fetch(response.with_session_id(id).with_responses(topics));
-                Reply { response, in_files }
+                Reply { response, in_files, charge: Some(charge) }
             }
             Err((error, id)) => Response::Fetch(response.with_session_id(id).with_error_code(error.code())).into(),
         }

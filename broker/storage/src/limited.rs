@@ -1,0 +1,129 @@
+//! Reads for responses that may hold only so much memory. What does not fit stays in its file, so a read never waits for memory.
+
+use std::ops::Range;
+
+use bytes::Bytes;
+use host::{Disk, File, FileRange};
+use model::{Offset, batches};
+
+use crate::walk::{HEADER_CHUNK, Walk};
+use crate::{Log, ReadLimits, Records, StorageError};
+
+impl<D: Disk> Log<D> {
+    /// As [`Log::read_to_send`], within `limits`. Only a disk that has no [`File::range`] can make it exceed them, by one batch.
+    ///
+    /// # Errors
+    /// As for [`Log::read`].
+    pub fn read_to_send_within(
+        &self,
+        from: Offset,
+        below: Offset,
+        limits: ReadLimits,
+    ) -> Result<Records, StorageError> {
+        let in_file = || match self.segment_to_read(from, below)? {
+            Some(segment) => segment.range(from, below, (1, limits.bytes_max)),
+            None => Ok(None),
+        };
+        within(limits, |bytes_max| self.read_to_send(from, below, bytes_max), in_file)
+    }
+
+    /// As [`Log::read_records`], within `limits`. A part of a file ends before the next batch that compaction has emptied.
+    ///
+    /// # Errors
+    /// As for [`Log::read`].
+    pub fn read_records_within(
+        &self,
+        from: Offset,
+        below: Offset,
+        limits: ReadLimits,
+    ) -> Result<Records, StorageError> {
+        let in_file = || self.records_in_file(from, below, limits.bytes_max);
+        within(limits, |bytes_max| self.read_records(from, below, bytes_max), in_file)
+    }
+
+    /// The offsets of the batches that [`Log::read_records`] returned for `from..below`; the log has not changed since.
+    ///
+    /// # Errors
+    /// As for [`Log::read`].
+    pub fn offsets_of(&self, records: &Records, from: Offset, below: Offset) -> Result<Range<Offset>, StorageError> {
+        let range = match records {
+            Records::InFile(range) => range,
+            Records::InMemory(bytes) => {
+                let each =
+                    batches(bytes).map_while(Result::ok).map(|(header, _)| header.base_offset..header.end_offset());
+                return Ok(each.reduce(|first, last| first.start..last.end).unwrap_or(from..from));
+            }
+        };
+        let first = self.first_with_records(from, below)?.unwrap_or(from);
+        let segment = &self.segments[self.segment_of(first.max(from))];
+        let end = range.position() + range.length() as u64;
+        let known = segment.index.before_position(end - 1).map_or(0, |place| place.position);
+        let mut walk = Walk::new(&segment.file, known.max(range.position()), end, HEADER_CHUNK);
+        let mut offsets = first..first;
+        while let Some(header) = walk.peek().map_err(|error| segment.refused(walk.position(), error))? {
+            offsets.end = header.end_offset();
+            walk.step(&header);
+        }
+        Ok(offsets)
+    }
+
+    /// The consecutive batches with records from the first one at or after `from`.
+    fn records_in_file(
+        &self,
+        from: Offset,
+        below: Offset,
+        bytes_max: usize,
+    ) -> Result<Option<FileRange>, StorageError> {
+        if self.segment_to_read(from, below)?.is_none() {
+            return Ok(None);
+        }
+        let Some(from) = self.first_with_records(from, below)?.map(|first| first.max(from)) else { return Ok(None) };
+        let segment = &self.segments[self.segment_of(from)];
+        if !self.config.cleanup_policy.compacts() && self.compacted.is_none() {
+            return segment.range(from, below, (1, bytes_max));
+        }
+        let Some((position, first)) = segment.locate(from)? else { return Ok(None) };
+        let (end, mut next) = (position + bytes_max.max(first.size) as u64, first.base_offset);
+        let mut walk = Walk::new(&segment.file, position, segment.length, HEADER_CHUNK);
+        // Damage ends the part. The read that begins there reports it.
+        while let Ok(Some(header)) = walk.peek()
+            && header.base_offset == next
+            && header.base_offset < below
+            && !header.is_emptied()
+            && walk.position() + header.size as u64 <= end
+        {
+            next = header.end_offset();
+            walk.step(&header);
+        }
+        let length = (walk.position() - position) as usize;
+        Ok(if length == 0 { None } else { segment.file.range(position, length) })
+    }
+}
+
+fn within(
+    ReadLimits { bytes_max, memory_bytes_max }: ReadLimits,
+    read: impl FnOnce(usize) -> Result<Records, StorageError>,
+    in_file: impl Fn() -> Result<Option<FileRange>, StorageError>,
+) -> Result<Records, StorageError> {
+    if memory_bytes_max < bytes_max
+        && let Some(range) = in_file()?.filter(|range| memory_bytes_max < range.length())
+    {
+        model::reached!("records were sent from their file for lack of memory");
+        return Ok(Records::InFile(range));
+    }
+    Ok(match read(bytes_max.min(memory_bytes_max))? {
+        // One batch that is larger than both limits.
+        Records::InMemory(bytes) if memory_bytes_max < bytes.len() => in_file()?.map_or(bytes.into(), Records::InFile),
+        Records::InMemory(bytes) => without_excess_capacity(bytes).into(),
+        in_file @ Records::InFile(_) => in_file,
+    })
+}
+
+/// A read allocates for all that it may return, and keeps only whole batches with records.
+fn without_excess_capacity(bytes: Bytes) -> Bytes {
+    match bytes.try_into_mut() {
+        Ok(own) if own.len() < own.capacity() / 2 => Bytes::copy_from_slice(&own),
+        Ok(own) => own.freeze(),
+        Err(shared) => shared,
+    }
+}

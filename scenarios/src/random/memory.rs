@@ -1,0 +1,51 @@
+//! Random memory pressure: in a few runs the nodes have a small memory budget, many producers send large records to one leader, and a
+//! consumer starts late and has much to fetch.
+
+use std::time::Duration;
+
+use proptest::option::weighted;
+use proptest::prelude::*;
+use proptest::sample::select;
+
+use crate::client::{Consumer, Producer};
+use crate::cluster::ConfigValue;
+use crate::scenario::Scenario;
+use crate::words::{Chance, Range, Rate};
+
+/// Together their requests need more than the budget.
+const PRODUCERS: u32 = 12;
+
+/// The budget in bytes, if it is small.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Memory(Option<i64>);
+
+pub(super) fn memory() -> impl Strategy<Value = Memory> {
+    weighted(0.04, select(&[64 << 10, 96 << 10][..])).prop_map(Memory)
+}
+
+impl Memory {
+    pub(super) fn add_to(self, scenario: &mut Scenario) {
+        let Memory(Some(budget)) = self else { return };
+        scenario.cluster.config.insert("memory.budget.bytes".into(), ConfigValue::Number(budget));
+        // The simulated network delivers a request in one piece; only buggify makes one hold its memory for a while.
+        scenario.cluster.buggify = true;
+        if let Some(first) = scenario.producers.first().cloned() {
+            let (rate, large) = (Rate::per_second(8), Some(Chance::percent(100)));
+            // One key or one partition: a compacted topic needs keys.
+            let (keys, partition) = if first.keys.is_some() { (Some(1), None) } else { (None, Some(0)) };
+            scenario.producers.push(Producer {
+                rate,
+                large,
+                keys,
+                partition,
+                compression: None,
+                count: PRODUCERS,
+                ..first
+            });
+        }
+        if let Some(first) = scenario.consumers.iter().find(|consumer| consumer.group.is_none()).cloned() {
+            let starts = Some(Range::exactly(Duration::from_secs(10)));
+            scenario.consumers.push(Consumer { starts, fetch_bytes: None, count: 1, ..first });
+        }
+    }
+}
