@@ -222,6 +222,7 @@ async fn send<H: Host>(
                     // The response is built again later: to keep it would take the memory that it waits for.
                     drop(encoded);
                     outbox.flush(node).await?;
+                    waiting.blocks_connection();
                     // Boxed, or every connection would carry the space for this.
                     encoded = Box::pin(repeat(node, peer, query, waiting.granted().await)).await?;
                 }

@@ -149,6 +149,11 @@ impl Drop for Charge {
 }
 
 impl Waiting {
+    /// The connection does nothing else while it waits, so none of its memory counts as stalled.
+    pub(crate) fn blocks_connection(&mut self) {
+        self.held = usize::MAX;
+    }
+
     /// Waits for the memory. May be cancelled without losing the place; must not be called again once it has returned.
     pub(crate) async fn granted(&mut self) -> Charge {
         struct Blocked<'a>(&'a AtomicUsize);
