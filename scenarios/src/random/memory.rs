@@ -7,6 +7,7 @@ use proptest::option::weighted;
 use proptest::prelude::*;
 use proptest::sample::select;
 
+use super::Profile;
 use crate::client::{Consumer, Producer};
 use crate::cluster::ConfigValue;
 use crate::scenario::Scenario;
@@ -16,11 +17,16 @@ use crate::words::{Chance, Range, Rate};
 const PRODUCERS: u32 = 12;
 
 /// The budget in bytes, if it is small.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub(super) struct Memory(Option<i64>);
 
-pub(super) fn memory() -> impl Strategy<Value = Memory> {
-    weighted(0.04, select(&[64 << 10, 96 << 10][..])).prop_map(Memory)
+pub(super) fn memory(profile: Profile) -> BoxedStrategy<Memory> {
+    match profile {
+        Profile::Standard | Profile::Long => {
+            weighted(0.04, select(vec![64_i64 << 10, 96 << 10])).prop_map(Memory).boxed()
+        }
+        Profile::Calm | Profile::Nodes | Profile::Network | Profile::Disk => Just(Memory(None)).boxed(),
+    }
 }
 
 impl Memory {

@@ -18,8 +18,8 @@
 //!     pipelines   who write a result for each record, in transactions
 //!     ordering orders that are seen to be done      reading   readers with habits of their own
 //!     leaving  brokers that are taken out of the list           tuning    settings that most people never touch
-//!     memory   a small memory budget, and more clients than it has space for
 //!   alone     one failure, in the place of all others
+//!   memory    a small memory budget, and more clients than it has space for
 //! ```
 //! Whatever is drawn, a cluster that keeps its promises must survive it: disks sync before an answer, and no machine is lost
 //! for good.
@@ -97,7 +97,8 @@ pub fn scenarios(profile: Profile) -> impl Strategy<Value = Scenario> {
         let rest =
             (faults::faults(profile, &topics), quiet(profile), changes(profile, &cluster, &topics), keeping::keeping());
         let seldom = seldom::seldom(profile, &cluster, &topics);
-        (clients, rest, seldom, alone::alone(profile)).prop_map(move |(clients, rest, seldom, alone)| {
+        let last = (alone::alone(profile), memory::memory(profile));
+        (clients, rest, seldom, last).prop_map(move |(clients, rest, seldom, (alone, memory))| {
             let ((producers, consumers), (faults, quiet, changes, keeping)) = (clients, rest);
             let mut scenario = Scenario {
                 groups: Vec::new(),
@@ -119,8 +120,9 @@ pub fn scenarios(profile: Profile) -> impl Strategy<Value = Scenario> {
             };
             seldom.add_to(&mut scenario);
             changes::add_to(&mut scenario, changes);
-            if let Some(alone) = alone {
-                alone.add_to(&mut scenario);
+            match alone {
+                Some(alone) => alone.add_to(&mut scenario),
+                None => memory.add_to(&mut scenario),
             }
             if profile == Profile::Long {
                 pace::stretch(&mut scenario);

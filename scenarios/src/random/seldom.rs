@@ -10,7 +10,6 @@ use super::groups::{Groups, groups};
 use super::handover::{Handover, handover};
 use super::leaving::{Leaving, leaving};
 use super::losing::{Losing, losing};
-use super::memory::{Memory, memory};
 use super::moving::{Moving, moving};
 use super::ordering::{Ordering, ordering};
 use super::packing::{Packing, packing};
@@ -51,7 +50,6 @@ pub(super) struct Seldom {
     /// Pipelines are clients from before Kafka 4.
     has_older_clients: bool,
     has_static_members: bool,
-    memory: Memory,
 }
 
 /// Only where everything may happen, too.
@@ -63,10 +61,9 @@ pub(super) fn seldom(profile: Profile, cluster: &Cluster, topics: &[Topic]) -> B
             let last =
                 (disks(topics), remaking(topics), releases(), stops(), voters(), tidying(), groups(), pipelines());
             // What is new is drawn last: seeds keep the rest of their scenarios.
-            let newest =
-                (ordering(topics), reading(), leaving(), tuning(topics), weighted(0.3), weighted(0.3), memory());
+            let newest = (ordering(topics), reading(), leaving(), tuning(topics), weighted(0.3), weighted(0.3));
             let drawn = (faults, rest, last, newest).prop_map(|((handover, quorum), rest, last, newest)| {
-                let (ordering, reading, leaving, tuning, has_older_clients, has_static_members, memory) = newest;
+                let (ordering, reading, leaving, tuning, has_older_clients, has_static_members) = newest;
                 let (racks, packing, moving, losing) = rest;
                 let (disks, remaking, releases, stops, voters, tidying, groups, pipelines) = last;
                 Seldom {
@@ -90,7 +87,6 @@ pub(super) fn seldom(profile: Profile, cluster: &Cluster, topics: &[Topic]) -> B
                     tuning,
                     has_older_clients,
                     has_static_members,
-                    memory,
                 }
             });
             drawn.boxed()
@@ -119,7 +115,6 @@ impl Seldom {
         self.reading.add_to(scenario);
         self.leaving.add_to(scenario);
         self.tuning.add_to(scenario);
-        self.memory.add_to(scenario);
         scenario.groups.iter_mut().for_each(|group| group.static_members = self.has_static_members);
         if self.has_older_clients {
             scenario.pipelines.iter_mut().for_each(|pipeline| pipeline.transaction_version = Some(1));
