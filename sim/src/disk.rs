@@ -23,6 +23,7 @@
 
 mod content;
 mod damage;
+mod export;
 mod file;
 mod harm;
 mod images;
@@ -46,6 +47,7 @@ use crate::life::Life;
 use crate::seam::DiskSeam;
 use content::Content;
 use damage::Lying;
+pub use export::{DiskChange, DiskExport, DiskImage};
 pub use file::SimFile;
 pub use harm::Scope;
 use names::Names;

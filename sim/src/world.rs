@@ -113,8 +113,14 @@ impl World {
 
     /// The world stood still, and time outside went on until `now`: no wall clock here is behind it from now on. Each stays as wrong as it was.
     pub fn catch_up_with(&self, now: Timestamp) {
+        let right = self.core.epoch.lock().0 + (self.now().0 / 1_000_000) as i64;
+        self.set_time(Timestamp(right.max(now.0)));
+    }
+
+    /// Sets the right time, forwards or backwards. Each wall clock stays as wrong as it was.
+    pub fn set_time(&self, now: Timestamp) {
         let epoch = &mut *self.core.epoch.lock();
-        epoch.0 = epoch.0.max(now.0 - (self.now().0 / 1_000_000) as i64);
+        epoch.0 = now.0 - (self.now().0 / 1_000_000) as i64;
         self.nodes().iter().for_each(|node| node.set_epoch(*epoch));
     }
 

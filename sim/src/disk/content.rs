@@ -80,6 +80,18 @@ impl Content {
         self.seen.read(position, buffer)
     }
 
+    /// See [`Pages::take_changed`].
+    pub(super) fn take_changed(&mut self) -> std::ops::Range<usize> {
+        self.seen.take_changed()
+    }
+
+    /// A copy of a range of the file, as it would be read if its damage were undone.
+    pub(super) fn undamaged(&self, from: usize, until: usize) -> Vec<u8> {
+        let mut bytes = self.seen.copy(from, until);
+        self.damage.undo_in(from as u64, &mut bytes);
+        bytes
+    }
+
     /// Writes, and says by how much the disk is fuller.
     pub(super) fn write(&mut self, position: u64, bytes: &[u8]) -> u64 {
         let length = self.length();

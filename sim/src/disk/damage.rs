@@ -136,6 +136,16 @@ impl Damage {
         }
     }
 
+    /// Undoes the damage in a copy of the bytes at `position`.
+    pub(super) fn undo_in(&self, position: u64, copy: &mut [u8]) {
+        let range = position..position + copy.len() as u64;
+        for (sector, pristine) in self.pristine.range(position / SECTOR..range.end.div_ceil(SECTOR)) {
+            for (at, byte) in (sector * SECTOR..).zip(pristine).filter(|(at, _)| range.contains(at)) {
+                copy[(at - position) as usize] = *byte;
+            }
+        }
+    }
+
     /// Everything is as it should be.
     pub(super) fn undo(&mut self, seen: &mut Pages) {
         for (sector, pristine) in std::mem::take(self).pristine {

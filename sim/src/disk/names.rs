@@ -192,6 +192,14 @@ impl Names {
         self.seen.files()
     }
 
+    /// Each directory as `(path, "", None)` and each file as `(directory, name, inode)`. The order changes only when names do.
+    pub(super) fn entries(&self) -> impl Iterator<Item = (&str, &str, Option<&Inode>)> {
+        self.seen.0.iter().flat_map(|(path, directory)| {
+            let files = directory.files.iter().map(move |(name, inode)| (&**path, &**name, Some(inode)));
+            directory.is_there.then_some((&**path, "", None)).into_iter().chain(files)
+        })
+    }
+
     /// In the order of their paths.
     pub(super) fn paths(&self) -> Vec<(String, &Inode)> {
         self.seen.paths()

@@ -1,5 +1,7 @@
 //! The bytes of a file, in pages: one that grows is not copied, and what it gives back another can have at once.
 
+use std::ops::Range;
+
 use super::content::bounds;
 
 /// Whole sectors.
@@ -10,6 +12,8 @@ const PAGE: usize = 64 << 10;
 pub(super) struct Pages {
     pages: Vec<Vec<u8>>,
     length: usize,
+    /// Covers every byte that has changed since [`Pages::take_changed`].
+    changed: Range<usize>,
 }
 
 impl Pages {
@@ -48,7 +52,12 @@ impl Pages {
         while !rest.is_empty() {
             let from = at % PAGE;
             let (now, later) = rest.split_at(rest.len().min(PAGE - from));
-            self.pages[at / PAGE][from..from + now.len()].copy_from_slice(now);
+            let old = &mut self.pages[at / PAGE][from..from + now.len()];
+            // Recovery writes the tail of each log again as it is: that is no change.
+            if old != now {
+                old.copy_from_slice(now);
+                self.note_change(at, at + now.len());
+            }
             (at, rest) = (at + now.len(), later);
         }
         self.extend(beyond.len(), |page, done, count| page.extend_from_slice(&beyond[done..done + count]));
@@ -73,7 +82,22 @@ impl Pages {
 
     pub(super) fn sector_mut(&mut self, sector: u64) -> &mut [u8] {
         let (from, until) = bounds(sector, self.length());
+        self.note_change(from, until);
         self.pages.get_mut(from / PAGE).map_or(&mut [], |page| &mut page[from % PAGE..][..until - from])
+    }
+
+    /// A range that covers every byte changed or added since the last call.
+    pub(super) fn take_changed(&mut self) -> Range<usize> {
+        let changed = std::mem::take(&mut self.changed);
+        changed.start.min(self.length)..changed.end.min(self.length)
+    }
+
+    fn note_change(&mut self, from: usize, until: usize) {
+        if self.changed.is_empty() {
+            self.changed = from..until;
+        } else if from < until {
+            self.changed = from.min(self.changed.start)..until.max(self.changed.end);
+        }
     }
 
     /// What is there from one position to another, page by page.
@@ -87,6 +111,7 @@ impl Pages {
 
     /// Makes the file longer: `fill` adds so many of the new bytes to a page, after so many that were added before.
     fn extend(&mut self, bytes: usize, mut fill: impl FnMut(&mut Vec<u8>, usize, usize)) {
+        self.note_change(self.length, self.length + bytes);
         let mut done = 0;
         while done < bytes {
             if self.length.is_multiple_of(PAGE) {
