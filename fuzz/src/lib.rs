@@ -40,6 +40,7 @@ pub const PARSERS: &[Parser] = &[
     parser("histories", "invariants/tests/histories", trial::histories),
     parser("runs", "fuzz/seeds/runs", trial::runs),
     parser("recordings", "fuzz/seeds/recordings", trial::recordings),
+    parser("disks", "fuzz/seeds/disks", trial::disks),
 ];
 
 /// Shows bytes to the parser of this name.

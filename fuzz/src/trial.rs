@@ -4,7 +4,7 @@ use std::fmt::{Debug, Display};
 use std::path::PathBuf;
 use std::str::FromStr;
 
-use ::trial::serve::Recorded;
+use ::trial::serve::{Contents, Recorded, Stored};
 use evidence::{History, Table};
 use model::Endpoint;
 use scenarios::{
@@ -73,7 +73,15 @@ pub(crate) fn runs(data: &[u8]) {
     }
 }
 
-/// What `trial serve` recorded, as `trial replay` reads it.
+/// What `trial serve` recorded, as `trial replay` and the migration read it.
 pub(crate) fn recordings(data: &[u8]) {
-    let _read = Recorded::parse(data.to_vec().into(), PathBuf::new());
+    let Ok(recorded) = Recorded::parse(data.to_vec().into(), PathBuf::new()) else { return };
+    if let Ok(scenario) = Scenario::parse_ground("fuzz.toml", &recorded.header.scenario) {
+        let _contents = Contents::of(&recorded, &scenario);
+    }
+}
+
+/// The disks that `trial serve --data` stored.
+pub(crate) fn disks(data: &[u8]) {
+    let _read = Stored::parse(data.to_vec().into(), PathBuf::new());
 }

@@ -160,7 +160,7 @@ pub fn run(scenario: &Scenario, seed: u64, options: &Options) -> Finished {
 }
 
 /// The same for real clients, who come through a gate. It lasts until somebody asks it to stop.
-pub fn serve(scenario: &Scenario, seed: u64, options: &Options, gate: Gate) -> Finished {
+pub(crate) fn serve(scenario: &Scenario, seed: u64, options: &Options, gate: Gate) -> Finished {
     run_with(&endless(scenario), seed, options, Some(gate))
 }
 
@@ -422,10 +422,11 @@ async fn conduct_run(
     recorder: Recorder,
     watching: &Confined<Watching>,
     conduct: &Mutex<Conduct>,
-    gate: Option<Gate>,
+    mut gate: Option<Gate>,
 ) {
     let mut plans = plans(&scenario.cluster);
     let outside = gate.as_ref().map(|gate| cluster::open_outside(&mut plans, &gate.brokers));
+    gate.iter_mut().for_each(|gate| serve::mount(world, &plans, gate));
     let mut stage = Stage::new(world.clone());
     plans.iter().for_each(|plan| stage.start_server(plan));
     let bootstrap = bootstrap(&plans);

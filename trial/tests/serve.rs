@@ -1,6 +1,9 @@
 //! `trial serve` as its users meet it: real connections, questions by hand, and the same run again.
 #![allow(clippy::unwrap_used, clippy::disallowed_methods, reason = "a test of a real process with real files")]
 
+#[path = "serve/kept.rs"]
+mod kept;
+
 use std::io::{ErrorKind, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::process::{Child, Command, Output};
@@ -176,20 +179,6 @@ fn real_clients_are_served_and_replayed_to_the_bit() {
     );
 }
 
-/// The names of all topics, as the answer has them. One is created first, if it is named.
-fn topics(port: u16, create: Option<&str>) -> String {
-    let mut request = vec![0, 3, 0, 4, 0, 0, 0, 7, 255, 255];
-    match create {
-        Some(name) => {
-            request.extend([0, 0, 0, 1, 0, u8::try_from(name.len()).unwrap()]);
-            request.extend(name.as_bytes());
-        }
-        None => request.extend([255; 4]),
-    }
-    request.push(1);
-    text(&ask(port, &request))
-}
-
 /// Until what is told has this name in it: one broker learns of a topic after the other, and a port follows its broker a tick later.
 fn wait_for(name: &str, told: impl Fn() -> String) {
     let is_there = (0..500).any(|_| {
@@ -197,72 +186,6 @@ fn wait_for(name: &str, told: impl Fn() -> String) {
         told().contains(name)
     });
     assert!(is_there, "{name} is not there: {:?}", told());
-}
-
-#[test]
-fn a_cluster_outlives_its_process() {
-    let site = Site::new();
-    let (first, go_on) = (site.first, || site.start("true", &["--data", "data"]));
-
-    let killed = site.serve(&["--data", "data"]);
-    wait_for("first", || topics(first, Some("first")));
-    drop(killed);
-
-    let stopped = go_on();
-    wait_for("first", || topics(first, None));
-    wait_for("second", || topics(first, Some("second")));
-    site.stop(stopped);
-
-    let stopped = go_on();
-    wait_for("first", || topics(first, None));
-    wait_for("second", || topics(first, None));
-    site.stop(stopped);
-    let replayed = trial(&["replay", &site.path("data")]);
-    assert!(text(&replayed.stdout).contains("the same digest"), "{}", text(&replayed.stdout));
-}
-
-#[test]
-fn a_kept_cluster_that_cannot_go_on_is_left_as_it_is() {
-    let site = Site::new();
-    let served = site.serve(&["--data", "data"]);
-    wait_for("first", || topics(site.first, Some("first")));
-    let other = Site::new();
-    other.ends(other.serve(&["--record", &site.path("data")]), 2, "another `trial serve` writes");
-    site.stop(served);
-
-    let file = site.path("data/traffic.trial");
-    let whole = std::fs::read(&file).unwrap();
-    let refused = |content: &[u8], arguments: &[&str], because: &str| {
-        std::fs::write(&file, content).unwrap();
-        site.ends(site.serve(arguments), 2, because);
-        assert!(std::fs::read(&file).unwrap() == content, "{because}, and it was changed");
-    };
-    refused(&whole, &["--data", "data", "--seed", "5"], "of another scenario, seed or address");
-    refused(&whole, &["--record", "data"], "has a cluster that is kept");
-
-    let (header, records) = whole.split_at(whole.iter().position(|byte| *byte == b'\n').unwrap() + 1);
-    let with = |old: &str, new: &str| [text(header).replace(old, new).as_bytes(), records].concat();
-    // As if another build answered otherwise.
-    refused(&with("\"seed\":1,", "\"seed\":2,"), &["--data", "data"], "does not bring the cluster back");
-    refused(&with(",\"is_kept\":true", ""), &["--data", "data"], "can only be replayed");
-
-    // The first record seems to reach beyond the end of the file.
-    let mut flipped = whole.clone();
-    flipped[header.len() + 16] ^= 64;
-    refused(&flipped, &["--data", "data"], &format!("damaged at byte {}", header.len()));
-}
-
-#[test]
-fn a_cluster_that_cannot_be_kept_ends_with_all_that_it_told() {
-    let site = Site::new();
-    let served = site.start("trap '' XFSZ && ulimit -f 200", &["--data", "data", "--listen", &address(site.first)]);
-    wait_for("first", || topics(site.first, Some("first")));
-    let too_much = [&500_000_u32.to_be_bytes()[..], &VERSIONS, &[0; 400_000]].concat();
-    let _it_may_end_meanwhile = connect(site.first).write_all(&too_much);
-    site.ends(served, 2, "cannot be kept");
-
-    let _served = site.serve(&["--data", "data"]);
-    wait_for("first", || topics(site.first, None));
 }
 
 #[test]

@@ -14,9 +14,7 @@ use reports::findings;
 use scenarios::{Scenario, Setting};
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::flag;
-use trial::serve::{
-    Command, Difference, Gate, Hand, Header, Kept, Live, Outside, Pace, Recorded, Replay, ServeError, listen, now,
-};
+use trial::serve::{Command, Folder, Gate, Hand, Header, Kept, Live, Outside, Pace, Replay, ServeError, listen, now};
 use trial::{Finished, Options, quoted};
 
 use super::control::{self, Control};
@@ -52,9 +50,9 @@ pub(crate) struct Serve {
     /// Write all that comes in to this folder, for `trial replay`
     #[arg(long, value_name = "DIR", value_parser = PathBufValueParser::new().try_map(folder))]
     record: Option<PathBuf>,
-    /// Keep the cluster in this folder: what was there when it ended, or was killed, is there again. `trial replay` reads it too
+    /// Keep the cluster's disks in this folder, also across a kill. `trial replay` repeats its last session
     #[arg(long, value_name = "DIR", value_parser = PathBufValueParser::new().try_map(folder))]
-    #[arg(conflicts_with_all = ["record", "check"])]
+    #[arg(conflicts_with = "check")]
     data: Option<PathBuf>,
     /// Write the address for clients to this file when the cluster is ready
     #[arg(long, value_name = "FILE")]
@@ -69,7 +67,7 @@ pub(crate) struct Serve {
 
 #[derive(Args)]
 pub(crate) struct Again {
-    /// The folder that `trial serve --record` wrote
+    /// The folder that `trial serve --record` or `--data` wrote
     #[arg(value_name = "DIR", value_parser = PathBufValueParser::new().try_map(folder))]
     recording: PathBuf,
     /// Switch off a check in every broker: a bug of docs/bugs.md
@@ -84,49 +82,43 @@ pub(crate) struct Again {
 }
 
 pub(crate) fn serve(arguments: &Serve) -> miette::Result<Exit> {
-    let folder = arguments.record.as_ref().or(arguments.data.as_ref());
-    let kept = match &arguments.data {
-        Some(folder) if Recorded::is_in(folder) => Some(Recorded::read(folder).map_err(|error| miette!("{error}"))?),
-        _ => None,
-    };
-    let header = asked(arguments, kept.as_ref().map(|kept| &kept.header))?;
-    let Header { source, seed, brokers, epoch, .. } = header.clone();
-    let scenario = Scenario::parse_ground(&source, &header.scenario)?;
-    let first = before(&brokers).unwrap_or(ADDRESS);
-    let doors: Vec<SocketAddr> = std::iter::once(first).chain(brokers.iter().copied()).collect();
+    let data = arguments.data.as_deref().map(Folder::open).transpose().map_err(|error| miette!("{error}"))?;
+    let mut header = asked(arguments, data.as_ref().and_then(Folder::header))?;
+    let scenario = Scenario::parse_ground(&header.source, &header.scenario)?;
+    let first = before(&header.brokers).unwrap_or(ADDRESS);
+    let doors: Vec<SocketAddr> = std::iter::once(first).chain(header.brokers.iter().copied()).collect();
     let listeners = listen(&doors).map_err(in_use)?;
     let control = Control::listen(arguments.control)?;
     arguments.ready_file.as_deref().map_or(Ok(()), remove_stale)?;
-    let (outside, hand, pace, difference): (Box<dyn Outside>, _, _, _) = match (kept, folder) {
-        (Some(kept), Some(folder)) => {
-            let lived = kept.lasts().as_secs_f64();
-            tell(&format!("goes on   with the cluster in {}, after {lived:.1} s of its time", folder.display()));
-            let (kept, hand, pace) = Kept::begin(listeners, folder, kept).map_err(in_use)?;
-            let difference = kept.difference();
-            (Box::new(kept), hand, pace, difference)
+    let (outside, hand, pace): (Box<dyn Outside>, _, _) = match data {
+        Some(mut data) => {
+            data.migrate(tell).map_err(|error| miette!("{error}"))?;
+            let (kept, hand, pace) =
+                Kept::open(listeners, data, &header, arguments.record.as_deref()).map_err(in_use)?;
+            header = kept.session().clone();
+            (Box::new(kept), hand, pace)
         }
-        (_, folder) => {
-            let record = folder.map(|folder| (folder.as_path(), &header));
+        None => {
+            let record = arguments.record.as_deref().map(|folder| (folder, &header));
             let (live, hand, pace) = Live::begin(listeners, record).map_err(in_use)?;
-            (Box::new(live), hand, pace, Difference::default())
+            (Box::new(live), hand, pace)
         }
     };
+    if let Some(folder) = arguments.data.as_ref().filter(|_| outside.is_resumed()) {
+        tell(&format!("goes on   with the cluster in {}", folder.display()));
+    }
+    let Header { source, seed, brokers, epoch, .. } = header;
     control.answer(hand.clone(), pace.clone());
     attend(arguments, first, &hand, &pace)?;
     // Whoever tests an application is served on, whatever the cluster has done.
     let options = Options { source, without_trace: true, to_the_end: true, ..Options::default() };
     let gate = Gate { brokers, outside, is_checked: arguments.check, epoch };
     let mut finished = trial::serve::run(&scenario, seed, &options, gate);
-    if let Some(difference) = difference.told() {
-        return Err(miette!(
-            help = "serve it with the build that it is from, or name another folder",
-            "this build does not bring the cluster back to where it was: {difference}"
-        ));
-    }
     hand.end(&finished.run.digest).map_err(|error| {
         let help = "make room there and serve it again: it has all that clients were told";
         miette!(help = help, "the cluster ended because it cannot be kept: {error}")
     })?;
+    let folder = arguments.record.as_ref().or(arguments.data.as_ref().filter(|data| Folder::has_session(data)));
     finished.run.replay = match folder {
         Some(folder) => replay_line(folder, None),
         None => "not possible without --record DIR".into(),
@@ -161,9 +153,7 @@ fn asked(arguments: &Serve, kept: Option<&Header>) -> miette::Result<Header> {
     let first = arguments.listen.or_else(|| before(&kept?.brokers)).unwrap_or(ADDRESS);
     let brokers = behind(first, scenario.cluster.brokers)?;
     let Some(kept) = kept else {
-        let mut header = Header::new(scenario.to_toml(), source, seed, brokers, arguments.check, now());
-        header.is_kept = arguments.data.is_some();
-        return Ok(header);
+        return Ok(Header::new(scenario.to_toml(), source, seed, brokers, arguments.check, now()));
     };
     let is_same = Scenario::parse_ground(&kept.source, &kept.scenario)? == scenario;
     if !is_same || kept.seed != seed || kept.brokers != brokers {
@@ -245,10 +235,9 @@ fn attend(arguments: &Serve, listen: SocketAddr, hand: &Hand, pace: &Pace) -> mi
 }
 
 pub(crate) fn replay(arguments: &Again) -> miette::Result<Exit> {
-    let recorded = Recorded::read(&arguments.recording).map_err(|error| miette!("{error}"))?;
-    let Header { scenario, source, seed, brokers, is_checked, epoch, .. } = recorded.header.clone();
+    let (outside, header, then) = Replay::read(&arguments.recording).map_err(|error| miette!("{error}"))?;
+    let Header { scenario, source, seed, brokers, is_checked, epoch, .. } = header;
     let scenario = Scenario::parse_ground(&source, &scenario)?;
-    let (then, outside) = (recorded.digest.clone(), Replay::new(recorded));
     let difference = outside.difference();
     let options = Options { source, plant: arguments.plant, to_the_end: true, ..Options::default() };
     let gate = Gate { brokers, outside: Box::new(outside), is_checked, epoch };

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use sim::{Knock, Network, SimHost};
 use tokio::sync::{Semaphore, mpsc};
 
-use super::{Command, Gate, Input, Output, Outside, TICK, WINDOW};
+use super::{Command, Gate, Input, Output, Outside, TICK, WINDOW, resume};
 use crate::selection::Role;
 use crate::stage::{ClientLife, Stage};
 
@@ -74,12 +74,19 @@ struct Carried {
 
 /// Opens the gate. `brokers` are where each broker listens for whom comes through it.
 pub(crate) fn open(stage: &mut Stage, brokers: Vec<Endpoint>, gate: Gate) -> Commands {
+    let resumed = gate.outside.is_resumed().then(|| (stage.world.clone(), gate.epoch));
     let link = Link(Arc::new(Shared { outside: Mutex::new(gate.outside), tick: AtomicU64::new(0) }));
     let (commands, asked) = mpsc::unbounded_channel();
     let (own, brokers, network) = (link.clone(), Arc::new(brokers), stage.world.network().clone());
     stage.start_client(Role::Gateway, NODE, ClientLife::default(), move |host| {
         let (link, brokers, commands, network) = (own.clone(), brokers.clone(), commands.clone(), network.clone());
+        let resumed = resumed.clone();
         async move {
+            if let Some((world, epoch)) = resumed {
+                resume::wait_for_recovery(&host, &brokers).await;
+                // Recovery takes seconds of simulated time and almost no real time.
+                world.set_time(epoch);
+            }
             tend(&host, &network, &brokers, &link, &commands).await;
             Ok(())
         }

@@ -1,84 +1,134 @@
-//! A cluster that outlives its process: it lives through what was recorded, as fast as it can, and then real clients come in again.
+//! A cluster that outlives its process: responses are held back until the simulated disks are saved.
 
-use std::collections::BTreeSet;
 use std::net::TcpListener;
 use std::path::Path;
 
-use super::live::{After, Hand, Live, Pace, ServeError, now};
-use super::recording::{Recorded, Recorder};
-use super::replay::{Difference, Replay};
+use sim::Node;
+
+use super::disks::{self, Exports, Images};
+use super::folder::{Folder, Store};
+use super::live::{Hand, Live, Pace, ServeError, now};
+use super::recording::{Header, Recorded, RecordingError};
+use super::replay::Difference;
 use super::{Command, Input, Output, Outside};
 
-/// What was recorded, and after it the outside.
+/// Ticks between two saves while no response waits for one. This bounds what a kill loses of records sent with `acks=0`.
+const SAVE_INTERVAL: u64 = 16;
+
+/// Real clients, and a folder that has everything they were told.
 pub struct Kept {
-    past: Replay,
-    /// The last tick of the past.
-    last: u64,
-    /// Connections that ended with the process.
-    cut: BTreeSet<u32>,
     live: Live,
-    is_past: bool,
+    session: Header,
+    /// None once a save has failed.
+    store: Option<Store>,
+    images: Images,
+    exports: Exports,
+    /// What the world sent during this tick.
+    held: Vec<(u64, Output)>,
+    /// Whether the recording is the one in the folder, which ends when the disks are compacted.
+    records_to_folder: bool,
+    has_begun: bool,
+    /// No further tick will come.
+    is_stopping: bool,
 }
 
 impl Kept {
-    /// As [`Live::begin`], for a folder with a recording. The record goes on in it.
+    /// As [`Live::begin`], for the cluster `asked` in a folder that is [migrated](Folder::migrate).
     ///
     /// # Errors
-    /// If no threads can be had, or nothing can be written there.
-    pub fn begin(
+    /// If no threads can be started, or a folder cannot be written.
+    pub fn open(
         doors: Vec<TcpListener>,
-        folder: &Path,
-        mut recorded: Recorded,
+        folder: Folder,
+        asked: &Header,
+        record: Option<&Path>,
     ) -> Result<(Kept, Hand, Pace), ServeError> {
-        let recorder = Recorder::go_on(folder, &recorded)?;
-        recorded.forget_stop();
-        let (mut cut, mut after) = (BTreeSet::new(), After::default());
-        for (_, input) in &recorded.inputs {
-            match input {
-                Input::Opened { connection, .. } => {
-                    cut.insert(*connection);
-                    after.connection = after.connection.max(*connection);
-                }
-                Input::Gone { connection } => _ = cut.remove(connection),
-                Input::Asked { number, .. } => after.question = after.question.max(*number),
-                Input::Bytes { .. } | Input::Finished { .. } | Input::Taken { .. } => {}
-            }
-        }
-        let (live, hand, pace) = Live::open(doors, Some(recorder), after)?;
-        let last = recorded.last_tick();
-        Ok((Kept { past: Replay::new(recorded), last, cut, live, is_past: false }, hand, pace))
+        let (store, images, session, recorder) = folder.begin(asked, record)?;
+        let (live, hand, pace) = Live::open(doors, Some(recorder))?;
+        let kept = Kept {
+            live,
+            session,
+            store: Some(store),
+            images,
+            exports: Vec::new(),
+            held: Vec::new(),
+            records_to_folder: record.is_none(),
+            has_begun: false,
+            is_stopping: false,
+        };
+        Ok((kept, hand, pace))
     }
 
-    /// Where this build answered otherwise than the one that served the cluster: nothing goes on from there.
+    /// As [`Kept::open`], for a folder in which an earlier release kept a cluster as the recording `recorded`.
+    ///
+    /// # Errors
+    /// Also those of [`Folder::open`] and [`Folder::migrate`].
+    pub fn begin(doors: Vec<TcpListener>, folder: &Path, recorded: Recorded) -> Result<(Kept, Hand, Pace), ServeError> {
+        let mut folder = Folder::open(folder)?;
+        folder.migrate(|line| eprintln!("{line}"))?;
+        Kept::open(doors, folder, &recorded.header, None)
+    }
+
+    /// The seed and epoch to run this session with.
+    pub fn session(&self) -> &Header {
+        &self.session
+    }
+
+    /// Always empty: a kept cluster starts from its disks and repeats no responses.
     pub fn difference(&self) -> Difference {
-        self.past.difference()
+        Difference::default()
+    }
+
+    /// Saves the disks, then sends what was held back.
+    fn release(&mut self) {
+        if let Err(error) = self.save() {
+            self.store = None;
+            self.live.fail(error);
+        }
+        self.held.drain(..).for_each(|(tick, output)| self.live.send(tick, output));
+    }
+
+    fn save(&mut self) -> Result<(), RecordingError> {
+        let Some(store) = &mut self.store else { return Ok(()) };
+        store.save(&mut self.exports)?;
+        if store.compact(&self.exports)? && self.records_to_folder {
+            self.live.end_recording();
+        }
+        Ok(())
     }
 }
 
 impl Outside for Kept {
     fn until(&mut self, tick: u64) -> Vec<Input> {
-        self.past.miss_before(tick);
-        if self.difference().told().is_some() {
-            return vec![Input::STOP];
+        if !self.held.is_empty() || tick.is_multiple_of(SAVE_INTERVAL) {
+            self.release();
         }
-        if tick <= self.last {
-            return self.past.until(tick);
+        let is_first = !std::mem::replace(&mut self.has_begun, true);
+        let go_on = (is_first && self.is_resumed()).then(|| Command::GoOn { now: now() });
+        let inputs =
+            self.live.until_with(tick, go_on.map(|command| Input::Asked { number: 0, command }).into_iter().collect());
+        if inputs.iter().any(|input| matches!(input, Input::Asked { command: Command::Stop, .. })) {
+            self.is_stopping = true;
+            self.release();
         }
-        if !std::mem::replace(&mut self.is_past, true) {
-            let cut = std::mem::take(&mut self.cut).into_iter().map(|connection| Input::Gone { connection });
-            let go_on = Input::Asked { number: 0, command: Command::GoOn { now: now() } };
-            return self.live.until_with(tick, cut.chain([go_on]).collect());
-        }
-        self.live.until(tick)
+        inputs
     }
 
     fn send(&mut self, tick: u64, output: Output) {
-        // The world may have ended in the middle of its last tick, which is lived to its end now: that is recorded, and nobody hears it.
-        let is_new = self.last <= tick && self.past.has_sent_all();
-        // A build that answers otherwise adds nothing: the right one could not go on from there.
-        match is_new && self.difference().told().is_none() {
-            true => self.live.send(tick, output),
-            false => self.past.send(tick, output),
+        if matches!(output, Output::Doors(_) | Output::Taken { .. }) {
+            return self.live.send(tick, output);
         }
+        self.held.push((tick, output));
+        if self.is_stopping {
+            self.release();
+        }
+    }
+
+    fn is_resumed(&self) -> bool {
+        !self.images.is_empty()
+    }
+
+    fn mount(&mut self, servers: &[Node]) {
+        self.exports = disks::restore(&mut self.images, servers);
     }
 }

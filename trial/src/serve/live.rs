@@ -37,13 +37,6 @@ pub enum ServeError {
     Recording(#[from] RecordingError),
 }
 
-/// The last numbers that were given in the past of a world that goes on.
-#[derive(Default)]
-pub(super) struct After {
-    pub(super) connection: u32,
-    pub(super) question: u32,
-}
-
 /// How far the world is behind the clock on the wall, in milliseconds.
 #[derive(Clone, Default)]
 pub struct Pace(Arc<AtomicU64>);
@@ -103,20 +96,16 @@ impl Live {
     /// If no threads can be had, or nothing can be written there.
     pub fn begin(doors: Vec<TcpListener>, record: Option<(&Path, &Header)>) -> Result<(Live, Hand, Pace), ServeError> {
         let recorder = record.map(|(folder, header)| Recorder::begin(folder, header)).transpose()?;
-        Live::open(doors, recorder, After::default())
+        Live::open(doors, recorder)
     }
 
-    pub(super) fn open(
-        doors: Vec<TcpListener>,
-        recorder: Option<Recorder>,
-        after: After,
-    ) -> Result<(Live, Hand, Pace), ServeError> {
+    pub(super) fn open(doors: Vec<TcpListener>, recorder: Option<Recorder>) -> Result<(Live, Hand, Pace), ServeError> {
         let (inputs, come) = channel();
-        let peers = Arc::new(Peers::new(after.connection.wrapping_add(1), inputs.clone()));
+        let peers = Arc::new(Peers::new(inputs.clone()));
         let shared = Arc::new(Shared {
             record: Mutex::new(recorder.map_or(Record::Off, Record::On)),
             asking: Mutex::default(),
-            next_question: AtomicU32::new(after.question.wrapping_add(1)),
+            next_question: AtomicU32::new(1),
         });
         let mut doors: Vec<Door> =
             doors.into_iter().map(Door::new).collect::<Result<_, _>>().map_err(ServeError::Door)?;
@@ -213,6 +202,15 @@ impl Outside for Live {
 }
 
 impl Live {
+    /// The cluster cannot be saved: nothing more is sent, the run ends, and [`Hand::end`] returns the error.
+    pub(super) fn fail(&self, error: RecordingError) {
+        *self.shared.record.lock() = Record::Failed(error);
+    }
+
+    pub(super) fn end_recording(&self) {
+        *self.shared.record.lock() = Record::Off;
+    }
+
     /// What has come by this tick, behind `inputs`, which come from nobody outside.
     pub(super) fn until_with(&mut self, tick: u64, mut inputs: Vec<Input>) -> Vec<Input> {
         if self.ticks.send((tick, std::mem::take(&mut self.knocks))).is_ok() {

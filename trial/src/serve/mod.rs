@@ -10,16 +10,23 @@
 //!                    replay.rs ──Input──▶ gateway.rs: the same ticks, as fast as the world goes
 //! ```
 //! The world hears of the outside at ticks alone. So whoever gives it the same inputs at the same ticks gives it the same run, to the bit.
-//! That is also how a cluster outlives its process (`kept.rs`): it lives through what was recorded, and goes on from there.
+//!
+//! With `--data`, `kept.rs` sits between the gateway and `live.rs`. It saves the simulated disks to a folder (`folder.rs`, `disks.rs`)
+//! before a response leaves, and the next session starts its servers on them (`resume.rs`).
 
 mod by_hand;
+mod disks;
 mod door;
+mod folder;
+mod frame;
 mod gateway;
 mod kept;
 mod live;
+mod migration;
 mod peers;
 mod recording;
 mod replay;
+mod resume;
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -28,15 +35,19 @@ use bytes::Bytes;
 use model::Timestamp;
 use scenarios::{Scenario, Span};
 use serde::{Deserialize, Serialize};
-use sim::Knock;
+use sim::{Knock, Node};
 
 pub(crate) use self::by_hand::{fault, status};
+pub use self::disks::Stored;
+pub use self::folder::Folder;
 pub(crate) use self::gateway::open;
 pub use self::kept::Kept;
 pub use self::live::{Hand, Live, Pace, ServeError, listen, now};
+pub use self::migration::Contents;
 pub use self::recording::{Header, Recorded, RecordingError};
 pub use self::replay::{Difference, Replay};
-pub use crate::run::serve as run;
+pub(crate) use self::resume::mount;
+pub use self::resume::run;
 
 /// World time between two looks at the outside.
 pub(crate) const TICK: Duration = Duration::from_millis(1);
@@ -136,6 +147,14 @@ pub trait Outside: Send {
     fn until(&mut self, tick: u64) -> Vec<Input>;
 
     fn send(&mut self, tick: u64, output: Output);
+
+    /// Whether the servers start on the disks of an earlier session.
+    fn is_resumed(&self) -> bool {
+        false
+    }
+
+    /// Called once, before the servers start, to restore their disks.
+    fn mount(&mut self, _servers: &[Node]) {}
 }
 
 /// By which the outside comes in.

@@ -61,9 +61,8 @@ pub(super) fn thread(name: &str) -> Builder {
 }
 
 impl Peers {
-    /// Connections get the numbers from `first` on.
-    pub(super) fn new(first: u32, inputs: Sender<Input>) -> Peers {
-        Peers { connections: Mutex::default(), next: AtomicU32::new(first), inputs }
+    pub(super) fn new(inputs: Sender<Input>) -> Peers {
+        Peers { connections: Mutex::default(), next: AtomicU32::new(1), inputs }
     }
 
     pub(super) fn send(&self, connection: u32, out: Out) {

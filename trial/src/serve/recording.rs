@@ -7,7 +7,7 @@
 //! ```
 //! A record has one sum of its head and one of the rest, so a damaged length is not taken for the end of the file. Format 1 has no sums.
 //! Numbers are little-endian. The last one is the end, with the digest of the run; without it the run was cut short, and is played up to there.
-//! A run that went on later has its further records behind the end.
+//! Earlier releases kept a cluster as such a recording (`is_kept`), with the records of each later session behind the end.
 
 use std::collections::VecDeque;
 use std::fs::{File, TryLockError};
@@ -21,16 +21,14 @@ use model::Timestamp;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::frame::{self, Frame, Next};
 use super::{Command, Input, Output, TICK};
 
 /// The form of this file.
 const VERSION: u32 = 2;
 
-const HEAD_BYTES: usize = 17;
-const SUM_BYTES: usize = 4;
-
 /// In the folder of a recording.
-const FILE: &str = "traffic.trial";
+pub(super) const FILE: &str = "traffic.trial";
 
 /// The world that was talked to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,6 +46,9 @@ pub struct Header {
     /// Whether this is all that there is of a cluster that is to go on.
     #[serde(default)]
     pub is_kept: bool,
+    /// If the session started on stored disks: how many bytes of their file describe that start.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) disks_bytes: Option<u64>,
 }
 
 impl Header {
@@ -59,7 +60,17 @@ impl Header {
         is_checked: bool,
         epoch: Timestamp,
     ) -> Header {
-        Header { trial_recording: VERSION, scenario, source, seed, brokers, is_checked, epoch, is_kept: false }
+        Header {
+            trial_recording: VERSION,
+            scenario,
+            source,
+            seed,
+            brokers,
+            is_checked,
+            epoch,
+            is_kept: false,
+            disks_bytes: None,
+        }
     }
 }
 
@@ -82,6 +93,16 @@ pub enum RecordingError {
     Kept { path: PathBuf },
     #[error("{path} was written by --record, and can only be replayed: name another folder")]
     NotKept { path: PathBuf },
+    #[error("{path} has format {found}, which a later release wrote: serve it with that release")]
+    LaterDisks { path: PathBuf, found: u32 },
+    #[error("{path} is damaged at byte {position}, before its first complete state: restore it from a backup")]
+    DamagedDisks { path: PathBuf, position: usize },
+    #[error("{path} has reached its limit of {bytes_max} bytes; use --record DIR to record a whole session")]
+    TooLong { path: PathBuf, bytes_max: u64 },
+    #[error("{path} no longer has a recording of its last session; use --record DIR to keep one")]
+    NoSession { path: PathBuf },
+    #[error("{path} cannot be migrated, and is unchanged: {reason}; the release that wrote it can still serve it")]
+    Migration { path: PathBuf, reason: String },
 }
 
 /// What was sent, as far as it is recorded.
@@ -132,6 +153,8 @@ pub(super) struct Recorder {
     path: PathBuf,
     file: BufWriter<File>,
     pub(super) is_kept: bool,
+    written: u64,
+    pub(super) bytes_max: u64,
 }
 
 impl Recorder {
@@ -139,6 +162,7 @@ impl Recorder {
     pub(super) fn begin(folder: &Path, header: &Header) -> Result<Recorder, RecordingError> {
         let path = folder.join(FILE);
         let failed = |error| RecordingError::Disk { path: path.clone(), error };
+        super::folder::refuse_kept(folder)?;
         std::fs::create_dir_all(folder).map_err(failed)?;
         let file = own(&path)?;
         let mut before = Vec::new();
@@ -150,18 +174,7 @@ impl Recorder {
         let mut file = BufWriter::new(file);
         let line = serde_json::to_string(header).map_err(|error| failed(error.into()))?;
         writeln!(file, "{line}").and_then(|()| file.flush()).map_err(failed)?;
-        Ok(Recorder { path, file, is_kept: header.is_kept })
-    }
-
-    /// Writes on behind what was recorded.
-    pub(super) fn go_on(folder: &Path, recorded: &Recorded) -> Result<Recorder, RecordingError> {
-        let path = folder.join(FILE);
-        if !recorded.header.is_kept {
-            return Err(RecordingError::NotKept { path });
-        }
-        let file = own(&path)?;
-        file.set_len(recorded.length as u64).map_err(|error| RecordingError::Disk { path: path.clone(), error })?;
-        Ok(Recorder { path, file: BufWriter::new(file), is_kept: true })
+        Ok(Recorder { path, file, is_kept: header.is_kept, written: 0, bytes_max: u64::MAX })
     }
 
     pub(super) fn input(&mut self, tick: u64, input: &Input) -> Result<(), RecordingError> {
@@ -197,16 +210,17 @@ impl Recorder {
     }
 
     fn write(&mut self, kind: u8, tick: u64, connection: u32, bytes: &[u8]) -> Result<(), RecordingError> {
-        let length = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
-        let head = [&[kind][..], &tick.to_le_bytes(), &connection.to_le_bytes(), &length.to_le_bytes()].concat();
-        let written =
-            [&head[..], &sum(&head), &sum(bytes), bytes].iter().try_for_each(|part| self.file.write_all(part));
-        written.map_err(|error| RecordingError::Disk { path: self.path.clone(), error })
+        if self.bytes_max < self.written {
+            return Err(RecordingError::TooLong { path: self.path.clone(), bytes_max: self.bytes_max });
+        }
+        let written = frame::write(&mut self.file, kind, tick, connection, bytes);
+        self.written += written.map_err(|error| RecordingError::Disk { path: self.path.clone(), error })?;
+        Ok(())
     }
 }
 
-/// Opens a recording that no other process writes.
-fn own(path: &Path) -> Result<File, RecordingError> {
+/// Opens and locks a file that no other process writes.
+pub(super) fn own(path: &Path) -> Result<File, RecordingError> {
     let file = File::options().read(true).append(true).create(true).open(path);
     let file = file.map_err(|error| RecordingError::Disk { path: path.into(), error })?;
     match file.try_lock() {
@@ -265,10 +279,11 @@ impl Recorded {
         }
         let header = serde_json::from_slice(&line).map_err(|_| RecordingError::Foreign { path: path.clone() })?;
         let mut recorded = Recorded { header, inputs: VecDeque::new(), sent: VecDeque::new(), digest: None, length: 0 };
+        let read = if recorded.header.trial_recording == 1 { frame::read_without_sums } else { frame::read };
         loop {
             recorded.length = whole - content.len();
-            let is_sound = match record(&mut content, recorded.header.trial_recording) {
-                Some(Next::Record { kind, tick, connection, bytes }) => recorded.take(kind, tick, connection, bytes),
+            let is_sound = match read(&mut content) {
+                Some(Next::Frame(Frame { kind, long, short, bytes })) => recorded.take(kind, long, short, bytes),
                 Some(Next::Damage) => false,
                 None => return Ok(recorded),
             };
@@ -313,7 +328,7 @@ impl Recorded {
     }
 
     /// The run did not stop after all. It was asked something at that moment, and is asked something now: the world takes the same course.
-    pub(super) fn forget_stop(&mut self) {
+    fn forget_stop(&mut self) {
         self.digest = None;
         // Several may have asked at once.
         for (_, input) in self.inputs.iter_mut().rev() {
@@ -324,33 +339,6 @@ impl Recorded {
             }
         }
     }
-}
-
-enum Next {
-    Record { kind: u8, tick: u64, connection: u32, bytes: Bytes },
-    Damage,
-}
-
-/// The next record; none at the end, or where it was cut short.
-fn record(content: &mut Bytes, version: u32) -> Option<Next> {
-    let sum_bytes = if version == 1 { 0 } else { SUM_BYTES };
-    let start = HEAD_BYTES + 2 * sum_bytes;
-    let (head, sums) = content.get(..start)?.split_at(HEAD_BYTES);
-    let (of_head, of_bytes) = sums.split_at(sum_bytes);
-    if !sum(head).starts_with(of_head) {
-        return Some(Next::Damage);
-    }
-    let (kind, tick) = (head[0], u64::from_le_bytes(head[1..9].try_into().ok()?));
-    let connection = u32::from_le_bytes(head[9..13].try_into().ok()?);
-    let end = start + u32::from_le_bytes(head[13..17].try_into().ok()?) as usize;
-    if !sum(content.get(start..end)?).starts_with(of_bytes) {
-        return Some(Next::Damage);
-    }
-    Some(Next::Record { kind, tick, connection, bytes: content.split_to(end).slice(start..) })
-}
-
-fn sum(bytes: &[u8]) -> [u8; SUM_BYTES] {
-    (xxh3_64(bytes) as u32).to_le_bytes()
 }
 
 #[cfg(test)]

@@ -1,11 +1,15 @@
 //! The outside of a run that was recorded: no client, no clock.
 
 use std::collections::VecDeque;
+use std::path::Path;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use sim::Node;
 
-use super::recording::{Recorded, Sent};
+use super::disks::{self, Images};
+use super::folder;
+use super::recording::{Header, Recorded, RecordingError, Sent};
 use super::{Input, Output, Outside, TICK};
 
 /// Gives what was recorded, tick by tick, and ends the run when that is over.
@@ -16,6 +20,8 @@ pub struct Replay {
     /// The last tick of which anything was recorded.
     last: u64,
     difference: Difference,
+    /// The disks that the session started on.
+    images: Images,
 }
 
 /// Where the world first answered otherwise than it did when it was recorded.
@@ -31,11 +37,22 @@ impl Difference {
 impl Replay {
     pub fn new(recorded: Recorded) -> Replay {
         let (is_whole, last) = (recorded.digest.is_some(), recorded.last_tick());
-        Replay { inputs: recorded.inputs, sent: recorded.sent, is_whole, last, difference: Difference::default() }
+        let (difference, images) = Default::default();
+        Replay { inputs: recorded.inputs, sent: recorded.sent, is_whole, last, difference, images }
+    }
+
+    /// Reads a folder of `--record`, or the last session in a folder of `--data`. Also returns the recorded header and digest.
+    ///
+    /// # Errors
+    /// If there is no recording, or it or its starting disks are damaged.
+    pub fn read(folder: &Path) -> Result<(Replay, Header, Option<String>), RecordingError> {
+        let (recorded, images) = folder::read_session(folder)?;
+        let (header, digest) = (recorded.header.clone(), recorded.digest.clone());
+        Ok((Replay { images, ..Replay::new(recorded) }, header, digest))
     }
 
     /// Whoever got something before `tick`, and did not get it now, is a difference too.
-    pub(super) fn miss_before(&mut self, tick: u64) {
+    fn miss_before(&mut self, tick: u64) {
         if let Some((at, then)) = self.sent.front().filter(|(at, _)| *at < tick) {
             let connection = then.connection;
             let at = (TICK * u32::try_from(*at).unwrap_or(u32::MAX)).as_secs_f64();
@@ -44,17 +61,22 @@ impl Replay {
         }
     }
 
-    /// Nothing more was recorded of what the world sent.
-    pub(super) fn has_sent_all(&self) -> bool {
-        self.sent.is_empty()
-    }
-
     pub fn difference(&self) -> Difference {
         self.difference.clone()
     }
 }
 
 impl Outside for Replay {
+    fn is_resumed(&self) -> bool {
+        !self.images.is_empty()
+    }
+
+    fn mount(&mut self, servers: &[Node]) {
+        if self.is_resumed() {
+            disks::restore(&mut self.images, servers);
+        }
+    }
+
     fn until(&mut self, tick: u64) -> Vec<Input> {
         self.miss_before(tick);
         let due = self.inputs.partition_point(|(at, _)| *at <= tick);
