@@ -249,6 +249,8 @@ pub struct Replica {
     pub(crate) high_watermark: Offset,
     /// Nothing has shown since the start that the log has every committed record (`handover.rs`).
     may_lack_records: bool,
+    /// The partition has no leader and this replica is out of sync, so only an unclean election makes it the next leader.
+    is_unclean_candidate: bool,
     role: Role,
 }
 
@@ -278,6 +280,7 @@ impl Replica {
             partition_epoch: PartitionEpoch(-1),
             high_watermark,
             may_lack_records: false,
+            is_unclean_candidate: false,
             role: Role::Waiting,
         }
     }
@@ -349,6 +352,9 @@ impl Replica {
         let is_new_leadership = self.leader_epoch < assignment.leader_epoch;
         self.partition_epoch = assignment.partition_epoch;
         self.leader_epoch = assignment.leader_epoch;
+        // An unclean election is an order to continue from this log, whatever other replicas have.
+        self.may_lack_records &= !(self.is_unclean_candidate && assignment.leader == Some(self.local));
+        self.is_unclean_candidate = assignment.leader.is_none() && !assignment.in_sync.contains(&self.local);
         if self.ask_for_higher_epoch(log, out) {
             return self.step_down(Role::Waiting, out);
         }

@@ -79,6 +79,21 @@ fn a_leader_that_has_committed_or_caught_up_since_its_start_keeps_the_partition(
 }
 
 #[test]
+fn an_unclean_election_is_not_undone_by_a_handover() {
+    let mut leader = restarted(LEADER, Planted::NONE, &[1, 1]);
+    leader.step(Input::Assigned(Assignment {
+        leader: None,
+        leader_epoch: LeaderEpoch(4),
+        partition_epoch: PartitionEpoch(0),
+        replicas: vec![LEADER, FOLLOWER],
+        in_sync: vec![FOLLOWER],
+        in_sync_min: 1,
+    }));
+    leader.assign(LEADER, 5, 1, &[LEADER]);
+    assert!(makes_truncate(&leader.fetched_by(FOLLOWER, 4, 1)));
+}
+
+#[test]
 fn nothing_new_is_committed_during_a_handover_and_it_ends_when_the_successor_is_silent() {
     let mut leader = restarted(LEADER, Planted::NONE, &[1, 1]);
     leader.assign(LEADER, 5, 1, &[LEADER, OTHER]);
