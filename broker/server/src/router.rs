@@ -43,6 +43,7 @@ impl From<Response> for Reply {
 }
 
 /// How a request is answered.
+#[allow(clippy::large_enum_variant, reason = "a box would cost every immediate response an allocation")]
 pub(crate) enum Answer {
     Now(Reply),
     /// Its work has begun; none says that no answer is due after all.

@@ -213,7 +213,7 @@ mod tests {
 
     #[test]
     fn an_image_follows_its_disk_without_the_damage_and_is_restored_as_synced() {
-        let outcome = crate::run(Options::new(1), |world| async move {
+        let outcome = crate::run_strict(Options::new(1), |world| async move {
             let (mut stream, mut image, mut node) = (world.stream("test"), DiskImage::default(), world.node("first"));
             let mut export = node.disk().restore(image.clone());
             let mut rotted = 0;

@@ -380,7 +380,7 @@ mod power {
 
     /// Runs `body` on a disk that has a file of ten bytes in a directory, with its limits.
     fn with_a_file(body: fn(&sim::DiskState, &sim::SimDisk)) {
-        let outcome = sim::run(sim::Options::new(1), move |world| async move {
+        let outcome = sim::run_strict(sim::Options::new(1), move |world| async move {
             let state = world.node("machine").disk().clone();
             let disk = state.look();
             disk.create_directory("log").unwrap();

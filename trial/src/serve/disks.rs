@@ -223,7 +223,7 @@ mod tests {
 
     /// A file with three commits, and where each ends.
     fn three_commits() -> (Bytes, Vec<usize>) {
-        let outcome = sim::run(sim::Options::new(1), |world| async move {
+        let outcome = sim::run_strict(sim::Options::new(1), |world| async move {
             let header = Header::new("title".into(), "source".into(), 7, Vec::new(), false, model::Timestamp(0));
             let servers = [world.node("a"), world.node("b")];
             let (mut exports, mut file) = (restore(&mut Images::new(), &servers), Vec::new());

@@ -254,6 +254,7 @@ pub struct Replica {
     role: Role,
 }
 
+#[allow(clippy::large_enum_variant, reason = "one for each partition, and the leader is on the hot path")]
 enum Role {
     /// Nobody leads, as far as this broker knows.
     Waiting,

@@ -132,6 +132,8 @@ async fn what_voters_know<H: Host>(node: &Node<H>) -> Result<Vec<(BrokerId, Meta
 
 #[cfg(test)]
 mod tests {
+    use protocol::messages::string;
+
     use super::*;
 
     fn update(feature: &str, level: i16, upgrade_type: i8) -> FeatureUpdateKey {

@@ -91,7 +91,7 @@ pub(super) fn rebuild(contents: Contents, scenario: &Scenario, cluster: Cluster)
     open_outside(&mut plans, &cluster.brokers);
     let mut options = sim::Options::new(cluster.seed);
     (options.time_limit, options.epoch, options.keep_trace) = (2 * TIME_MAX, now(), false);
-    let outcome = sim::run(options, move |world| async move {
+    let outcome = sim::run_strict(options, move |world| async move {
         let servers: Vec<_> = plans.iter().map(|plan| world.node(&plan.name)).collect();
         let mut exports = disks::restore(&mut Images::new(), &servers);
         let mut stage = Stage::new(world.clone());
