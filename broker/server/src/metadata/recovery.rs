@@ -55,12 +55,20 @@ pub(crate) enum OpenError {
          elected. List them again and use `broker quorum remove`, or `broker quorum recover` if most of them are gone for good"
     )]
     VotersDropped(String),
+    #[error(
+        "the metadata log is in {found}, but this node looks for it in {expected}: has the order of log.dirs changed? Restore the order, \
+         or set metadata.log.dir to {found}"
+    )]
+    MetadataElsewhere { expected: String, found: String },
 }
 
 impl OpenError {
     /// The disk works, and the node does not start because that could lose data.
     pub(crate) fn is_refusal(&self) -> bool {
-        matches!(self, OpenError::MetadataMissing { .. } | OpenError::VotersDropped(_))
+        matches!(
+            self,
+            OpenError::MetadataMissing { .. } | OpenError::MetadataElsewhere { .. } | OpenError::VotersDropped(_)
+        )
     }
 
     fn is_damage(&self) -> bool {
@@ -103,6 +111,13 @@ pub(super) async fn find<H: Host>(config: &Config, host: &H, room: &Arc<Room<H::
     let mut checkpoint = Checkpoint::read(disk, config);
     let known_voters = checkpoint.recorded_voters.clone().unwrap_or_else(|| configured.clone());
     let has_other_voters = known_voters.ids().any(|id| id != config.node_id);
+    // Before the log is created: beside the real one, it would stop the node after log.dirs is corrected.
+    if !has_log(disk, config.metadata_directory()) && !host.planted().has(Bug::StartsWithoutMetadata) {
+        check_log_is_not_elsewhere(config, disk)?;
+        if !has_other_voters {
+            check_no_partitions(config, disk)?;
+        }
+    }
     let stored = match open_stored(config, host, room, has_other_voters).await {
         Err(error) if error.is_damage() && !has_other_voters => return Err(OpenError::OnlyCopyDamaged(error.into())),
         Err(error) if error.is_damage() && !host.planted().has(Bug::DamagedMetadataStopsNode) => {
@@ -172,6 +187,21 @@ pub(super) async fn give_up_log<D: Disk>(
         state_file::write(disk.clone(), state_file::path(directory), state).await.map_err(failed)?;
     }
     set_aside::move_in(disk, directory, &[log::NAME], reason).await.map_err(failed)
+}
+
+fn has_log<D: Disk>(disk: &D, directory: &str) -> bool {
+    let listed = disk.list(&format!("{directory}/{}", log::NAME));
+    !listed.is_err_and(|error| error.kind() == std::io::ErrorKind::NotFound)
+}
+
+/// Two directories of `log.dirs` must never both have a metadata log.
+fn check_log_is_not_elsewhere<D: Disk>(config: &Config, disk: &D) -> Result<(), OpenError> {
+    let (expected, directories) = (config.metadata_directory(), &config.log_directories);
+    let found = directories.iter().find(|directory| disk.list(&format!("{directory}/{}", log::NAME)).is_ok());
+    match found.filter(|_| directories.iter().any(|directory| directory == expected)) {
+        Some(found) => Err(OpenError::MetadataElsewhere { expected: expected.into(), found: found.clone() }),
+        None => Ok(()),
+    }
 }
 
 /// The only voter would start a new cluster on an empty metadata log, in which none of its partitions exists.
