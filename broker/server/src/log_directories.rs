@@ -108,11 +108,15 @@ impl LogDirectories {
     }
 
     /// Where another replica goes: where the controller says; else to the one with the fewest.
+    ///
+    /// A replica whose directory is missing goes to one that was empty at this start. If that is only an unmounted disk, a copy on
+    /// another disk would be a second one once it is mounted, and stop the node.
     pub(crate) fn room_for(&self, told: Option<DirectoryId>) -> Option<usize> {
         let state = self.state.read();
         let online = || (0..self.all.len()).filter(|&one| state.failures[one].is_none());
         let as_told = told.and_then(|told| online().find(|&one| self.all[one].id == Some(told)));
-        as_told.or_else(|| online().min_by_key(|&one| state.held[one]))
+        let is_replacement = |one: usize| told.is_some() && self.all[one].is_new;
+        as_told.or_else(|| online().min_by_key(|&one| (!is_replacement(one), state.held[one])))
     }
 
     /// Is a replica lost that is in none of the directories that can be used, and of which metadata says this? `is_old` if it may have
