@@ -20,6 +20,7 @@ mod names;
 mod operation;
 mod read;
 mod recorder;
+mod rollback;
 mod table;
 mod write;
 

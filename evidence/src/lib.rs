@@ -4,6 +4,7 @@
 
 mod claims;
 pub mod history;
+mod operator;
 mod order;
 mod trace;
 
@@ -12,5 +13,6 @@ pub use history::{
     Action, History, HistoryError, Key, Membership, MicroOperation, Offsets, Operation, Outcome, Process, Recorder,
     Table, Value,
 };
+pub use operator::{FoundLog, OperatorStep};
 pub use order::Order;
 pub use trace::{Entry, Harm, NodeName, StoredBatch, StoredSegment, What};

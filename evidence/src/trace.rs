@@ -8,7 +8,7 @@ use std::sync::Arc;
 use model::{Event, LeaderEpoch, Offset, ProducerId, Time, Timestamp, TopicId};
 use serde::{Deserialize, Serialize};
 
-use crate::Order;
+use crate::{OperatorStep, Order};
 
 /// A node of the world, by the name that scenarios use: `broker 1`, `client 3`. Every entry has one, so a copy costs nothing.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -111,6 +111,8 @@ pub enum What {
     OrderDone {
         id: u32,
     },
+    /// An operator did something to machines or disks.
+    Operator(OperatorStep),
     /// A note of the run itself: a phase begins, the workload is done.
     Note {
         text: String,

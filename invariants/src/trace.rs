@@ -15,6 +15,7 @@ mod converges_after_healing;
 mod coordinators_know_their_log;
 mod coordinators_tell_what_is_committed;
 mod damage_stays_with_its_log;
+mod deletion_needs_an_order;
 mod deposed_controller_steps_down;
 mod disks_hold_what_logs_say;
 mod elected_leader_is_complete;
@@ -41,6 +42,7 @@ mod quorum_commits_by_majority;
 mod readers_get_past_what_is_gone;
 mod recovery_keeps_synced;
 mod replicas_agree;
+mod restores_reuse_nothing;
 mod retention_acts_in_time;
 mod retention_takes_what_it_may;
 mod shadow;
@@ -66,13 +68,18 @@ pub(crate) use whereabouts::whereabouts;
 pub(crate) use world::{NodeId, World};
 
 /// One promise over the trace.
-pub(crate) trait Promise: Send {
+pub(crate) trait Promise: Send + CloneBoxed {
     /// The promise, a sentence.
     fn name(&self) -> &'static str;
 
     /// Which of the facts that come by the thousand it must see. It sees every other entry anyway.
     fn frequent(&self) -> &'static [Frequent] {
         &[]
+    }
+
+    /// Whether restoring a backup also takes this invariant back to its state at the time of the backup.
+    fn is_rolled_back_by_restore(&self) -> bool {
+        true
     }
 
     /// Takes the next entry; `before` is the world without it.
@@ -95,6 +102,17 @@ pub(crate) trait Promise: Send {
     /// What was not kept and the claims allow.
     fn allowed(&self) -> Option<String> {
         None
+    }
+}
+
+/// `Clone` for invariants behind a `dyn`: a backup of the cluster copies them too.
+pub(crate) trait CloneBoxed {
+    fn clone_boxed(&self) -> Box<dyn Promise>;
+}
+
+impl<P: Promise + Clone + 'static> CloneBoxed for P {
+    fn clone_boxed(&self) -> Box<dyn Promise> {
+        Box::new(self.clone())
     }
 }
 
@@ -140,6 +158,8 @@ pub(crate) fn promises(expectations: &Expectations) -> Vec<Box<dyn Promise>> {
         Box::new(leaders_count_what_followers_have::LeadersCountWhatFollowersHave::new(expectations.flush_on_commit)),
         Box::<throttles_spare_those_in_sync::ThrottlesSpareThoseInSync>::default(),
         Box::<truncation_spares_committed::TruncationSparesCommitted>::default(),
+        Box::<deletion_needs_an_order::DeletionNeedsAnOrder>::default(),
+        Box::<restores_reuse_nothing::RestoresReuseNothing>::default(),
         Box::<offsets_keep_their_order::OffsetsKeepTheirOrder>::default(),
         Box::<nothing_comes_from_nowhere::NothingComesFromNowhere>::default(),
         Box::<recovery_keeps_synced::RecoveryKeepsSynced>::default(),

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use evidence::{Claims, Entry, History, HistoryError, Key, Table, What};
+use evidence::{Claims, Entry, History, HistoryError, Key, OperatorStep, Table, What};
 use model::{Event, Offset, PartitionId, TopicId};
 
 use crate::both_sides;
@@ -39,6 +39,10 @@ pub struct Watch {
     /// Names under which there was more than one topic, or of which one is gone.
     remade: BTreeSet<String>,
     power_losses: u32,
+    /// Nodes that currently run outside the cluster: their events are ignored.
+    outsiders: BTreeSet<NodeId>,
+    /// The watch of a cluster that crashed at the moment of the last backup. A restore continues from it.
+    backup: Option<Box<Watch>>,
 }
 
 /// A promise, and how it was first broken.
@@ -93,6 +97,8 @@ impl Watch {
             topics: BTreeMap::new(),
             remade: BTreeSet::new(),
             power_losses: 0,
+            outsiders: BTreeSet::new(),
+            backup: None,
             expectations,
         }
     }
@@ -123,6 +129,21 @@ impl Watch {
     /// promise tells of its first only.
     pub fn observe(&mut self, entry: &Entry) -> Option<Violation> {
         let node = self.world.node(&entry.node);
+        // Clients and faults are not rolled back. What was ordered after the backup is, so it counts as not done.
+        if let Some(backup) = &mut self.backup
+            && self.world.broker(node).is_none()
+            && !matches!(entry.what, What::Operator(_) | What::OrderDone { .. })
+        {
+            backup.observe(entry);
+        }
+        match &entry.what {
+            What::Witnessed(_) if self.outsiders.contains(&node) => return None,
+            What::Operator(OperatorStep::LeftCluster) => _ = self.outsiders.insert(node),
+            What::Operator(OperatorStep::ReturnedToCluster) => _ = self.outsiders.remove(&node),
+            What::Operator(OperatorStep::BackupTaken) => self.take_backup(entry),
+            What::Operator(OperatorStep::BackupRestored) => self.restore_backup(),
+            _ => {}
+        }
         let kind = Frequent::of(&entry.what);
         // Every promise sees every entry that it judges by, whichever breaks first.
         let mut first = None;
@@ -148,6 +169,30 @@ impl Watch {
         self.calm.observe(entry, node);
         self.world.apply(entry, node);
         first
+    }
+
+    fn take_backup(&mut self, entry: &Entry) {
+        let promises = self.promises.iter().map(|watched| watched.promise.clone_boxed()).collect();
+        let mut backup = Watch::of(promises, self.expectations.clone());
+        backup.world = self.world.clone();
+        backup.convergence.promise = self.convergence.promise.clone();
+        for server in self.world.servers() {
+            let node = self.world.name(server).clone();
+            backup.observe(&Entry { index: entry.index, time: entry.time, node, what: What::NodeCrashed });
+        }
+        self.backup = Some(Box::new(backup));
+    }
+
+    /// Violations from before the restore remain.
+    fn restore_backup(&mut self) {
+        let Some(backup) = self.backup.take() else { return };
+        for (watched, saved) in self.promises.iter_mut().zip(backup.promises) {
+            if watched.promise.is_rolled_back_by_restore() {
+                watched.promise = saved.promise;
+            }
+        }
+        self.convergence.promise = backup.convergence.promise;
+        self.world = backup.world;
     }
 
     /// What the core of a quiet phase has not found yet, a sentence each; but for what is excused by a proven reason.

@@ -10,7 +10,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use evidence::{
-    Action, Claims, Harm, History, Key, Membership, MicroOperation, NodeName, Offsets, Recorder, Table, Value, What,
+    Action, Claims, FoundLog, Harm, History, Key, Membership, MicroOperation, NodeName, Offsets, OperatorStep,
+    Recorder, Table, Value, What,
 };
 use invariants::{Expectations, Outcome, Verdict, Watch, check};
 use model::{
@@ -72,6 +73,16 @@ const PAIRS: &[Pair] = &[
         "a truncation spares what is committed",
         || Tale::replicated().truncates(2, 4, 0),
         || Tale::replicated().truncates(2, 4, 2),
+    ),
+    (
+        "acknowledged records are never deleted without an order",
+        || inspected(inspected(Tale::replicated().acks(1, 1, 0, -1), &[1, 2]), &[]),
+        || inspected(inspected(Tale::replicated().acks(1, 1, 0, -1), &[1, 2]), &[2]),
+    ),
+    (
+        "a restored cluster reuses no leader epoch or producer id",
+        || restored().leads(1, 2, 4),
+        || restored().leads(1, 3, 4),
     ),
     ("offsets keep their order", || Tale::replicated().syncs(2, 6), || Tale::replicated().syncs(2, 4)),
     (
@@ -228,6 +239,20 @@ fn damaged_by_one() -> Tale {
 
 fn committed_by_one() -> Tale {
     Tale::begin().state(1, 0, 1, 1, &[1]).leads(1, 1, 0).appends(1, 1, 0, 10).commits(1, 1, 2).state(2, 1, 2, 2, &[2])
+}
+
+/// An operator finds the first batch on the disks of these brokers.
+fn inspected(tale: Tale, holders: &[i32]) -> Tale {
+    let ranges = Some(vec![(Offset(0), Offset(2), LeaderEpoch(1))]);
+    let found = |n| FoundLog { node: NodeName(format!("broker-{n}").into()), partition: P, ranges: ranges.clone() };
+    tale.what(9, What::Operator(OperatorStep::DisksInspected { logs: holders.iter().map(found).collect() }))
+}
+
+/// Broker 2 has led epoch 2 and committed more, between a backup and its restore.
+fn restored() -> Tale {
+    let saved = Tale::replicated().what(9, What::Operator(OperatorStep::BackupTaken));
+    let later = saved.leads(2, 2, 4).appends(2, 2, 4, 12).commits(2, 2, 6);
+    later.what(9, What::Operator(OperatorStep::BackupRestored))
 }
 
 /// The leader of a quorum of three commits what these have on their disks.

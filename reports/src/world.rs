@@ -77,6 +77,7 @@ impl World {
             What::Witnessed(event) => self.witness(node, event, telling),
             What::DiskHurt { .. }
             | What::DiskMended
+            | What::Operator(_)
             | What::FaultBegan { .. }
             | What::FaultEnded { .. }
             | What::Client { .. }

@@ -43,6 +43,8 @@ pub enum ChangeKind {
     UnregisterBroker(u32),
     /// The metadata is brought to this level.
     UpdateFeatures(u16),
+    /// This change is requested, and the cluster must refuse it.
+    Refused(Box<ChangeKind>),
 }
 
 /// More partitions for a topic.
@@ -129,6 +131,9 @@ struct ChangeFile {
     /// The metadata is brought to this level: up when every node knows it, or down without loss.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     update_features: Option<u16>,
+    /// The cluster must refuse the change.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    refused: bool,
 }
 
 impl TryFrom<ChangeFile> for Change {
@@ -161,6 +166,7 @@ impl TryFrom<ChangeFile> for Change {
         if kinds.next().is_some() {
             return Err(WordError::new("two things change at once", help).pack());
         }
+        let kind = if file.refused { ChangeKind::Refused(Box::new(kind)) } else { kind };
         Ok(Change { at: file.at, kind })
     }
 }
@@ -184,6 +190,7 @@ impl From<Change> for ChangeFile {
             remove_voter: None,
             unregister_broker: None,
             update_features: None,
+            refused: false,
         };
         match change.kind {
             ChangeKind::DeleteTopic(topic) => file.delete_topic = Some(topic),
@@ -201,6 +208,9 @@ impl From<Change> for ChangeFile {
             ChangeKind::RemoveVoter(node) => file.remove_voter = Some(node),
             ChangeKind::UnregisterBroker(broker) => file.unregister_broker = Some(broker),
             ChangeKind::UpdateFeatures(level) => file.update_features = Some(level),
+            ChangeKind::Refused(kind) => {
+                return ChangeFile { refused: true, ..Change { at: change.at, kind: *kind }.into() };
+            }
         }
         file
     }
@@ -224,7 +234,8 @@ impl Change {
             ChangeKind::AddVoter(_)
             | ChangeKind::RemoveVoter(_)
             | ChangeKind::UnregisterBroker(_)
-            | ChangeKind::UpdateFeatures(_) => None,
+            | ChangeKind::UpdateFeatures(_)
+            | ChangeKind::Refused(_) => None,
         }
     }
 
@@ -251,6 +262,9 @@ impl Change {
 impl std::fmt::Display for Change {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match &self.kind {
+            ChangeKind::Refused(kind) => {
+                write!(f, "{} (must be refused)", Change { at: self.at, kind: (**kind).clone() })
+            }
             ChangeKind::DeleteTopic(topic) => write!(f, "topic {topic} is deleted"),
             ChangeKind::RemakeTopic(topic) => write!(f, "topic {topic} is deleted and made again"),
             ChangeKind::Reassign(reassign) => {

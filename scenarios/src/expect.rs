@@ -173,6 +173,14 @@ reaches! {
     NodeGaveUp = "node gave up",
     /// The atlas undid harm: it had come to the last good copy.
     HarmUndone = "harm undone",
+    /// The operator put an earlier state of a node's disk back.
+    DiskPutBack = "disk put back",
+    /// The operator restored all nodes from a backup.
+    BackupRestored = "backup restored",
+    /// The operator completed a procedure, or corrected a mistake.
+    ProcedureDone = "procedure done",
+    /// A node or the cluster refused what the scenario expects it to refuse.
+    OperatorRefused = "operator refused",
     /// An acknowledged record is on no replica.
     AckedRecordLost = "acked record lost",
 }
@@ -268,6 +276,8 @@ pub const PROMISES: &[&str] = &[
     "the high watermark waits for every in-sync replica",
     "acks are honest",
     "a truncation spares what is committed",
+    "acknowledged records are never deleted without an order",
+    "a restored cluster reuses no leader epoch or producer id",
     "recovery keeps all that was synced",
     "indexes equal a scan",
     "disks hold what logs say",

@@ -36,9 +36,9 @@ pub use course::{Advice, Choice, Counted, Lesson, LineChange, Number, course};
 pub use error::ScenarioError;
 pub use expect::{Claims, Expect, Goal, Isolation, PROMISES, Reach};
 pub use fault::{
-    Atlas, Bandwidth, Clients, Clock, ClockFault, Connections, Cut, DeadDisk, Direction, DiskError, DiskFault, Fault,
-    FaultKind, Flap, Lies, Lossy, Moment, NetworkFault, NodeFault, Operation, Reconfigure, Requests, Sectors, Slow,
-    SlowDisk, Swizzle, When, Wiped,
+    Atlas, Backup, Bandwidth, Clients, Clock, ClockFault, Connections, Cut, DeadDisk, Direction, DiskError, DiskFault,
+    Fault, FaultKind, Flap, Lies, Lossy, LostVoters, Misconfigure, Moment, NetworkFault, NodeFault, OldDisk, Operation,
+    OperatorFault, Reconfigure, Requests, Roll, Sectors, Slow, SlowDisk, Swizzle, Taken, Unmounted, When, Wiped,
 };
 pub use group::{Commits, Group, GroupProtocol};
 pub use pipeline::Pipeline;

@@ -1,5 +1,6 @@
 //! A scenario: plain data, a file's whole content.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use schemars::JsonSchema;
@@ -9,11 +10,11 @@ use crate::change::Change;
 use crate::client::{Consumer, Producer};
 use crate::cluster::{Cluster, Topic};
 use crate::expect::{Claims, Expect};
-use crate::fault::Fault;
+use crate::fault::{Fault, FaultKind, OperatorFault};
 use crate::group::Group;
 use crate::pipeline::Pipeline;
 use crate::quiet::Quiet;
-use crate::words::{Range, WordError};
+use crate::words::{Range, Selector, WordError};
 
 /// The world, who works in it, what goes wrong, and what must come of it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -142,6 +143,21 @@ impl Scenario {
         let place = self.phases.iter().position(|phase| phase.name == name)?;
         let from = self.phases[..place].iter().map(|phase| phase.lasts.to).sum();
         Some(Range { from, to: from + self.phases[place].lasts.to })
+    }
+
+    /// The procedures and mistakes of the operator.
+    pub fn operator_faults(&self) -> impl Iterator<Item = &OperatorFault> {
+        self.faults.iter().filter_map(|fault| match &fault.kind {
+            FaultKind::Operator(fault) => Some(fault),
+            FaultKind::Node(_) | FaultKind::Network(_) | FaultKind::Disk(_) | FaultKind::Clock(_) => None,
+        })
+    }
+
+    /// The brokers that do not run until a `grow` fault starts them.
+    pub fn late_brokers(&self) -> BTreeSet<u32> {
+        let growths = self.operator_faults().filter(|fault| matches!(fault, OperatorFault::Grow(_)));
+        let named = growths.flat_map(|fault| fault.of().parts());
+        named.filter_map(|part| if let Selector::Broker(broker) = part { Some(*broker) } else { None }).collect()
     }
 
     /// The topic of this name.

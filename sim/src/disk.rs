@@ -21,6 +21,7 @@
 //! A broker must survive the first four without losing what it called synced, and treat as lost what a failed sync left in
 //! doubt. What was destroyed no single disk can give back: a cluster must survive that where enough copies are left elsewhere.
 
+mod backup;
 mod content;
 mod damage;
 mod export;
@@ -45,6 +46,7 @@ use host::Space;
 use crate::digest::{Kind, fingerprint};
 use crate::life::Life;
 use crate::seam::DiskSeam;
+pub use backup::DirectoryCopy;
 use content::Content;
 use damage::Lying;
 pub use export::{DiskChange, DiskExport, DiskImage};

@@ -34,7 +34,9 @@ mod world;
 pub use clock::{Clock, Sleep};
 pub use confined::Confined;
 pub use digest::{Digest, NodeIndex, Recording};
-pub use disk::{DiskChange, DiskExport, DiskImage, DiskState, Operation, Scope, SimDisk, SimFile, SyncDelay};
+pub use disk::{
+    DirectoryCopy, DiskChange, DiskExport, DiskImage, DiskState, Operation, Scope, SimDisk, SimFile, SyncDelay,
+};
 pub use life::Life;
 pub use network::{
     Fault, GIVEN_UP_AFTER, Knock, LinkSettings, Links, Network, SimConnection, SimListener, SimReader, SimWriter,

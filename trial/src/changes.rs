@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use client::{Admin, ClientError, Election, LevelUpdate, NewTopic, Resource, TopicPartition};
-use evidence::{Order, What};
+use evidence::{OperatorStep, Order, What};
 use host::Host;
 use model::{BrokerId, Endpoint, MetadataVersion, Time};
 use parking_lot::Mutex;
@@ -26,6 +26,8 @@ type Answer = Arc<Mutex<Option<String>>>;
 #[derive(Clone, Default)]
 pub(crate) struct Changes {
     open: Arc<Mutex<BTreeMap<String, Answer>>>,
+    /// Changes that had to be refused, and were made.
+    accepted: Arc<Mutex<Vec<String>>>,
     /// How many partitions topics were given.
     pub(crate) grown: Arc<Mutex<BTreeMap<String, i32>>>,
 }
@@ -69,7 +71,13 @@ impl Changes {
                     let admin = Admin::new(host.clone(), client_config(bootstrap, host.name()));
                     let making =
                         Making { host: &host, admin: &admin, orders: &orders, listeners: &listeners, answer: &answer };
-                    making.make(&change, topic.as_ref(), made).await;
+                    match &change.kind {
+                        ChangeKind::Refused(kind) if making.is_refused(kind).await => {
+                            host.note(What::Operator(OperatorStep::Refused));
+                        }
+                        ChangeKind::Refused(_) => own.accepted.lock().push(format!("the cluster accepted: {change}")),
+                        _ => making.make(&change, topic.as_ref(), made).await,
+                    }
                     if let ChangeKind::AddPartitions(more) = &change.kind {
                         let count = i32::try_from(more.to).unwrap_or(i32::MAX);
                         // A topic that has more by then keeps them.
@@ -85,7 +93,7 @@ impl Changes {
         changes
     }
 
-    /// Waits until all are done; answers which were not, in time.
+    /// Waits until all are done; returns which were not in time, and which were not refused as they had to be.
     pub(crate) async fn wait(&self, world: &World, wait_max: Duration) -> Vec<String> {
         let deadline = world.now() + wait_max;
         while world.now() < deadline && !self.open.lock().is_empty() {
@@ -96,7 +104,7 @@ impl Changes {
             let answer = answer.as_ref().map_or(String::new(), |answer| format!(" (the last answer was: {answer})"));
             format!("not done {} s after the healing: {change}{answer}", wait_max.as_secs())
         };
-        self.open.lock().iter().map(late).collect()
+        self.open.lock().iter().map(late).chain(self.accepted.lock().iter().cloned()).collect()
     }
 }
 
@@ -122,6 +130,7 @@ impl Making<'_> {
     async fn make(&self, change: &Change, topic: Option<&Topic>, made: Option<Order>) {
         let Making { host, admin, orders, listeners, .. } = *self;
         match &change.kind {
+            ChangeKind::Refused(_) => {}
             ChangeKind::DeleteTopic(name) => self.delete(name).await,
             ChangeKind::RemakeTopic(name) => {
                 self.delete(name).await;
@@ -170,11 +179,7 @@ impl Making<'_> {
             }
             ChangeKind::UpdateFeatures(level) => {
                 let level = MetadataVersion(*level);
-                let brought = self.until_done(async || {
-                    let is_lower = level < admin.describe_features().await?.finalized;
-                    let update = if is_lower { LevelUpdate::Downgrade } else { LevelUpdate::Upgrade };
-                    admin.update_level(level, update, false).await
-                });
+                let brought = self.until_done(|| update_level(admin, level));
                 orders.carry(Order::Level { level }, brought).await;
             }
             ChangeKind::DeleteRecords(name) => {
@@ -182,6 +187,31 @@ impl Making<'_> {
                     errands::delete_records(host, admin, &orders.recorder, &TopicPartition::new(name, index)).await;
                 }
             }
+        }
+    }
+
+    /// Requests a change until the cluster makes it, or refuses it for good.
+    async fn is_refused(&self, kind: &ChangeKind) -> bool {
+        let Making { admin, listeners, .. } = *self;
+        let id = |node: &u32| BrokerId(i32::try_from(*node).unwrap_or(i32::MAX));
+        loop {
+            let result = match kind {
+                ChangeKind::AlterTopic(alter) => {
+                    let settings = alter.settings.iter().map(|(name, value)| (name.clone(), Some(value.clone())));
+                    admin.alter_settings(&Resource::Topic(alter.topic.clone()), &settings.collect()).await
+                }
+                ChangeKind::AddVoter(node) => admin.add_voter(id(node), &listeners[&id(node)]).await,
+                ChangeKind::RemoveVoter(node) => admin.remove_voter(id(node)).await,
+                ChangeKind::UnregisterBroker(broker) => admin.unregister_broker(id(broker)).await,
+                ChangeKind::UpdateFeatures(level) => update_level(admin, MetadataVersion(*level)).await,
+                other => panic!("{other:?} cannot be expected to be refused: a scenario that was read has none"),
+            };
+            match result {
+                Ok(()) => return false,
+                Err(error @ ClientError::Refused { .. }) if !error.is_retriable() => return true,
+                Err(error) => *self.answer.lock() = Some(error.to_string()),
+            }
+            self.host.sleep(PAUSE).await;
         }
     }
 
@@ -281,6 +311,12 @@ impl Making<'_> {
             self.host.sleep(PAUSE).await;
         }
     }
+}
+
+async fn update_level(admin: &Admin<SimHost>, level: MetadataVersion) -> Result<(), ClientError> {
+    let is_lower = level < admin.describe_features().await?.finalized;
+    let update = if is_lower { LevelUpdate::Downgrade } else { LevelUpdate::Upgrade };
+    admin.update_level(level, update, false).await
 }
 
 /// Asks for everything that there is to see, once. What is not to be had now is nobody's concern: the cluster is to bear the question.

@@ -56,7 +56,7 @@ pub(crate) fn plans(cluster: &Cluster) -> Vec<Plan> {
             FlushPolicy::Commit => server::FlushPolicy::Commit,
             FlushPolicy::Os => server::FlushPolicy::Os,
         };
-        config.log_directories = log_directories(cluster.log_dirs);
+        config.log_directories = (1..=cluster.log_dirs).map(log_directory).collect();
         config.groups = groups(brokers);
         config.transactions = transactions(brokers);
         // The disks of a trial are in memory.
@@ -106,8 +106,13 @@ fn unless_automatic(number: i64) -> Option<i16> {
 }
 
 /// `data`, `data2`, `data3`, …
-fn log_directories(count: u32) -> Vec<String> {
-    (1..=count).map(|number| if number == 1 { "data".into() } else { format!("data{number}") }).collect()
+pub(crate) fn log_directory(number: u32) -> String {
+    if number == 1 { "data".into() } else { format!("data{number}") }
+}
+
+/// Where a node listens after a change of address. A second change takes it back.
+pub(crate) fn other_address(endpoint: &Endpoint) -> Endpoint {
+    Endpoint { port: if endpoint.port == PORT { PORT + 1 } else { PORT }, ..endpoint.clone() }
 }
 
 /// What holds for a topic that says nothing itself, of what the trial asks about.

@@ -8,6 +8,7 @@
 //!     selection.rs whom a selector means                  reach.rs   what a run must have seen to prove anything
 //!     records.rs   what became of the records              lesson.rs  what a lesson's runs must show
 //!     quiet.rs     after the faults: who is left broken, and what the rest must come to
+//!     operator/    procedures and mistakes of an operator
 //!     serve/       the same cluster for real clients, whose traffic is recorded
 //!     assert.rs    scenarios in `cargo test`              shrink.rs  a failing scenario made small
 //! ```
@@ -21,6 +22,7 @@ mod cluster;
 mod faults;
 mod happened;
 mod lesson;
+mod operator;
 mod orders;
 mod phases;
 mod quiet;

@@ -179,12 +179,15 @@ fn choose(
     for selector in &scenario.quiet.leave {
         left.extend(draw(selector, stream));
     }
+    left.retain(|&member| !stage.is_held(member));
     let is_eligible_needed = stream.chance(0.75);
     let voters: BTreeSet<usize> =
         (0..roles.len()).filter(|&member| is_voter(roles[member], scenario.cluster.controllers)).collect();
     // Where voters change, who of them must be there in the end is not known: all are kept.
     let changes = |change: &Change| matches!(change.kind, ChangeKind::AddVoter(_) | ChangeKind::RemoveVoter(_));
-    let do_change = scenario.cluster.voters.is_some() || scenario.changes.iter().any(changes);
+    let do_change = scenario.cluster.voters.is_some()
+        || scenario.changes.iter().any(changes)
+        || scenario.operator_faults().next().is_some();
     let least = if do_change { voters.len() } else { voters.len() / 2 + 1 };
     give_back(&mut left, &voters, least, stream);
     for topic in &scenario.topics {
@@ -253,7 +256,8 @@ pub(crate) async fn demand(
     scene: impl Fn() -> Scene,
 ) -> Option<String> {
     let world = &stage.world;
-    let is_core = |member: &usize| !stage.roles()[*member].is_client() && !left.contains(member);
+    let is_core =
+        |member: &usize| !stage.roles()[*member].is_client() && !left.contains(member) && !stage.is_held(*member);
     let core: Vec<usize> = (0..stage.roles().len()).filter(is_core).collect();
     let names = core.iter().map(|&member| NodeName(stage.node(member).name().into()));
     world.note(What::QuietBegan { core: names.collect() });

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use evidence::history::{Detail, Kind, Row};
-use evidence::{Entry, Harm, NodeName, Outcome, Process, Table, What};
+use evidence::{Entry, Harm, NodeName, OperatorStep, Outcome, Process, Table, What};
 use model::{Event, LogStartReason};
 use scenarios::Reach;
 
@@ -81,6 +81,10 @@ impl Reached {
                 Harm::MovedAway => Reach::LogMovedAway,
                 Harm::Wiped => Reach::DiskWiped,
             }),
+            What::Operator(OperatorStep::DiskPutBack { .. }) => self.note(Reach::DiskPutBack),
+            What::Operator(OperatorStep::BackupRestored) => self.note(Reach::BackupRestored),
+            What::Operator(OperatorStep::Done) => self.note(Reach::ProcedureDone),
+            What::Operator(OperatorStep::Refused) => self.note(Reach::OperatorRefused),
             What::DiskMended => self.note(Reach::HarmUndone),
             _ => {}
         }

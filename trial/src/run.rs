@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use client::TopicInfo;
-use evidence::{Acks, Action, Claims, Entry, History, Order, Outcome, Recorder, Table, What};
+use evidence::{Acks, Action, Claims, Entry, History, OperatorStep, Order, Outcome, Recorder, Table, What};
 use invariants::{Expectations, Verdict, Violation, Watch};
 use model::{Bug, Planted, TopicId};
 use parking_lot::Mutex;
@@ -26,6 +26,7 @@ use crate::changes::Changes;
 use crate::clients::{self, Processes, Readers, Starting};
 use crate::cluster::{self, bootstrap, configuration, plans};
 use crate::faults::Faults;
+use crate::operator::{self, Operator};
 use crate::orders::{self, Orders};
 use crate::phases::Windows;
 use crate::quiet::{self, Left, Sufferings};
@@ -114,15 +115,23 @@ struct Watching {
     may_give_up: bool,
     /// Servers that gave up though they had no reason.
     gave_up: Vec<String>,
+    /// When the last backup was taken; and of each backup that was restored, when it was taken and when restored.
+    backup: model::Time,
+    restores: Vec<(model::Time, model::Time)>,
 }
 
 impl Watching {
     fn observe(&mut self, entry: &Entry) -> ControlFlow<()> {
         let changes = self.scene.observe(entry);
         self.reached.observe(entry, &changes);
+        match entry.what {
+            What::Operator(OperatorStep::BackupTaken) => self.backup = entry.time,
+            What::Operator(OperatorStep::BackupRestored) => self.restores.push((self.backup, entry.time)),
+            _ => {}
+        }
         // Nothing excuses a panic.
         if let What::NodeStopped { error: Some(error) } = &entry.what
-            && (!self.may_give_up || error.starts_with(sim::PANICKED))
+            && (!(self.may_give_up || self.scene.may_refuse(&entry.node)) || error.starts_with(sim::PANICKED))
         {
             let stopped = format!("{} stopped by itself: {error}", entry.node);
             // One that is started again and again stops each time.
@@ -182,11 +191,14 @@ fn run_with(scenario: &Scenario, seed: u64, options: &Options, gate: Option<Gate
         to_the_end: options.to_the_end,
         may_give_up: scenario.faults.iter().any(may_give_up),
         gave_up: Vec::new(),
+        backup: model::Time::ZERO,
+        restores: Vec::new(),
     }));
     let conduct = Arc::new(Mutex::new(Conduct::default()));
     let mut world_options = sim::Options::new(seed);
     world_options.time_limit = FORMING_MAX
         + scenario.length()
+        + operator::FINISHING_MAX
         + LAST_RECORD_MAX
         + 2 * within(scenario)
         + 2 * READING_MAX
@@ -219,7 +231,7 @@ fn run_with(scenario: &Scenario, seed: u64, options: &Options, gate: Option<Gate
             *failure.outcome
         }
     };
-    let Some(Watching { promises, reached, violation, gave_up, .. }) =
+    let Some(Watching { promises, reached, violation, gave_up, restores, .. }) =
         Arc::into_inner(watching).map(Confined::into_inner)
     else {
         panic!("a world that is over still watches");
@@ -228,6 +240,7 @@ fn run_with(scenario: &Scenario, seed: u64, options: &Options, gate: Option<Gate
     let judged = Judged { promises, reached, violation };
     let wall = began.elapsed();
     let mut history = recorder.into_history();
+    restores.into_iter().for_each(|(backup, restored)| history.forget_rolled_back(backup, restored));
     if is_served {
         history.forget_topics_of_others();
     }
@@ -420,7 +433,7 @@ async fn conduct_run(
     world: &World,
     scenario: &Scenario,
     recorder: Recorder,
-    watching: &Confined<Watching>,
+    watching: &Arc<Confined<Watching>>,
     conduct: &Mutex<Conduct>,
     mut gate: Option<Gate>,
 ) {
@@ -428,8 +441,18 @@ async fn conduct_run(
     let outside = gate.as_ref().map(|gate| cluster::open_outside(&mut plans, &gate.brokers));
     gate.iter_mut().for_each(|gate| serve::mount(world, &plans, gate));
     let mut stage = Stage::new(world.clone());
-    plans.iter().for_each(|plan| stage.start_server(plan));
-    let bootstrap = bootstrap(&plans);
+    operator::prepare(&mut plans, scenario);
+    let late = scenario.late_brokers();
+    for plan in &plans {
+        if late.contains(&plan.id.0.unsigned_abs()) {
+            let member = stage.add_server(plan);
+            stage.hold(member);
+        } else {
+            stage.start_server(plan);
+        }
+    }
+    let mut bootstrap = bootstrap(&plans);
+    bootstrap.extend(operator::later_addresses(&bootstrap, scenario));
 
     let (servers, topics) = (bootstrap.clone(), scenario.topics.clone());
     let made =
@@ -457,6 +480,10 @@ async fn conduct_run(
         given.done(given.give(orders::made(topic, scenario)));
     }
     let changes = Changes::start(world, scenario, zero, &bootstrap, &given);
+    // Weak: the run takes the watch apart when the world has ended.
+    let watched = Arc::downgrade(watching);
+    let current_scene = move || watched.upgrade().map_or_else(Scene::default, |watching| watching.lock().scene.clone());
+    let operator = Operator::new(current_scene, &given, &bootstrap);
     let grown = changes.grown.clone();
     let compacting = scenario.changes.iter().filter(|change| change.compacts_topic());
     let compacted = compacting.filter_map(|change| Some(change.topic()?.to_owned())).collect();
@@ -471,7 +498,7 @@ async fn conduct_run(
     let length = scenario.length();
     let windows = Windows::new(scenario, zero, world);
     conduct.lock().workload = Some((zero, zero + length));
-    let mut faults = Faults::new(&scenario.faults, &windows, &stage, recorder.clone());
+    let mut faults = Faults::new(&scenario.faults, &windows, &stage, recorder.clone(), operator.clone());
     let ends = watch::Sender::new(Ends::None);
     let mut starting = Starting { stage: &mut stage, scenario, ground: &ground, windows: &windows };
     starting.producers();
@@ -530,6 +557,11 @@ async fn conduct_run(
         watching.lock().reached.note(Reach::ConsumerSlept);
     }
     world.note(What::Note { text: "the workload is over, and the world is healed".into() });
+    let is_operator_done = operator.finish(world).await;
+    conduct.lock().missed.extend(operator.problems());
+    if !is_operator_done {
+        return;
+    }
 
     // Who was started again just now has opened nothing yet.
     let scene = watching.lock().scene.clone();
@@ -557,6 +589,9 @@ async fn conduct_run(
     world.sleep(if has_groups { REST_OF_GROUPS } else { AFTERMATH }).await;
     let missed = close(world, &ground, &stage, &ends, conduct).await;
     conduct.lock().missed.extend(missed);
+    if scenario.operator_faults().next().is_some() {
+        operator.inspect(&stage);
+    }
     let topics = watching.lock().promises.topics_by_name();
     stock::take(&stage, |name| topics.get(name).copied());
 }

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use evidence::{Entry, What};
-use model::{BrokerId, Event, LeaderEpoch, PartitionEpoch, PartitionId, Time, TopicId};
+use evidence::{Entry, NodeName, OperatorStep, What};
+use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionEpoch, PartitionId, Time, TopicId};
 use scenarios::PartitionName;
 use server::{GROUPS_TOPIC, TRANSACTIONS_TOPIC, partition_of_group};
 
@@ -26,6 +26,17 @@ pub(crate) struct Scene {
     opened: Arc<BTreeMap<String, BTreeSet<PartitionId>>>,
     /// Logs that a node found damaged since it started, by node.
     damaged: Arc<BTreeMap<String, BTreeSet<PartitionId>>>,
+    /// Nodes that have hosted a replica or led the quorum since they started.
+    served: Arc<BTreeSet<NodeName>>,
+    /// Nodes that run outside the cluster: what they report about it is ignored.
+    outsiders: Arc<BTreeSet<NodeName>>,
+    /// The operator has made a mistake, and has not corrected it yet.
+    has_mistake: bool,
+    /// Where the metadata log ends that was last appended to by a leader, and up to where each node has synced its own.
+    metadata_end: Offset,
+    metadata_synced: Arc<BTreeMap<NodeName, Offset>>,
+    /// The scene at the last backup.
+    backup: Option<Arc<Scene>>,
 }
 
 /// One partition, as the newest metadata that anybody applied says.
@@ -34,6 +45,8 @@ pub(crate) struct Seen {
     version: (LeaderEpoch, PartitionEpoch),
     pub(crate) leader: Option<BrokerId>,
     pub(crate) in_sync: BTreeSet<BrokerId>,
+    /// When each broker last left the in-sync set.
+    left_at: BTreeMap<BrokerId, Time>,
     /// When its leader's epoch began, as far as anybody heard; none while it is the first.
     elected_at: Option<Time>,
     /// In which state it came to who holds it.
@@ -69,6 +82,10 @@ impl Scene {
     pub(crate) fn observe(&mut self, entry: &Entry) -> Vec<Change> {
         let event = match &entry.what {
             What::Witnessed(event) => event,
+            What::Operator(step) => {
+                self.operated(step, &entry.node);
+                return Vec::new();
+            }
             What::NodeStopped { error } => {
                 Arc::make_mut(&mut self.opened).remove(&*entry.node.0);
                 if error.is_some() {
@@ -81,6 +98,7 @@ impl Scene {
                 return Vec::new();
             }
             What::NodeStarted => {
+                Arc::make_mut(&mut self.served).remove(&entry.node);
                 Arc::make_mut(&mut self.opened).remove(&*entry.node.0);
                 Arc::make_mut(&mut self.gave_up).remove(&*entry.node.0);
                 Arc::make_mut(&mut self.lost_directory).remove(&*entry.node.0);
@@ -89,7 +107,23 @@ impl Scene {
             }
             _ => return Vec::new(),
         };
+        if matches!(event, Event::ReplicaPlaced { .. } | Event::QuorumLeader { .. }) {
+            Arc::make_mut(&mut self.served).insert(entry.node.clone());
+        }
+        if self.outsiders.contains(&entry.node) {
+            return Vec::new();
+        }
         match event {
+            Event::Appended { partition: PartitionId::METADATA, end, .. } => {
+                if self.controller() == number_of(&entry.node.0) {
+                    self.metadata_end = *end;
+                }
+                Vec::new()
+            }
+            Event::Synced { partition: PartitionId::METADATA, end } => {
+                Arc::make_mut(&mut self.metadata_synced).insert(entry.node.clone(), *end);
+                Vec::new()
+            }
             Event::Recovered { partition, .. } => {
                 Arc::make_mut(&mut self.opened).entry(entry.node.0.to_string()).or_default().insert(*partition);
                 Vec::new()
@@ -144,6 +178,51 @@ impl Scene {
             }
             _ => Vec::new(),
         }
+    }
+
+    fn operated(&mut self, step: &OperatorStep, node: &NodeName) {
+        match step {
+            OperatorStep::MistakeMade => self.has_mistake = true,
+            OperatorStep::MistakeCorrected => self.has_mistake = false,
+            OperatorStep::LeftCluster => _ = Arc::make_mut(&mut self.outsiders).insert(node.clone()),
+            OperatorStep::ReturnedToCluster => _ = Arc::make_mut(&mut self.outsiders).remove(node),
+            OperatorStep::BackupTaken => self.backup = Some(Arc::new(self.clone())),
+            OperatorStep::BackupRestored => {
+                if let Some(backup) = self.backup.take() {
+                    *self = Scene { opened: Arc::default(), ..Arc::unwrap_or_clone(backup) };
+                }
+            }
+            OperatorStep::DiskSaved
+            | OperatorStep::DiskPutBack { .. }
+            | OperatorStep::Refused
+            | OperatorStep::Done
+            | OperatorStep::DisksInspected { .. } => {}
+        }
+    }
+
+    /// May this node stop with an error now, because of the operator?
+    pub(crate) fn may_refuse(&self, node: &NodeName) -> bool {
+        self.has_mistake || self.outsiders.contains(node)
+    }
+
+    /// Has the last process of this node hosted a replica, or led the quorum?
+    pub(crate) fn has_served(&self, node: &str) -> bool {
+        self.served.contains(&NodeName(node.into()))
+    }
+
+    /// Has this node synced everything that the controller has written?
+    pub(crate) fn has_all_metadata(&self, node: &str) -> bool {
+        self.metadata_synced.get(&NodeName(node.into())) == Some(&self.metadata_end)
+    }
+
+    /// A partition with a leader whose in-sync set this broker left before `time`, and has not rejoined.
+    pub(crate) fn out_of_sync_since(&self, broker: BrokerId, time: Time) -> Option<PartitionName> {
+        let is_missing = |seen: &Seen| {
+            let is_expected =
+                seen.leader.is_some() && seen.replicas.contains(&broker) && !seen.adding.contains(&broker);
+            is_expected && !seen.in_sync.contains(&broker) && seen.left_at.get(&broker).is_some_and(|at| *at <= time)
+        };
+        self.partitions().find(|(_, seen)| is_missing(seen)).map(|(name, _)| name)
     }
 
     fn controller_is(&mut self, epoch: LeaderEpoch, node: Option<BrokerId>) -> Vec<Change> {
@@ -260,6 +339,7 @@ impl Seen {
             self.elected_at = Some(now);
         }
         self.version = version;
+        self.left_at.extend(self.in_sync.difference(&in_sync).map(|broker| (*broker, now)));
         let before = (std::mem::replace(&mut self.leader, leader), std::mem::replace(&mut self.in_sync, in_sync));
         if is_first {
             return Vec::new();
@@ -276,8 +356,6 @@ impl Seen {
 
 #[cfg(test)]
 mod tests {
-    use evidence::NodeName;
-
     use super::*;
 
     fn entry(node: &str, event: Event) -> Entry {

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use evidence::{Action, Recorder};
@@ -20,7 +21,8 @@ use crate::selection::Role;
 /// What a disk holds that is not full.
 const DISK_CAPACITY: u64 = 1 << 40;
 
-/// All nodes of a run: brokers, controllers, clients, in this order.
+/// All nodes of a run: brokers, controllers, clients, in this order. A clone acts on the same nodes, but must not change links.
+#[derive(Clone)]
 pub(crate) struct Stage {
     pub(crate) world: World,
     members: Vec<Member>,
@@ -29,11 +31,12 @@ pub(crate) struct Stage {
     overlays: Vec<(u32, Overlay)>,
     next_overlay: u32,
     /// Logs that lay on a disk which was replaced while their owner was in sync.
-    begun_anew: Mutex<BTreeSet<(usize, PartitionName)>>,
+    begun_anew: Arc<Mutex<BTreeSet<(usize, PartitionName)>>>,
     /// The voter that comes back without its vote, if one does.
     forgetful: Option<usize>,
 }
 
+#[derive(Clone)]
 struct Member {
     node: Node,
     /// Asks the process to end in order; brokers and controllers listen.
@@ -44,6 +47,8 @@ struct Member {
     config: Option<Arc<Mutex<Config>>>,
     /// The fault atlas looks after its disk.
     is_spared: bool,
+    /// The operator keeps it down: nothing else starts it.
+    is_held: Arc<AtomicBool>,
 }
 
 /// A change to some links.
@@ -103,23 +108,28 @@ impl Stage {
             roles: Vec::new(),
             overlays: Vec::new(),
             next_overlay: 0,
-            begun_anew: Mutex::default(),
+            begun_anew: Arc::default(),
             forgetful: None,
         }
     }
 
     /// Starts a broker or a controller.
     pub(crate) fn start_server(&mut self, plan: &Plan) {
+        let member = self.add_server(plan);
+        self.revive(member);
+    }
+
+    /// Adds a broker or a controller that is not started yet.
+    pub(crate) fn add_server(&mut self, plan: &Plan) -> usize {
         let node = self.world.node(&plan.name);
         let role = if plan.config.is_broker { Role::Broker(plan.id) } else { Role::Controller(plan.id) };
         let stop = watch::Sender::new(false);
         let config = Arc::new(Mutex::new(plan.config.clone()));
-        let (starting, stopping) = (config.clone(), stop.clone());
-        node.start(move |host| serve(starting.lock().clone(), host, stopping.subscribe()));
         self.admit(role, node, stop, ClientLife::default());
         if let Some(member) = self.members.last_mut() {
             member.config = Some(config);
         }
+        self.members.len() - 1
     }
 
     /// Starts a client that runs `program` from the beginning each time its node starts.
@@ -134,7 +144,7 @@ impl Stage {
     }
 
     fn admit(&mut self, role: Role, node: Node, stop: watch::Sender<bool>, life: ClientLife) {
-        self.members.push(Member { node, stop, life, config: None, is_spared: true });
+        self.members.push(Member { node, stop, life, config: None, is_spared: true, is_held: Arc::default() });
         self.roles.push(role);
     }
 
@@ -202,6 +212,27 @@ impl Stage {
         }
     }
 
+    /// Brokers and controllers.
+    pub(crate) fn servers(&self) -> impl Iterator<Item = usize> + Send + use<'_> {
+        (0..self.roles.len()).filter(|&member| !self.roles[member].is_client())
+    }
+
+    /// The configuration that a server will start with.
+    ///
+    /// # Panics
+    /// If the member is a client.
+    pub(crate) fn config(&self, member: usize) -> Config {
+        let Member { node, config, .. } = &self.members[member];
+        config.as_ref().map_or_else(|| panic!("{} is no server", node.name()), |config| config.lock().clone())
+    }
+
+    /// Changes the configuration that a server will start with.
+    pub(crate) fn edit(&self, member: usize, change: impl FnOnce(&mut Config)) {
+        if let Some(config) = &self.members[member].config {
+            change(&mut config.lock());
+        }
+    }
+
     /// Sets keys of the configuration that it will start with.
     pub(crate) fn configure(&self, member: usize, with: &BTreeMap<String, ConfigValue>) {
         if let Some(config) = &self.members[member].config {
@@ -265,13 +296,30 @@ impl Stage {
         }
     }
 
-    /// Starts what is down.
+    /// Starts what is down, unless the operator holds it.
     pub(crate) fn revive(&self, member: usize) {
-        let Member { node, stop, .. } = &self.members[member];
-        if !node.is_running() {
-            stop.send_replace(false);
-            node.restart();
+        let Member { node, stop, config, .. } = &self.members[member];
+        if node.is_running() || self.is_held(member) {
+            return;
         }
+        stop.send_replace(false);
+        // The last program on a server may have been an offline command.
+        let Some(config) = config.clone() else { return node.restart() };
+        let stopping = stop.clone();
+        node.start(move |host| serve(config.lock().clone(), host, stopping.subscribe()));
+    }
+
+    /// From now on [`Stage::revive`] leaves this member down.
+    pub(crate) fn hold(&self, member: usize) {
+        self.members[member].is_held.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn release(&self, member: usize) {
+        self.members[member].is_held.store(false, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_held(&self, member: usize) -> bool {
+        self.members[member].is_held.load(Ordering::Relaxed)
     }
 
     /// The history learns that a client dies. This comes first: a paused one is dropped at once, and forgets who it was.

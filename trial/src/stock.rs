@@ -9,7 +9,7 @@ use storage::stocktaking::{Stock, take_stock};
 use crate::stage::Stage;
 
 /// How the name of a directory ends that is to go.
-const DOOMED: &str = "-delete";
+pub(crate) const DOOMED: &str = "-delete";
 
 /// Tells of each log, one after the other. `known` is the topic that has a name by now: what is left of one that had it before is nobody's.
 pub(crate) fn take(stage: &Stage, known: impl Fn(&str) -> Option<TopicId>) {
@@ -39,7 +39,7 @@ pub(crate) fn take(stage: &Stage, known: impl Fn(&str) -> Option<TopicId>) {
 }
 
 /// The topic that a directory says it belongs to; that of the metadata log says nothing.
-fn owner(disk: &impl Disk, directory: &str) -> Option<TopicId> {
+pub(crate) fn owner(disk: &impl Disk, directory: &str) -> Option<TopicId> {
     let bytes = read_file(disk, &format!("{directory}/partition.metadata")).ok()??;
     let text = String::from_utf8(bytes).ok()?;
     let id = text.lines().find_map(|line| line.strip_prefix("topic_id: "))?;

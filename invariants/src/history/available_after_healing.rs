@@ -73,6 +73,7 @@ impl Calm {
             }
             What::DiskHurt { .. }
             | What::DiskMended
+            | What::Operator(_)
             | What::Client { .. }
             | What::QuietBegan { .. }
             | What::QuietEnded

@@ -11,7 +11,7 @@ use model::{Event, Offset, PartitionId, ProducerId};
 
 use super::{NodeId, Promise, World};
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct ATransactionHasOneDecision {
     /// By producer and epoch, of the last transaction.
     decided: BTreeMap<(ProducerId, i16), Decided>,

@@ -12,6 +12,7 @@ use model::{Event, Offset, PartitionId};
 
 use super::{Frequent, NodeId, Promise, World};
 
+#[derive(Clone)]
 pub(super) struct AcksAreHonest {
     flush_on_commit: bool,
     judged: u64,

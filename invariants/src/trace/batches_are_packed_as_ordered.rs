@@ -20,6 +20,7 @@ const CODECS: [&str; 5] = ["uncompressed", "gzip", "snappy", "lz4", "zstd"];
 const SLACK: Duration = Duration::from_secs(1);
 
 /// A topic was told.
+#[derive(Clone)]
 struct Told {
     topic: String,
     /// Whoever has applied the metadata up to here has heard of it.
@@ -28,7 +29,7 @@ struct Told {
     heard: Option<Time>,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct BatchesArePackedAsOrdered {
     /// How far each node has applied the metadata.
     applied: BTreeMap<NodeId, Offset>,

@@ -19,7 +19,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// After a fault, time for connections that died unnoticed.
 const RECOVERY: Duration = Duration::from_secs(5);
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct CommitsGoOn {
     /// Faults that go on.
     faults: u32,

@@ -10,7 +10,7 @@ use model::{Event, Offset};
 
 use super::{Frequent, NodeId, Promise, World};
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct CommittedPrefixNeverChanges {
     judged: u64,
 }

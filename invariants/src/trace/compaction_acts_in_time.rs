@@ -23,7 +23,7 @@ const FILES_MIN: usize = 4;
 /// And of so many bytes: where a setting makes files of single records, the recovery point stays behind more of them.
 const FILE_BYTES_MIN: u64 = 512;
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct CompactionActsInTime {
     compacted: BTreeSet<(PartitionId, NodeId)>,
     judged: u64,

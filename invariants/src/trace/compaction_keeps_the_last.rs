@@ -19,7 +19,7 @@ use super::{NodeId, Promise, World};
 
 pub(crate) const NAME: &str = "compaction keeps the last value of each key";
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct CompactionKeepsTheLast {
     logs: BTreeMap<PartitionId, Keys>,
     /// What stands in the file that a node is writing.
@@ -28,6 +28,7 @@ pub(super) struct CompactionKeepsTheLast {
 }
 
 /// A batch that was compacted.
+#[derive(Clone)]
 struct Kept {
     base: Offset,
     end: Offset,
@@ -35,7 +36,7 @@ struct Kept {
 }
 
 /// The keys of one partition's records.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Keys {
     /// By offset, then epoch.
     records: Vec<Record>,
@@ -47,6 +48,7 @@ struct Keys {
 }
 
 /// A record, as the leader of `epoch` told of it.
+#[derive(Clone)]
 struct Record {
     offset: Offset,
     epoch: LeaderEpoch,
@@ -55,6 +57,7 @@ struct Record {
     is_gone: bool,
 }
 
+#[derive(Clone)]
 struct Compaction {
     from: Offset,
     to: Offset,

@@ -25,7 +25,7 @@ pub(crate) const NAME: &str = "the cluster converges after healing";
 /// By then everybody has noticed that a node is gone: more than three times the longest session that a tale gives its brokers.
 const NOTICED: Duration = Duration::from_secs(30);
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct ConvergesAfterHealing {
     partitions: BTreeMap<PartitionId, State>,
     /// Topics that were deleted: whoever reads the metadata from its beginning meets them again.
@@ -46,7 +46,7 @@ pub(crate) struct ConvergesAfterHealing {
 }
 
 /// A partition by the newest metadata that anybody applied.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct State {
     version: (LeaderEpoch, PartitionEpoch),
     leader: Option<BrokerId>,
@@ -57,6 +57,7 @@ struct State {
     adding: BTreeSet<BrokerId>,
 }
 
+#[derive(Clone)]
 struct Quiet {
     core: BTreeSet<NodeId>,
     /// Partitions of which a record was acknowledged since it began.

@@ -8,7 +8,7 @@ use model::Event;
 
 use super::{NodeId, Promise, World};
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct CoordinatorsKnowTheirLog {
     judged: u64,
 }

@@ -10,7 +10,7 @@ use model::{Event, PartitionId, TopicId};
 
 use super::{NodeId, Promise, World};
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct DamageStaysWithItsLog {
     /// What each node found damaged since it started.
     damaged: BTreeMap<NodeId, PartitionId>,

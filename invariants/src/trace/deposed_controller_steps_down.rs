@@ -15,7 +15,7 @@ use super::{Frequent, NodeId, Promise, World};
 /// It gives up after one and a half; the rest is for clocks that run slowly and machines that are busy.
 const PATIENCE: u32 = 4;
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct DeposedControllerStepsDown {
     fetch_timeout: Duration,
     leaders: BTreeMap<NodeId, Leader>,
@@ -26,6 +26,7 @@ pub(super) struct DeposedControllerStepsDown {
     judged: u64,
 }
 
+#[derive(Clone)]
 struct Leader {
     epoch: LeaderEpoch,
     /// When it must have noticed; none while it is nobody's predecessor, or cannot notice.

@@ -19,7 +19,7 @@ use super::shadow::{Batch, Shadow};
 use super::world::Replica;
 use super::{NodeId, Promise, World};
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct DisksHoldWhatLogsSay {
     /// Logs that their nodes gave up, and have not opened since.
     given_up: BTreeSet<(PartitionId, NodeId)>,
@@ -33,6 +33,7 @@ pub(super) struct DisksHoldWhatLogsSay {
 }
 
 /// What the files of one replica hold.
+#[derive(Clone)]
 struct Stored {
     node: NodeId,
     start: Offset,

@@ -9,6 +9,7 @@ use model::{Event, LeaderEpoch, Offset, PartitionId};
 
 use super::{NodeId, Promise, World};
 
+#[derive(Clone)]
 pub(super) struct ElectedLeaderIsComplete {
     unclean_election: bool,
     judged: u64,

@@ -15,7 +15,7 @@ use model::{BrokerId, Event, LeaderEpoch, PartitionEpoch, PartitionId};
 
 use super::{NodeId, Promise, World};
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct EpochsNeverFall {
     /// On each node's disk.
     votes: BTreeMap<NodeId, (LeaderEpoch, BrokerId)>,
@@ -111,7 +111,11 @@ impl Promise for EpochsNeverFall {
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
         let event = match &entry.what {
             What::Witnessed(event) => event,
-            What::DiskHurt { harm: Harm::Wiped, .. } => {
+            // The quorum's state lies beside the metadata log, and goes with its directory.
+            What::DiskHurt { harm, file, .. }
+                if *harm == Harm::Wiped
+                    || *harm == Harm::MovedAway && before.partition_of(file) == Some(PartitionId::METADATA) =>
+            {
                 self.votes.remove(&node);
                 self.kept.remove(&node);
                 return Ok(());

@@ -16,6 +16,7 @@ use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionId};
 use super::world::InSyncState;
 use super::{Frequent, NodeId, Promise, World};
 
+#[derive(Clone)]
 pub(super) struct HighWatermarkWaitsForInSync {
     unclean_election: bool,
     judged: u64,

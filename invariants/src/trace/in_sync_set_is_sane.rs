@@ -21,7 +21,7 @@ use super::{NodeId, Promise, World};
 
 type Members = Vec<(BrokerId, Option<BrokerEpoch>)>;
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct InSyncSetIsSane {
     /// What leaders asked for, by the state that it was to change.
     proposals: BTreeMap<(PartitionId, PartitionEpoch), Vec<Members>>,
@@ -32,7 +32,7 @@ pub(super) struct InSyncSetIsSane {
     judged: u64,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Image {
     /// Each broker's registration, and whether it is fenced.
     brokers: BTreeMap<BrokerId, (BrokerEpoch, bool)>,

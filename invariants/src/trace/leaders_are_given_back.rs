@@ -19,7 +19,7 @@ use super::{NodeId, Promise, World};
 const SLACK: Duration = Duration::from_secs(2);
 
 /// Who is to lead a partition, who does, and since when that is so.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Led {
     version: (LeaderEpoch, PartitionEpoch),
     placed: PartitionEpoch,
@@ -31,7 +31,7 @@ struct Led {
     last: Option<Time>,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct LeadersAreGivenBack {
     partitions: BTreeMap<PartitionId, Led>,
     judged: u64,

@@ -13,6 +13,7 @@ use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionId};
 
 use super::{Frequent, NodeId, Promise, World};
 
+#[derive(Clone)]
 pub(super) struct LeadersCountWhatFollowersHave {
     flush_on_commit: bool,
     /// The epochs that each broker ever followed.

@@ -8,7 +8,7 @@ use model::{Event, MetadataVersion, Time};
 
 use super::{NodeId, Promise, World};
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct LevelsAreAsOrdered {
     /// Each version that a node applied, in order.
     applied: Vec<(Time, MetadataVersion)>,

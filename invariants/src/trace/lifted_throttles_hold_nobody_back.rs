@@ -13,7 +13,7 @@ use super::{NodeId, Promise, World};
 /// Brokers that were cut off need a moment to hear what they missed.
 const SOON: Duration = Duration::from_secs(3);
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct LiftedThrottlesHoldNobodyBack {
     healed: Option<Time>,
     judged: u64,

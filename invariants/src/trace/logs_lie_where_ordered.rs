@@ -21,7 +21,7 @@ use super::{NodeId, Promise, World};
 /// Time to remove files.
 const SLACK: Duration = Duration::from_secs(5);
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct LogsLieWhereOrdered {
     /// When nodes gave up their replicas.
     given_up: BTreeMap<(PartitionId, NodeId), Time>,

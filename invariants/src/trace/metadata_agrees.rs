@@ -13,7 +13,7 @@ use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionEpoch, PartitionId};
 
 use super::{NodeId, Promise, World};
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct MetadataAgrees {
     images: BTreeMap<Offset, (u64, NodeId)>,
     states: BTreeMap<(PartitionId, PartitionEpoch), State>,

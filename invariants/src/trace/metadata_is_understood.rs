@@ -11,14 +11,14 @@ use model::{BrokerId, Event, MetadataVersion, MetadataVersions};
 
 use super::{NodeId, Promise, World};
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct MetadataIsUnderstood {
     by_node: BTreeMap<NodeId, Known>,
     judged: u64,
 }
 
 /// What a node has applied.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Known {
     level: MetadataVersion,
     brokers: BTreeMap<BrokerId, MetadataVersions>,

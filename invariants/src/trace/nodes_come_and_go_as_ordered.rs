@@ -16,7 +16,7 @@ use super::{NodeId, Promise, World};
 /// By then a controller has heard of its successor.
 const DEPOSED: Duration = Duration::from_secs(5);
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct NodesComeAndGoAsOrdered {
     /// When a log last said of a node that it votes, or that it does not.
     voted: BTreeMap<(BrokerId, bool), Time>,

@@ -16,7 +16,7 @@ use model::{Event, PartitionId};
 
 use super::{Frequent, NodeId, Promise, World};
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct NothingComesFromNowhere {
     sent: BTreeMap<PartitionId, IndexSet<u32, FixedState>>,
     judged: u64,

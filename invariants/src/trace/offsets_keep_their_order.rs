@@ -12,7 +12,7 @@ use model::{Event, Offset, PartitionId};
 
 use super::{Frequent, NodeId, Promise, World};
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct OffsetsKeepTheirOrder {
     starts: BTreeMap<(PartitionId, NodeId), Offset>,
     judged: u64,
@@ -61,7 +61,7 @@ impl Promise for OffsetsKeepTheirOrder {
                 self.starts.insert((partition, node), to);
                 Ok(())
             }
-            Event::ReplicaRemoved { partition } => {
+            Event::ReplicaRemoved { partition } | Event::ReplicaSetAside { partition } => {
                 self.starts.remove(&(partition, node));
                 Ok(())
             }

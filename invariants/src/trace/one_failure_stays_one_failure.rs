@@ -18,7 +18,7 @@ const OFFSETS_TOPIC: &str = "__consumer_offsets";
 /// Kafka's default.
 const FACTOR: usize = 3;
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct OneFailureStaysOneFailure {
     faults: usize,
     /// Nodes that have crashed and not started again, and since when.

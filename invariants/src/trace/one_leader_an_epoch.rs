@@ -11,7 +11,7 @@ use model::{BrokerId, Event, LeaderEpoch, PartitionId};
 
 use super::{NodeId, Promise, World};
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct OneLeaderAnEpoch {
     leaders: BTreeMap<(PartitionId, LeaderEpoch), BrokerId>,
     judged: u64,

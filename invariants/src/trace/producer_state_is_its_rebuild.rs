@@ -15,12 +15,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use evidence::{Entry, Harm, What};
+use evidence::{Entry, Harm, OperatorStep, What};
 use model::{Event, Marker, Offset, PartitionId, Producer, ProducerId, ProducerStamp, Producers, Timestamp};
 
 use super::{Frequent, NodeId, Promise, World};
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct ProducerStateIsItsRebuild {
     flush_on_commit: bool,
     logs: BTreeMap<(PartitionId, NodeId), Log>,
@@ -28,6 +28,8 @@ pub(super) struct ProducerStateIsItsRebuild {
     acknowledged: BTreeMap<(PartitionId, ProducerId, i16), i32>,
     /// By what each leader asks itself: the sequence that it waits for, and the last that was acknowledged by then.
     questions: BTreeMap<(PartitionId, NodeId, u64), (i32, i32)>,
+    /// The logs on each node's disk when the operator last saved it.
+    saved: BTreeMap<(PartitionId, NodeId), Log>,
     judged: u64,
 }
 
@@ -55,7 +57,7 @@ impl Written {
     }
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Log {
     /// The batches of producers and the markers of their transactions, and where each begins and ends.
     batches: Vec<(Written, Offset, Offset)>,
@@ -191,6 +193,16 @@ impl Promise for ProducerStateIsItsRebuild {
             What::Witnessed(event) => event,
             What::DiskHurt { harm: Harm::Wiped, .. } => {
                 self.logs.retain(|(_, owner), _| *owner != node);
+                return Ok(());
+            }
+            What::Operator(OperatorStep::DiskSaved) => {
+                let own = self.logs.iter().filter(|((_, owner), _)| *owner == node);
+                self.saved.extend(own.map(|(id, log)| (*id, log.clone())));
+                return Ok(());
+            }
+            What::Operator(OperatorStep::DiskPutBack { directories }) => {
+                let partitions = directories.iter().filter_map(|path| before.partition_of(&format!("{path}/")));
+                self.logs.extend(partitions.filter_map(|partition| self.saved.remove_entry(&(partition, node))));
                 return Ok(());
             }
             _ => return Ok(()),

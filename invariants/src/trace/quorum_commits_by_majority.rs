@@ -9,7 +9,7 @@ use model::{Event, LeaderEpoch, Offset, PartitionId};
 
 use super::{Frequent, NodeId, Promise, World};
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct QuorumCommitsByMajority {
     judged: u64,
 }

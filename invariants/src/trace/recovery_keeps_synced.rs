@@ -12,7 +12,7 @@ use model::{Event, Offset};
 
 use super::{Frequent, NodeId, Promise, World};
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct RecoveryKeepsSynced {
     /// Nodes whose disks the world has ever hurt.
     hurt: BTreeSet<NodeId>,

@@ -16,7 +16,7 @@ use model::{Event, LeaderEpoch, Offset, PartitionId};
 use super::shadow::{Batch, NEAR_END};
 use super::{Frequent, NodeId, Promise, World};
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct ReplicasAgree {
     /// Every batch that was ever written, and who had it first: of each leader by offset.
     written: BTreeMap<(PartitionId, LeaderEpoch), Vec<(Batch, NodeId)>>,

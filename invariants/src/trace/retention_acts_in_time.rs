@@ -21,7 +21,7 @@ const SLACK: Duration = Duration::from_secs(1);
 /// Clocks may be so wrong, and have been.
 const SKEW: Duration = Duration::from_secs(20);
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct RetentionActsInTime {
     judged: u64,
 }

@@ -18,7 +18,7 @@ use super::{Frequent, NodeId, Promise, World};
 
 pub(crate) const NAME: &str = "retention takes only what it may";
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct RetentionTakesWhatItMay {
     /// The furthest that clients wanted deleted, as they say themselves.
     meant: BTreeMap<PartitionId, Offset>,
@@ -196,6 +196,10 @@ impl Promise for RetentionTakesWhatItMay {
             What::Witnessed(Event::ReplicaRemoved { partition }) => {
                 self.starts.remove(&(*partition, node));
                 self.given_up.remove(&(*partition, node));
+                Ok(())
+            }
+            What::Witnessed(Event::ReplicaSetAside { partition }) => {
+                self.starts.remove(&(*partition, node));
                 Ok(())
             }
             What::DiskHurt { harm: Harm::Wiped | Harm::MovedAway, .. } => {

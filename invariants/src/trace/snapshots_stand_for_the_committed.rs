@@ -12,7 +12,7 @@ use model::{Event, LeaderEpoch, Offset, PartitionId};
 
 use super::{NodeId, Promise, World};
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct SnapshotsStandForTheCommitted {
     contents: BTreeMap<(Offset, LeaderEpoch), (u32, NodeId)>,
     /// How far the newest snapshot reaches that is safe on each node's disk; none since the world hurt that disk.

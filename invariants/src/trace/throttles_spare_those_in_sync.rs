@@ -9,7 +9,7 @@ use model::{BrokerId, Event, PartitionEpoch, PartitionId};
 
 use super::{NodeId, Promise, World};
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct ThrottlesSpareThoseInSync {
     /// Who is in sync by each state of a partition.
     in_sync: BTreeMap<(PartitionId, PartitionEpoch), Vec<BrokerId>>,

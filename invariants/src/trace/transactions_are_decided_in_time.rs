@@ -14,7 +14,7 @@ use super::{NodeId, Promise, World};
 /// Longer than the longest time-out of a trial's transactions.
 const LIMIT: Duration = Duration::from_secs(20);
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct TransactionsAreDecidedInTime {
     judged: u64,
     /// What became of each producer's transactions: when, and who decided that.

@@ -12,7 +12,7 @@ use model::{Event, Offset, ProducerId};
 
 use super::{NodeId, Promise, World};
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct TransactionsAreWhatTheLogTells {
     judged: u64,
 }

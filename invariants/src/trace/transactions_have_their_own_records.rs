@@ -9,7 +9,7 @@ use model::Event;
 
 use super::{NodeId, Promise, World};
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct TransactionsHaveTheirOwnRecords {
     judged: u64,
 }

@@ -14,7 +14,7 @@ use model::{Event, Offset, PartitionId};
 
 use super::{Frequent, NodeId, Promise, World};
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct TruncationSparesCommitted {
     /// Logs that are given up since they are damaged.
     damaged: BTreeSet<(PartitionId, NodeId)>,

@@ -11,7 +11,7 @@ use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionId};
 
 use super::{NodeId, Promise, World};
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct VotersChangeOneAtATime {
     /// Where the record of each leader's last change ends, and in which epoch it made it.
     last: BTreeMap<NodeId, (LeaderEpoch, Offset)>,

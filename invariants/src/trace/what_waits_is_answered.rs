@@ -23,7 +23,7 @@ const LOOKED: Duration = Duration::from_secs(1);
 /// What was written this long ago has been synced.
 const SYNCED: Duration = Duration::from_secs(2);
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct WhatWaitsIsAnswered {
     /// Nodes that run.
     up: BTreeSet<NodeId>,

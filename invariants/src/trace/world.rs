@@ -44,7 +44,7 @@ impl NodeId {
     }
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct World {
     unclean_election: bool,
     nodes: BTreeMap<NodeName, NodeId>,
@@ -73,6 +73,8 @@ pub(crate) struct World {
     started: BTreeMap<NodeId, Time>,
     /// Logs that their brokers could not hold at some time, for want of a disk, of room or of sound files.
     pub(crate) troubled: BTreeSet<(PartitionId, NodeId)>,
+    /// The replicas on each node's disk when the operator last saved it.
+    saved: BTreeMap<NodeId, BTreeMap<PartitionId, Replica>>,
     pub(crate) orders: Orders,
     pub(crate) kept: Vec<Kept>,
     pub(crate) doomed: Vec<Doomed>,
@@ -81,7 +83,7 @@ pub(crate) struct World {
 }
 
 /// One partition, and each node's copy of it, by the node's number.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Known {
     id: PartitionId,
     partition: Partition,

@@ -66,6 +66,7 @@ pub(super) fn lives(entries: &[Entry], names: &Names, end: Time) -> BTreeMap<usi
             What::Witnessed(_)
             | What::DiskHurt { .. }
             | What::DiskMended
+            | What::Operator(_)
             | What::FaultBegan { .. }
             | What::FaultEnded { .. }
             | What::Client { .. }

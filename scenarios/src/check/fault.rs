@@ -36,7 +36,7 @@ pub(super) fn fault(scenario: &Scenario, place: usize, fault: &Fault) -> Checked
     }
     let has_disk = match &fault.kind {
         FaultKind::Node(fault) => !fault.of().means_clients(),
-        FaultKind::Disk(_) => true,
+        FaultKind::Disk(_) | FaultKind::Operator(_) => true,
         FaultKind::Network(_) | FaultKind::Clock(_) => false,
     };
     if fault.moment == Some(Moment::WritesInFlight) && !has_disk {
@@ -48,6 +48,7 @@ pub(super) fn fault(scenario: &Scenario, place: usize, fault: &Fault) -> Checked
         FaultKind::Network(fault) => network(scenario, here(key), fault),
         FaultKind::Disk(fault) => disk(scenario, here(key), fault),
         FaultKind::Clock(fault) => clock(here(key), fault),
+        FaultKind::Operator(fault) => super::operator::operator(scenario, here(key), fault),
     }
 }
 

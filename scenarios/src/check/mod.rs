@@ -41,6 +41,7 @@ macro_rules! path {
 
 // After the macro, which it uses.
 mod fault;
+mod operator;
 mod pipeline;
 
 fn wrong(path: Vec<Step>, message: impl Into<String>, help: impl Into<String>) -> Checked {
@@ -102,6 +103,7 @@ fn work(scenario: &Scenario) -> Checked {
 fn change(scenario: &Scenario, place: usize, change: &Change) -> Checked {
     let here = |key: &str| path!["changes", place, key];
     let key = match &change.kind {
+        ChangeKind::Refused(kind) => return refused(scenario, place, Change { at: change.at, kind: (**kind).clone() }),
         ChangeKind::DeleteTopic(_) => "delete_topic",
         ChangeKind::RemakeTopic(_) => "remake_topic",
         ChangeKind::AddPartitions(_) => "add_partitions",
@@ -138,7 +140,9 @@ fn change(scenario: &Scenario, place: usize, change: &Change) -> Checked {
     if let ChangeKind::Reassign(reassign) = &change.kind {
         reassign.to.iter().try_for_each(|broker| is_broker(scenario, here(key), *broker))?;
         let distinct: BTreeSet<&u32> = reassign.to.iter().collect();
-        if distinct.len() != reassign.to.len() || distinct.len() != declared.replicas as usize {
+        // A cluster that grows may give its topics more replicas.
+        let most = if scenario.late_brokers().is_empty() { declared.replicas } else { scenario.cluster.brokers };
+        if distinct.len() != reassign.to.len() || !(declared.replicas..=most).contains(&(distinct.len() as u32)) {
             let message = format!("each partition of \"{topic}\" has {} replicas", declared.replicas);
             return wrong(here(key), message, format!("name {} brokers, each once", declared.replicas));
         }
@@ -151,6 +155,22 @@ fn change(scenario: &Scenario, place: usize, change: &Change) -> Checked {
         }
     }
     Ok(())
+}
+
+/// Only a change that is a single request has one response that can be a refusal.
+fn refused(scenario: &Scenario, place: usize, refused: Change) -> Checked {
+    match refused.kind {
+        ChangeKind::AlterTopic(_)
+        | ChangeKind::AddVoter(_)
+        | ChangeKind::RemoveVoter(_)
+        | ChangeKind::UnregisterBroker(_)
+        | ChangeKind::UpdateFeatures(_) => change(scenario, place, &refused),
+        _ => wrong(
+            path!["changes", place, "refused"],
+            "this kind of change cannot be expected to be refused",
+            "use `refused` with alter_topic, add_voter, remove_voter, unregister_broker or update_features",
+        ),
+    }
 }
 
 fn is_broker(scenario: &Scenario, here: Vec<Step>, broker: u32) -> Checked {

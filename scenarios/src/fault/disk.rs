@@ -154,7 +154,7 @@ pub enum Atlas {
 }
 
 impl Atlas {
-    fn is_on(&self) -> bool {
+    pub(super) fn is_on(&self) -> bool {
         *self == Atlas::On
     }
 }

@@ -4,8 +4,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Bandwidth, Clock, ClockFault, Connections, Cut, DeadDisk, DiskError, DiskFault, Fault, FaultKind, Flap, Lies,
-    Lossy, Moment, NetworkFault, NodeFault, Reconfigure, Requests, Sectors, Slow, SlowDisk, Swizzle, When, Wiped,
+    Backup, Bandwidth, Clock, ClockFault, Connections, Cut, DeadDisk, DiskError, DiskFault, Fault, FaultKind, Flap,
+    Lies, Lossy, LostVoters, Misconfigure, Moment, NetworkFault, NodeFault, OldDisk, OperatorFault, Reconfigure,
+    Requests, Roll, Sectors, Slow, SlowDisk, Swizzle, Unmounted, When, Wiped,
 };
 use crate::words::{Range, Selector, WordError};
 
@@ -130,6 +131,30 @@ kinds! {
     misdirected_writes: Lies => Disk(DiskFault::MisdirectedWrites),
     /// The machine goes dark, and comes back with an empty disk.
     wiped_disk: Wiped => Disk(DiskFault::Wiped),
+    /// Nodes are restarted one at a time; the operator waits for `/ready`.
+    roll: Roll => Operator(OperatorFault::Roll),
+    /// These brokers start only now, and become voters if brokers vote.
+    grow: Selector => Operator(OperatorFault::Grow),
+    /// These brokers hand over their partitions and their vote, and are removed for good.
+    retire: Selector => Operator(OperatorFault::Retire),
+    /// Nodes get an empty disk, one at a time; the operator waits until each is in sync and votes again.
+    replace_disk: Selector => Operator(OperatorFault::ReplaceDisk),
+    /// Nodes restart at other addresses.
+    change_address: Selector => Operator(OperatorFault::ChangeAddress),
+    /// All disks are copied, and the cluster is later restored from the copies.
+    restore_backup: Backup => Operator(OperatorFault::RestoreBackup),
+    /// Several voters lose their disks, and the quorum is recovered from a survivor.
+    lose_voters: LostVoters => Operator(OperatorFault::LoseVoters),
+    /// A bit flips in the metadata log of a stopped node, which must fetch the log again.
+    damaged_metadata: Selector => Operator(OperatorFault::DamagedMetadata),
+    /// A node comes back with an earlier snapshot of its disk.
+    old_disk: OldDisk => Operator(OperatorFault::OldDisk),
+    /// A log directory is empty for one start.
+    unmounted: Unmounted => Operator(OperatorFault::Unmounted),
+    /// A second process starts with the id of this node, on another machine.
+    duplicate: Selector => Operator(OperatorFault::Duplicate),
+    /// A node starts once with a configuration that it must refuse.
+    misconfigure: Misconfigure => Operator(OperatorFault::Misconfigure),
 }
 
 impl TryFrom<FaultFile> for Fault {

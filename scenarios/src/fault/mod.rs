@@ -9,6 +9,8 @@
 //! disk.rs     full_disk  disk_quota  no_inodes  disk_error  dead_disk  stalled_disk  slow_disk
 //!             bit_rot  unreadable_sectors  lost_writes  misdirected_writes  wiped_disk
 //! clock.rs    clock
+//! operator.rs roll  grow  retire  replace_disk  change_address  restore_backup  lose_voters
+//!             damaged_metadata  old_disk  unmounted  duplicate  misconfigure
 //! file.rs     how a fault is written, and which key means which kind
 //! ```
 //! A new kind is a variant in its family's file and a line in `file.rs`.
@@ -18,6 +20,7 @@ mod disk;
 mod file;
 mod network;
 mod node;
+mod operator;
 
 use std::fmt;
 
@@ -31,6 +34,7 @@ pub use network::{
     Bandwidth, Clients, Connections, Cut, Direction, Flap, Lossy, NetworkFault, Requests, Slow, Swizzle,
 };
 pub use node::{NodeFault, Reconfigure};
+pub use operator::{Backup, LostVoters, Misconfigure, OldDisk, OperatorFault, Roll, Taken, Unmounted};
 
 use crate::words::{Range, Selector};
 
@@ -78,6 +82,7 @@ pub enum FaultKind {
     Network(NetworkFault),
     Disk(DiskFault),
     Clock(ClockFault),
+    Operator(OperatorFault),
 }
 
 /// Whom a fault names: each with its key inside the fault's own value (none: the value itself).
@@ -91,6 +96,7 @@ impl FaultKind {
             FaultKind::Network(fault) => fault.selectors(),
             FaultKind::Disk(fault) => fault.selectors(),
             FaultKind::Clock(fault) => fault.selectors(),
+            FaultKind::Operator(fault) => fault.selectors(),
         }
     }
 
@@ -108,6 +114,7 @@ impl fmt::Display for FaultKind {
             FaultKind::Network(fault) => fault.fmt(f),
             FaultKind::Disk(fault) => fault.fmt(f),
             FaultKind::Clock(fault) => fault.fmt(f),
+            FaultKind::Operator(fault) => fault.fmt(f),
         }
     }
 }

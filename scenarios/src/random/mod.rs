@@ -20,6 +20,7 @@
 //!     leaving  brokers that are taken out of the list           tuning    settings that most people never touch
 //!   alone     one failure, in the place of all others
 //!   memory    a small memory budget, and more clients than it has space for
+//!   operator  in place of `seldom`, `changes`, `alone` and `memory`: one procedure or mistake of an operator
 //! ```
 //! Whatever is drawn, a cluster that keeps its promises must survive it: disks sync before an answer, and no machine is lost
 //! for good.
@@ -38,6 +39,7 @@ mod leaving;
 mod losing;
 mod memory;
 mod moving;
+mod operator;
 mod ordering;
 mod pace;
 mod packing;
@@ -97,9 +99,11 @@ pub fn scenarios(profile: Profile) -> impl Strategy<Value = Scenario> {
         let rest =
             (faults::faults(profile, &topics), quiet(profile), changes(profile, &cluster, &topics), keeping::keeping());
         let seldom = seldom::seldom(profile, &cluster, &topics);
-        let last = (alone::alone(profile), memory::memory(profile));
-        (clients, rest, seldom, last).prop_map(move |(clients, rest, seldom, (alone, memory))| {
+        let last = (alone::alone(profile), memory::memory(profile), operator::operator(profile));
+        (clients, rest, seldom, last).prop_map(move |(clients, rest, seldom, (alone, memory, operator))| {
             let ((producers, consumers), (faults, quiet, changes, keeping)) = (clients, rest);
+            let keeps_all = operator.as_ref().is_some_and(operator::Operator::rolls_disks_back);
+            let keeping = if keeps_all { keeping::Keeping::default() } else { keeping };
             let mut scenario = Scenario {
                 groups: Vec::new(),
                 pipelines: Vec::new(),
@@ -118,11 +122,15 @@ pub fn scenarios(profile: Profile) -> impl Strategy<Value = Scenario> {
                 quiet,
                 expect: Expect::default(),
             };
-            seldom.add_to(&mut scenario);
-            changes::add_to(&mut scenario, changes);
-            match alone {
-                Some(alone) => alone.add_to(&mut scenario),
-                None => memory.add_to(&mut scenario),
+            if let Some(operator) = operator {
+                operator.add_to(&mut scenario);
+            } else {
+                seldom.add_to(&mut scenario);
+                changes::add_to(&mut scenario, changes);
+                match alone {
+                    Some(alone) => alone.add_to(&mut scenario),
+                    None => memory.add_to(&mut scenario),
+                }
             }
             if profile == Profile::Long {
                 pace::stretch(&mut scenario);
@@ -202,6 +210,7 @@ mod tests {
                 let Scenario { faults, cluster, .. } = random(seed, *profile);
                 // Of one disk of several more can be said.
                 let faults = faults.iter().filter(|_| cluster.log_dirs == 1);
+                let faults = faults.filter(|fault| !matches!(fault.kind, FaultKind::Operator(_)));
                 let kinds: BTreeSet<&str> = faults.map(|fault| fault.kind.key()).collect();
                 kinds.into_iter().for_each(|kind| *with.entry(kind).or_default() += 1);
             }
@@ -233,6 +242,14 @@ mod tests {
         assert!((3.0..3.5).contains(&brokers), "{brokers} brokers");
         assert!((3.7..4.5).contains(&clients), "{clients} clients");
         assert!((250.0..450.0).contains(&rate), "{rate} records a second");
+    }
+
+    #[test]
+    fn every_fault_of_an_operator_is_drawn() {
+        let faults = (0..1_200).flat_map(|seed| random(seed, Profile::Standard).faults);
+        let faults = faults.filter(|fault| matches!(fault.kind, FaultKind::Operator(_)));
+        let kinds: BTreeSet<&str> = faults.map(|fault| fault.kind.key()).collect();
+        assert_eq!(kinds.len(), 12, "{kinds:?}");
     }
 
     fn is_stop_of_all(fault: &Fault) -> bool {
@@ -279,6 +296,7 @@ mod tests {
                 ("nodes are of two releases", count(&|one| one.cluster.config.contains_key("release"))),
                 ("a topic is made again", changes(|kind| matches!(kind, ChangeKind::RemakeTopic(_)))),
                 ("all brokers stop in order", count(&|one| one.faults.iter().any(is_stop_of_all))),
+                ("an operator is at work", count(&|one| one.operator_faults().next().is_some())),
                 ("a quorum is replaced whole", count(&|one| one.cluster.controllers == 6)),
             ]
         };

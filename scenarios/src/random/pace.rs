@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::strategy::BoxedStrategy;
 
-use crate::fault::{Fault, FaultKind, When};
+use crate::fault::{Fault, FaultKind, OperatorFault, When};
 use crate::scenario::Scenario;
 use crate::words::Range;
 
@@ -24,6 +24,11 @@ pub(super) fn stretch(scenario: &mut Scenario) {
     scenario.consumers.iter_mut().filter_map(|consumer| consumer.lasts.as_mut()).for_each(twice);
     scenario.changes.iter_mut().for_each(|change| twice(&mut change.at));
     for fault in &mut scenario.faults {
+        if let FaultKind::Operator(OperatorFault::RestoreBackup(backup)) = &mut fault.kind {
+            // Producers start between the backup and its restore, and after it.
+            twice(&mut backup.after);
+            scenario.producers.iter_mut().filter_map(|producer| producer.starts.as_mut()).for_each(twice);
+        }
         match &mut fault.when {
             When::At(at) => twice(at),
             When::Every { between, .. } => between.iter_mut().for_each(twice),

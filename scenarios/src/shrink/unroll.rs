@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{Happened, items, read, with};
-use crate::fault::When;
+use crate::fault::{FaultKind, When};
 use crate::scenario::Scenario;
 use crate::words::{Range, Selector};
 use toml::{Table, Value};
@@ -32,7 +32,9 @@ fn told(scenario: &Scenario, faults: &[Value], one: &Happened) -> Option<Value> 
     // The moment counts from the begin of the run.
     table.remove("during");
     table.insert("at".into(), Value::String(Range::exactly(one.at).to_string()));
-    let lasts = one.lasts.or(fault.lasts.map(|lasts| lasts.to)).filter(|_| !fault.kind.is_instant());
+    // A procedure takes longer than its `for`, which is only one of its waits.
+    let observed = one.lasts.filter(|_| !matches!(fault.kind, FaultKind::Operator(_)));
+    let lasts = observed.or(fault.lasts.map(|lasts| lasts.to)).filter(|_| !fault.kind.is_instant());
     if let Some(lasts) = lasts {
         table.insert("for".into(), Value::String(Range::exactly(lasts).to_string()));
     }

@@ -90,6 +90,15 @@ pub(super) fn may_lose_a_disk(
     (verdict, begun_anew)
 }
 
+/// The same for the operator, of a whole disk: none while it must wait. If it may, the member's logs count as no copies any more.
+pub(crate) fn may_replace_disk(member: usize, stage: &Stage, scene: &Scene) -> Option<bool> {
+    let (verdict, begun_anew) = may_lose_a_disk(member, |_| true, stage, scene);
+    if verdict == Verdict::MayStart {
+        begun_anew.into_iter().for_each(|partition| stage.begin_anew(member, partition));
+    }
+    (verdict != Verdict::MustWait).then_some(verdict == Verdict::MayStart)
+}
+
 /// Between the start of a process and the opening of a log nobody can tell any more whether that log may be a short one.
 fn is_settled(member: usize, name: &PartitionName, stage: &Stage, scene: &Scene) -> bool {
     !stage.is_running(member) || scene.has_opened(stage.node(member).name(), name)

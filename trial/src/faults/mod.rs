@@ -16,12 +16,15 @@ use std::future::poll_fn;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+pub(crate) use atlas::may_replace_disk;
 pub(crate) use disk::attend;
 use evidence::{Recorder, What};
 use model::Time;
+pub(crate) use node::revive as start_if_allowed;
 use scenarios::{Fault, FaultKind, Moment, Range, Selector, Sleep, When};
 use sim::{DiskState, Stream, Streams, World};
 
+use crate::operator::{Job, Operator};
 use crate::phases::Windows;
 use crate::scene::Scene;
 use crate::selection::{Role, select};
@@ -56,6 +59,7 @@ pub(crate) struct Faults {
     next_deed: u64,
     next_id: u32,
     recorder: Recorder,
+    operator: Operator,
 }
 
 /// A consumer that sleeps.
@@ -158,7 +162,13 @@ impl Aim<'_> {
 
 impl Faults {
     /// The faults of a scenario whose workload takes place in `windows`.
-    pub(crate) fn new(faults: &[Fault], windows: &Windows, stage: &Stage, recorder: Recorder) -> Faults {
+    pub(crate) fn new(
+        faults: &[Fault],
+        windows: &Windows,
+        stage: &Stage,
+        recorder: Recorder,
+        operator: Operator,
+    ) -> Faults {
         let mut driver = Faults {
             faults: Vec::new(),
             sleepers: Vec::new(),
@@ -170,6 +180,7 @@ impl Faults {
             next_deed: 0,
             next_id: 1,
             recorder,
+            operator,
         };
         for (name, window) in windows.phases() {
             driver.plan(window.begin, Deed::Tell(format!("the phase \"{name}\" begins")));
@@ -404,17 +415,28 @@ impl Faults {
         let Armed { fault, stream, ends, .. } = &mut self.faults[index];
         let lasts = fault.lasts.map(|lasts| draw(lasts, stream));
         let kind = fault.kind.clone();
-        let aim = Aim { stage, scene, stream, recorder: &self.recorder, chosen };
+        let mut aim = Aim { stage, scene, stream, recorder: &self.recorder, chosen };
+        let mut job = None;
         let Begun { whom, undo } = match &kind {
             FaultKind::Node(fault) => node::begin(fault, aim),
             FaultKind::Network(fault) => network::begin(fault, aim),
             FaultKind::Disk(fault) => disk::begin(fault, aim),
             FaultKind::Clock(fault) => clock::begin(fault, aim),
+            FaultKind::Operator(fault) if self.operator.is_busy_with(fault) => return,
+            FaultKind::Operator(fault) => {
+                let members = aim.choose(fault.of());
+                let (whom, stream) = (aim.names(&members), aim.own_stream(0));
+                job = Some(Job { id: self.next_id, fault: fault.clone(), members, lasts, stream });
+                Begun { whom, undo: Undo::Nothing }
+            }
         };
         let id = self.next_id;
         self.next_id += 1;
         let whom = if whom.is_empty() { "no node".to_owned() } else { whom.join(", ") };
         stage.world.note(What::FaultBegan { id, text: format!("{kind}: {whom}") });
+        if let Some(job) = job {
+            return self.operator.begin(job, stage);
+        }
         let end = match lasts {
             _ if kind.is_instant() => now,
             Some(lasts) => now + lasts,

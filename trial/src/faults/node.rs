@@ -67,7 +67,7 @@ impl Undo {
 }
 
 /// Starts what is down; false if that must wait.
-fn revive(member: usize, stage: &Stage, scene: &Scene) -> bool {
+pub(crate) fn revive(member: usize, stage: &Stage, scene: &Scene) -> bool {
     if stage.is_running(member) {
         return false;
     }

@@ -68,6 +68,10 @@ const RESULTS: &str = "each input has one result";
 const LIES: &str = "logs lie where they were ordered to";
 const KEPT: &str = "retention acts in time";
 const CLEANED: &str = "compaction acts in time";
+const NO_ORDER: &str = "acknowledged records are never deleted without an order";
+const REUSES: &str = "a restored cluster reuses no leader epoch or producer id";
+const STUCK: &str = "is not done 120 s after the healing";
+const NOT_REFUSED: &str = "and was not refused";
 const LIFTED: &str = "a lifted throttle holds nobody back";
 const GIVEN_BACK: &str = "leaders are given back";
 const ERASED: &str = "deleted records stay deleted";
@@ -206,5 +210,16 @@ tales! {
     metadata_change_stops_fetching: told(Bug::MetadataChangeStopsFetching, "orders-are-carried-out", 2, &[COMMITS]),
     renamed_logs_stay: told(Bug::RenamedLogsStay, "orders-are-carried-out", 2, &[LIES]),
     files_below_start_stay: told(Bug::FilesBelowStartStay, "orders-are-carried-out", 2, &[KEPT]),
+    foreign_metadata_accepted: told(Bug::ForeignMetadataAccepted, "empty-voters-meet-the-survivor", 2, &[SPARES, NO_ORDER]),
+    starts_without_metadata: told(Bug::StartsWithoutMetadata, "metadata-disk-is-not-mounted", 1, &[NO_ORDER]),
+    deleted_without_proof: told(Bug::DeletedWithoutProof, "survivor-joins-the-wrong-cluster", 1, &[NO_ORDER]),
+    restore_reuses_producer_ids: told(Bug::RestoreReusesProducerIds, "restore-a-backup", 2, &[REUSES]),
+    restore_keeps_epochs: told(Bug::RestoreKeepsEpochs, "restore-a-backup", 1, &[REUSES]),
+    listed_voter_loses_identity: told(Bug::ListedVoterLosesIdentity, "list-added-voters", 1, &[STUCK]),
+    replaced_voter_stays_out: told(Bug::ReplacedVoterStaysOut, "replace-a-voters-disk", 1, &[STUCK]),
+    voters_only_at_old_addresses: told(Bug::VotersOnlyAtOldAddresses, "change-all-addresses", 1, &[STUCK]),
+    damaged_metadata_stops_node: told(Bug::DamagedMetadataStopsNode, "metadata-log-is-damaged", 1, &[STUCK]),
+    duplicate_id_accepted: told(Bug::DuplicateIdAccepted, "two-processes-one-node-id", 1, &[NOT_REFUSED, COUNT]),
+    rolled_back_disk_leads: told(Bug::RolledBackDiskLeads, "old-snapshot-starts-first", 2, &[COMPLETE]),
     gap_in_sequences: told(Bug::GapInSequences, "no-number-is-left-out", 10, &[ORDER]),
 }

@@ -6,7 +6,7 @@ use model::{PartitionId, Timestamp, TopicId};
 use super::{NodeId, World};
 
 /// One log on one disk.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Kept {
     pub(crate) node: NodeId,
     /// The topic's name, and the partition's number.
@@ -21,7 +21,7 @@ pub(crate) struct Kept {
 }
 
 /// The directory of a replica that is gone, which was given another name to be removed: `orders-0.<topic id>-delete`.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Doomed {
     pub(crate) node: NodeId,
     pub(crate) name: String,

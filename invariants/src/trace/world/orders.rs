@@ -6,11 +6,11 @@ use evidence::Order;
 use model::Time;
 
 /// All orders of a run, by their numbers.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Orders(BTreeMap<u32, Given>);
 
 /// An order, when it was first asked for, and when the cluster said that it is done.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Given {
     pub(crate) order: Order,
     pub(crate) asked: Time,

@@ -9,7 +9,7 @@ use super::super::shadow::Shadow;
 use super::NodeId;
 
 /// What all nodes together know of one partition.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Partition {
     /// Who held a replica and let it go since metadata wanted it no more.
     pub(super) let_go: BTreeSet<NodeId>,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use evidence::{Entry, Harm, What};
+use evidence::{Entry, Harm, OperatorStep, What};
 use model::{Event, LeaderEpoch, Offset, PartitionId, TopicId};
 
 use super::super::shadow::Batch;
@@ -35,7 +35,13 @@ impl World {
             What::Ordered { id, order } => self.orders.ordered(*id, order, entry.time),
             What::OrderDone { id } => self.orders.done(*id, entry.time),
             What::LogKept { directory, topic, clock, segments } => self.keep(node, directory, *topic, *clock, segments),
-            What::NodePaused
+            What::Operator(OperatorStep::DiskSaved) => {
+                let replicas = self.partitions_of(node).map(|(id, replica)| (id, replica.clone())).collect();
+                self.saved.insert(node, replicas);
+            }
+            What::Operator(OperatorStep::DiskPutBack { directories }) => self.put_back(node, directories),
+            What::Operator(_)
+            | What::NodePaused
             | What::NodeResumed
             | What::FaultBegan { .. }
             | What::FaultEnded { .. }
@@ -76,6 +82,22 @@ impl World {
             // Whoever cannot read a log does not take it for a shorter one.
             Harm::Unreadable => {}
         }
+    }
+
+    /// The logs in these directories are again what they were when the disk was saved.
+    fn put_back(&mut self, node: NodeId, directories: &[String]) {
+        let mut saved = self.saved.remove(&node).unwrap_or_default();
+        for directory in directories {
+            let partition = self.partition_of(&format!("{directory}/"));
+            let Some((partition, old)) = partition.and_then(|partition| saved.remove_entry(&partition)) else {
+                continue;
+            };
+            let replica = self.replica_mut(partition, node);
+            // Leaders may still count what the node reported from its newer disk.
+            let (reached, reached_safely) = (replica.reached, replica.reached_safely);
+            *replica = Replica { reached, reached_safely, ..old };
+        }
+        self.life_ended(node);
     }
 
     /// Whose log a file belongs to: `data/orders-0/00000000000000000000.log`.
@@ -140,6 +162,9 @@ impl World {
                 if let Some(replica) = known.replicas.get_mut(node.0) {
                     *replica = None;
                 }
+            }
+            Event::ReplicaSetAside { partition: PartitionId::METADATA } => {
+                self.replica_mut(PartitionId::METADATA, node).forget_disk();
             }
             Event::InSyncKnown { partition, ref in_sync, ref at_most, .. } => {
                 let replica = self.replica_mut(partition, node);

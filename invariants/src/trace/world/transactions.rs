@@ -23,7 +23,7 @@ pub(crate) struct Written {
 }
 
 /// What a log tells of its transactions.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Told {
     /// Where each begins, and when.
     pub(crate) open: BTreeMap<ProducerId, (Offset, Time)>,

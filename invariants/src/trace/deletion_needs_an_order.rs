@@ -1,0 +1,86 @@
+//! Acknowledged records that exist on some disk are never deleted without an order.
+//!
+//! Judged by what an operator reads from the disks before, during and after a procedure, not by what brokers report: a node that
+//! has lost its metadata cannot say which records it deletes. Broken if a committed, acknowledged record was on a disk at one
+//! inspection and is on none at the next. A directory that was set aside still counts.
+//!
+//! Legal: the topic was deleted; retention, DeleteRecords or compaction removed the record, or an allowed unclean election gave it
+//! up (other invariants judge these); or a fault or the operator destroyed the copy.
+
+use std::collections::BTreeMap;
+
+use evidence::{Entry, FoundLog, Harm, OperatorStep, What};
+use model::{Event, Offset, PartitionId};
+
+use super::shadow::Batch;
+use super::{NodeId, Promise, World};
+
+#[derive(Clone, Default)]
+pub(super) struct DeletionNeedsAnOrder {
+    /// The result of the last inspection, without the logs that were destroyed since.
+    found: Vec<FoundLog>,
+    /// The highest log start offset that any replica has had.
+    starts: BTreeMap<PartitionId, Offset>,
+    judged: u64,
+}
+
+fn holds(log: &FoundLog, batch: &Batch) -> bool {
+    let mut ranges = log.ranges.iter().flatten();
+    ranges.any(|&(from, to, epoch)| epoch == batch.epoch && from <= batch.base && batch.end <= to)
+}
+
+impl DeletionNeedsAnOrder {
+    fn inspected(&mut self, logs: &[FoundLog], world: &World) -> Result<(), String> {
+        for earlier in std::mem::replace(&mut self.found, logs.to_vec()) {
+            let partition = earlier.partition;
+            let now: Vec<&FoundLog> = logs.iter().filter(|log| log.partition == partition).collect();
+            let Some(state) = world.partition(partition) else { continue };
+            if world.is_removed(partition.topic) || now.iter().any(|log| log.ranges.is_none()) {
+                continue;
+            }
+            self.judged += 1;
+            let start = self.starts.get(&partition).copied().unwrap_or_default();
+            let compacted = world.compacted_away(partition);
+            let must_exist = |batch: &&Batch| {
+                let is_compacted = compacted.iter().any(|&(from, to)| from < batch.end && batch.base < to);
+                start <= batch.base && state.vouched.contains(&batch.base) && !is_compacted && holds(&earlier, batch)
+            };
+            let mut required = state.canonical.overlapping(start, state.high_watermark).filter(must_exist);
+            if let Some(lost) = required.find(|batch| !now.iter().any(|log| holds(log, batch))) {
+                return Err(format!(
+                    "{}: the acknowledged batch {lost} was on the disk of {} and is on no disk now; no deletion was ordered",
+                    world.words(partition),
+                    earlier.node
+                ));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Promise for DeletionNeedsAnOrder {
+    fn name(&self) -> &'static str {
+        "acknowledged records are never deleted without an order"
+    }
+
+    fn observe(&mut self, entry: &Entry, _: NodeId, before: &World) -> Result<(), String> {
+        match &entry.what {
+            What::Operator(OperatorStep::DisksInspected { logs }) => return self.inspected(logs, before),
+            What::DiskHurt { harm: Harm::Wiped, .. } => self.found.retain(|log| log.node != entry.node),
+            What::DiskHurt { file, .. } => {
+                let partition = before.partition_of(file);
+                self.found.retain(|log| log.node != entry.node || Some(log.partition) != partition);
+            }
+            What::Witnessed(Event::LogStartAdvanced { partition, to, .. }) => {
+                let start = self.starts.entry(*partition).or_default();
+                *start = (*start).max(*to);
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn judged(&self) -> u64 {
+        self.judged
+    }
+}

@@ -1,0 +1,65 @@
+//! Snapshots of a file system, as LVM or ZFS take them: a copy of a directory at one moment, which can be put back later.
+//!
+//! The file system is frozen for the snapshot, so the copy has everything that was written, synced or not. Neither operation is
+//! recorded in the trace: the caller knows what it means.
+
+use super::{DiskState, Scope};
+use crate::digest::{Kind, fingerprint};
+
+/// The contents of one directory at one moment. The default is an empty directory.
+#[derive(Clone, Debug, Default)]
+pub struct DirectoryCopy {
+    directories: Vec<String>,
+    files: Vec<(String, Vec<u8>)>,
+}
+
+impl DirectoryCopy {
+    /// The paths of all directories in the copy, parents first.
+    pub fn directories(&self) -> &[String] {
+        &self.directories
+    }
+}
+
+impl DiskState {
+    /// Copies a directory with everything in it. A process may be running.
+    pub fn copy_directory(&self, path: &str) -> DirectoryCopy {
+        let state = self.0.state.lock();
+        let mut copy = DirectoryCopy::default();
+        let mut pending = vec![path.to_owned()];
+        while let Some(directory) = pending.pop() {
+            let Ok(names) = state.names.list(&directory) else { continue };
+            pending.extend(names.iter().map(|name| format!("{directory}/{name}")));
+            copy.directories.push(directory);
+        }
+        for (file, inode) in state.names.paths().into_iter().filter(|(file, _)| Scope::is_in(file, path)) {
+            let content = inode.lock();
+            let mut bytes = vec![0; content.length() as usize];
+            content.read(0, &mut bytes);
+            copy.files.push((file, bytes));
+        }
+        copy
+    }
+
+    /// Replaces a directory with a copy that was taken of it, durably. No process may be running.
+    ///
+    /// # Panics
+    /// If the copy is of another directory, and a path in it is taken.
+    pub fn replace_directory(&self, path: &str, copy: &DirectoryCopy) {
+        self.charge(Kind::DiskDirectory, fingerprint(path), copy.files.len() as u64);
+        let state = &mut *self.0.state.lock();
+        for inode in state.names.discard(path) {
+            state.used -= inode.lock().unlink();
+        }
+        for directory in &copy.directories {
+            state.names.create_directory(directory).unwrap_or_else(|error| panic!("{directory}: {error}"));
+        }
+        for (file, bytes) in &copy.files {
+            let inode = state.names.create(file).unwrap_or_else(|error| panic!("{file}: {error}"));
+            let mut content = inode.lock();
+            state.used += content.write(0, bytes);
+            let (sync, _) = content.begin_sync();
+            content.finish_sync(sync);
+        }
+        state.names.finish_sync_below("", u64::MAX);
+    }
+}

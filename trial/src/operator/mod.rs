@@ -1,0 +1,184 @@
+//! The operator: carries out the procedures of `docs/operating.md`, and makes ordinary mistakes.
+//!
+//! ```text
+//! session      the steps that all procedures use: stop, start, wait, send a request, run a command
+//! procedures   roll, grow, retire, replace_disk, change_address
+//! recovery     restore_backup, lose_voters, damaged_metadata
+//! mistakes     old_disk, unmounted, duplicate, misconfigure
+//! inspection   reads the disks, for "acknowledged records are never deleted without an order"
+//! ```
+//! Unlike other faults, a procedure waits for the cluster, so it is a task. Procedures run one at a time, in the order in which they
+//! were due. Those that are unfinished when the workload ends are completed after the other faults are healed.
+
+mod inspection;
+mod mistakes;
+mod procedures;
+mod recovery;
+mod session;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use evidence::{OperatorStep, What};
+use model::Endpoint;
+use parking_lot::Mutex;
+use scenarios::{OperatorFault, Range, Scenario};
+use sim::{Stream, World};
+
+use self::session::Session;
+use crate::cluster::Plan;
+use crate::faults::draw;
+use crate::orders::Orders;
+use crate::scene::Scene;
+use crate::stage::Stage;
+
+/// How long procedures may take after the other faults are healed.
+pub(crate) const FINISHING_MAX: Duration = Duration::from_secs(120);
+
+/// The `for` of a fault that has none.
+const PAUSE_DEFAULT: Duration = Duration::from_secs(3);
+
+/// The operator of one run. Clones share its state.
+#[derive(Clone)]
+pub(crate) struct Operator {
+    scene: Arc<dyn Fn() -> Scene + Send + Sync>,
+    orders: Orders,
+    bootstrap: Vec<Endpoint>,
+    /// Held for the length of a procedure. It is fair.
+    turn: Arc<tokio::sync::Mutex<()>>,
+    progress: Arc<Mutex<Progress>>,
+}
+
+#[derive(Default)]
+struct Progress {
+    /// Unfinished procedures, by the id of their fault.
+    open: BTreeMap<u32, OperatorFault>,
+    /// What the current one waits for.
+    waiting_for: String,
+    /// What did not go as the documentation says.
+    problems: Vec<String>,
+}
+
+/// A fault that is due.
+pub(crate) struct Job {
+    pub(crate) id: u32,
+    pub(crate) fault: OperatorFault,
+    pub(crate) members: Vec<usize>,
+    pub(crate) lasts: Option<Duration>,
+    pub(crate) stream: Stream,
+}
+
+/// Why a procedure was not carried out: it would have destroyed more than any cluster can survive.
+struct Skipped(&'static str);
+
+impl Operator {
+    pub(crate) fn new(
+        scene: impl Fn() -> Scene + Send + Sync + 'static,
+        orders: &Orders,
+        bootstrap: &[Endpoint],
+    ) -> Operator {
+        Operator {
+            scene: Arc::new(scene),
+            orders: orders.clone(),
+            bootstrap: bootstrap.to_vec(),
+            turn: Arc::default(),
+            progress: Arc::default(),
+        }
+    }
+
+    /// Whether this fault is already running or queued. A repeated one does not pile up.
+    pub(crate) fn is_busy_with(&self, fault: &OperatorFault) -> bool {
+        self.progress.lock().open.values().any(|open| open == fault)
+    }
+
+    /// Queues a procedure. Its fault ends when it is done.
+    pub(crate) fn begin(&self, job: Job, stage: &Stage) {
+        self.progress.lock().open.insert(job.id, job.fault.clone());
+        let session = Session { operator: self.clone(), stage: stage.clone() };
+        stage.world.spawn(async move {
+            let _turn = session.operator.turn.lock().await;
+            let id = job.id;
+            session.inspect();
+            let result = carry_out(&session, job).await;
+            session.inspect();
+            session.stage.world.note(match result {
+                Ok(()) => What::Operator(OperatorStep::Done),
+                Err(Skipped(why)) => What::Note { text: format!("the operator does not go on: {why}") },
+            });
+            session.stage.world.note(What::FaultEnded { id });
+            session.operator.progress.lock().open.remove(&id);
+        });
+    }
+
+    /// Waits until all procedures are done. Returns false if one is stuck.
+    pub(crate) async fn finish(&self, world: &World) -> bool {
+        let deadline = world.now() + FINISHING_MAX;
+        while world.now() < deadline && !self.progress.lock().open.is_empty() {
+            world.sleep(session::POLL).await;
+        }
+        let Progress { open, waiting_for, problems } = &mut *self.progress.lock();
+        let seconds = FINISHING_MAX.as_secs();
+        let stuck = |fault| format!("{fault} is not done {seconds} s after the healing: waiting for {waiting_for}");
+        problems.extend(open.values().next().map(stuck));
+        open.is_empty()
+    }
+
+    /// What did not go as the documentation says, a sentence each.
+    pub(crate) fn problems(&self) -> Vec<String> {
+        self.progress.lock().problems.clone()
+    }
+
+    /// Reads the disks once more, at the end of a run in which the operator did anything.
+    pub(crate) fn inspect(&self, stage: &Stage) {
+        Session { operator: self.clone(), stage: stage.clone() }.inspect();
+    }
+}
+
+async fn carry_out(session: &Session, job: Job) -> Result<(), Skipped> {
+    let Job { fault, members, lasts, mut stream, .. } = job;
+    let pause = lasts.unwrap_or(PAUSE_DEFAULT);
+    let mut drawn = |range: Range| draw(range, &mut stream);
+    let members: Vec<usize> = match fault {
+        OperatorFault::Grow(_) => members,
+        _ => members.into_iter().filter(|&member| !session.stage.is_held(member)).collect(),
+    };
+    if members.is_empty() {
+        return Err(Skipped("no node is selected"));
+    }
+    match &fault {
+        OperatorFault::Grow(_) => procedures::grow(session, &members).await,
+        OperatorFault::ChangeAddress(_) => procedures::change_address(session, &members, pause).await,
+        OperatorFault::RestoreBackup(backup) => {
+            recovery::restore_backup(session, backup.taken, drawn(backup.after), pause).await;
+        }
+        OperatorFault::LoseVoters(lost) => recovery::lose_voters(session, &members, lost, pause).await?,
+        OperatorFault::DamagedMetadata(_) => recovery::damaged_metadata(session, &members, pause).await?,
+        OperatorFault::Roll(roll) => procedures::roll(session, &members, roll, pause).await,
+        OperatorFault::Retire(_) => procedures::retire(session, &members).await,
+        OperatorFault::ReplaceDisk(_) => procedures::replace_disk(session, &members, pause).await?,
+        OperatorFault::OldDisk(old) => mistakes::old_disk(session, &members, old, drawn(old.after), pause).await?,
+        OperatorFault::Unmounted(unmounted) => mistakes::unmounted(session, &members, unmounted.log_dir, pause).await,
+        OperatorFault::Duplicate(_) => mistakes::duplicate(session, &members, pause).await,
+        OperatorFault::Misconfigure(wrong) => mistakes::misconfigure(session, &members, wrong, pause).await,
+    }
+    Ok(())
+}
+
+/// Adapts the nodes to a cluster that grows: internal topics get their default replication factor, which follows its size.
+pub(crate) fn prepare(plans: &mut [Plan], scenario: &Scenario) {
+    if scenario.late_brokers().is_empty() {
+        return;
+    }
+    let is_set = |key: &str| scenario.cluster.config.contains_key(key);
+    for Plan { config, .. } in plans {
+        config.groups.replication_factor.take_if(|_| !is_set("offsets.topic.replication.factor"));
+        config.transactions.replication_factor.take_if(|_| !is_set("transaction.state.log.replication.factor"));
+    }
+}
+
+/// Where clients look for brokers besides `bootstrap`: they are told of new addresses in advance.
+pub(crate) fn later_addresses(bootstrap: &[Endpoint], scenario: &Scenario) -> Vec<Endpoint> {
+    let do_change = scenario.operator_faults().any(|fault| matches!(fault, OperatorFault::ChangeAddress(_)));
+    bootstrap.iter().filter(|_| do_change).map(crate::cluster::other_address).collect()
+}
