@@ -184,6 +184,7 @@ const TALES: &[Tale] = tales![
     "operating/remove-a-machine.toml",
     "operating/old-snapshot-starts-first.toml",
     "operating/old-snapshot-of-a-voter.toml",
+    "operating/live-snapshot-starts-first.toml",
     "operating/metadata-disk-is-not-mounted.toml",
     "operating/data-disk-is-not-mounted.toml",
     "operating/two-processes-one-node-id.toml",

@@ -3,8 +3,13 @@
 //! Broken if a leader of epoch e begins with a log that ends before, or differs from, what leaders of epochs *before* e
 //! committed. A broker that learns late that it was elected may lack what later epochs committed: it is a zombie already,
 //! and legal. Where the claims allow an unclean election the loss is counted instead.
+//!
+//! A disk that is put back from a snapshot of the broker's last run cannot be told from one after a crash, so that broker may be
+//! elected once for each partition. It must hand over before anything committed is lost, which other invariants judge.
 
-use evidence::{Entry, What};
+use std::collections::{BTreeMap, BTreeSet};
+
+use evidence::{Entry, OperatorStep, What};
 use model::{Event, LeaderEpoch, Offset, PartitionId};
 
 use super::{NodeId, Promise, World};
@@ -15,11 +20,16 @@ pub(super) struct ElectedLeaderIsComplete {
     judged: u64,
     unclean: u64,
     lost: i64,
+    /// Nodes that have not started since their disks were saved.
+    saved_in_this_run: BTreeSet<NodeId>,
+    /// Nodes that got such a snapshot back, and the partitions that they have led or followed since.
+    put_back: BTreeMap<NodeId, BTreeSet<PartitionId>>,
 }
 
 impl ElectedLeaderIsComplete {
     pub(super) fn new(unclean_election: bool) -> ElectedLeaderIsComplete {
-        ElectedLeaderIsComplete { unclean_election, judged: 0, unclean: 0, lost: 0 }
+        let (saved_in_this_run, put_back) = Default::default();
+        ElectedLeaderIsComplete { unclean_election, judged: 0, unclean: 0, lost: 0, saved_in_this_run, put_back }
     }
 
     fn elected(
@@ -64,6 +74,23 @@ impl Promise for ElectedLeaderIsComplete {
 
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
         match entry.what {
+            What::Operator(OperatorStep::DiskSaved) => {
+                self.saved_in_this_run.insert(node);
+                Ok(())
+            }
+            What::NodeStarted => {
+                self.saved_in_this_run.remove(&node);
+                Ok(())
+            }
+            What::Operator(OperatorStep::DiskPutBack { .. }) if self.saved_in_this_run.contains(&node) => {
+                self.put_back.insert(node, BTreeSet::new());
+                Ok(())
+            }
+            What::Witnessed(Event::BecameLeader { partition, .. } | Event::BecameFollower { partition, .. })
+                if self.put_back.get_mut(&node).is_some_and(|assigned| assigned.insert(partition)) =>
+            {
+                Ok(())
+            }
             What::Witnessed(Event::BecameLeader { partition, epoch, log_end, .. }) => {
                 self.elected(partition, epoch, log_end, node, before)
             }

@@ -221,5 +221,7 @@ tales! {
     damaged_metadata_stops_node: told(Bug::DamagedMetadataStopsNode, "metadata-log-is-damaged", 1, &[STUCK]),
     duplicate_id_accepted: told(Bug::DuplicateIdAccepted, "two-processes-one-node-id", 1, &[NOT_REFUSED, COUNT]),
     rolled_back_disk_leads: told(Bug::RolledBackDiskLeads, "old-snapshot-starts-first", 2, &[COMPLETE]),
+    no_handover_to_longer_log: told(Bug::NoHandoverToLongerLog, "live-snapshot-starts-first", 2, &[SPARES]),
+    committed_tail_not_set_aside: told(Bug::CommittedTailNotSetAside, "operator-gives-up-what-is-lost", 1, &["saved committed records"]),
     gap_in_sequences: told(Bug::GapInSequences, "no-number-is-left-out", 10, &[ORDER]),
 }

@@ -4,11 +4,32 @@
 DIR/traffic.trial is the kept cluster; DIR/expected.txt is what that build serves from a copy of it.
 With a fourth argument, only prints what TRIAL serves from DIR.
 """
-import json, os, shutil, subprocess, sys, tempfile, time, urllib.request
+import json
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+import urllib.request
 
 import kafka
-from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, KafkaError, Producer, TopicPartition
-from confluent_kafka.admin import (AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewPartitions, NewTopic)
+from confluent_kafka import (
+    Consumer,
+    ConsumerGroupTopicPartitions,
+    KafkaError,
+    KafkaException,
+    Producer,
+    TopicPartition,
+)
+from confluent_kafka.admin import (
+    AdminClient,
+    AlterConfigOpType,
+    ConfigEntry,
+    ConfigResource,
+    NewPartitions,
+    NewTopic,
+)
 
 trial, folder, port = sys.argv[1], sys.argv[2], int(sys.argv[3])
 address, control = f"127.0.0.1:{port}", f"127.0.0.1:{port + 4}"
@@ -84,7 +105,7 @@ def first_session():
     try:
         outsider.commit(offsets=[TopicPartition("automatic", 0, 1)], asynchronous=False)
         sys.exit("a commit from outside a group with members must be refused")
-    except Exception:
+    except KafkaException:
         outsider.close()
     reader.close()
     done(admin.delete_topics(["gone", "again"]))
