@@ -122,10 +122,13 @@ type End = (u64, String);
 pub(crate) fn losses(entries: &[Entry]) -> Vec<Loss> {
     let mut leaders: BTreeMap<PartitionId, &str> = BTreeMap::new();
     let mut acknowledged: BTreeMap<PartitionId, Offset> = BTreeMap::new();
-    let mut losses = Vec::new();
+    let mut losses: Vec<Loss> = Vec::new();
+    // Partitions whose logs have not changed since their last loss: a handover to a longer log still undoes it.
+    let mut unchanged: BTreeSet<PartitionId> = BTreeSet::new();
     for entry in entries {
         let What::Witnessed(event) = &entry.what else { continue };
         match event {
+            Event::Appended { partition, .. } | Event::Truncated { partition, .. } => _ = unchanged.remove(partition),
             Event::Acked { partition, end, .. } => {
                 let known = acknowledged.entry(*partition).or_insert(*end);
                 *known = (*known).max(*end);
@@ -133,6 +136,12 @@ pub(crate) fn losses(entries: &[Entry]) -> Vec<Loss> {
             Event::BecameLeader { partition, epoch, log_end, .. } => {
                 let new = &*entry.node.0;
                 let old = leaders.insert(*partition, new).unwrap_or(new);
+                if unchanged.remove(partition)
+                    && let Some(last) = losses.iter().rposition(|loss| loss.partition == *partition)
+                    && losses[last].to <= *log_end
+                {
+                    acknowledged.insert(*partition, losses.remove(last).to);
+                }
                 let Some(to) = acknowledged.get_mut(partition).filter(|to| log_end < *to) else { continue };
                 let end = end(entries, old, Time::ZERO, entry.time);
                 let how = match (&end, old == new) {
@@ -152,6 +161,7 @@ pub(crate) fn losses(entries: &[Entry]) -> Vec<Loss> {
                 let (partition, from, epoch) = (*partition, *log_end, *epoch);
                 losses.push(Loss { partition, from, to: *to, epoch, end, how, event });
                 *to = *log_end;
+                unchanged.insert(partition);
             }
             _ => {}
         }

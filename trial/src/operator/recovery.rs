@@ -63,6 +63,12 @@ pub(super) async fn lose_voters(
             session.start_once(member);
         }
         session.sleep(pause).await;
+        // Until they have a cluster of their own, they would still elect a survivor.
+        if survivors.len() < lost.len() {
+            for &member in lost {
+                session.until_ready(member).await;
+            }
+        }
         survivors.iter().for_each(|&member| session.start_once(member));
     }
     session.sleep(pause).await;

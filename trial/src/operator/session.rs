@@ -110,9 +110,7 @@ impl Session {
     /// Starts nodes, and leaves them to the other faults again.
     pub(super) async fn start(&self, members: &[usize]) {
         for &member in members {
-            let listener = Endpoint::new(self.name(member), METRICS_PORT);
-            self.stage.edit(member, |config| config.metrics_listener = Some(listener));
-            self.stage.release(member);
+            self.release(member);
             let start = |scene: &Scene| self.stage.is_running(member) || start_if_allowed(member, &self.stage, scene);
             self.until("a node with a damaged log to leave its in-sync sets", |scene| start(scene).then_some(())).await;
         }
@@ -120,12 +118,19 @@ impl Session {
 
     /// Starts a node that stays held: if it ends, it is not started again.
     pub(super) fn start_once(&self, member: usize) {
-        self.stage.release(member);
+        self.release(member);
         self.stage.revive(member);
         self.stage.hold(member);
     }
 
-    /// Polls `/ready` of a node that [`Session::start`] has started.
+    /// Lets a node start, with a listener for `/ready`.
+    fn release(&self, member: usize) {
+        let listener = Endpoint::new(self.name(member), METRICS_PORT);
+        self.stage.edit(member, |config| config.metrics_listener = Some(listener));
+        self.stage.release(member);
+    }
+
+    /// Polls `/ready` of a node that the operator has started.
     pub(super) async fn until_ready(&self, member: usize) {
         let endpoint = Endpoint::new(self.name(member), METRICS_PORT);
         loop {
