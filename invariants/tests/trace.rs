@@ -20,7 +20,7 @@ fn an_ordinary_run_keeps_every_promise_over_the_trace() {
     let verdicts = tale.applied(1, 5, 77).applied(2, 5, 77).keeps();
     let trace = verdicts.iter().take_while(|verdict| verdict.promise != "the cluster converges after healing");
     let trace: Vec<_> = trace.collect();
-    assert_eq!(trace.len(), 43);
+    assert_eq!(trace.len(), 47);
     // Of what nobody bore witness here, nothing is claimed.
     let unknown = [
         "leaders count what followers have",
@@ -55,6 +55,8 @@ fn an_ordinary_run_keeps_every_promise_over_the_trace() {
         "batches are compressed as ordered",
         "what waits is answered",
         "accounted memory stays within its budget",
+        "acknowledged records are never deleted without an order",
+        "a restored cluster reuses no leader epoch or producer id",
     ];
     for verdict in trace {
         let expected = if unknown.contains(&verdict.promise) { Outcome::Unknown } else { Outcome::Kept };

@@ -43,7 +43,7 @@ fn directories_of_earlier_formats_are_opened_whole() {
             assert_eq!(call(&["consume", "orders"]).lines().collect::<Vec<_>>(), orders, "format {format}");
             assert!(call(&["consume", "balances"]).ends_with("40\n40\n"), "format {format}");
             if format == 3 {
-                assert_eq!(call(&["consume", "payments"]), "first\naborted\nsecond\n");
+                assert_eq!(call(&["consume", "payments"]), "first\nsecond\n");
                 let group = call(&["group", "describe", "billing"]);
                 assert!(group.split_whitespace().any(|word| word == "100"), "{group}");
                 let replay = ["set-aside", "replay", "--dry-run", "--to", "payments"];

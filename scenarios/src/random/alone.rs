@@ -65,8 +65,11 @@ impl Alone {
                 members_start(4);
                 scenario.faults = vec![crash(broker, LENGTH)];
                 let topic = &scenario.topics[0];
-                let more = AddPartitions { topic: topic.name.clone(), to: topic.partitions + 1 };
-                scenario.changes.push(Change { at: at(4), kind: ChangeKind::AddPartitions(more) });
+                // More partitions would move keys, which a scenario may not do.
+                if scenario.producers.iter().all(|producer| producer.topic != topic.name || producer.keys.is_none()) {
+                    let more = AddPartitions { topic: topic.name.clone(), to: topic.partitions + 1 };
+                    scenario.changes.push(Change { at: at(4), kind: ChangeKind::AddPartitions(more) });
+                }
             }
             Alone::Joins(broker) => {
                 members_start(6);

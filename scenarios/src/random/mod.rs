@@ -231,7 +231,10 @@ mod tests {
 
     #[test]
     fn the_standard_profile_is_four_clients_on_three_brokers_in_the_mean() {
-        let drawn: Vec<Scenario> = (0..400).map(|seed| random(seed, Profile::Standard)).collect();
+        // The few runs under memory pressure have many more producers by design.
+        let is_usual = |one: &Scenario| !one.cluster.config.contains_key("memory.budget.bytes");
+        let drawn = (0..).map(|seed| random(seed, Profile::Standard));
+        let drawn: Vec<Scenario> = drawn.filter(is_usual).take(400).collect();
         let mean = |of: &dyn Fn(&Scenario) -> u32| drawn.iter().map(|one| f64::from(of(one))).sum::<f64>() / 400.0;
         let brokers = mean(&|one| one.cluster.brokers);
         let clients = mean(&|one| {

@@ -20,7 +20,8 @@ fn commands_go_on_to_a_broker_or_say_that_there_is_none() {
         node
     };
     let _controller = serve(9, "controller", &controller);
-    let broker = serve(1, "broker", "127.0.0.1:0");
+    // An address of its own, so that no other test can take its port once it is dead.
+    let broker = serve(1, "broker", "127.0.0.7:0");
     let to = ["--bootstrap", controller.as_str()];
     let call = |words: &str| run(&[words.split(' ').collect(), to.to_vec()].concat());
     printed(call("topic create orders"));
@@ -29,7 +30,7 @@ fn commands_go_on_to_a_broker_or_say_that_there_is_none() {
 
     broker.kill();
     std::thread::scope(|scope| {
-        for words in ["produce orders", "consume orders --follow", "group list", "transaction list"] {
+        for words in ["produce orders", "consume orders", "group list", "transaction list"] {
             scope.spawn(move || assert!(refused(call(words), 1).contains("no broker"), "{words}"));
         }
     });

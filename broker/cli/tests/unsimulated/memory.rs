@@ -181,7 +181,8 @@ async fn a_fetch_lists_only_the_aborted_transactions_among_its_records() {
         let fetched = response::<FetchRequest>(&mut broker.send(&fetch(offset, bytes_max)));
         fetched.responses[0].partitions[0].aborted_transactions.iter().flatten().map(|one| one.first_offset).collect()
     };
-    eventually(|| listed(0, 1 << 20).len() == 10);
+    // Offset 0 has a segment of its own, since its timestamp is old.
+    eventually(|| listed(1, 1 << 20).len() == 10);
     assert_eq!(listed(0, 1), [0_i64; 0], "only the record before the first transaction");
     assert_eq!(listed(3, 1), [3], "from memory");
     assert_eq!(listed(3, 70_000), [3, 5, 7], "from the file");

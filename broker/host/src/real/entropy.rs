@@ -2,7 +2,7 @@
 
 use std::cell::RefCell;
 
-/// Bytes that are fetched with one system call.
+/// Up to so many bytes the kernel gives all or, before its pool is ready, waits: it can neither fail nor give fewer.
 const AT_ONCE: usize = 256;
 
 struct Drawn {
@@ -14,11 +14,25 @@ thread_local! {
     static DRAWN: RefCell<Drawn> = const { RefCell::new(Drawn { bytes: [0; AT_ONCE], taken: AT_ONCE }) };
 }
 
+#[cfg(target_os = "linux")]
+fn fill(bytes: &mut [u8; AT_ONCE]) {
+    use rustix::rand::{GetRandomFlags, getrandom};
+    assert_eq!(getrandom(bytes, GetRandomFlags::empty()), Ok(AT_ONCE), "the kernel gives entropy");
+}
+
+/// Only Linux has `getrandom(2)`.
+#[cfg(not(target_os = "linux"))]
+fn fill(bytes: &mut [u8; AT_ONCE]) {
+    use std::io::Read;
+    let read = std::fs::File::open("/dev/urandom").and_then(|mut device| device.read_exact(bytes));
+    assert!(read.is_ok(), "the kernel gives entropy: {read:?}");
+}
+
 /// A number that nobody else draws.
 pub(super) fn draw() -> u64 {
     DRAWN.with_borrow_mut(|drawn| {
         if drawn.taken == AT_ONCE {
-            assert_eq!(getrandom::fill(&mut drawn.bytes), Ok(()), "the kernel gives entropy");
+            fill(&mut drawn.bytes);
             drawn.taken = 0;
         }
         let mut number = [0; 8];
