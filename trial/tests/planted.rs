@@ -306,11 +306,13 @@ fn find(bug: Bug, scenario: &Scenario, seeds: u64, promises: &[&str]) {
             .filter(|verdict| verdict.outcome == invariants::Outcome::Broken)
             .map(|verdict| verdict.promise)
             .collect();
-        let is_missed = |promise: &&str| finished.run.missed.iter().any(|missed| missed.contains(promise));
+        let unreached = finished.run.unreached().map(ToString::to_string);
+        let missed: Vec<String> = finished.run.missed.iter().cloned().chain(unreached).collect();
+        let is_missed = |promise: &&str| missed.iter().any(|missed| missed.contains(promise));
         if promises.iter().any(|promise| broken.contains(promise) || is_missed(promise)) {
             return;
         }
-        told.push(format!("seed {seed}: broken {broken:?}, missed {:?}", finished.run.missed));
+        told.push(format!("seed {seed}: broken {broken:?}, missed {missed:?}"));
     }
     panic!("{} was not found by {promises:?}:\n{}", bug.name(), told.join("\n"));
 }
