@@ -114,12 +114,12 @@ fn a_report_tells_what_a_lesson_is_about_and_what_caused_it() {
     let expired = finding("retention", false).to_string();
     assert!(expired.ends_with("deleted before a consumer read them; retention.ms = 5000 allows that"), "{expired}");
     let lost = finding("in-sync", false).to_string();
-    assert!(lost.contains("were lost when broker 2 lost its disk and broker 3 became leader without them"), "{lost}");
+    assert!(lost.contains("were lost when broker 1 lost its disk and broker 3 became leader without them"), "{lost}");
     // The leader dies later: it is the followers' crash that stops the writes.
     let waited = finding("in-sync", true).to_string();
     assert!(
-        waited.ends_with(" s after broker 1 crashed and broker 3 crashed")
-            || waited.ends_with("broker 3 crashed and broker 1 crashed"),
+        waited.ends_with(" s after broker 2 crashed and broker 3 crashed")
+            || waited.ends_with("broker 3 crashed and broker 2 crashed"),
         "{waited}"
     );
 }
