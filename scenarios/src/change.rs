@@ -35,6 +35,8 @@ pub enum ChangeKind {
     DeleteRecords(String),
     /// Nothing changes: an operator looks at this topic, and at everything else that the cluster tells of itself.
     Inspect(String),
+    /// A client of this topic sends legal requests with empty names, and with the longest that the protocol allows.
+    ExtremeRequests(String),
     /// This node votes on the metadata from then on.
     AddVoter(u32),
     /// This node votes no more; it runs on.
@@ -119,6 +121,9 @@ struct ChangeFile {
     /// An operator looks at this topic, and at everything else that the cluster tells of itself. Nothing changes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     inspect: Option<String>,
+    /// A client of this topic sends legal requests with empty names, and with the longest that the protocol allows.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    extreme_requests: Option<String>,
     /// This node, by number, votes on the metadata from then on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     add_voter: Option<u32>,
@@ -152,6 +157,7 @@ impl TryFrom<ChangeFile> for Change {
             file.elect_unclean.map(ChangeKind::ElectUnclean),
             file.delete_records.map(ChangeKind::DeleteRecords),
             file.inspect.map(ChangeKind::Inspect),
+            file.extreme_requests.map(ChangeKind::ExtremeRequests),
             file.add_voter.map(ChangeKind::AddVoter),
             file.remove_voter.map(ChangeKind::RemoveVoter),
             file.unregister_broker.map(ChangeKind::UnregisterBroker),
@@ -160,8 +166,8 @@ impl TryFrom<ChangeFile> for Change {
         .into_iter()
         .flatten();
         let help = "write one of delete_topic, remake_topic, add_partitions, alter_topic, reassign, cancel_reassignment, \
-                    lift_throttle, elect_preferred, elect_unclean, delete_records, inspect, add_voter, remove_voter, \
-                    unregister_broker and update_features";
+                    lift_throttle, elect_preferred, elect_unclean, delete_records, inspect, extreme_requests, add_voter, \
+                    remove_voter, unregister_broker and update_features";
         let kind = kinds.next().ok_or_else(|| WordError::new("nothing says what changes", help).pack())?;
         if kinds.next().is_some() {
             return Err(WordError::new("two things change at once", help).pack());
@@ -186,6 +192,7 @@ impl From<Change> for ChangeFile {
             elect_unclean: None,
             delete_records: None,
             inspect: None,
+            extreme_requests: None,
             add_voter: None,
             remove_voter: None,
             unregister_broker: None,
@@ -204,6 +211,7 @@ impl From<Change> for ChangeFile {
             ChangeKind::ElectUnclean(topic) => file.elect_unclean = Some(topic),
             ChangeKind::DeleteRecords(topic) => file.delete_records = Some(topic),
             ChangeKind::Inspect(topic) => file.inspect = Some(topic),
+            ChangeKind::ExtremeRequests(topic) => file.extreme_requests = Some(topic),
             ChangeKind::AddVoter(node) => file.add_voter = Some(node),
             ChangeKind::RemoveVoter(node) => file.remove_voter = Some(node),
             ChangeKind::UnregisterBroker(broker) => file.unregister_broker = Some(broker),
@@ -227,7 +235,8 @@ impl Change {
             | ChangeKind::ElectPreferred(topic)
             | ChangeKind::ElectUnclean(topic)
             | ChangeKind::DeleteRecords(topic)
-            | ChangeKind::Inspect(topic) => Some(topic),
+            | ChangeKind::Inspect(topic)
+            | ChangeKind::ExtremeRequests(topic) => Some(topic),
             ChangeKind::Reassign(reassign) => Some(&reassign.topic),
             ChangeKind::AddPartitions(more) => Some(&more.topic),
             ChangeKind::AlterTopic(alter) => Some(&alter.topic),
@@ -278,6 +287,7 @@ impl std::fmt::Display for Change {
             ChangeKind::ElectUnclean(topic) => write!(f, "topic {topic} is given to whoever is left"),
             ChangeKind::DeleteRecords(topic) => write!(f, "the records of topic {topic} are deleted"),
             ChangeKind::Inspect(topic) => write!(f, "an operator looks at topic {topic} and everything else"),
+            ChangeKind::ExtremeRequests(topic) => write!(f, "a client of topic {topic} sends extreme requests"),
             ChangeKind::AddVoter(node) => write!(f, "node {node} votes on the metadata"),
             ChangeKind::RemoveVoter(node) => write!(f, "node {node} votes on the metadata no more"),
             ChangeKind::UnregisterBroker(broker) => write!(f, "broker {broker} is registered no more"),

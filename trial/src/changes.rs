@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Admin, ClientError, Election, LevelUpdate, NewTopic, Resource, TopicPartition};
+use client::{Admin, ClientConfig, ClientError, Election, LevelUpdate, NewTopic, Resource, TopicPartition};
 use evidence::{OperatorStep, Order, What};
 use host::Host;
 use model::{BrokerId, Endpoint, MetadataVersion, Time};
@@ -14,7 +14,7 @@ use sim::{SimHost, World};
 
 use crate::cluster;
 use crate::orders::{Orders, made};
-use crate::workload::{client_config, errands, sleep_until};
+use crate::workload::{client_config, errands, extremes, sleep_until};
 
 /// Pause between two attempts.
 const PAUSE: Duration = Duration::from_millis(300);
@@ -68,9 +68,16 @@ impl Changes {
                         host.sleep(PAUSE).await;
                     }
                     world.note(What::Note { text: format!("asked: {change}") });
-                    let admin = Admin::new(host.clone(), client_config(bootstrap, host.name()));
-                    let making =
-                        Making { host: &host, admin: &admin, orders: &orders, listeners: &listeners, answer: &answer };
+                    let config = client_config(bootstrap, host.name());
+                    let admin = Admin::new(host.clone(), config.clone());
+                    let making = Making {
+                        host: &host,
+                        config: &config,
+                        admin: &admin,
+                        orders: &orders,
+                        listeners: &listeners,
+                        answer: &answer,
+                    };
                     match &change.kind {
                         ChangeKind::Refused(kind) if making.is_refused(kind).await => {
                             host.note(What::Operator(OperatorStep::Refused));
@@ -118,6 +125,7 @@ fn awaited_by(change: &Change, scenario: &Scenario) -> Vec<String> {
 /// An administrator at work.
 struct Making<'a> {
     host: &'a SimHost,
+    config: &'a ClientConfig,
     admin: &'a Admin<SimHost>,
     orders: &'a Orders,
     listeners: &'a BTreeMap<BrokerId, Endpoint>,
@@ -160,6 +168,7 @@ impl Making<'_> {
             ChangeKind::ElectPreferred(name) => self.elect(name, Election::Preferred).await,
             ChangeKind::ElectUnclean(name) => self.elect(name, Election::Unclean).await,
             ChangeKind::Inspect(name) => inspect(admin, name).await,
+            ChangeKind::ExtremeRequests(name) => extremes::send(host, self.config, name).await,
             ChangeKind::AddVoter(node) => {
                 let node = BrokerId(i32::try_from(*node).unwrap_or(i32::MAX));
                 if let Some(endpoint) = listeners.get(&node) {

@@ -4,6 +4,7 @@
 
 pub(crate) mod consumer;
 pub(crate) mod errands;
+pub(crate) mod extremes;
 mod member;
 pub(crate) mod pipeline;
 pub(crate) mod producer;

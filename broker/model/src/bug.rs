@@ -175,6 +175,8 @@ bugs! {
     NoHandoverToLongerLog = "no-handover-to-longer-log", had: "this broker, until manual operation showed it", breaks: "a disk that is restored from a snapshot of a running broker erases committed records on the other replicas";
     /// A follower truncates records that it knew to be committed without saving a copy.
     CommittedTailNotSetAside = "committed-tail-not-set-aside", had: "this broker, until manual operation showed it", breaks: "the last copy of acknowledged records is destroyed";
+    /// After a crash, a follower takes the records above its checkpointed high watermark for uncommitted, although its leader restarted too.
+    StaleCheckpointTrusted = "stale-checkpoint-trusted", had: "this broker", breaks: "a disk that is restored from a snapshot of a running broker erases the last seconds of acknowledged records";
     /// A broker treats a damaged log as a disk failure and takes the whole log directory offline.
     DamageStopsNode = "damage-stops-node", had: "this broker, until manual operation showed it; Kafka also takes the log directory offline if it cannot read an old segment", breaks: "one corrupt byte stops the node, and stops it again after each restart";
     /// A leader whose disk is full stays leader and rejects every record.
@@ -243,6 +245,10 @@ bugs! {
     LevelRaisedTooEarly = "level-raised-too-early", had: "Kafka before KIP-584, where operators had to check this themselves for inter.broker.protocol.version", breaks: "a node of the previous release can no longer read the metadata";
     /// A new group coordinator answers requests without loading its log.
     CoordinatorBeginsEmpty = "coordinator-begins-empty", had: "Bufstream, which sometimes returned offset zero to a group (Jepsen, 2024)", breaks: "a group loses its committed offsets and starts over";
+    /// A coordinator derives a member id from the whole client id, however long that is.
+    MemberIdUnbounded = "member-id-unbounded", had: "this broker, until a review showed it", breaks: "the member id does not fit the group's record, and the broker aborts";
+    /// A coordinator accepts offsets for the group without a name, but cannot delete or expire that group.
+    NamelessGroupNeverEnds = "nameless-group-never-ends", had: "this broker, until a review showed it", breaks: "the broker aborts when the group is deleted, or at every start once its offsets expire";
     /// The coordinator of a classic group does not raise the generation id in a rebalance.
     GenerationStays = "generation-stays", had: "prevented by generation ids", breaks: "a member of an earlier generation is taken for a current one";
     /// A coordinator answers SyncGroup with the previous generation's assignment before the group's leader has sent the new one.

@@ -332,7 +332,7 @@ fn take_one<H: Host>(
         let end = Offset(data.diverging_epoch.end_offset);
         let leader_start = (0 <= data.log_start_offset).then_some(Offset(data.log_start_offset));
         let parting = Parting { epoch: LeaderEpoch(data.diverging_epoch.epoch), end, leader_start };
-        if partition.save_before_truncation(node, position.leader_epoch, parting) {
+        if partition.save_before_truncation(node, position.leader, position.leader_epoch, parting) {
             return Err(roles::replica::Refusal::OffsetNotAvailable.into());
         }
         let syncing = partition.diverging(position.leader_epoch, parting);

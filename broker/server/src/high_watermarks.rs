@@ -129,3 +129,19 @@ fn decode(bytes: &[u8]) -> Option<Offsets> {
     });
     Some(entries.collect())
 }
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn any_content_is_read_as_whole_entries_that_can_be_written_again(content: Vec<u8>) {
+            let offsets = decode(&seal(&content)).unwrap();
+            prop_assert!(offsets.len() <= content.len() / ENTRY_BYTES);
+            prop_assert_eq!(decode(&encode(&offsets)), Some(offsets));
+        }
+    }
+}

@@ -115,6 +115,7 @@ fn change(scenario: &Scenario, place: usize, change: &Change) -> Checked {
         ChangeKind::ElectUnclean(_) => "elect_unclean",
         ChangeKind::DeleteRecords(_) => "delete_records",
         ChangeKind::Inspect(_) => "inspect",
+        ChangeKind::ExtremeRequests(_) => "extreme_requests",
         ChangeKind::AddVoter(node) => return may_vote(scenario, here("add_voter"), *node),
         ChangeKind::RemoveVoter(node) => return may_vote(scenario, here("remove_voter"), *node),
         ChangeKind::UpdateFeatures(0) => {

@@ -71,6 +71,7 @@ const CLEANED: &str = "compaction acts in time";
 const NO_ORDER: &str = "acknowledged records are never deleted without an order";
 const REUSES: &str = "a restored cluster reuses no leader epoch or producer id";
 const STUCK: &str = "is not done 120 s after the healing";
+const PANICKED: &str = "panicked";
 const NOT_REFUSED: &str = "and was not refused";
 const LIFTED: &str = "a lifted throttle holds nobody back";
 const GIVEN_BACK: &str = "leaders are given back";
@@ -222,6 +223,9 @@ tales! {
     duplicate_id_accepted: told(Bug::DuplicateIdAccepted, "two-processes-one-node-id", 1, &[NOT_REFUSED, COUNT]),
     rolled_back_disk_leads: told(Bug::RolledBackDiskLeads, "old-snapshot-starts-first", 2, &[COMPLETE]),
     no_handover_to_longer_log: told(Bug::NoHandoverToLongerLog, "live-snapshot-starts-first", 2, &[SPARES]),
-    committed_tail_not_set_aside: told(Bug::CommittedTailNotSetAside, "operator-gives-up-what-is-lost", 1, &["saved committed records"]),
+    committed_tail_not_set_aside: told(Bug::CommittedTailNotSetAside, "live-snapshot-commits-alone", 1, &[NO_ORDER]),
+    stale_checkpoint_trusted: told(Bug::StaleCheckpointTrusted, "live-snapshot-commits-alone", 1, &[NO_ORDER]),
+    member_id_unbounded: told(Bug::MemberIdUnbounded, "names-are-empty-or-very-long", 2, &[PANICKED]),
+    nameless_group_never_ends: told(Bug::NamelessGroupNeverEnds, "names-are-empty-or-very-long", 2, &[PANICKED]),
     gap_in_sequences: told(Bug::GapInSequences, "no-number-is-left-out", 10, &[ORDER]),
 }

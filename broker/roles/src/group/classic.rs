@@ -666,6 +666,9 @@ pub(super) fn new_identity(step: &Step<'_>, join: &JoinGroup) -> Name {
     let unique = Builder::from_random_bytes(step.moment.chance.to_be_bytes()).into_uuid();
     let stem = join.instance.as_ref().unwrap_or(&join.client_id);
     let suffix = format!("-{unique}");
-    let stem = &stem[..stem.floor_char_boundary(NAME_BYTES_MAX - suffix.len())];
-    format!("{stem}{suffix}").into()
+    let is_unbounded = step.settings.planted.has(Bug::MemberIdUnbounded);
+    let stem = if is_unbounded { stem } else { &stem[..stem.floor_char_boundary(NAME_BYTES_MAX - suffix.len())] };
+    let id = format!("{stem}{suffix}");
+    assert!(id.len() <= NAME_BYTES_MAX, "a member id fits the group's record");
+    id.into()
 }

@@ -426,7 +426,8 @@ impl Groups {
         out: &mut Vec<Output>,
         act: impl FnOnce(&mut Group, &mut Step<'_>) -> T,
     ) -> Option<T> {
-        let group = self.groups.get_mut(name)?;
+        let is_hidden = name.is_empty() && self.settings.planted.has(Bug::NamelessGroupNeverEnds);
+        let group = self.groups.get_mut(name).filter(|_| !is_hidden)?;
         let mut step = Step { settings: &self.settings, moment, group: name, out };
         let done = act(group, &mut step);
         let due = group.deadline();

@@ -31,6 +31,11 @@ impl Replica {
         self.may_lack_records = !self.planted.has(Bug::NoHandoverToLongerLog);
     }
 
+    /// True from [`Replica::distrust_log`] until the log is trusted again.
+    pub fn is_log_distrusted(&self) -> bool {
+        self.may_lack_records
+    }
+
     /// Takes a fetch that diverges from the leader's log. True if the follower must not truncate, because a handover is under way.
     pub(super) fn hand_over(
         &mut self,

@@ -159,3 +159,31 @@ impl<H: Host> History<H> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use proptest::collection::vec;
+    use proptest::prelude::*;
+    use proptest::sample::Index;
+
+    use super::*;
+
+    proptest! {
+        /// The checkpoint contains a commit mark, which also arrives in fetch requests.
+        #[test]
+        fn a_mutated_checkpoint_is_refused_or_can_be_written_again(changes in vec(any::<(Index, u8)>(), 0..4)) {
+            let endpoint = model::Endpoint::new("one", 9092);
+            let voters = VoterSet::new([roles::quorum::Voter { id: model::BrokerId(1), directory: None, endpoint }]);
+            let mark = CommitMark { history: Some(7), end: Offset(1812), epoch: LeaderEpoch(3), checksum: Some(9) };
+            let whole = Checkpoint { mark, recorded_voters: Some(voters), identity: Some(5), ..Checkpoint::default() };
+            let mut bytes = minicbor::to_vec(&whole).unwrap();
+            for (place, byte) in &changes {
+                *place.get_mut(&mut bytes) = *byte;
+            }
+            match minicbor::decode::<Checkpoint>(&bytes) {
+                Ok(read) => prop_assert_eq!(minicbor::decode(&minicbor::to_vec(&read).unwrap()).ok(), Some(read)),
+                Err(error) => prop_assert!(!changes.is_empty(), "{error}"),
+            }
+        }
+    }
+}

@@ -24,7 +24,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use host::{Host, Task, spawn, timeout};
-use model::{BrokerId, Endpoint, Event, LeaderEpoch};
+use model::{BrokerId, Endpoint, Event, LeaderEpoch, Offset};
 use protocol::messages::{
     BeginQuorumEpochResponse, DescribeQuorumRequest, DescribeQuorumResponse, EndQuorumEpochResponse, FetchRequest,
     FetchResponse, FetchSnapshotResponse, StrBytes, VoteResponse, string,
@@ -75,6 +75,8 @@ pub(crate) struct Metadata<H: Host> {
     leadership: watch::Receiver<Leadership>,
     failed: watch::Receiver<Option<Failure>>,
     room: Arc<Room<H::Disk>>,
+    /// Where this node's metadata log ended when the process opened it.
+    pub(crate) end_at_start: Offset,
     _task: Arc<Task>,
 }
 
@@ -92,6 +94,7 @@ impl<H: Host> Clone for Metadata<H> {
             leadership: self.leadership.clone(),
             failed: self.failed.clone(),
             room: self.room.clone(),
+            end_at_start: self.end_at_start,
             _task: self._task.clone(),
         }
     }
@@ -302,7 +305,7 @@ pub(crate) async fn open<H: Host>(
         applied::replace(host, &mut image, content.image);
     }
     let history = History::new(host, config, checkpoint, &log);
-    let marks = history.marks();
+    let (marks, end_at_start) = (history.marks(), log.end());
     let state_path = state_file::path(config.metadata_directory());
     let configured = recovery::configured_voters(config);
     let positions = Positions::recovered(log.start(), log.end(), log.epochs(), snapshots.ids());
@@ -391,6 +394,7 @@ pub(crate) async fn open<H: Host>(
         leadership: leadership_seen,
         failed: failed_seen,
         room,
+        end_at_start,
         _task: Arc::new(spawn(host, task.run(called, answers, failed))),
     })
 }

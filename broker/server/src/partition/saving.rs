@@ -1,4 +1,4 @@
-//! A follower that is told to remove records which it knew to be committed first copies them to `set-aside/`.
+//! A follower that is told to remove records which may be committed first copies them to `set-aside/`.
 //!
 //! That happens after an unclean election, and if the leader's disk was rolled back unnoticed. The follower stops fetching while it
 //! copies. It then fetches again, gets the same diverging epoch, and truncates. If the copy fails, the log stays as it is.
@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use host::{Disk, File, Host};
-use model::{Bug, Event, LeaderEpoch, Offset, batches};
+use model::{BrokerId, Bug, Event, LeaderEpoch, Offset, batches};
 use roles::replica::Parting;
 use storage::StorageError;
 
@@ -41,14 +41,17 @@ impl<H: Host> Partition<H> {
     pub(crate) fn save_before_truncation(
         self: &Arc<Self>,
         node: &Arc<Node<H>>,
+        leader: BrokerId,
         leader_epoch: LeaderEpoch,
         parting: Parting,
     ) -> bool {
         let committed = node.high_watermarks.committed(self);
+        let were_both_down = were_both_down(node, leader);
         let tail = {
             let mut state = self.state.lock();
             let from = state.replica.first_removed(state.view(self.flush_policy), leader_epoch, parting);
-            let Some(from) = from.filter(|&from| from < committed) else { return false };
+            let is_in_doubt = were_both_down && state.replica.is_log_distrusted();
+            let Some(from) = from.filter(|&from| from < committed || is_in_doubt) else { return false };
             let tail = Tail { leader_epoch, from, end: state.log.end() };
             match state.saving {
                 _ if self.host.planted().has(Bug::CommittedTailNotSetAside) => return false,
@@ -71,8 +74,8 @@ impl<H: Host> Partition<H> {
         let name = log.rsplit('/').next().unwrap_or_default();
         let Tail { leader_epoch, from, end } = tail;
         let reason = format!(
-            "offsets {from}..{end} of {name} were truncated, although some were committed: the leader of epoch {leader_epoch} lacks them, \
-             after an unclean election or a restore of its disk"
+            "offsets {from}..{end} of {name} were truncated and may have been committed: the leader of epoch {leader_epoch} lacks them, \
+             as after an unclean election or a restore of its disk"
         );
         let (disk, log_directory) = (self.host.disk(), node.holdings.directories.path(self.directory));
         let error = match set_aside::create(disk, log_directory, name, self.id.topic, &reason).await {
@@ -136,4 +139,14 @@ impl<H: Host> Partition<H> {
         }
         state.log.read(from, tail.end, CHUNK_BYTES).map(Some)
     }
+}
+
+/// True if this node crashed and `leader` has restarted since. The checkpoint of the high watermarks is then seconds behind, and the
+/// leader's disk may have been restored from a snapshot meanwhile, so any record in the log may be committed.
+fn were_both_down<H: Host>(node: &Node<H>, leader: BrokerId) -> bool {
+    // A broker epoch is the offset of its registration.
+    let registered_at = node.image().brokers.get(&leader).map(|registration| Offset(registration.epoch.0));
+    node.left_in_order.is_none()
+        && registered_at.is_some_and(|offset| node.metadata.end_at_start <= offset)
+        && !node.host.planted().has(Bug::StaleCheckpointTrusted)
 }

@@ -26,7 +26,7 @@ pub(crate) struct Partition {
     /// How far the leader of each epoch moved the high watermark.
     pub(super) committed_by: BTreeMap<LeaderEpoch, Offset>,
     /// Whose leader metadata took from outside the in-sync set.
-    pub(super) elected_uncleanly: BTreeSet<LeaderEpoch>,
+    pub(crate) elected_uncleanly: BTreeSet<LeaderEpoch>,
     /// The epoch of the last allowed unclean election that has its leader: what older epochs still do is lost with it.
     pub(super) unclean_epoch: Option<LeaderEpoch>,
     /// That of the last one that gave up what was committed, before it or since.
