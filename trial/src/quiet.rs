@@ -188,8 +188,15 @@ fn choose(
     let do_change = scenario.cluster.voters.is_some()
         || scenario.changes.iter().any(changes)
         || scenario.operator_faults().next().is_some();
-    let least = if do_change { voters.len() } else { voters.len() / 2 + 1 };
-    give_back(&mut left, &voters, least, stream);
+    // A voter with a new disk abstains until it has caught up, which it cannot do without a leader.
+    let intact = |member: &usize| !scene.was_wiped(stage.node(*member).name());
+    let (intact, majority): (BTreeSet<usize>, _) =
+        (voters.iter().copied().filter(intact).collect(), voters.len() / 2 + 1);
+    if do_change || intact.len() < majority {
+        give_back(&mut left, &voters, voters.len(), stream);
+    } else {
+        give_back(&mut left, &intact, majority, stream);
+    }
     for topic in &scenario.topics {
         let seen = |index| scene.partition(&PartitionName { topic: topic.name.clone(), index });
         // It may have more than the scenario gave it.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use evidence::{Entry, NodeName, OperatorStep, What};
+use evidence::{Entry, Harm, NodeName, OperatorStep, What};
 use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionEpoch, PartitionId, Time, TopicId};
 use scenarios::PartitionName;
 use server::{GROUPS_TOPIC, TRANSACTIONS_TOPIC, partition_of_group};
@@ -22,6 +22,8 @@ pub(crate) struct Scene {
     gave_up: Arc<BTreeSet<String>>,
     /// Nodes that gave up a log directory, and have not started since.
     lost_directory: Arc<BTreeSet<String>>,
+    /// Nodes that have had a disk replaced by an empty one.
+    wiped: Arc<BTreeSet<NodeName>>,
     /// Logs that a process has opened and that still runs, by node.
     opened: Arc<BTreeMap<String, BTreeSet<PartitionId>>>,
     /// Logs that a node found damaged since it started, by node.
@@ -95,6 +97,10 @@ impl Scene {
             }
             What::NodeCrashed | What::PowerLost => {
                 Arc::make_mut(&mut self.opened).remove(&*entry.node.0);
+                return Vec::new();
+            }
+            What::DiskHurt { harm: Harm::Wiped, .. } => {
+                Arc::make_mut(&mut self.wiped).insert(entry.node.clone());
                 return Vec::new();
             }
             What::NodeStarted => {
@@ -250,6 +256,10 @@ impl Scene {
         let partitions = self.partitions.keys().filter(|id| id.topic == topic).count();
         let index = partition_of_group(name, i32::try_from(partitions).ok()?)?;
         self.partitions.get(&PartitionId { topic, index })?.leader
+    }
+
+    pub(crate) fn was_wiped(&self, node: &str) -> bool {
+        self.wiped.contains(&NodeName(node.into()))
     }
 
     /// The newest leader of the metadata quorum.
