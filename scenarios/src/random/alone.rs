@@ -86,6 +86,11 @@ impl Alone {
                     once(FaultKind::Disk(DiskFault::Rot(rot)), seconds(second - 1), moment),
                     once(FaultKind::Node(NodeFault::Restart(of)), seconds(second), moment),
                 ];
+                // The damage may take the only record of the group's generation. A member that lived on would then seem to share
+                // its partitions with the next generation of the same number, although its member id is fenced.
+                let members = (1..).zip(&scenario.consumers).filter(|(_, consumer)| consumer.group.is_some());
+                let crash = |(member, _)| FaultKind::Node(NodeFault::Crash(Selector::Consumer(member)));
+                scenario.faults.extend(members.map(|member| once(crash(member), seconds(second), moment)));
                 scenario.cluster.config.extend(knobs(ONE_COPY));
             }
         }

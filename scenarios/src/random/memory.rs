@@ -14,7 +14,8 @@ use crate::scenario::Scenario;
 use crate::words::{Chance, Range, Rate};
 
 /// Together their requests need more than the budget.
-const PRODUCERS: u32 = 12;
+const PRODUCERS: u32 = 24;
+const LASTS: Duration = Duration::from_secs(15);
 
 /// The budget in bytes, if it is small.
 #[derive(Clone, Debug)]
@@ -46,6 +47,7 @@ impl Memory {
                 partition,
                 compression: None,
                 count: PRODUCERS,
+                lasts: Some(Range::exactly(LASTS)),
                 ..first
             });
         }

@@ -20,7 +20,9 @@
 //!     leaving  brokers that are taken out of the list           tuning    settings that most people never touch
 //!   alone     one failure, in the place of all others
 //!   memory    a small memory budget, and more clients than it has space for
-//!   operator  in place of `seldom`, `changes`, `alone` and `memory`: one procedure or mistake of an operator
+//!   extremes  a client with empty and very long names
+//!   operator  in place of `seldom`, `changes`, `alone`, `memory` and `extremes`: one procedure or mistake of an operator
+//!   slow_transaction   in place of those too: retention overtakes an open transaction
 //! ```
 //! Whatever is drawn, a cluster that keeps its promises must survive it: disks sync before an answer, and no machine is lost
 //! for good.
@@ -31,6 +33,7 @@ mod changes;
 mod clients;
 mod cluster;
 mod disks;
+mod extremes;
 mod faults;
 mod groups;
 mod handover;
@@ -51,6 +54,7 @@ mod reading;
 mod releases;
 mod remaking;
 mod seldom;
+mod slow_transaction;
 mod stops;
 mod tidying;
 mod tuning;
@@ -100,7 +104,9 @@ pub fn scenarios(profile: Profile) -> impl Strategy<Value = Scenario> {
             (faults::faults(profile, &topics), quiet(profile), changes(profile, &cluster, &topics), keeping::keeping());
         let seldom = seldom::seldom(profile, &cluster, &topics);
         let last = (alone::alone(profile), memory::memory(profile), operator::operator(profile));
-        (clients, rest, seldom, last).prop_map(move |(clients, rest, seldom, (alone, memory, operator))| {
+        let newest = (extremes::extremes(profile, &topics), slow_transaction::slow_transaction(profile));
+        (clients, rest, seldom, last, newest).prop_map(move |(clients, rest, seldom, last, newest)| {
+            let ((alone, memory, operator), (extremes, slow_transaction)) = (last, newest);
             let ((producers, consumers), (faults, quiet, changes, keeping)) = (clients, rest);
             let keeps_all = operator.as_ref().is_some_and(operator::Operator::rolls_disks_back);
             let keeping = if keeps_all { keeping::Keeping::default() } else { keeping };
@@ -124,9 +130,11 @@ pub fn scenarios(profile: Profile) -> impl Strategy<Value = Scenario> {
             };
             if let Some(operator) = operator {
                 operator.add_to(&mut scenario);
+            } else if let Some(slow_transaction) = slow_transaction {
+                slow_transaction.add_to(&mut scenario);
             } else {
                 seldom.add_to(&mut scenario);
-                changes::add_to(&mut scenario, changes);
+                changes::add_to(&mut scenario, changes.into_iter().chain(extremes).collect());
                 match alone {
                     Some(alone) => alone.add_to(&mut scenario),
                     None => memory.add_to(&mut scenario),

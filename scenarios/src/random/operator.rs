@@ -25,13 +25,16 @@ use crate::scenario::Scenario;
 use crate::words::{Range, Rate, Selector};
 
 /// The share of standard and long runs with an operator.
-const SHARE: f64 = 0.08;
+const SHARE: f64 = 0.15;
 
 /// Short sessions, so that a procedure fits into a run.
 const TIMEOUTS: &[(&str, i64)] = &[("broker.heartbeat.interval.ms", 300), ("broker.session.timeout.ms", 1_500)];
 
 /// A voter with an empty disk waits for the other voters before it acts, so mistakes with one must last longer.
 const EMPTY_VOTER_WAIT: Duration = Duration::from_secs(5);
+
+/// After an outage, clients need this long to find the only broker that is back.
+const CLIENTS_RECONNECT: Duration = Duration::from_secs(6);
 
 #[derive(Clone, Copy, Debug)]
 enum Kind {
@@ -105,17 +108,25 @@ impl Operator {
         matches!(self.kind, Kind::RestoreBackup | Kind::OldDisk | Kind::Unmounted)
     }
 
+    /// A broker starts first, on a snapshot that was taken while it ran.
+    fn is_live_snapshot(&self) -> bool {
+        matches!(self.kind, Kind::OldDisk) && (self.variant == 3 || self.variant == 2 && self.after.as_secs() % 2 == 1)
+    }
+
     pub(super) fn add_to(self, scenario: &mut Scenario) {
         scenario.cluster.config.extend(knobs(TIMEOUTS));
         scenario.faults.retain(|fault| !matches!(fault.kind, FaultKind::Disk(_)));
         scenario.faults.truncate(2);
         scenario.quiet = Quiet::default();
-        if !matches!(self.kind, Kind::RestoreBackup | Kind::LoseVoters | Kind::Unmounted) {
+        if !matches!(self.kind, Kind::RestoreBackup | Kind::LoseVoters | Kind::Unmounted) && !self.is_live_snapshot() {
             self.groups.clone().add_to(scenario);
         }
         let faults = self.faults(scenario);
-        let is_slow = matches!(self.kind, Kind::LoseVoters | Kind::Duplicate);
-        let pause = if is_slow { self.pause + EMPTY_VOTER_WAIT } else { self.pause };
+        let pause = match self.kind {
+            Kind::LoseVoters | Kind::Duplicate => self.pause + EMPTY_VOTER_WAIT,
+            _ if self.is_live_snapshot() => self.pause + CLIENTS_RECONNECT,
+            _ => self.pause,
+        };
         // One operator works through them in this order.
         let timed = (0..)
             .zip(faults)
@@ -163,11 +174,25 @@ impl Operator {
                 (cluster.brokers, cluster.controllers) = (3, 0);
                 scenario.faults.clear();
                 let lost: Vec<u32> = (1..=3).filter(|broker| *broker != self.broker).collect();
-                let (start_empty, reset_survivor) = (0 < self.variant, 1 < self.variant);
+                let (start_empty, reset_survivor) = (0 < self.variant, self.variant == 3);
                 vec![OperatorFault::LoseVoters(LostVoters { of: brokers(&lost), start_empty, reset_survivor })]
             }
             Kind::DamagedMetadata => {
                 vec![OperatorFault::DamagedMetadata(if is_odd { of } else { Selector::Controller })]
+            }
+            Kind::OldDisk if self.is_live_snapshot() => {
+                cluster.controllers = 3;
+                scenario.faults.clear();
+                // If it may commit alone, the topics lose what the snapshot lacks, and the followers set that aside.
+                let may_commit_alone = self.variant == 3;
+                scenario.claims.unclean_election = may_commit_alone.then_some(true);
+                for topic in &mut scenario.topics {
+                    (topic.replicas, topic.min_insync_replicas) = (3, if may_commit_alone { 1 } else { 2 });
+                }
+                // Half of these snapshots are younger than the followers' checkpoints.
+                let after = Range::exactly(self.after - Duration::from_secs(2));
+                let (taken, outage, atlas) = (Taken::Running, true, Atlas::On);
+                vec![OperatorFault::OldDisk(OldDisk { of, after, taken, outage, atlas })]
             }
             Kind::OldDisk => {
                 // A voter with an old disk has forgotten its votes, which the quorum only survives while it is healthy.
@@ -187,6 +212,8 @@ impl Operator {
                 vec![OperatorFault::Unmounted(Unmounted { of: Selector::Broker(1), log_dir })]
             }
             Kind::Duplicate => {
+                // The duplicate of a voter is stopped by the quorum, before it can register.
+                cluster.controllers = if self.variant == 0 { 0 } else { 3 };
                 scenario.faults.clear();
                 vec![OperatorFault::Duplicate(of)]
             }

@@ -68,6 +68,12 @@ pub(super) async fn lose_voters(
             for &member in lost {
                 session.until_ready(member).await;
             }
+            // A survivor ignores their leader unless that has a later epoch than its own.
+            session.stop(lost).await;
+            lost.iter().for_each(|&member| session.start_once(member));
+            for &member in lost {
+                session.until_ready(member).await;
+            }
         }
         survivors.iter().for_each(|&member| session.start_once(member));
     }
