@@ -217,6 +217,7 @@ const TALES: &[Tale] = tales![
     "quorum/power-fails-among-snapshots.toml",
     "quorum/deposed-controller-has-a-long-tail.toml",
     "quorum/voters-move-to-other-nodes.toml",
+    "quorum/wiped-voter-needs-both-others.toml",
     "quorum/moved-quorum-falls-at-once.toml",
     "quorum/voters-change-under-new-leaders.toml",
     "quorum/voters-come-and-go-among-snapshots.toml",
