@@ -8,6 +8,7 @@ use proptest::prelude::*;
 use proptest::sample::select;
 
 use super::Profile;
+use crate::change::ChangeKind;
 use crate::client::{Consumer, Producer};
 use crate::cluster::ConfigValue;
 use crate::scenario::Scenario;
@@ -34,6 +35,8 @@ impl Memory {
     pub(super) fn add_to(self, scenario: &mut Scenario) {
         let Memory(Some(budget)) = self else { return };
         scenario.cluster.config.insert("memory.budget.bytes".into(), ConfigValue::Number(budget));
+        // A JoinGroup response with the longest member ids is larger than this whole budget, and a broker must send it all the same.
+        scenario.changes.retain(|change| !matches!(change.kind, ChangeKind::ExtremeRequests(_)));
         // The simulated network delivers a request in one piece; only buggify makes one hold its memory for a while.
         scenario.cluster.buggify = true;
         if let Some(first) = scenario.producers.first().cloned() {

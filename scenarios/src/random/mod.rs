@@ -312,7 +312,8 @@ mod tests {
             ]
         };
         for (what, count) in counts(Profile::Standard) {
-            assert!((16..=100).contains(&count), "{what} in {count} of 400");
+            // The rarest are drawn for one in twenty of the scenarios without an operator.
+            assert!((12..=100).contains(&count), "{what} in {count} of 400");
         }
         let others = Profile::ALL.iter().filter(|profile| !matches!(profile, Profile::Standard | Profile::Long));
         for profile in others {
