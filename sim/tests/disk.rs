@@ -376,3 +376,39 @@ fn a_power_loss_may_keep_any_prefix_of_the_unsynced_changes_to_a_directory() {
     });
     assert_eq!(Vec::from_iter(outcome.value), [0, 1, 2]);
 }
+
+#[test]
+fn rot_never_hits_a_sector_twice_so_all_of_it_can_be_undone() {
+    let outcome = in_a_world(|world| async move {
+        let node = world.node("node");
+        make_file(&world, &node, "data/file").await;
+        node.disk().rot(&Scope::Everything, 20, &mut world.stream("rot"));
+        node.disk().undo_damage();
+        look(&world, &node, "data/file", |file| assert_eq!(content(file), numbered())).await;
+    });
+    assert_eq!(harms(&outcome).len(), 8);
+}
+
+#[test]
+fn a_destructor_of_a_crashed_process_cannot_write() {
+    struct WritesWhenDropped(SimFile);
+
+    impl Drop for WritesWhenDropped {
+        fn drop(&mut self) {
+            let _refused = self.0.write_at(0, b"too late");
+        }
+    }
+
+    in_a_world(|world| async move {
+        let node = world.node("node");
+        make_file(&world, &node, "data/file").await;
+        start(&node, |host| async move {
+            let _guard = WritesWhenDropped(host.disk().open("data/file").unwrap());
+            host.sleep(Duration::from_secs(60)).await;
+        });
+        world.sleep(Duration::from_secs(1)).await;
+        node.crash();
+        world.sleep(Duration::from_secs(1)).await;
+        look(&world, &node, "data/file", |file| assert_eq!(content(file), numbered())).await;
+    });
+}
