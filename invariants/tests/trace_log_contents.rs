@@ -41,12 +41,12 @@ fn a_log_start_moves_only_where_it_may() {
     let again = Event::Recovered { partition: P, log_start: Offset(0), log_end: Offset(0), cut_bytes: 0 };
     let_go(1).says(1, again).keeps();
     let_go(2).says(1, recovers(0)).breaks(PROMISE);
-    // What an unclean election gave up may have been deleted before, or is by whoever has not heard of it.
+    // Records lost in an unclean election may be deleted before it, or by a replica that has not learned of it.
     let whole = || Tale::unclean().what(1, What::NodeStarted).replicate().syncs(2, 4).commits(1, 1, 4);
     let given_up = |tale: Tale| tale.state(3, 1, 3, 2, &[3]).leads(3, 2, 0);
     given_up(whole().advances(1, 4, size(1_000)).crashes(1)).says(1, recovers(4)).keeps();
     given_up(whole()).advances(1, 4, size(1_000)).keeps();
-    // One by which nothing is lost gives up nothing, until whoever has not heard of it commits more.
+    // An unclean election without loss excuses nothing, until the old leader commits more records.
     let complete = || whole().appends(3, 1, 0, 10).appends(3, 1, 2, 11).state(3, 1, 3, 2, &[3]).leads(3, 2, 4);
     let goes_on = || complete().appends(1, 1, 4, 12).appends(2, 1, 4, 12);
     goes_on().commits(1, 1, 6).advances(1, 6, size(1_000)).keeps();
@@ -107,7 +107,7 @@ fn compaction_takes_what_is_superseded_and_tombstones_in_time() {
     let ahead = || ground(false).appends(1, 1, 4, 12).keys(1, 1, 4, &[(2, false), (3, false)]);
     ahead().compacts(1, 0, 4, &[2, 3]).breaks(PROMISE);
     ahead().compacts(1, 0, 6, &[2, 4, 5]).breaks(PROMISE);
-    // A tombstone stays for its time, counted from whoever first kept it.
+    // The retention of a tombstone starts when the first replica keeps it in a compaction.
     ground(true).compacts(1, 0, 4, &[1, 2]).breaks(PROMISE);
     ground(true).compacts(1, 0, 4, &[1, 2, 3]).compacts_at(2, 1_100, 0, 4, &[1, 2]).keeps();
     ground(true).compacts(1, 0, 4, &[1, 2, 3]).compacts_at(2, 1_099, 0, 4, &[1, 2]).breaks(PROMISE);
@@ -190,7 +190,7 @@ fn producers_are_known_by_their_log_and_by_nothing_else() {
     two().loses_power(1).recovers(1, 2).knows(1, &[(0, 0)]).knows(2, &[]).keeps();
     two().crashes(1).recovers(1, 4).knows(1, &[(0, 0), (2, 2)]).keeps();
     two().hurts(1, Harm::Wiped, "").recovers(1, 0).knows(1, &[]).keeps();
-    // After a long silence a producer is forgotten, and may begin anew.
+    // An idle producer expires, and may then restart its sequence.
     let silent = || two().says(1, Event::ProducerForgotten { partition: P, producer: ProducerId(7) });
     silent().knows(1, &[]).numbers(1, 4, 9).knows(1, &[(4, 9)]).keeps();
     silent().knows(1, &[(0, 0), (2, 2)]).breaks(PROMISE);
