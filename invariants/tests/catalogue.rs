@@ -1,14 +1,12 @@
 //! Every promise of the catalogue has a violation that was planted for it, and a legal twin of that: one that has not fails here.
 //!
 //! Those over the trace have theirs below, in a sentence each; those over histories in histories/illegal and histories/legal.
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
-mod tale;
 
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
+use crate::tale::{P, Tale, brokers, expectations, ordered};
 use evidence::{
     Action, Claims, FoundLog, Harm, History, Key, Membership, MicroOperation, NodeName, Offsets, OperatorStep,
     Recorder, Table, Value, What,
@@ -18,7 +16,6 @@ use model::{
     BrokerEpoch, BrokerId, Event, LeaderEpoch, LogStartReason, MetadataVersion, MetadataVersions, Offset, PartitionId,
     ProducerId, Time,
 };
-use tale::{P, Tale, brokers, expectations, ordered};
 
 /// A promise, what breaks it, and what is much like that and legal.
 type Pair = (&'static str, fn() -> Tale, fn() -> Tale);

@@ -1,16 +1,13 @@
 //! Promises over the trace that speak of more than one broker's log: whom leaders wait for, whom the controller counts on, who
 //! controls. Each is shown to fail on a bad trace, and to hold on its legal twin.
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
-mod tale;
-
+use crate::tale::{P, Tale, brokers, expectations, outcome};
 use evidence::{Entry, Harm, History, NodeName, What};
 use invariants::{Outcome, Watch};
 use model::{
     BrokerEpoch, BrokerId, Event, LeaderEpoch, LogStartReason, MetadataVersion, MetadataVersions, Offset,
     PartitionEpoch, PartitionId, Time, TopicId,
 };
-use tale::{P, Tale, brokers, expectations, outcome};
 
 /// Broker `n` applies that these broker processes are registered, none of them fenced.
 fn with_brokers(tale: Tale, n: i32, registered: &[(i32, i64)]) -> Tale {

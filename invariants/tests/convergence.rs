@@ -1,5 +1,4 @@
 //! The cluster converges after healing: broken on each kind of stall, kept on its twin, allowed for a proven reason alone.
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 use evidence::{Claims, Entry, History, NodeName, What};
 use invariants::{Expectations, Outcome, Verdict, Watch};

@@ -1,15 +1,15 @@
 //! The promises over the history find in small random histories exactly what a slow and obvious reading of their definitions finds;
 //! and in histories that a small lawful cluster leaves, nothing at all.
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
-mod model;
-mod obvious;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use evidence::Table;
 use invariants::{Gravity, Outcome, Report, check};
 use proptest::prelude::*;
+
+use crate::model;
+
+use crate::obvious;
 
 fn judged(text: &str) -> Report {
     check(&Table::read(text.as_bytes()).unwrap_or_else(|error| panic!("{error}\n{text}")))

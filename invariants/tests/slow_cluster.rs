@@ -2,23 +2,21 @@
 //!
 //! A trace is a plan that is carried out: brokers are elected, settle on one state, fall, are cut off, owe answers and give up, and now and
 //! then one tells what nobody would. So every promise is broken now and then, and kept far more often.
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
-mod slow;
-mod tale;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use crate::slow::cluster::{REFERENCES, Trace, something_is_never_synced};
+use crate::slow::{Batch, end, log};
+use crate::tale::{P, brokers, expectations};
 use evidence::{Entry, History, NodeName, What};
 use invariants::{Outcome, Watch};
 use model::{BrokerEpoch, BrokerId, Event, LeaderEpoch, MetadataVersions, Offset, PartitionEpoch, Time};
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
-use slow::cluster::{REFERENCES, Trace, something_is_never_synced};
-use slow::{Batch, end, log};
-use tale::{P, brokers, expectations};
+
+use crate::slow;
 
 /// Who speaks for the run itself.
 const RUN: i32 = 9;

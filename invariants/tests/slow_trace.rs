@@ -3,22 +3,20 @@
 //!
 //! A trace is a plan that is carried out: somebody leads, others copy, sync, commit, die and come again, and now and then
 //! one tells what nobody would. So every promise is broken now and then, and kept far more often.
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
-mod slow;
-mod tale;
 
 use std::collections::BTreeMap;
 
+use crate::slow::promises::{REFERENCES, Reference, disks_differ, replicas_disagree_in_the_end};
+use crate::slow::{Batch, Told, end, leading, log};
+use crate::tale::{P, brokers, expectations};
 use evidence::{Entry, History, NodeName, StoredBatch, What};
 use invariants::{Outcome, Watch};
 use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionEpoch, PartitionId, Time};
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
-use slow::promises::{REFERENCES, Reference, disks_differ, replicas_disagree_in_the_end};
-use slow::{Batch, Told, end, leading, log};
-use tale::{P, brokers, expectations};
+
+use crate::slow;
 
 const METADATA: PartitionId = PartitionId::METADATA;
 const DISKS: &str = "disks hold what logs say";

@@ -1,12 +1,11 @@
 //! Each promise over the trace is shown to fail on a bad trace, and to hold on its legal twin: logs, epochs, acknowledgements.
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
-mod tale;
-
+use crate::tale::{P, Tale, brokers, expectations, outcome};
 use evidence::{Harm, History, StoredBatch, What};
 use invariants::{Expectations, Outcome};
 use model::{Event, LeaderEpoch, LogStartReason, Offset, PartitionId, ProducerId};
-use tale::{P, Tale, brokers, expectations, outcome};
+
+use crate::tale;
 
 #[test]
 fn a_run_that_nobody_witnessed_is_unknown() {

@@ -1,11 +1,8 @@
 //! The trace invariants about retention, compaction and producer state, each on a legal and an illegal trace.
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
-mod tale;
-
+use crate::tale::{P, Tale};
 use evidence::{Harm, What};
 use model::{Event, LeaderEpoch, LogStartReason, Offset, ProducerId, Timestamp};
-use tale::{P, Tale};
 
 #[test]
 fn a_log_start_moves_only_where_it_may() {

@@ -1,7 +1,6 @@
 //! Every anomaly is found in its example, and in none of its legal twins: histories/illegal and histories/legal, side by side.
 //!
 //! A file is called after its anomaly, and perhaps after what is special about it: `poll-skip.retention.jsonl`.
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -1,5 +1,4 @@
 //! Trace and history together: availability after healing, the crash budget, and where a lost record went.
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,11 +1,9 @@
 //! Scenario files: the catalogue reads, is whole and keeps to the schema; every kind of mistake has its message.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking")]
-
 use proptest::prelude::*;
 use scenarios::{Scenario, catalogue, schema};
 
-mod schema_check;
+use crate::schema_check;
 
 /// The tale that every mistake below spoils in one place.
 const GOOD: &str = r#"title = "A tale"

@@ -1,12 +1,10 @@
 //! The language: its schema, its page in docs/, phases, claims and bounds.
 
-#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
-
 use std::time::Duration;
 
 use scenarios::{Profile, Range, Reach, Scenario, When, catalogue, random, schema};
 
-mod schema_check;
+use crate::schema_check;
 
 const PAGE: &str = include_str!("../../docs/scenarios.md");
 

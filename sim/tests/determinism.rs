@@ -1,19 +1,17 @@
 //! Same seed, same digest: in any process, thread or order of runs. And how runs fail.
 
-#![allow(clippy::unwrap_used, reason = "a test that fails may panic")]
-
-mod common;
-
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::channel;
 use std::time::Duration;
 
+use crate::common::{at, start_echo};
 use bytes::{Bytes, BytesMut};
-use common::{at, start_echo};
 use evidence::What;
 use host::{Connection, Disk, File, Host, Reader, Writer, timeout};
 use sim::{Failure, LinkSettings, Links, Options, Outcome, Reason, SimHost, World};
+
+use crate::common;
 
 /// A world in which much happens: talk, disks, crashes, losses of power, partitions, pauses.
 fn busy(seed: u64, record: bool) -> Outcome<u64> {
@@ -107,7 +105,7 @@ fn the_same_seed_gives_the_same_run_after_other_runs_and_on_other_threads() {
 /// Asks a fresh process for the digest of a seed.
 fn digest_in_another_process(seed: u64) -> u64 {
     let mut process = std::process::Command::new(std::env::current_exe().unwrap());
-    process.args(["--exact", "the_same_seed_gives_the_same_digest_in_another_process", "--nocapture"]);
+    process.args(["--exact", "determinism::the_same_seed_gives_the_same_digest_in_another_process", "--nocapture"]);
     let output = process.env(ASKED_SEED, seed.to_string()).output().unwrap();
     let text = String::from_utf8(output.stdout).unwrap();
     let digest = text.lines().find_map(|line| line.strip_prefix("digest ")).unwrap_or_else(|| panic!("{text}"));

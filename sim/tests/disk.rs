@@ -1,12 +1,8 @@
 //! What a simulated disk does that a broker cannot ask for: each fault shows where a process looks.
 
-#![allow(clippy::unwrap_used, reason = "a test that fails may panic")]
-
-mod common;
-
 use std::time::Duration;
 
-use common::{ended, in_a_world, start};
+use crate::common::{ended, in_a_world, start};
 use evidence::{Harm, What};
 use host::{Disk, File, Host};
 use sim::{Node, Operation, Outcome, Scope, SimFile, World};

@@ -1,14 +1,10 @@
 //! How connections end: what a peer sees of a process that dies, a machine that goes dark, and a partition over either.
 
-#![allow(clippy::unwrap_used, reason = "a test that fails may panic")]
-
-mod common;
-
 use std::io::ErrorKind;
 use std::time::Duration;
 
+use crate::common::{LATENCY, Notes, at, bytes, ended, in_a_world, start, start_deaf, start_echo};
 use bytes::{Bytes, BytesMut};
-use common::{LATENCY, Notes, at, bytes, ended, in_a_world, start, start_deaf, start_echo};
 use host::{Connection, Host, Listener, Reader, Writer, timeout};
 use sim::{LinkSettings, Links, Node, World};
 

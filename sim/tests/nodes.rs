@@ -1,15 +1,11 @@
 //! Nodes: lives, clocks, chance, and what the trace says of them.
 
-#![allow(clippy::unwrap_used, reason = "a test that fails may panic")]
-
-mod common;
-
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use common::{Notes, at, ended, in_a_world, start, start_echo};
+use crate::common::{Notes, at, ended, in_a_world, start, start_echo};
 use evidence::What;
 use host::{Disk, File, Host};
 use model::{BrokerId, Event, LeaderEpoch, Time};

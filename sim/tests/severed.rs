@@ -1,14 +1,10 @@
 //! Networks that are not cut but ill: slow cards, requests refused and lost, connections reset, forgotten, stranded, given up.
 
-#![allow(clippy::unwrap_used, reason = "a test that fails may panic")]
-
-mod common;
-
 use std::io::{self, ErrorKind};
 use std::time::Duration;
 
+use crate::common::{LATENCY, Notes, at, bytes, ended, in_a_world, start, start_deaf, start_echo};
 use bytes::{Bytes, BytesMut};
-use common::{LATENCY, Notes, at, bytes, ended, in_a_world, start, start_deaf, start_echo};
 use host::{Connection, Host, Listener, Reader, Writer, timeout};
 use sim::{GIVEN_UP_AFTER, Links, Node, World};
 

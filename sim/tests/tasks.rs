@@ -1,9 +1,5 @@
 //! The tasks of processes: who goes on when several could.
 
-#![allow(clippy::unwrap_used, reason = "a test that fails may panic")]
-
-mod common;
-
 use std::collections::BTreeSet;
 use std::future::poll_fn;
 use std::sync::Arc;
@@ -11,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
-use common::{Notes, in_a_world};
+use crate::common::{Notes, in_a_world};
 use host::Host;
 use parking_lot::Mutex;
 use sim::{Options, World};

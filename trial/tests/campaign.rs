@@ -1,7 +1,5 @@
 //! Fuzz, shrink and hunt as commands: what they find, what they keep, and that an interruption loses nothing.
 
-#![allow(clippy::unwrap_used, reason = "a test may fail where it stands")]
-
 use std::io::{BufRead, BufReader};
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;

@@ -1,7 +1,5 @@
 //! The course: each lesson shows its surprise, and what it says to change ends in green; the commands that teach it.
 
-#![allow(clippy::unwrap_used, reason = "a test may fail where it stands")]
-
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 

@@ -1,13 +1,11 @@
 //! The points in the code that runs should pass: all of them are linked in, and a run counts its own.
 
-#![allow(clippy::unwrap_used, reason = "a test may fail where it stands")]
-
-mod sources;
-
 use std::collections::BTreeSet;
 
 use scenarios::{Profile, random};
 use trial::Options;
+
+use crate::sources;
 
 /// The names that `code` gives to `reached!` and `buggify!` as literals.
 fn names_in(code: &str) -> impl Iterator<Item = &str> {

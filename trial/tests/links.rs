@@ -1,7 +1,5 @@
 //! Every link of the documentation leads somewhere.
 
-#![allow(clippy::unwrap_used, reason = "a test may fail where it stands")]
-
 use std::path::{Path, PathBuf};
 
 /// The Markdown files of the repository, but for what builds and runs have left.

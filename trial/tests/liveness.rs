@@ -1,7 +1,5 @@
 //! What is left of a cluster finds itself: nobody waits for a replica whose records others have as well.
 
-#![allow(clippy::unwrap_used, reason = "a test may fail where it stands")]
-
 use invariants::Outcome;
 use scenarios::catalogue;
 use trial::Options;

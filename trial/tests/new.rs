@@ -1,7 +1,5 @@
 //! `trial new`: the crate that it makes, as far as that shows without a build. `.ci/run` builds one.
 
-#![allow(clippy::unwrap_used, reason = "a test may fail where it stands")]
-
 use std::path::Path;
 use std::process::{Command, Output};
 

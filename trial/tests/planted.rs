@@ -1,8 +1,6 @@
 //! Each promise is shown to fail: a bug is planted, and a scenario must find it within so many seeds, by the promise that it breaks.
 
-mod sources;
-#[path = "planted/tales.rs"]
-mod tales;
+mod scenarios_by_bug;
 
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
@@ -10,6 +8,8 @@ use std::ops::RangeInclusive;
 use model::Bug;
 use scenarios::Scenario;
 use trial::Options;
+
+use crate::sources;
 
 /// A topic on three brokers, a producer and a reader; faults and the rest come behind.
 const GROUND: &str = r#"
@@ -440,7 +440,7 @@ fn every_hunting_ground_is_sound_without_its_bug() {
 #[test]
 fn every_bug_has_a_hunting_ground_or_a_tale() {
     let planted: BTreeSet<Bug> =
-        HUNTED.iter().map(|hunt| hunt.bug).chain(tales::TOLD.iter().map(|told| told.bug)).collect();
+        HUNTED.iter().map(|hunt| hunt.bug).chain(scenarios_by_bug::TOLD.iter().map(|told| told.bug)).collect();
     let forgotten: Vec<&str> = Bug::ALL.iter().filter(|bug| !planted.contains(bug)).map(|bug| bug.name()).collect();
     assert!(forgotten.is_empty(), "nobody plants {forgotten:?}");
 }
@@ -456,7 +456,7 @@ fn docs_bugs_is_in_step_with_the_catalogue() {
     }
     #[allow(clippy::disallowed_methods, reason = "a test reads the project's own pages")]
     let written = std::fs::read_to_string(&path).unwrap_or_default();
-    assert!(written == page, "run: UPDATE_DOCS=1 cargo test -p trial --test planted docs");
+    assert!(written == page, "run: UPDATE_DOCS=1 cargo test --workspace --test trial planted::docs");
 }
 
 fn catalogue() -> String {

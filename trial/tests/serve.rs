@@ -1,7 +1,6 @@
 //! `trial serve` as its users meet it: real connections, questions by hand, and the same run again.
-#![allow(clippy::unwrap_used, clippy::disallowed_methods, reason = "a test of a real process with real files")]
+#![allow(clippy::disallowed_methods, reason = "a test of a real process with real files")]
 
-#[path = "serve/kept.rs"]
 mod kept;
 
 use std::io::{ErrorKind, Read, Write};

@@ -1,7 +1,5 @@
 //! A throttle holds: what it lets pass in the time that a move takes is no more than its rate allows.
 
-#![allow(clippy::unwrap_used, reason = "a test may fail where it stands")]
-
 use std::collections::BTreeMap;
 use std::time::Duration;
 

@@ -1,7 +1,5 @@
 //! A run's history, exported and judged by `trial check` as any other, comes out as it did in the run.
 
-#![allow(clippy::unwrap_used, reason = "a test may fail where it stands")]
-
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::Command;

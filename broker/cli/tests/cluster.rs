@@ -1,19 +1,13 @@
 //! Three real processes in one command: one is killed, nothing acknowledged is lost, one signal stops the rest.
-#![allow(clippy::disallowed_methods, reason = "these tests run real processes on real files")]
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test may fail anywhere")]
-#![allow(dead_code, reason = "each test binary uses its part of the support")]
 
-#[path = "cluster/controller_address.rs"]
 mod controller_address;
-#[path = "cluster/doctor.rs"]
 mod doctor;
-mod support;
 
 use std::fmt::Write;
 use std::net::TcpListener;
 use std::sync::atomic::{AtomicU16, Ordering};
 
-use support::{Running, printed, run, run_with, signal};
+use crate::support::{Running, printed, run, run_with, signal};
 
 /// Three ports in a row that are free now.
 fn ports() -> u16 {

@@ -1,6 +1,4 @@
 //! The files in docs/deploy give configurations that the broker takes.
-#![allow(clippy::disallowed_methods, reason = "these tests read the files that operators take")]
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test may fail anywhere")]
 
 use std::fs::read_to_string;
 use std::process::Command;

@@ -1,13 +1,8 @@
 //! Real processes and the level of the metadata: a directory that a release wrote which knew nothing of levels, raised and lowered.
-#![allow(clippy::disallowed_methods, reason = "these tests run real processes on real files")]
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test may fail anywhere")]
-#![allow(dead_code, reason = "each test binary uses its part of the support")]
-
-mod support;
 
 use std::path::Path;
 
-use support::{printed, refused, run, single};
+use crate::support::{printed, refused, run, single};
 
 /// What a node left that wrote three records to `orders`, before there were levels.
 const OLD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/level-1");

@@ -1,13 +1,8 @@
 //! A broker that clients in a container and clients on the host find at different places.
-#![allow(clippy::disallowed_methods, reason = "these tests run real processes on real files")]
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test may fail anywhere")]
-#![allow(dead_code, reason = "each test binary uses its part of the support")]
-
-mod support;
 
 use std::net::TcpListener;
 
-use support::{Running, printed, run, run_with};
+use crate::support::{Running, printed, run, run_with};
 
 #[test]
 fn who_comes_by_one_listener_is_told_of_no_other() {

@@ -1,14 +1,9 @@
 //! Looking into the files that a node left.
-#![allow(clippy::disallowed_methods, reason = "these tests run real processes on real files")]
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test may fail anywhere")]
-#![allow(dead_code, reason = "each test binary uses its part of the support")]
-
-mod support;
 
 use std::fs;
 
+use crate::support::{printed, refused, run, run_with, single};
 use serde_json::Value;
-use support::{printed, refused, run, run_with, single};
 
 /// The directory of a partition that was written to and closed in order.
 fn partition() -> (tempfile::TempDir, String) {

@@ -1,16 +1,11 @@
 //! A broker of a cluster starts with an empty directory, as it does when its disk is not mounted, and then with its own again.
-#![allow(clippy::disallowed_methods, reason = "these tests run real processes on real files")]
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test may fail anywhere")]
-#![allow(dead_code, reason = "each test binary uses its part of the support")]
 
-#[path = "lost_directory/rollback.rs"]
 mod rollback;
-mod support;
 
 use std::net::TcpListener;
 use std::path::Path;
 
-use support::{Running, printed, run, run_with};
+use crate::support::{Running, printed, run, run_with};
 
 fn free_port() -> u16 {
     TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port()

@@ -1,16 +1,11 @@
 //! What a node tells those who watch over it, as Prometheus and a prober ask for it.
-#![allow(clippy::disallowed_methods, reason = "these tests run real processes on real files")]
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test may fail anywhere")]
-#![allow(dead_code, reason = "each test binary uses its part of the support")]
-
-mod support;
 
 use std::collections::BTreeSet;
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::time::{Duration, Instant};
 
-use support::{Running, printed, run, run_with};
+use crate::support::{Running, printed, run, run_with};
 
 /// A node with metrics, its address and the one of its metrics.
 struct Watched {

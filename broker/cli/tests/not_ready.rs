@@ -1,15 +1,10 @@
 //! A node that came up and does not know its cluster yet: whoever asks it is told nothing for good.
-#![allow(clippy::disallowed_methods, reason = "these tests run real processes on real files")]
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test may fail anywhere")]
-#![allow(dead_code, reason = "each test binary uses its part of the support")]
-
-mod support;
 
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::time::{Duration, Instant};
 
-use support::{Running, printed, run, single};
+use crate::support::{Running, printed, run, single};
 
 /// A request without a client id, framed.
 fn frame(api_key: i16, version: i16, body: &[u8]) -> Vec<u8> {

@@ -1,15 +1,10 @@
 //! One node as people use it: serve, produce, consume, stop, and every way to be told no.
-#![allow(clippy::disallowed_methods, reason = "these tests run real processes on real files")]
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test may fail anywhere")]
-#![allow(dead_code, reason = "each test binary uses its part of the support")]
-
-mod support;
 
 use std::fmt::Write as _;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 
-use support::{Running, printed, refused, resident_bytes, run, run_with, single, single_with};
+use crate::support::{Running, printed, refused, resident_bytes, run, run_with, single, single_with};
 
 fn directory() -> (tempfile::TempDir, String) {
     let directory = tempfile::tempdir().unwrap();

@@ -1,16 +1,11 @@
 //! What a node says of itself while it starts, and that it ends whenever it is told to.
-#![allow(clippy::disallowed_methods, reason = "these tests run real processes on real files")]
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test may fail anywhere")]
-#![allow(dead_code, reason = "each test binary uses its part of the support")]
-
-mod support;
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::process::{Child, ChildStderr, Stdio};
 use std::time::{Duration, Instant};
 
-use support::{broker, printed, run, run_with, signal, single};
+use crate::support::{broker, printed, run, run_with, signal, single};
 
 /// Longer than any start and stop of an empty node on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(20);

@@ -1,20 +1,16 @@
 //! Transactions on a real broker: what a producer commits counts together, whatever dies, and what it leaves open is ended.
-#![allow(clippy::unwrap_used, reason = "what does not hold here fails the test, as it should")]
-#![allow(dead_code, reason = "each test binary uses its part of the support")]
-
-mod support;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::support::{printed, refused, run, single};
 use client::{
     Admin, ClientConfig, Consumer, ConsumerConfig, GroupOffset, Message, NewTopic, Position, ProducerConfig,
     TopicPartition, TransactionError, TransactionalProducer,
 };
 use host::real::RealHost;
 use model::{LeaderEpoch, Offset};
-use support::{printed, refused, run, single};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 

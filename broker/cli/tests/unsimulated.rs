@@ -1,19 +1,13 @@
 //! Requests that no simulated client sends: each must have its effect on a real broker.
-#![allow(clippy::unwrap_used, reason = "what does not hold here fails the test, as it should")]
-#![allow(dead_code, reason = "each test binary uses its part of the support")]
 
-#[path = "unsimulated/extremes.rs"]
 mod extremes;
-#[path = "unsimulated/fields.rs"]
 mod fields;
-#[path = "unsimulated/memory.rs"]
 mod memory;
-mod support;
-#[path = "unsimulated/values.rs"]
 mod values;
 
 use std::time::Duration;
 
+use crate::support::{Running, printed, run, run_with, single};
 use client::{Admin, Channel, ClientConfig, GroupOffset, TopicPartition};
 use host::real::RealHost;
 use model::Offset;
@@ -25,7 +19,6 @@ use protocol::messages::{
     DescribeTopicPartitionsRequest, ListConfigResourcesRequest, OffsetDeleteRequest, OffsetForLeaderEpochRequest,
     RequestMessage, group_id, topic_name,
 };
-use support::{Running, printed, run, run_with, single};
 use tempfile::TempDir;
 
 const TIMEOUT: Duration = Duration::from_secs(60);

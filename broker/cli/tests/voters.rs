@@ -1,15 +1,10 @@
 //! Real processes hand the quorum over: a second node is added, the first one is removed and goes, and comes back as an observer.
-#![allow(clippy::disallowed_methods, reason = "these tests run real processes on real files")]
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test may fail anywhere")]
-#![allow(dead_code, reason = "each test binary uses its part of the support")]
-
-mod support;
 
 use std::net::TcpListener;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use support::{Running, printed, refused, run};
+use crate::support::{Running, printed, refused, run};
 
 fn free_port() -> u16 {
     TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port()

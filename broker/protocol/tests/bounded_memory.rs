@@ -2,7 +2,7 @@
 #![allow(unsafe_code, reason = "an allocator that counts is the only way to see what was asked for")]
 
 use std::alloc::{GlobalAlloc, Layout, System};
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::cell::Cell;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use model::BatchHeader;
@@ -14,20 +14,23 @@ use protocol::{SUPPORTED, decode_request};
 
 struct Counting;
 
-static HELD: AtomicUsize = AtomicUsize::new(0);
-static PEAK: AtomicUsize = AtomicUsize::new(0);
+thread_local! {
+    // Per thread, because other tests run in this process. Signed, because a thread may free what another allocated.
+    static HELD: Cell<isize> = const { Cell::new(0) };
+    static PEAK: Cell<isize> = const { Cell::new(0) };
+}
 
 // SAFETY: every call goes to the system's allocator unchanged.
 unsafe impl GlobalAlloc for Counting {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        let held = HELD.fetch_add(layout.size(), Ordering::Relaxed) + layout.size();
-        PEAK.fetch_max(held, Ordering::Relaxed);
+        HELD.set(HELD.get() + layout.size().cast_signed());
+        PEAK.set(PEAK.get().max(HELD.get()));
         // SAFETY: as our caller promised.
         unsafe { System.alloc(layout) }
     }
 
     unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
-        HELD.fetch_sub(layout.size(), Ordering::Relaxed);
+        HELD.set(HELD.get() - layout.size().cast_signed());
         // SAFETY: as our caller promised.
         unsafe { System.dealloc(pointer, layout) }
     }
@@ -43,13 +46,12 @@ fn cost(frame: Bytes) -> usize {
 
 /// Bytes that were held at the peak beyond those before, and what came of it.
 fn peak_of<T>(act: impl FnOnce() -> T) -> (usize, T) {
-    PEAK.store(HELD.load(Ordering::Relaxed), Ordering::Relaxed);
-    let before = HELD.load(Ordering::Relaxed);
+    let before = HELD.get();
+    PEAK.set(before);
     let result = act();
-    (PEAK.load(Ordering::Relaxed) - before, result)
+    ((PEAK.get() - before).cast_unsigned(), result)
 }
 
-/// One test, since the counter is one: the allocations of a second would be counted too.
 #[test]
 fn no_frame_and_no_batch_costs_more_than_the_limits_allow() {
     const FOUR_BYTES_THAT_CLAIM_TWO_BILLION: [u8; 14] = [0, 3, 0, 1, 0, 0, 0, 1, 0xff, 0xff, 0x7f, 0xff, 0xff, 0xff];

@@ -1,7 +1,5 @@
 //! Requests, good and bad: what is valid comes through whole, and whatever is not is refused without harm.
 
-mod samples;
-
 use bytes::{BufMut, Bytes, BytesMut};
 use model::MetadataVersion;
 use proptest::prelude::*;
@@ -9,6 +7,8 @@ use protocol::messages::*;
 use protocol::{
     Header, Request, RequestError, Response, decode_request, encode_request, encode_response, refuse_api_versions,
 };
+
+use crate::samples;
 
 #[test]
 fn every_request_of_every_version_comes_through() {

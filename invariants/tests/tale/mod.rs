@@ -1,5 +1,4 @@
 //! A run, told by hand: the events of a few brokers, and what the promises say of them.
-#![allow(dead_code, reason = "each test file uses its part")]
 
 pub(crate) mod ordered;
 

@@ -1,7 +1,5 @@
 //! What tests of the world share.
 
-#![allow(dead_code, reason = "each file of tests uses what it needs")]
-
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;

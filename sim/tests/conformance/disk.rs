@@ -1,5 +1,4 @@
 //! What every disk does, real or simulated.
-#![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::io::ErrorKind;
 
@@ -185,7 +184,7 @@ mod crashes {
     fn a_killed_process_leaves_what_it_wrote_on_this_machine() {
         let directory = tempfile::tempdir().unwrap();
         let mut child = Command::new(std::env::current_exe().unwrap())
-            .args(["--exact", "disk::crashes::the_process_that_is_killed", "--nocapture"])
+            .args(["--exact", "conformance::disk::crashes::the_process_that_is_killed", "--nocapture"])
             .env(ROOT, directory.path())
             .stdout(Stdio::piped())
             .spawn()

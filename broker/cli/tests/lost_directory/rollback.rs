@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
+use super::{configure, free_port, serve};
 use crate::support::{Running, broker, printed, run, run_with, signal};
-use crate::{configure, free_port, serve};
 
 /// Controller 1, and brokers 2 and 3 with the topic `orders`, which has one record.
 struct Cluster {

@@ -4,7 +4,7 @@ use std::fs::{create_dir, remove_dir_all, rename};
 
 use serde_json::Value;
 
-use crate::nodes::{Nodes, batch_headers, contents, copy, offline, refuses_to_run, serve};
+use super::nodes::{Nodes, batch_headers, contents, copy, offline, refuses_to_run, serve};
 use crate::support::{printed, refused, run};
 
 #[test]

@@ -1,6 +1,6 @@
 //! Voters that are lost, replaced, listed and moved.
 
-use crate::nodes::{ALL, Nodes, batch_headers, contents, offline, refuses_to_run, until};
+use super::nodes::{ALL, Nodes, batch_headers, contents, offline, refuses_to_run, until};
 use crate::support::{Running, printed};
 
 #[test]

@@ -1,6 +1,4 @@
 //! Real processes of the binary, ended with the test that started them.
-#![allow(clippy::disallowed_methods, reason = "these tests run real processes")]
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test may fail anywhere")]
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::process::{Child, Command, Output, Stdio};

@@ -1,6 +1,5 @@
 //! No well-formed request ends the broker, or its own connection, whatever its values: empty and 32 KB strings, negative and huge
 //! numbers, duplicates. Tests are built with overflow checks. `EXTREMES_SEED` chooses other requests.
-#![allow(clippy::disallowed_methods, reason = "the test runs a real process")]
 
 use std::time::Duration;
 
@@ -8,9 +7,9 @@ use client::{CallError, Channel};
 use protocol::messages::*;
 use protocol::{NO_ERROR, SUPPORTED};
 
-use super::support::{printed, run, single_with};
 use super::values::{Generate, Values};
 use super::{Broker, RealHost, TIMEOUT};
+use crate::support::{printed, run, single_with};
 
 const ROUNDS: usize = 60;
 /// A join or a fetch may rightly wait for much longer: then the test goes on without its response.

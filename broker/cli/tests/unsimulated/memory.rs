@@ -1,5 +1,4 @@
 //! The memory budget of a real broker, under clients that send or read too slowly.
-#![allow(clippy::disallowed_methods, reason = "these tests run real processes on real files")]
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -16,7 +15,7 @@ use protocol::records::{Compression, ProducerFields, Record, encode_batch};
 use protocol::{ErrorCode, NO_ERROR, decode_response, encode_request};
 use tempfile::TempDir;
 
-use crate::TIMEOUT;
+use super::TIMEOUT;
 use crate::support::{Running, printed, resident_bytes, run, single_with};
 
 struct Broker {

@@ -1,5 +1,4 @@
 //! One request of every API with something in every list, as frames without their length, in every version we serve.
-#![allow(clippy::unwrap_used, reason = "what does not hold here fails the test, as it should")]
 
 use bytes::{Buf, Bytes};
 use protocol::messages::*;

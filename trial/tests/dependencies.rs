@@ -1,7 +1,5 @@
 //! The arrows between the rooms: which crate may name which, read from the manifests, and no other.
 
-#![allow(clippy::unwrap_used, reason = "a test may fail where it stands")]
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 

@@ -1,7 +1,5 @@
 //! What a test tells past the capture of `cargo test`, so that whoever is killed in the middle has told it.
 
-#![allow(clippy::unwrap_used, reason = "a test may fail where it stands")]
-
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -41,13 +39,13 @@ fn told_by(test: &str) -> String {
 
 #[test]
 fn a_test_that_is_killed_has_told_its_seed() {
-    let line = told_by("stands_still");
-    assert!(line.contains("to repeat it: TRIAL_SEED=17 cargo test stands_still"), "{line}");
+    let line = told_by("early_output::stands_still");
+    assert!(line.contains("to repeat it: TRIAL_SEED=17 cargo test early_output::stands_still"), "{line}");
 }
 
 #[test]
 fn a_test_that_fails_tells_at_once_what_repeats_it() {
-    let line = told_by("breaks_a_promise_of_its_own");
-    let repeats = "replay: TRIAL_SEED=17 cargo test breaks_a_promise_of_its_own";
+    let line = told_by("early_output::breaks_a_promise_of_its_own");
+    let repeats = "replay: TRIAL_SEED=17 cargo test early_output::breaks_a_promise_of_its_own";
     assert!(line.contains("an order was forgotten") && line.contains(repeats), "{line}");
 }

@@ -1,4 +1,4 @@
-//! Bugs that have a tale in the catalogue: with the bug it breaks the promise that is named. `tests/tales.rs` has each without a bug.
+//! Bugs that have a tale in the catalogue: with the bug it breaks the promise that is named. `scenario_files.rs` has each without a bug.
 
 use model::Bug;
 use scenarios::Scenario;

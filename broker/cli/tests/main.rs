@@ -1,0 +1,19 @@
+//! The integration tests of `broker`, in one binary so that they are linked once and share the CPUs.
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking")]
+#![allow(clippy::disallowed_methods, reason = "these tests run real processes on real files")]
+
+mod cluster;
+mod deploy;
+mod features;
+mod listeners;
+mod log_dump;
+mod lost_directory;
+mod metrics;
+mod not_ready;
+mod operating;
+mod single;
+mod start_and_stop;
+mod support;
+mod transactions;
+mod unsimulated;
+mod voters;

@@ -1,0 +1,17 @@
+//! The integration tests of `invariants`, in one binary so that they are linked once and share the CPUs.
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking")]
+
+mod catalogue;
+mod cluster;
+mod convergence;
+mod model;
+mod obvious;
+mod reference;
+mod slow;
+mod slow_cluster;
+mod slow_trace;
+mod tale;
+mod trace;
+mod trace_log_contents;
+mod twins;
+mod watch;

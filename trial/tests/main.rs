@@ -1,0 +1,20 @@
+//! The integration tests of `trial`, in one binary so that they are linked once and share the CPUs.
+#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking")]
+
+mod campaign;
+mod course;
+mod coverage;
+mod dependencies;
+mod determinism;
+mod early_output;
+mod links;
+mod liveness;
+mod misuse;
+mod new;
+mod planted;
+mod random;
+mod scenario_files;
+mod serve;
+mod sources;
+mod throttle;
+mod verdicts;
