@@ -9,8 +9,8 @@ use roles::replica::Refusal;
 use roles::transaction;
 use storage::StorageError;
 
-use crate::metadata::SubmitError;
-use crate::partition::PartitionError;
+use crate::cluster::metadata::SubmitError;
+use crate::replication::partition::PartitionError;
 
 /// The error code that a client is told.
 pub(crate) fn error_code(error: &PartitionError) -> i16 {

@@ -6,9 +6,10 @@ use std::io;
 use host::Disk;
 use model::{BrokerId, ClusterId, DirectoryId, TopicId};
 
-use crate::metadata::{LOG_NAME, stored};
-use crate::set_aside::{self, SetAside};
-use crate::{data_directory, directories};
+use crate::cluster::metadata::{LOG_NAME, stored};
+use crate::disks::set_aside;
+use crate::disks::set_aside::SetAside;
+use crate::disks::{data_directory, partition_directories};
 
 /// What `meta.properties` says.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -71,11 +72,11 @@ pub fn entry<D: Disk>(disk: &D, data_directory: &str, name: &str) -> Entry {
     if name == LOG_NAME {
         return Entry::MetadataLog;
     }
-    if directories::is_doomed(name) || name == set_aside::DIRECTORY {
+    if partition_directories::is_doomed(name) || name == set_aside::DIRECTORY {
         return Entry::Retired;
     }
-    let Some(index) = directories::index_of(name) else { return Entry::Foreign };
-    match directories::owner(disk, &format!("{data_directory}/{name}")) {
+    let Some(index) = partition_directories::index_of(name) else { return Entry::Foreign };
+    match partition_directories::owner(disk, &format!("{data_directory}/{name}")) {
         Ok(Some(topic)) => Entry::Partition { topic, index },
         Ok(None) | Err(_) => Entry::Unclaimed,
     }

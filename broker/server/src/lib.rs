@@ -10,44 +10,20 @@
 //!
 //! Absent from here: decisions (roles make them), the outside world (the Host has it).
 
-mod asked;
-mod assignments;
-mod cleaner;
+mod api;
+mod cluster;
 mod config;
-mod connection;
-mod connections;
-mod controller_channel;
 mod coordinator;
-mod data_directory;
-mod directories;
-mod directory_epochs;
-mod errands;
+mod disks;
 mod errors;
-mod fetch_sessions;
-mod fetcher;
-mod handlers;
-mod high_watermarks;
 pub mod inventory;
-mod lifecycle;
-mod log_directories;
 mod memory;
-mod metadata;
 mod metrics;
+mod network;
 mod node;
 pub mod offline;
-mod own_voter;
-mod partition;
-mod peers;
-mod presence;
-mod producer_ids;
-mod room;
-mod router;
-mod set_aside;
-mod start;
-mod throttle;
+mod replication;
 mod topic_settings;
-mod turns;
-mod unfit;
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -71,12 +47,12 @@ pub mod keys {
     pub use crate::config::keys::{Draft, Key, Roles, Shape, keys};
 }
 pub use coordinator::{GROUPS_TOPIC, TRANSACTIONS_TOPIC, partition_of_group};
-pub use data_directory::DataDirectoryError;
+pub use disks::data_directory::DataDirectoryError;
 
-use crate::data_directory::DataDirectories;
-use crate::lifecycle::Standing;
-use crate::metadata::Metadata;
+use crate::cluster::metadata::Metadata;
+use crate::disks::data_directory::DataDirectories;
 use crate::node::Node;
+use crate::node::lifecycle::Standing;
 
 /// How late something is that a trial makes late: longer than a round trip, shorter than any patience.
 const LATE: Duration = Duration::from_millis(300);
@@ -158,30 +134,30 @@ pub async fn run<H: Host>(
     }
     let mut tasks: Vec<Task> = Vec::new();
     for (name, listener) in listeners {
-        tasks.push(spawn(&host, connection::accept(node.clone(), name, listener)));
+        tasks.push(spawn(&host, network::connection::accept(node.clone(), name, listener)));
     }
-    tasks.push(spawn(&host, connections::close_inactive(node.clone())));
+    tasks.push(spawn(&host, network::limits::close_inactive(node.clone())));
     if let Some(listener) = metrics_listener {
         tasks.push(spawn(&host, metrics::serve(node.clone(), listener)));
     }
     tasks.push(spawn(&host, apply_metadata(node.clone())));
-    tasks.push(spawn(&host, presence::run(node.clone())));
+    tasks.push(spawn(&host, cluster::failure_detection::run(node.clone())));
     let (readiness, mut is_ready) = watch::channel(false);
-    tasks.push(spawn(&host, start::until_ready(node.clone(), readiness)));
-    tasks.push(spawn(&host, room::watch(node.clone())));
+    tasks.push(spawn(&host, node::startup::until_ready(node.clone(), readiness)));
+    tasks.push(spawn(&host, disks::free_space::watch(node.clone())));
     let (standing, mut stands) = watch::channel(Standing::Fenced);
     let (stopping, wants_to_stop) = watch::channel(false);
     if node.config.is_broker {
-        tasks.push(spawn(&host, errands::run(node.clone(), errands_to_run)));
-        tasks.push(spawn(&host, errands::tick(node.clone())));
-        tasks.push(spawn(&host, errands::retain(node.clone())));
-        tasks.push(spawn(&host, cleaner::run(node.clone())));
-        tasks.push(spawn(&host, high_watermarks::run(node.clone())));
-        tasks.push(spawn(&host, fetcher::run(node.clone())));
-        tasks.push(spawn(&host, unfit::leave_in_sync_sets(node.clone())));
-        tasks.push(spawn(&host, lifecycle::run(node.clone(), standing, wants_to_stop)));
+        tasks.push(spawn(&host, replication::background::run(node.clone(), errands_to_run)));
+        tasks.push(spawn(&host, replication::background::tick(node.clone())));
+        tasks.push(spawn(&host, replication::background::retain(node.clone())));
+        tasks.push(spawn(&host, replication::cleaner::run(node.clone())));
+        tasks.push(spawn(&host, replication::high_watermarks::run(node.clone())));
+        tasks.push(spawn(&host, replication::fetcher::run(node.clone())));
+        tasks.push(spawn(&host, replication::failed_replicas::leave_in_sync_sets(node.clone())));
+        tasks.push(spawn(&host, node::lifecycle::run(node.clone(), standing, wants_to_stop)));
         if node.holdings.directories.have_ids() {
-            tasks.push(spawn(&host, assignments::run(node.clone())));
+            tasks.push(spawn(&host, replication::directory_assignments::run(node.clone())));
         }
     }
 
@@ -206,7 +182,7 @@ pub async fn run<H: Host>(
                 tokio::select! {
                     biased;
                     _ = stands.wait_for(|standing| *standing == Standing::MayStop) => {}
-                    () = presence::until_no_majority_is_left(&node) => {}
+                    () = cluster::failure_detection::until_no_majority_is_left(&node) => {}
                 }
             };
             let _ = timeout(&host, node.config.controlled_shutdown_wait_max, may_stop).await;
@@ -217,7 +193,7 @@ pub async fn run<H: Host>(
         biased;
         Ok(failure) = failed.wait_for(Option::is_some) => failure.clone(),
         Ok(failure) = metadata_failed.wait_for(Option::is_some) => failure.clone(),
-        never = own_voter::keep_told(&node, directories.metadata_id) => match never {},
+        never = cluster::own_voter::keep_told(&node, directories.metadata_id) => match never {},
         () = end => None,
     };
     if failure.is_none() && node.is_recovering() {
@@ -238,7 +214,7 @@ pub async fn run<H: Host>(
         Some(Failure::Refused(failure)) => Err(StartError::Refused(failure)),
         None => {
             let metadata_is_safe = node.metadata.close().await;
-            high_watermarks::write(&node).await;
+            replication::high_watermarks::write(&node).await;
             node.close(metadata_is_safe).await;
             Ok(())
         }
@@ -246,7 +222,7 @@ pub async fn run<H: Host>(
 }
 
 async fn open<H: Host>(config: &mut Config, host: &H) -> Result<Opened<H>, StartError> {
-    let directories = data_directory::open(config, host).await?;
+    let directories = disks::data_directory::open(config, host).await?;
     let listener = listen(host, &config.listener).await?;
     let own_name: Arc<str> = config.listener_name.as_str().into();
     let mut others = Vec::new();
@@ -264,7 +240,7 @@ async fn open<H: Host>(config: &mut Config, host: &H) -> Result<Opened<H>, Start
         None => None,
     };
     take_free_port(config, listener.endpoint());
-    let metadata = metadata::open(config, &directories, host).await.map_err(|error| {
+    let metadata = cluster::metadata::open(config, &directories, host).await.map_err(|error| {
         if error.is_refusal() {
             StartError::Refused(error.to_string())
         } else {

@@ -9,11 +9,12 @@ use model::{DirectoryId, Event, PartitionId};
 use storage::StorageError;
 use thiserror::Error;
 
+use crate::cluster::metadata::{CommitMark, LOG_NAME, repair};
 use crate::config::Config;
-use crate::data_directory::{self, DataDirectoryError};
-use crate::metadata::{CommitMark, LOG_NAME, repair};
-pub use crate::set_aside::SetAside;
-use crate::{directories, set_aside};
+use crate::disks::data_directory;
+use crate::disks::data_directory::DataDirectoryError;
+pub use crate::disks::set_aside::SetAside;
+use crate::disks::{partition_directories, set_aside};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
@@ -93,7 +94,7 @@ pub async fn reset_metadata<H: Host>(config: &Config, host: &H, mode: Mode) -> R
     let starts_new_cluster = is_only_voter && config.voters.iter().all(|voter| voter.id == config.node_id);
     for directory in config.log_directories.iter().filter(|_| starts_new_cluster) {
         let failed = |error| StorageError::of(directory, &error);
-        let owned = directories::owned(disk, directory).map_err(failed)?;
+        let owned = partition_directories::owned(disk, directory).map_err(failed)?;
         if owned.is_empty() {
             continue;
         }

@@ -8,14 +8,10 @@
 //! `__consumer_offsets` has those of groups, `__transaction_state` those of transactions. Which partition a group belongs to, its name says, as
 //! with Kafka.
 
-mod consumer_records;
-mod groups;
-mod markers;
-pub(crate) mod records;
-mod role;
-mod shard;
-mod transaction_records;
-mod transactions;
+pub(crate) mod group;
+pub(crate) mod role;
+pub(crate) mod shard;
+pub(crate) mod transaction;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -28,13 +24,12 @@ use roles::controller::Image;
 pub use roles::controller::{GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 use roles::group::{Answer, Ask, Groups, Name};
 use roles::transaction::Transactions;
-use roles::{group, transaction};
 
 use self::role::Role;
 use self::shard::{Answered, Shard};
 use crate::errors::{group_code, transaction_code};
 use crate::node::Node;
-use crate::partition::Decided;
+use crate::replication::partition::Decided;
 
 /// What the leaders of a topic's partitions decide over.
 pub(crate) fn decided_in(topic: &str) -> Option<Decided> {
@@ -52,7 +47,7 @@ pub(crate) fn is_internal(topic: &str) -> bool {
 
 /// Why a coordinator gave no answer of its own, or what it answered instead.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Refused<E = group::Refusal> {
+pub(crate) enum Refused<E = roles::group::Refusal> {
     /// Another broker is the coordinator.
     NotCoordinator,
     /// It takes in what others have decided: soon.
@@ -79,7 +74,7 @@ impl Refused {
     }
 }
 
-impl Refused<transaction::Refusal> {
+impl Refused<roles::transaction::Refusal> {
     /// In words that the client knows.
     pub(crate) fn transaction_code(&self, knows_fenced: bool) -> i16 {
         self.code_by(|refusal| transaction_code(refusal, knows_fenced))
@@ -87,7 +82,7 @@ impl Refused<transaction::Refusal> {
 }
 
 /// What a coordinator of transactions says.
-type OfTransactions = Result<transaction::Answer, Refused<transaction::Refusal>>;
+type OfTransactions = Result<roles::transaction::Answer, Refused<roles::transaction::Refusal>>;
 
 /// The coordinators on this broker, by the partitions that it leads.
 #[derive(Default)]
@@ -190,7 +185,7 @@ impl Coordinators {
     pub(crate) fn ask_of_transactions<H: Host>(
         &self,
         node: &Node<H>,
-        ask: transaction::Ask,
+        ask: roles::transaction::Ask,
     ) -> impl Future<Output = OfTransactions> + Send + use<H> {
         let partition = ask.id().and_then(|id| partition_of(&node.applied.borrow(), TRANSACTIONS_TOPIC, id));
         self.transactions.ask(partition, ask)
@@ -198,7 +193,7 @@ impl Coordinators {
 
     /// Asks every coordinator of transactions here.
     pub(crate) fn list_transactions(&self) -> Vec<impl Future<Output = OfTransactions> + Send + use<>> {
-        self.transactions.ask_all(&transaction::Ask::List)
+        self.transactions.ask_all(&roles::transaction::Ask::List)
     }
 }
 

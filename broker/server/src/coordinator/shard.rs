@@ -30,7 +30,8 @@ use self::loading::Damage;
 use super::Refused;
 use super::role::{Decision, Moment, Role};
 use crate::node::Node;
-use crate::partition::{self, Partition, PartitionError};
+use crate::replication::partition;
+use crate::replication::partition::{Partition, PartitionError};
 
 /// Questions that wait for one coordinator: whoever comes then asks again.
 const CALLS_MAX: usize = 10_000;

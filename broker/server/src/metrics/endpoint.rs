@@ -8,8 +8,10 @@ use bytes::{Bytes, BytesMut};
 use futures_util::future::join;
 use host::{Connection, Host, Listener, Reader, Writer, timeout};
 
-use super::catch_up::{self, CatchUp};
-use super::request::{self, Asked, Page};
+use super::catch_up;
+use super::catch_up::CatchUp;
+use super::request;
+use super::request::{Asked, Page};
 use super::{lag, scrape};
 use crate::Failure;
 use crate::node::Node;

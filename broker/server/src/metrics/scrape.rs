@@ -16,8 +16,8 @@ use super::Count;
 use super::lag::Readers;
 use crate::memory::Usage;
 use crate::node::Node;
-use crate::partition::Standing;
-use crate::throttle::Throttle;
+use crate::replication::partition::Standing;
+use crate::replication::throttle::Throttle;
 use crate::topic_settings::TopicSettings;
 
 pub(super) fn text<H: Host>(node: &Arc<Node<H>>, readers: Readers) -> Result<String, fmt::Error> {

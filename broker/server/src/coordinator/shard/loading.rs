@@ -16,7 +16,7 @@ use storage::Records;
 
 use super::{Coordinator, Halt};
 use crate::coordinator::role::Role;
-use crate::partition::{Changes, PartitionError};
+use crate::replication::partition::{Changes, PartitionError};
 
 /// What is read of the log at once.
 const READ_BYTES_MAX: usize = 4 << 20;

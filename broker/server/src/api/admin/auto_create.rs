@@ -1,0 +1,91 @@
+//! Topics that somebody asked the metadata of and that are not there (`auto.create.topics.enable`). Whoever asked asks again.
+//!
+//! One request may name thousands, and names them anew until they are there. So each is asked for once, many by one decision, and one
+//! decision after the other: whatever else the controller has to do comes between them.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use host::Host;
+use parking_lot::Mutex;
+use protocol::messages::{TopicName, topic_name};
+
+use super::create_topics::create_by_default;
+use crate::node::Node;
+
+/// Topics of one decision: the controller does nothing else meanwhile.
+const TOGETHER_MAX: usize = 200;
+/// Names that wait. Whoever wants more is not refused: he asks again.
+const WAITING_MAX: usize = 10_000;
+
+#[derive(Default)]
+pub(crate) struct WantedTopics(Mutex<Wanted>);
+
+#[derive(Default)]
+struct Wanted {
+    waiting: BTreeSet<TopicName>,
+    /// Those that are being made; none: nobody is at it.
+    under_way: BTreeSet<TopicName>,
+}
+
+impl Wanted {
+    fn add(&mut self, names: Vec<TopicName>) {
+        for name in names {
+            if self.waiting.len() < WAITING_MAX && !self.under_way.contains(&name) {
+                // A copy, since the name is a slice of its request.
+                self.waiting.insert(topic_name(&name));
+            }
+        }
+    }
+
+    /// Those that were under way are done. Gives the next ones.
+    fn go_on(&mut self) -> BTreeSet<TopicName> {
+        self.under_way = std::iter::from_fn(|| self.waiting.pop_first()).take(TOGETHER_MAX).collect();
+        self.under_way.clone()
+    }
+}
+
+/// Has these topics made.
+pub(crate) fn create<H: Host>(node: &Arc<Node<H>>, names: Vec<TopicName>) {
+    let mut next = {
+        let mut wanted = node.wanted_topics.0.lock();
+        wanted.add(names);
+        if wanted.waiting.is_empty() || !wanted.under_way.is_empty() {
+            return;
+        }
+        wanted.go_on()
+    };
+    let creator = node.clone();
+    node.host.spawn_detached(async move {
+        while !next.is_empty() {
+            create_by_default(&creator, next.into_iter()).await;
+            next = creator.wanted_topics.0.lock().go_on();
+        }
+    });
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn names(numbers: std::ops::Range<usize>) -> Vec<TopicName> {
+        numbers.map(|number| topic_name(&format!("t{number:05}"))).collect()
+    }
+
+    #[test]
+    fn a_topic_that_is_asked_for_again_is_made_once_and_many_are_made_together() {
+        let mut wanted = Wanted::default();
+        wanted.add(names(0..450));
+        assert_eq!(wanted.go_on().len(), TOGETHER_MAX);
+        wanted.add(names(0..450));
+        assert_eq!(wanted.waiting.len(), 250, "those under way are not asked for again");
+        assert_eq!([wanted.go_on().len(), wanted.go_on().len(), wanted.go_on().len()], [200, 50, 0]);
+    }
+
+    #[test]
+    fn so_many_names_wait_and_no_more() {
+        let mut wanted = Wanted::default();
+        wanted.add(names(0..WAITING_MAX + 5));
+        assert_eq!(wanted.waiting.len(), WAITING_MAX);
+    }
+}

@@ -1,0 +1,169 @@
+//! Metadata: which brokers there are, and who leads what.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use host::Host;
+use model::BrokerId;
+use protocol::messages::metadata_response::{MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic};
+use protocol::messages::{MetadataRequest, MetadataResponse, TopicName, string, topic_id, topic_name, uuid};
+use protocol::{ErrorCode, NO_ERROR, Response};
+use roles::controller::{Image, Partition, Topic, check_topic_name};
+
+use crate::api::admin::auto_create;
+use crate::api::dispatch::Answer;
+use crate::api::{wire_id, wire_ids};
+use crate::coordinator::is_internal;
+use crate::node::Node;
+
+/// How long a client is held that comes while the cluster starts, or this broker: told of no brokers, it would not ask again for long; told
+/// of what was when this broker went down, it would look for leaders and topics that are others by now.
+const START_WAIT_MAX: Duration = Duration::from_secs(5);
+
+/// Told when the answer's turn to leave has come, not when the request is read: behind a produce request that waits for a replica it would
+/// name a leader that has fallen meanwhile, to clients that heard of the next one elsewhere.
+pub(crate) fn handle<H: Host>(
+    node: &Arc<Node<H>>,
+    version: i16,
+    listener: Arc<str>,
+    request: MetadataRequest,
+) -> Answer {
+    let node = node.clone();
+    Answer::later(async move {
+        let is_ready = |image: &Image| has_live_broker(image) && node.knows_the_cluster(image);
+        if !is_ready(&node.image()) {
+            model::reached!("a client asked a broker that did not know the cluster yet");
+            let mut applied = node.applied.subscribe();
+            let started = applied.wait_for(|image| is_ready(image));
+            let _in_time = host::timeout(&node.host, START_WAIT_MAX, started).await.is_ok();
+        }
+        answer(&node, version, &listener, request)
+    })
+}
+
+fn has_live_broker(image: &Image) -> bool {
+    image.brokers.values().any(|registration| !registration.fenced)
+}
+
+/// The cluster as those see it who came by one listener.
+struct View<'a> {
+    image: &'a Image,
+    listener: &'a str,
+    /// For a leader that has no such listener: older clients do not know that word.
+    unreachable: ErrorCode,
+}
+
+fn answer<H: Host>(node: &Arc<Node<H>>, version: i16, listener: &str, request: MetadataRequest) -> Response {
+    let image = node.image();
+    let unreachable = if version < 6 { ErrorCode::LeaderNotAvailable } else { ErrorCode::ListenerNotFound };
+    let view = View { image: &image, listener, unreachable };
+    // Before version 1 there was no null: an empty list asked for everything (KIP-4).
+    let all = request.topics.is_none() || (version == 0 && request.topics.as_ref().is_some_and(Vec::is_empty));
+    let topics = if all {
+        image.topics.values().map(|topic| view.topic(topic)).collect()
+    } else {
+        let asked = request.topics.unwrap_or_default();
+        let may_create = node.config.auto_create_topics && (version < 4 || request.allow_auto_topic_creation);
+        let mut wanted = Vec::new();
+        let told = asked
+            .into_iter()
+            .map(|topic| match topic.name {
+                Some(name) => by_name(node, &view, name, may_create.then_some(&mut wanted)),
+                None => match image.topics.get(&topic_id(topic.topic_id)) {
+                    Some(known) => view.topic(known),
+                    None => MetadataResponseTopic::default()
+                        .with_error_code(ErrorCode::UnknownTopicId.code())
+                        .with_topic_id(topic.topic_id),
+                },
+            })
+            .collect();
+        auto_create::create(node, wanted);
+        told
+    };
+    let live = image.brokers.iter().filter(|(_, registration)| !registration.fenced);
+    let brokers = live.filter_map(|(id, registration)| {
+        let endpoint = registration.endpoint_by(listener)?;
+        let broker = MetadataResponseBroker::default()
+            .with_node_id(wire_id(Some(*id)))
+            .with_host(string(&endpoint.host))
+            .with_port(i32::from(endpoint.port))
+            .with_rack(registration.rack.as_deref().map(string));
+        Some(broker)
+    });
+    Response::Metadata(
+        MetadataResponse::default()
+            .with_brokers(brokers.collect())
+            .with_cluster_id(Some(string(&node.cluster_id.0)))
+            .with_controller_id(wire_id(some_live_broker(node, &image)))
+            .with_topics(topics),
+    )
+}
+
+/// Whom clients should send administrative requests to: any live broker forwards them, this one with the fewest steps.
+pub(crate) fn some_live_broker<H: Host>(node: &Node<H>, image: &Image) -> Option<BrokerId> {
+    let controller = node.metadata.leader().map(|(id, _)| id);
+    let is_live = |id: &BrokerId| image.brokers.get(id).is_some_and(|registration| !registration.fenced);
+    controller.filter(is_live).or_else(|| image.brokers.keys().copied().find(is_live))
+}
+
+/// `wanted` takes the name of a topic that is to be made; none: whoever asks wants none made.
+fn by_name<H: Host>(
+    node: &Node<H>,
+    view: &View<'_>,
+    name: TopicName,
+    wanted: Option<&mut Vec<TopicName>>,
+) -> MetadataResponseTopic {
+    if let Some(topic) = view.image.topic_by_name(&name) {
+        return view.topic(topic);
+    }
+    let error = if check_topic_name(&name).is_err() {
+        ErrorCode::InvalidTopicException
+    } else if !node.knows_the_cluster(view.image) {
+        ErrorCode::LeaderNotAvailable
+    } else if let Some(wanted) = wanted {
+        wanted.push(name.clone());
+        ErrorCode::LeaderNotAvailable
+    } else {
+        ErrorCode::UnknownTopicOrPartition
+    };
+    MetadataResponseTopic::default().with_error_code(error.code()).with_name(Some(name))
+}
+
+impl View<'_> {
+    fn topic(&self, topic: &Topic) -> MetadataResponseTopic {
+        let partitions = (0..).zip(&topic.partitions).map(|(index, partition)| self.partition(index, partition));
+        MetadataResponseTopic::default()
+            .with_name(Some(topic_name(&topic.name)))
+            .with_topic_id(uuid(topic.id))
+            .with_is_internal(is_internal(&topic.name))
+            .with_partitions(partitions.collect())
+    }
+
+    fn partition(&self, index: i32, partition: &Partition) -> MetadataResponsePartition {
+        let is_elsewhere = |leader: &BrokerId| {
+            self.image.brokers.get(leader).is_some_and(|known| known.endpoint_by(self.listener).is_none())
+        };
+        let (leader, error) = match partition.leader {
+            None => (None, ErrorCode::LeaderNotAvailable.code()),
+            Some(leader) if is_elsewhere(&leader) => (None, self.unreachable.code()),
+            leader => (leader, NO_ERROR),
+        };
+        MetadataResponsePartition::default()
+            .with_error_code(error)
+            .with_partition_index(index)
+            .with_leader_id(wire_id(leader))
+            .with_leader_epoch(partition.leader_epoch.0)
+            .with_replica_nodes(wire_ids(&partition.replicas))
+            .with_isr_nodes(wire_ids(&partition.in_sync))
+            .with_offline_replicas(wire_ids(&offline_replicas(self.image, partition)))
+    }
+}
+
+/// Who holds a replica and is not there, or whose disk that had it is not.
+pub(crate) fn offline_replicas(image: &Image, partition: &Partition) -> Vec<BrokerId> {
+    let is_offline = |id: &BrokerId| {
+        let is_gone = image.brokers.get(id).is_none_or(|registration| registration.fenced);
+        is_gone || image.is_in_lost_directory(partition, *id)
+    };
+    partition.replicas.iter().copied().filter(is_offline).collect()
+}

@@ -1,0 +1,83 @@
+//! ConsumerGroupDescribe: consumer groups with their members, what these have and what they are to have.
+
+use std::sync::Arc;
+
+use futures_util::future::join_all;
+use host::Host;
+use protocol::messages::consumer_group_describe_response::{Assignment, DescribedGroup, Member, TopicPartitions};
+use protocol::messages::{
+    ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, GroupId, string, topic_name, uuid,
+};
+use protocol::{ErrorCode, Response};
+use roles::controller::Image;
+use roles::group::{Answer as Decided, Ask, ConsumerDescribed, Partitions};
+
+use super::list_groups::state;
+use super::{name, wire};
+use crate::api::dispatch::Answer;
+use crate::coordinator::Refused;
+use crate::node::Node;
+
+/// From here on an answer says by which protocol a member speaks.
+const MEMBER_TYPE: i16 = 1;
+const OF_CLASSIC_PROTOCOL: i8 = 0;
+const OF_CONSUMER_PROTOCOL: i8 = 1;
+
+pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: ConsumerGroupDescribeRequest) -> Answer {
+    let image = node.image();
+    let describe = |group: GroupId| {
+        let image = image.clone();
+        let answer = node.coordinators.ask(node, Ask::DescribeConsumers { group: name(&group) });
+        async move {
+            let response = DescribedGroup::default().with_group_id(group);
+            match answer.await {
+                Ok(Decided::DescribedConsumers(group)) => response
+                    .with_group_state(string(state(group.state)))
+                    .with_group_epoch(group.epoch)
+                    .with_assignment_epoch(group.target_epoch)
+                    .with_assignor_name(string(group.assignor))
+                    .with_members(group.members.into_iter().map(|one| member(&image, version, one)).collect()),
+                Ok(_) => response.with_error_code(ErrorCode::UnknownServerError.code()),
+                Err(why) => {
+                    let message = match &why {
+                        Refused::Said(refusal) => Some(string(&refusal.to_string())),
+                        Refused::NotCoordinator | Refused::Loading | Refused::Unavailable => None,
+                    };
+                    response.with_error_code(why.code()).with_error_message(message)
+                }
+            }
+        }
+    };
+    let groups: Vec<_> = request.group_ids.into_iter().map(describe).collect();
+    Answer::later(async move {
+        let groups = join_all(groups).await;
+        Response::ConsumerGroupDescribe(ConsumerGroupDescribeResponse::default().with_groups(groups))
+    })
+}
+
+fn member(image: &Image, version: i16, member: ConsumerDescribed) -> Member {
+    let ConsumerDescribed { member: id, said, epoch, assigned, target } = member;
+    let answer = Member::default()
+        .with_member_id(wire(&id))
+        .with_instance_id(said.instance.as_ref().map(wire))
+        .with_rack_id(said.rack.as_ref().map(wire))
+        .with_member_epoch(epoch)
+        .with_client_id(wire(&said.client_id))
+        .with_client_host(wire(&said.client_host))
+        .with_subscribed_topic_names(said.topics.iter().map(|topic| topic_name(topic)).collect())
+        .with_subscribed_topic_regex(said.pattern.as_ref().map(wire))
+        .with_assignment(assignment(image, &assigned))
+        .with_target_assignment(assignment(image, &target));
+    let kind = if said.classic.is_some() { OF_CLASSIC_PROTOCOL } else { OF_CONSUMER_PROTOCOL };
+    if version < MEMBER_TYPE { answer } else { answer.with_member_type(kind) }
+}
+
+fn assignment(image: &Image, partitions: &Partitions) -> Assignment {
+    let topic = |(topic, partitions): (&model::TopicId, &std::collections::BTreeSet<i32>)| {
+        let known = image.topics.get(topic)?;
+        let partitions = partitions.iter().copied().collect();
+        let answer = TopicPartitions::default().with_topic_id(uuid(*topic)).with_topic_name(topic_name(&known.name));
+        Some(answer.with_partitions(partitions))
+    };
+    Assignment::default().with_topic_partitions(partitions.iter().filter_map(topic).collect())
+}

@@ -1,0 +1,123 @@
+//! ConsumerGroupHeartbeat: a member of a consumer group lives, says what it has, and is told what it is to have next (KIP-848).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use host::Host;
+use protocol::Response;
+use protocol::messages::consumer_group_heartbeat_response::{Assignment, TopicPartitions};
+use protocol::messages::{
+    ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, StrBytes, string, topic_id, uuid,
+};
+use roles::group::{Answer as Decided, Ask, ConsumerHeartbeat, Name, Partitions, Refusal};
+
+use super::{name, name_or_none, wire};
+use crate::api::dispatch::{Answer, Client};
+use crate::coordinator::Refused;
+use crate::node::Node;
+
+const ASSIGNORS: [&str; 2] = ["uniform", "range"];
+
+pub(crate) fn handle<H: Host>(
+    node: &Arc<Node<H>>,
+    client: Client<'_>,
+    request: ConsumerGroupHeartbeatRequest,
+) -> Answer {
+    if let Err(refusal) = check(&request) {
+        return Answer::now(refused(&Refused::Said(refusal)));
+    }
+    let owned = request.topic_partitions.map(|topics| {
+        let mut owned = Partitions::new();
+        for topic in topics {
+            owned.entry(topic_id(topic.topic_id)).or_default().extend(topic.partitions);
+        }
+        owned
+    });
+    // Whoever does not choose its identity is given one (version 0).
+    let member = match request.member_id.as_str() {
+        "" => format!("{:016x}{:016x}", node.host.entropy(), node.host.entropy()).into(),
+        member => Name::from(member),
+    };
+    let heartbeat = ConsumerHeartbeat {
+        group: name(&request.group_id),
+        member,
+        epoch: request.member_epoch,
+        instance: name_or_none(request.instance_id.as_ref()),
+        rack: name_or_none(request.rack_id.as_ref()),
+        client_id: client.id.map_or("", StrBytes::as_str).into(),
+        client_host: client.host.clone(),
+        rebalance_timeout: u64::try_from(request.rebalance_timeout_ms).ok().map(Duration::from_millis),
+        topics: request.subscribed_topic_names.map(|topics| topics.iter().map(|topic| name(topic)).collect()),
+        pattern: name_or_none(request.subscribed_topic_regex.as_ref()),
+        assignor: name_or_none(request.server_assignor.as_ref()),
+        owned,
+    };
+    let interval = node.config.groups.consumer_heartbeat_interval;
+    let answer = node.coordinators.ask(node, Ask::Guide(heartbeat));
+    Answer::later(async move {
+        match answer.await {
+            Ok(Decided::Guided(guided)) => Response::ConsumerGroupHeartbeat(
+                ConsumerGroupHeartbeatResponse::default()
+                    .with_member_id(Some(wire(&guided.member)))
+                    .with_member_epoch(guided.epoch)
+                    .with_heartbeat_interval_ms(i32::try_from(interval.as_millis()).unwrap_or(i32::MAX))
+                    .with_assignment(guided.assigned.map(assignment)),
+            ),
+            Ok(_) => refused(&Refused::Unavailable),
+            Err(why) => refused(&why),
+        }
+    })
+}
+
+fn assignment(assigned: Partitions) -> Assignment {
+    let topic = |(topic, partitions): (model::TopicId, std::collections::BTreeSet<i32>)| {
+        TopicPartitions::default().with_topic_id(uuid(topic)).with_partitions(partitions.into_iter().collect())
+    };
+    Assignment::default().with_topic_partitions(assigned.into_iter().map(topic).collect())
+}
+
+fn refused(why: &Refused) -> Response {
+    let message = match why {
+        Refused::Said(refusal) => Some(string(&refusal.to_string())),
+        Refused::NotCoordinator | Refused::Loading | Refused::Unavailable => None,
+    };
+    let response = ConsumerGroupHeartbeatResponse::default().with_error_code(why.code()).with_error_message(message);
+    Response::ConsumerGroupHeartbeat(response)
+}
+
+/// What Kafka refuses before it looks for the group.
+fn check(request: &ConsumerGroupHeartbeatRequest) -> Result<(), Refusal> {
+    let is_blank = |text: Option<&StrBytes>| text.is_some_and(|text| text.trim().is_empty());
+    let wrong = |why| Err(Refusal::InvalidRequest(why));
+    let epoch = request.member_epoch;
+    if request.group_id.trim().is_empty() {
+        return wrong("GroupId can't be empty.");
+    }
+    if is_blank(request.instance_id.as_ref()) || is_blank(request.rack_id.as_ref()) {
+        return wrong("InstanceId and RackId can't be empty.");
+    }
+    if epoch < -2 {
+        return wrong("MemberEpoch is invalid.");
+    }
+    if epoch != 0 && request.member_id.is_empty() {
+        return wrong("MemberId can't be empty.");
+    }
+    if epoch == -2 && request.instance_id.is_none() {
+        return wrong("InstanceId can't be null.");
+    }
+    if epoch == 0 {
+        if request.rebalance_timeout_ms < 0 {
+            return wrong("RebalanceTimeoutMs must be provided in first request.");
+        }
+        if request.topic_partitions.as_ref().is_none_or(|owned| !owned.is_empty()) {
+            return wrong("TopicPartitions must be empty when (re-)joining.");
+        }
+        if request.subscribed_topic_names.is_none() && request.subscribed_topic_regex.is_none() {
+            return wrong("Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.");
+        }
+    }
+    match &request.server_assignor {
+        Some(assignor) if !ASSIGNORS.contains(&assignor.as_str()) => Err(Refusal::UnsupportedAssignor),
+        _ => Ok(()),
+    }
+}

@@ -1,0 +1,59 @@
+//! DescribeGroups: classic groups with their members.
+
+use std::sync::Arc;
+
+use futures_util::future::join_all;
+use host::Host;
+use protocol::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
+use protocol::messages::{DescribeGroupsRequest, DescribeGroupsResponse, GroupId, error_message, string};
+use protocol::{ErrorCode, Response};
+use roles::group::{Answer as Decided, Ask, DescribedMember, Refusal, State};
+
+use super::list_groups::state;
+use super::{name, wire};
+use crate::api::dispatch::Answer;
+use crate::coordinator::Refused;
+use crate::node::Node;
+
+/// Before this a group that is not there is a dead one (KIP-1043).
+const KNOWS_MISSING_GROUPS: i16 = 6;
+
+pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: DescribeGroupsRequest) -> Answer {
+    let describe = |group: GroupId| {
+        let answer = node.coordinators.ask(node, Ask::Describe { group: name(&group) });
+        async move {
+            let response = DescribedGroup::default().with_group_id(group).with_authorized_operations(i32::MIN);
+            match answer.await {
+                Ok(Decided::Described(group)) => response
+                    .with_group_state(string(state(group.state)))
+                    .with_protocol_type(wire(&group.protocol_type))
+                    .with_protocol_data(wire(&group.protocol))
+                    .with_members(group.members.into_iter().map(member).collect()),
+                Ok(_) => response.with_error_code(ErrorCode::UnknownServerError.code()),
+                Err(Refused::Said(Refusal::GroupIdNotFound)) => {
+                    let dead = response.with_group_state(string(state(State::Dead)));
+                    if version < KNOWS_MISSING_GROUPS {
+                        return dead;
+                    }
+                    dead.with_error_code(ErrorCode::GroupIdNotFound.code())
+                        .with_error_message(Some(error_message(&Refusal::GroupIdNotFound.to_string())))
+                }
+                Err(why) => response.with_error_code(why.code()),
+            }
+        }
+    };
+    let groups: Vec<_> = request.groups.into_iter().map(describe).collect();
+    Answer::later(async move {
+        Response::DescribeGroups(DescribeGroupsResponse::default().with_groups(join_all(groups).await))
+    })
+}
+
+fn member(member: DescribedMember) -> DescribedGroupMember {
+    DescribedGroupMember::default()
+        .with_member_id(wire(&member.member))
+        .with_group_instance_id(member.instance.as_ref().map(wire))
+        .with_client_id(wire(&member.client_id))
+        .with_client_host(wire(&member.client_host))
+        .with_member_metadata(member.metadata)
+        .with_member_assignment(member.assignment)
+}

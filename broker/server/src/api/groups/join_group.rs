@@ -1,0 +1,97 @@
+//! JoinGroup: answered once the group's members have met.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use host::Host;
+use protocol::messages::join_group_response::JoinGroupResponseMember;
+use protocol::messages::{JoinGroupRequest, JoinGroupResponse, StrBytes, string};
+use protocol::{ErrorCode, Response};
+use roles::group::{Answer as Decided, Ask, JoinGroup, Joined, JoinedMember, Name, Protocol, Refusal};
+
+use super::{name, name_or_none, wire};
+use crate::api::dispatch::{Answer, Client};
+use crate::coordinator::Refused;
+use crate::coordinator::group::records::subscription;
+use crate::node::Node;
+
+/// Who asks in an older version does not know that it must come again with an identity.
+const IDENTITY_FIRST: i16 = 4;
+const SKIPS_ASSIGNMENT: i16 = 9;
+/// An older answer needs a protocol, also beside an error.
+const MAY_HAVE_NO_PROTOCOL: i16 = 7;
+
+pub(crate) fn handle<H: Host>(
+    node: &Arc<Node<H>>,
+    version: i16,
+    client: Client<'_>,
+    request: JoinGroupRequest,
+) -> Answer {
+    let member = request.member_id.clone();
+    let session_timeout = duration(request.session_timeout_ms);
+    let protocol_type = name(&request.protocol_type);
+    let protocols = request.protocols.iter().map(|protocol| {
+        let said = subscription(&protocol_type, &protocol.metadata);
+        let (topics, owned) = said.map(|said| (said.topics, said.owned)).unzip();
+        Protocol {
+            name: name(&protocol.name),
+            // A copy: it stays when the request is gone.
+            metadata: protocol.metadata.to_vec().into(),
+            topics: topics.map(|topics| topics.into_iter().map(Name::from).collect()),
+            owned: owned.unwrap_or_default(),
+        }
+    });
+    let join = JoinGroup {
+        group: name(&request.group_id),
+        member: name(&member),
+        instance: name_or_none(request.group_instance_id.as_ref()),
+        client_id: client.id.map_or("", StrBytes::as_str).into(),
+        client_host: client.host.clone(),
+        session_timeout,
+        rebalance_timeout: if version == 0 { session_timeout } else { duration(request.rebalance_timeout_ms) },
+        protocols: protocols.collect(),
+        protocol_type,
+        takes_identity_first: IDENTITY_FIRST <= version,
+        may_skip_assignment: SKIPS_ASSIGNMENT <= version,
+    };
+    let answer = node.coordinators.ask(node, Ask::Join(join));
+    Answer::later(async move {
+        Response::JoinGroup(match answer.await {
+            Ok(Decided::Joined(joined)) => told(version, joined),
+            Ok(_) => refused(version, member, ErrorCode::UnknownServerError.code()),
+            Err(Refused::Said(Refusal::MemberIdRequired(given))) => {
+                refused(version, wire(&given), ErrorCode::MemberIdRequired.code())
+            }
+            Err(why) => refused(version, member, why.code()),
+        })
+    })
+}
+
+fn told(version: i16, joined: Joined) -> JoinGroupResponse {
+    let member = |member: JoinedMember| {
+        JoinGroupResponseMember::default()
+            .with_member_id(wire(&member.member))
+            .with_group_instance_id(member.instance.as_ref().map(wire))
+            .with_metadata(member.metadata)
+    };
+    JoinGroupResponse::default()
+        .with_generation_id(joined.generation)
+        .with_protocol_type(Some(wire(&joined.protocol_type)))
+        .with_protocol_name(Some(wire(&joined.protocol)))
+        .with_leader(wire(&joined.leader))
+        .with_skip_assignment(SKIPS_ASSIGNMENT <= version && joined.skips_assignment)
+        .with_member_id(wire(&joined.member))
+        .with_members(joined.members.into_iter().map(member).collect())
+}
+
+fn refused(version: i16, member: StrBytes, code: i16) -> JoinGroupResponse {
+    JoinGroupResponse::default()
+        .with_error_code(code)
+        .with_generation_id(-1)
+        .with_protocol_name((version < MAY_HAVE_NO_PROTOCOL).then(|| string("")))
+        .with_member_id(member)
+}
+
+fn duration(milliseconds: i32) -> Duration {
+    Duration::from_millis(u64::try_from(milliseconds).unwrap_or(0))
+}

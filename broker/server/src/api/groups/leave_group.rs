@@ -1,0 +1,53 @@
+//! LeaveGroup: members go, or are sent away by an operator.
+
+use std::sync::Arc;
+
+use host::Host;
+use protocol::messages::leave_group_request::MemberIdentity;
+use protocol::messages::leave_group_response::MemberResponse;
+use protocol::messages::{LeaveGroupRequest, LeaveGroupResponse};
+use protocol::{ErrorCode, NO_ERROR, Response};
+use roles::group::{Answer as Decided, Ask, Identity};
+
+use super::{name, name_or_none};
+use crate::api::dispatch::Answer;
+use crate::errors::group_code;
+use crate::node::Node;
+
+/// From here on one request names many.
+const MANY: i16 = 3;
+
+pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: LeaveGroupRequest) -> Answer {
+    let members = if version < MANY {
+        vec![MemberIdentity::default().with_member_id(request.member_id)]
+    } else {
+        request.members
+    };
+    let identity = |member: &MemberIdentity| Identity {
+        member: name(&member.member_id),
+        instance: name_or_none(member.group_instance_id.as_ref()),
+    };
+    let leave = Ask::Leave { group: name(&request.group_id), members: members.iter().map(identity).collect() };
+    let answer = node.coordinators.ask(node, leave);
+    Answer::later(async move {
+        let response = LeaveGroupResponse::default();
+        Response::LeaveGroup(match answer.await {
+            Ok(Decided::Left(left)) => {
+                let codes = left.iter().map(|one| one.as_ref().map_or_else(group_code, |()| NO_ERROR));
+                if version < MANY {
+                    response.with_error_code(codes.sum())
+                } else {
+                    let one = |(member, code): (MemberIdentity, i16)| {
+                        MemberResponse::default()
+                            .with_member_id(member.member_id)
+                            .with_group_instance_id(member.group_instance_id)
+                            .with_error_code(code)
+                    };
+                    response.with_members(members.into_iter().zip(codes).map(one).collect())
+                }
+            }
+            Ok(_) => response.with_error_code(ErrorCode::UnknownServerError.code()),
+            Err(why) => response.with_error_code(why.code()),
+        })
+    })
+}

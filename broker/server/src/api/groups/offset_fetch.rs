@@ -1,0 +1,185 @@
+//! OffsetFetch: how far groups have read.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use futures_util::future::join_all;
+use host::{Host, timeout};
+use model::PartitionId;
+use protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
+use protocol::messages::offset_fetch_response::{
+    OffsetFetchResponseGroup, OffsetFetchResponsePartition, OffsetFetchResponsePartitions, OffsetFetchResponseTopic,
+    OffsetFetchResponseTopics,
+};
+use protocol::messages::{OffsetFetchRequest, OffsetFetchResponse, string, topic_id, topic_name, uuid};
+use protocol::{ErrorCode, Response};
+use roles::controller::Image;
+use roles::group::{Answer as Decided, Ask, Committed, Name, OffsetFetch, Refusal};
+
+use super::{name, wire};
+use crate::api::dispatch::Answer;
+use crate::coordinator::{GROUPS_TOPIC, Refused, partition_of};
+use crate::errors::group_code;
+use crate::node::Node;
+
+/// From here on one request asks for many groups.
+const MANY: i16 = 8;
+/// Before this an error is said of each partition.
+const HAS_ERROR: i16 = 2;
+const HAS_EPOCH: i16 = 5;
+/// From here on topics have no names.
+const BY_ID: i16 = 10;
+
+pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: OffsetFetchRequest) -> Answer {
+    let only_stable = request.require_stable;
+    if BY_ID <= version {
+        let image = node.image();
+        let groups: Vec<_> =
+            request.groups.into_iter().map(|group| one(node, only_stable, with_names(group, &image))).collect();
+        return Answer::later(async move {
+            let groups = join_all(groups).await.into_iter().map(|group| with_ids(group, &image)).collect();
+            Response::OffsetFetch(OffsetFetchResponse::default().with_groups(groups))
+        });
+    }
+    if MANY <= version {
+        let groups: Vec<_> = request.groups.into_iter().map(|group| one(node, only_stable, group)).collect();
+        return Answer::later(async move {
+            Response::OffsetFetch(OffsetFetchResponse::default().with_groups(join_all(groups).await))
+        });
+    }
+    let topics = request.topics.map(|topics| {
+        let topic = |topic: protocol::messages::offset_fetch_request::OffsetFetchRequestTopic| {
+            OffsetFetchRequestTopics::default().with_name(topic.name).with_partition_indexes(topic.partition_indexes)
+        };
+        topics.into_iter().map(topic).collect()
+    });
+    let group =
+        one(node, only_stable, OffsetFetchRequestGroup::default().with_group_id(request.group_id).with_topics(topics));
+    Answer::later(async move { Response::OffsetFetch(in_version(version, group.await)) })
+}
+
+/// A topic that is not there keeps its id alone.
+fn with_names(mut group: OffsetFetchRequestGroup, image: &Image) -> OffsetFetchRequestGroup {
+    for topic in group.topics.iter_mut().flatten() {
+        if let Some(known) = image.topics.get(&topic_id(topic.topic_id)) {
+            topic.name = topic_name(&known.name);
+        }
+    }
+    group
+}
+
+/// Of topics that are gone nothing is told but to whoever asked for them.
+fn with_ids(mut group: OffsetFetchResponseGroup, image: &Image) -> OffsetFetchResponseGroup {
+    group.topics.retain_mut(|topic| {
+        if !topic.topic_id.is_nil() {
+            return true;
+        }
+        let known = image.topic_ids.get(topic.name.as_str());
+        topic.topic_id = known.map(|id| uuid(*id)).unwrap_or_default();
+        topic.name = topic_name("");
+        known.is_some()
+    });
+    group
+}
+
+fn one<H: Host>(
+    node: &Arc<Node<H>>,
+    only_stable: bool,
+    mut group: OffsetFetchRequestGroup,
+) -> impl Future<Output = OffsetFetchResponseGroup> + Send + use<H> {
+    let nameless = |topic: &mut OffsetFetchRequestTopics| topic.name.is_empty() && !topic.topic_id.is_nil();
+    let gone: Vec<_> = group.topics.iter_mut().flat_map(|topics| topics.extract_if(.., nameless)).collect();
+    let partitions = group.topics.as_ref().map(|topics| {
+        let of_topic = |topic: &OffsetFetchRequestTopics| {
+            let name = name(&topic.name);
+            topic.partition_indexes.iter().map(move |&index| (name.clone(), index)).collect::<Vec<_>>()
+        };
+        topics.iter().flat_map(of_topic).collect()
+    });
+    let by =
+        group.member_id.as_ref().filter(|_| 0 <= group.member_epoch).map(|member| (name(member), group.member_epoch));
+    let fetch = OffsetFetch { group: name(&group.group_id), by, only_stable, partitions };
+    let partition_of_group = partition_of(&node.image(), GROUPS_TOPIC, &fetch.group);
+    let answer = node.coordinators.ask(node, Ask::Fetch(fetch));
+    let node = node.clone();
+    async move {
+        let response = OffsetFetchResponseGroup::default().with_group_id(group.group_id);
+        let refused = |topic: OffsetFetchRequestTopics, code: i16| {
+            let partition = |&index: &i32| partition(index, Ok(None)).with_error_code(code);
+            OffsetFetchResponseTopics::default()
+                .with_name(topic.name)
+                .with_topic_id(topic.topic_id)
+                .with_partitions(topic.partition_indexes.iter().map(partition).collect())
+        };
+        let mut answer = answer.await;
+        // Members of a group go on from there.
+        if only_stable && answer.is_ok() && !coordinates(&node, partition_of_group).await {
+            answer = Err(Refused::NotCoordinator);
+        }
+        match answer {
+            Ok(Decided::Offsets(offsets)) => {
+                let gone = gone.into_iter().map(|topic| refused(topic, ErrorCode::UnknownTopicId.code()));
+                response.with_topics(by_topic(offsets).into_iter().chain(gone).collect())
+            }
+            Ok(_) => response.with_error_code(ErrorCode::UnknownServerError.code()),
+            Err(why) => {
+                // Whoever cannot read the error beside the topics finds it in each of them.
+                let topics =
+                    group.topics.into_iter().flatten().chain(gone).map(|topic| refused(topic, why.code())).collect();
+                response.with_error_code(why.code()).with_topics(topics)
+            }
+        }
+    }
+}
+
+/// Is it certain that nobody else had coordinated the group when this was asked?
+async fn coordinates<H: Host>(node: &Arc<Node<H>>, partition: Option<PartitionId>) -> bool {
+    let Ok(partition) = node.held(partition) else { return false };
+    let Ok(certain) = partition.make_certain() else { return false };
+    matches!(timeout(&node.host, node.config.request_timeout, certain).await, Ok(Ok(Ok(_))))
+}
+
+fn by_topic(offsets: Vec<(Name, i32, Result<Option<Committed>, Refusal>)>) -> Vec<OffsetFetchResponseTopics> {
+    let mut topics: BTreeMap<Name, Vec<OffsetFetchResponsePartitions>> = BTreeMap::new();
+    for (topic, index, committed) in offsets {
+        topics.entry(topic).or_default().push(partition(index, committed));
+    }
+    let topic = |(topic, partitions): (Name, Vec<_>)| {
+        OffsetFetchResponseTopics::default().with_name(topic_name(&topic)).with_partitions(partitions)
+    };
+    topics.into_iter().map(topic).collect()
+}
+
+/// -1 where nothing was committed.
+fn partition(index: i32, committed: Result<Option<Committed>, Refusal>) -> OffsetFetchResponsePartitions {
+    let answer = OffsetFetchResponsePartitions::default().with_partition_index(index);
+    match committed {
+        Ok(Some(Committed { offset, leader_epoch, metadata, .. })) => answer
+            .with_committed_offset(offset)
+            .with_committed_leader_epoch(leader_epoch.0)
+            .with_metadata(Some(wire(&metadata))),
+        Ok(None) => answer.with_committed_offset(-1).with_committed_leader_epoch(-1).with_metadata(Some(string(""))),
+        Err(why) => answer
+            .with_committed_offset(-1)
+            .with_committed_leader_epoch(-1)
+            .with_metadata(Some(string("")))
+            .with_error_code(group_code(&why)),
+    }
+}
+
+fn in_version(version: i16, group: OffsetFetchResponseGroup) -> OffsetFetchResponse {
+    let partition = |one: OffsetFetchResponsePartitions| {
+        let answer = OffsetFetchResponsePartition::default()
+            .with_partition_index(one.partition_index)
+            .with_committed_offset(one.committed_offset)
+            .with_metadata(one.metadata)
+            .with_error_code(one.error_code);
+        if version < HAS_EPOCH { answer } else { answer.with_committed_leader_epoch(one.committed_leader_epoch) }
+    };
+    let topic = |topic: OffsetFetchResponseTopics| {
+        let partitions = topic.partitions.into_iter().map(partition).collect();
+        OffsetFetchResponseTopic::default().with_name(topic.name).with_partitions(partitions)
+    };
+    let answer = OffsetFetchResponse::default().with_topics(group.topics.into_iter().map(topic).collect());
+    if version < HAS_ERROR { answer } else { answer.with_error_code(group.error_code) }
+}

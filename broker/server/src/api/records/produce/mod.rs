@@ -1,0 +1,419 @@
+//! Produce: a producer's batches into the logs that this broker leads.
+
+mod times;
+
+use std::future::Future;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::{Bytes, BytesMut};
+use futures_util::future;
+use host::{Elapsed, Host, buggify, timeout};
+use model::{
+    BatchError, BatchHeader, Bug, Event, KeySent, Offset, PartitionId, ProducerStamp, SequenceError, Timestamp,
+    TopicId, batch_checksum, batches, patch_max_timestamp,
+};
+use protocol::messages::produce_request::TopicProduceData;
+use protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
+use protocol::messages::{ApiKey, ProduceRequest, ProduceResponse, TopicName, string, topic_name};
+use protocol::records::{
+    Compression, DecodeError, DecompressError, batch_records, check_records, each_key, recompress,
+};
+use protocol::{ErrorCode, NO_ERROR, Response};
+use roles::group::Name;
+use roles::replica::{Acks, Refusal};
+use roles::transaction::Writer;
+
+use crate::api::dispatch::Answer;
+use crate::api::transactions::join;
+use crate::errors::{error_code, known_to, refusal_code};
+use crate::node::Node;
+use crate::replication::partition::{Answer as Waiting, Partition, Transaction};
+use crate::topic_settings::TopicSettings;
+
+/// From here on a leader adds its partition to the transaction by itself.
+const ADDS_PARTITIONS: i16 = 12;
+
+/// One partition of the request, appended or refused.
+struct Outcome {
+    index: i32,
+    taken: Result<Taken, Refused>,
+}
+
+/// What all partitions of a request have in common.
+#[derive(Clone)]
+struct Asked {
+    acks: Acks,
+    /// `transactional.id`, if there is one.
+    transactional_id: Option<Name>,
+    /// Nobody has said before that a partition belongs to the transaction (KIP-890).
+    adds_partitions: bool,
+}
+
+type Later = Pin<Box<dyn Future<Output = Result<Written, Refused>> + Send>>;
+
+/// Records that are in the leader's log, or will be.
+enum Taken {
+    Now(Written),
+    /// The coordinator of their transaction is asked first.
+    Later(Later),
+}
+
+struct Written {
+    waiting: Waiting,
+    /// The leader's time, where the topic's records carry it.
+    append_time: Option<Timestamp>,
+    /// Where the log begins.
+    log_start: Offset,
+}
+
+struct Refused {
+    code: i16,
+    message: Option<String>,
+}
+
+impl Refused {
+    fn new(error: ErrorCode, message: impl Into<String>) -> Refused {
+        Refused { code: error.code(), message: Some(message.into()) }
+    }
+}
+
+pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: ProduceRequest) -> Answer {
+    let acks = match request.acks {
+        0 => Some(Acks::None),
+        1 => Some(Acks::Leader),
+        -1 => Some(Acks::All),
+        _ => None,
+    };
+    let asked = acks.map(|acks| Asked {
+        acks,
+        transactional_id: request.transactional_id.as_ref().map(|id| id.as_str().into()),
+        adds_partitions: ADDS_PARTITIONS <= version,
+    });
+    let outcomes: Vec<(TopicName, Vec<Outcome>)> =
+        request.topic_data.into_iter().map(|topic| append_topic(node, topic, asked.as_ref())).collect();
+    if acks == Some(Acks::None) {
+        let refused =
+            outcomes.iter().flat_map(|(_, outcomes)| outcomes).find_map(|outcome| outcome.taken.as_ref().err());
+        if let Some(Refused { code, message }) = refused {
+            model::reached!("a producer that wants no answer was refused, and its connection closed");
+            tracing::debug!(code, message, "closes the connection of a producer that wants no answer");
+            return Answer::HangUp;
+        }
+        return Answer::Never;
+    }
+    let mut wait_max = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
+    if buggify!(node.host, "a produce request was given hardly any time", 0.02) {
+        wait_max = wait_max.min(Duration::from_millis(1));
+    }
+    let host = node.host.clone();
+    Answer::later(async move {
+        let deadline = host.now() + wait_max;
+        let mut topics = Vec::with_capacity(outcomes.len());
+        for (name, outcomes) in outcomes {
+            let waits = outcomes.into_iter().map(|outcome| {
+                let rest = deadline.since(host.now());
+                settle(&host, outcome, rest)
+            });
+            let mut partitions = future::join_all(waits).await;
+            for partition in &mut partitions {
+                partition.error_code = known_to(ApiKey::Produce, version, partition.error_code);
+            }
+            topics.push(TopicProduceResponse::default().with_name(name).with_partition_responses(partitions));
+        }
+        Response::Produce(ProduceResponse::default().with_responses(topics))
+    })
+}
+
+fn append_topic<H: Host>(
+    node: &Arc<Node<H>>,
+    topic: TopicProduceData,
+    asked: Option<&Asked>,
+) -> (TopicName, Vec<Outcome>) {
+    let id = node.applied.borrow().topic_ids.get(topic.name.as_str()).copied();
+    let append = |data: protocol::messages::produce_request::PartitionProduceData| {
+        let taken = match (asked, id) {
+            (None, _) => Err(Refused::new(ErrorCode::InvalidRequiredAcks, "acks must be 0, 1 or -1")),
+            (Some(asked), id) => append(node, &topic.name, id, data.index, data.records, asked),
+        };
+        Outcome { index: data.index, taken }
+    };
+    let outcomes = topic.partition_data.into_iter().map(append).collect();
+    // A copy: the name is a slice of the request, whose records would stay in memory until the answer.
+    (topic_name(&topic.name), outcomes)
+}
+
+fn append<H: Host>(
+    node: &Arc<Node<H>>,
+    name: &str,
+    topic: Option<TopicId>,
+    index: i32,
+    records: Option<Bytes>,
+    asked: &Asked,
+) -> Result<Taken, Refused> {
+    if crate::coordinator::is_internal(name) {
+        return Err(Refused::new(ErrorCode::InvalidTopicException, "only coordinators write to an internal topic"));
+    }
+    let id = topic.map(|topic| PartitionId { topic, index });
+    let partition = node.held(id).map_err(|code| Refused { code: code.code(), message: None })?;
+    if buggify!(node.host, "a leader denied that it leads", 0.02) {
+        return Err(Refused { code: ErrorCode::NotLeaderOrFollower.code(), message: None });
+    }
+    let records = records.unwrap_or_default();
+    let mut settings = partition.settings();
+    if node.host.planted().has(Bug::CompressionSettingIgnored) {
+        settings.recompression = None;
+    }
+    let stamp = validate(&records, settings.batch_bytes_max)?;
+    if let Some(stamp) = &stamp
+        && node.memory.producers.refuses_unknown(stamp.first_sequence)
+        && !partition.knows_producer(stamp.id)
+    {
+        // Clients retry after this error, and it tells them that nothing was written.
+        let message =
+            "the broker has no memory for another producer; raise memory.budget.bytes, or wait until others expire";
+        return Err(Refused::new(ErrorCode::NotEnoughReplicas, message));
+    }
+    let is_transactional = BatchHeader::parse(&records).is_ok_and(|header| header.is_transactional());
+    let now = node.host.wall_clock();
+    let append_time = settings.stamps_append_time.then_some(now);
+    let times = append_time.is_none().then(|| times::Limits::new(&settings, now));
+    let records = pack(records, settings, times, |sent, crc| {
+        node.host.witness(Event::BatchRecompressed { partition: partition.id, sent, crc });
+    })?;
+    let keys = if settings.log.cleanup_policy.compacts() { keys_of(&records)? } else { Vec::new() };
+    let append = Append { node: node.clone(), partition, records, stamp, acks: asked.acks, append_time, keys };
+    let (Some(stamp), true) = (stamp, is_transactional) else { return append.now(Transaction::None).map(Taken::Now) };
+    if asked.acks != Acks::All {
+        return Err(Refused::new(ErrorCode::InvalidRequiredAcks, "a transaction needs acks=all"));
+    }
+    let key = (append.partition.id, stamp.id);
+    let transaction = append.partition.transaction_of(&stamp);
+    if transaction == Transaction::Open && node.turns.is_free(key) {
+        return append.now(transaction).map(Taken::Now);
+    }
+    let id = asked.transactional_id.clone().ok_or_else(|| {
+        Refused::new(ErrorCode::InvalidRequest, "a batch of a transaction comes with its transactional id")
+    })?;
+    let writer = Writer { id, producer: stamp.id, epoch: stamp.epoch };
+    let (partition, adds, mut turn) = ((Name::from(name), index), asked.adds_partitions, node.turns.take(key));
+    Ok(Taken::Later(Box::pin(async move {
+        turn.comes().await;
+        let mut transaction = append.partition.transaction_of(&stamp);
+        if transaction != Transaction::Open && !append.node.host.planted().has(Bug::UnverifiedTransaction) {
+            let joined = join(&append.node, &writer, partition, adds).await;
+            joined.map_err(|code| Refused {
+                code,
+                message: Some("the transaction does not have the partition".into()),
+            })?;
+            if adds {
+                transaction = Transaction::Begun;
+            }
+        }
+        append.now(transaction)
+    })))
+}
+
+/// A batch that may be written.
+struct Append<H: Host> {
+    node: Arc<Node<H>>,
+    partition: Arc<Partition<H>>,
+    records: Bytes,
+    stamp: Option<ProducerStamp>,
+    acks: Acks,
+    append_time: Option<Timestamp>,
+    keys: Vec<KeySent>,
+}
+
+impl<H: Host> Append<H> {
+    fn now(self, transaction: Transaction) -> Result<Written, Refused> {
+        let Append { node, partition, records, stamp, acks, append_time, keys } = self;
+        let waiting = partition.produce(&records, stamp, transaction, acks, append_time, &keys).map_err(|error| {
+            node.note(partition.id, &error);
+            Refused { code: error_code(&error), message: Some(error.to_string()) }
+        })?;
+        Ok(Written { waiting, append_time, log_start: partition.log_start() })
+    }
+}
+
+/// Refuses what no log may hold, and gives the stamp of an idempotent producer's batch. The records themselves stay opaque.
+fn validate(records: &[u8], batch_bytes_max: usize) -> Result<Option<ProducerStamp>, Refused> {
+    let mut stamp = None;
+    if records.is_empty() {
+        return Err(Refused::new(ErrorCode::InvalidRecord, "the request holds no batch for this partition"));
+    }
+    // Checksums are the log's to verify, as it takes the batches.
+    for item in batches(records) {
+        let (header, batch) = item.map_err(corrupt)?;
+        if batch_bytes_max < header.size {
+            let message = format!("a batch of {} bytes exceeds max.message.bytes, {batch_bytes_max}", header.size);
+            return Err(Refused::new(ErrorCode::MessageTooLarge, message));
+        }
+        if Compression::from_number(header.compression()).is_none() {
+            let message = format!("compression type {} is unknown", header.compression());
+            return Err(Refused::new(ErrorCode::UnsupportedCompressionType, message));
+        }
+        if header.record_count == 0 || !header.has_all_records() {
+            return Err(Refused::new(ErrorCode::InvalidRecord, "a producer's offsets must have no holes"));
+        }
+        if header.has_log_append_time() {
+            return Err(Refused::new(
+                ErrorCode::InvalidTimestamp,
+                "a producer may not say when its leader took a batch",
+            ));
+        }
+        if header.has_delete_horizon() {
+            return Err(Refused::new(ErrorCode::InvalidRecord, "only compaction says when a tombstone may go"));
+        }
+        if header.is_control() {
+            return Err(Refused::new(ErrorCode::InvalidRecord, "a producer may not write control records"));
+        }
+        if header.is_transactional() && header.producer_id < 0 {
+            return Err(Refused::new(ErrorCode::InvalidRecord, "a batch of a transaction has a producer id"));
+        }
+        if 0 <= header.producer_id {
+            stamp = Some(stamp_of_only(&header, batch.len() == records.len())?);
+        }
+    }
+    Ok(stamp)
+}
+
+/// Proves that what is compressed can be read, and compresses otherwise what the topic wants otherwise. What is neither is left as it is:
+/// its records stay opaque, but for their times, if those are the producer's. `changed` hears of each batch that is written anew its
+/// checksum before and after.
+fn pack(
+    records: Bytes,
+    settings: TopicSettings,
+    times: Option<times::Limits>,
+    changed: impl Fn(u32, u32),
+) -> Result<Bytes, Refused> {
+    let is_plain = |header: &BatchHeader| header.compression() == Compression::None as i16;
+    let wanted =
+        |header: &BatchHeader| settings.recompression.filter(|wanted| wanted.codec as i16 != header.compression());
+    let (mut rest, mut taken, mut has_changed) = (records.clone(), Vec::with_capacity(1), false);
+    while !rest.is_empty() {
+        let header = BatchHeader::parse(&rest).map_err(corrupt)?;
+        let mut batch = rest.split_to(header.size);
+        let (wanted, mut read) = (wanted(&header), None);
+        if wanted.is_some() || !is_plain(&header) {
+            // Damage on the way is told as such: it may be sent again.
+            BatchHeader::verify(&batch).map_err(corrupt)?;
+            read = Some(check_records(&header, &batch).map_err(unreadable)?);
+        }
+        let latest = times.as_ref().map_or(Ok(None), |times| times.check(&header, &batch, read))?;
+        if let Some(wanted) = wanted {
+            batch = recompress(&header, &batch, wanted).map_err(unreadable)?;
+            model::reached!("a leader packed a batch as its topic wants it");
+        }
+        if let Some(latest) = latest {
+            // The checksum of damaged bytes must not be made to fit.
+            BatchHeader::verify(&batch).map_err(corrupt)?;
+            let mut mended = BytesMut::from(&batch[..]);
+            patch_max_timestamp(&mut mended, latest);
+            batch = mended.freeze();
+        }
+        if wanted.is_some() || latest.is_some() {
+            changed(header.crc, batch_checksum(&batch));
+            has_changed = true;
+        }
+        if settings.batch_bytes_max < batch.len() {
+            let (has, may) = (batch.len(), settings.batch_bytes_max);
+            let message =
+                format!("with the topic's compression.type a batch has {has} bytes, max.message.bytes is {may}");
+            return Err(Refused::new(ErrorCode::MessageTooLarge, message));
+        }
+        taken.push(batch);
+    }
+    Ok(if has_changed { taken.concat().into() } else { records })
+}
+
+fn corrupt(error: BatchError) -> Refused {
+    Refused::new(ErrorCode::CorruptMessage, format!("cannot take the batch: {error}"))
+}
+
+/// Smaller batches of the same records may be below the limit; nothing else helps what cannot be read.
+fn unreadable(error: DecodeError) -> Refused {
+    let code = match error {
+        DecodeError::Decompress(DecompressError::Bomb { .. }) => ErrorCode::MessageTooLarge,
+        _ => ErrorCode::InvalidRecord,
+    };
+    Refused::new(code, format!("cannot take the batch: {error}"))
+}
+
+/// An idempotent producer's batch comes alone: of several, some could be repeated and others not.
+fn stamp_of_only(header: &BatchHeader, is_alone: bool) -> Result<ProducerStamp, Refused> {
+    let stamp = header.stamp().filter(|stamp| 0 <= stamp.epoch);
+    let Some(stamp) = stamp else {
+        return Err(Refused::new(ErrorCode::InvalidRecord, "a batch with a producer id has an epoch and a sequence"));
+    };
+    if !is_alone {
+        return Err(Refused::new(
+            ErrorCode::InvalidRecord,
+            "a request has one batch a partition of an idempotent producer",
+        ));
+    }
+    Ok(stamp)
+}
+
+/// The keys of all records, each of which needs one where the log is compacted.
+fn keys_of(records: &Bytes) -> Result<Vec<KeySent>, Refused> {
+    let mut keys = Vec::new();
+    let mut rest = records.clone();
+    while !rest.is_empty() {
+        let header = BatchHeader::verify(&rest).map_err(corrupt)?;
+        let (batch, mut lacks_key) = (rest.split_to(header.size), false);
+        let mut take = |key: Option<&[u8]>, is_tombstone| match key {
+            Some(key) => keys.push(KeySent::new(key, is_tombstone)),
+            None => lacks_key = true,
+        };
+        if header.compression() == Compression::None as i16 {
+            let mut decoded = Vec::new();
+            batch_records(&header, batch, &mut decoded).map_err(unreadable)?;
+            decoded.iter().for_each(|stored| take(stored.record.key.as_deref(), stored.record.value.is_none()));
+        } else {
+            // Decompressed as a whole, a batch can be thousands of times its size.
+            each_key(&header, &batch, take).map_err(unreadable)?;
+        }
+        if lacks_key {
+            let message = "a record has no key, and the topic's cleanup.policy is compact";
+            return Err(Refused::new(ErrorCode::InvalidRecord, message));
+        }
+    }
+    Ok(keys)
+}
+
+async fn settle<H: Host>(host: &H, outcome: Outcome, wait_max: Duration) -> PartitionProduceResponse {
+    let mut response = PartitionProduceResponse::default().with_index(outcome.index).with_base_offset(-1);
+    let written = match outcome.taken {
+        Ok(Taken::Now(written)) => Ok(written),
+        Ok(Taken::Later(later)) => later.await,
+        Err(refused) => Err(refused),
+    };
+    let refused = match written {
+        Ok(Written { waiting, append_time, log_start }) => match timeout(host, wait_max, waiting).await {
+            Ok(Ok(Ok(Offset(base)))) => {
+                return response
+                    .with_base_offset(base)
+                    .with_log_append_time_ms(append_time.map_or(-1, |time| time.0))
+                    .with_log_start_offset(log_start.0)
+                    .with_error_code(NO_ERROR);
+            }
+            Ok(Ok(Err(refusal))) => {
+                if let Refusal::OutOfSequence(SequenceError::UnknownProducer { log_start, .. }) = refusal {
+                    // By this the Java client sees that what it wrote was deleted, and goes on under a new epoch.
+                    response.log_start_offset = log_start.0;
+                }
+                Refused { code: refusal_code(refusal), message: Some(refusal.to_string()) }
+            }
+            // The partition dropped the right to answer: the node is stopping.
+            Ok(Err(_)) => Refused { code: refusal_code(Refusal::NotLeaderOrFollower), message: None },
+            Err(Elapsed) => {
+                model::reached!("a produce request's time was up before its records were committed");
+                Refused::new(ErrorCode::RequestTimedOut, "not every in-sync replica has the batch yet")
+            }
+        },
+        Err(refused) => refused,
+    };
+    response.with_error_code(refused.code).with_error_message(refused.message.as_deref().map(string))
+}

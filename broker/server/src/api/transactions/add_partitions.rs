@@ -1,0 +1,93 @@
+//! AddPartitionsToTxn: a transaction is about to write to partitions; or does it, a leader asks.
+
+use std::sync::Arc;
+
+use futures_util::future::join_all;
+use host::Host;
+use model::PartitionId;
+use protocol::messages::add_partitions_to_txn_request::{AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction};
+use protocol::messages::add_partitions_to_txn_response::{
+    AddPartitionsToTxnPartitionResult, AddPartitionsToTxnResult, AddPartitionsToTxnTopicResult,
+};
+use protocol::messages::{AddPartitionsToTxnRequest, AddPartitionsToTxnResponse};
+use protocol::{ErrorCode, NO_ERROR, Response};
+use roles::group::Name;
+use roles::transaction::{Answer as Decided, Ask};
+
+use super::{KNOWS_FENCED, writer};
+use crate::api::dispatch::Answer;
+use crate::node::Node;
+
+/// From here on a request may speak of many transactions.
+const MANY: i16 = 4;
+
+pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: AddPartitionsToTxnRequest) -> Answer {
+    let answer = AddPartitionsToTxnResponse::default();
+    if MANY <= version {
+        let transactions: Vec<_> =
+            request.transactions.into_iter().map(|transaction| one(node, version, transaction)).collect();
+        return Answer::later(async move {
+            Response::AddPartitionsToTxn(answer.with_results_by_transaction(join_all(transactions).await))
+        });
+    }
+    let transaction = AddPartitionsToTxnTransaction::default()
+        .with_transactional_id(request.v3_and_below_transactional_id)
+        .with_producer_id(request.v3_and_below_producer_id)
+        .with_producer_epoch(request.v3_and_below_producer_epoch)
+        .with_topics(request.v3_and_below_topics);
+    let result = one(node, version, transaction);
+    Answer::later(async move {
+        Response::AddPartitionsToTxn(answer.with_results_by_topic_v3_and_below(result.await.topic_results))
+    })
+}
+
+fn one<H: Host>(
+    node: &Arc<Node<H>>,
+    version: i16,
+    transaction: AddPartitionsToTxnTransaction,
+) -> impl Future<Output = AddPartitionsToTxnResult> + Send + use<H> {
+    let AddPartitionsToTxnTransaction { transactional_id, producer_id, producer_epoch, verify_only, topics, .. } =
+        transaction;
+    let image = node.image();
+    let is_there = |topic: &AddPartitionsToTxnTopic, index: i32| {
+        let id = image.topic_ids.get(topic.name.as_str());
+        id.is_some_and(|&topic| image.partition(PartitionId { topic, index }).is_some())
+    };
+    let all = || topics.iter().flat_map(|topic| topic.partitions.iter().map(move |&index| (topic, index)));
+    let unknown: Vec<bool> = all().map(|(topic, index)| !is_there(topic, index)).collect();
+    let partitions: Vec<(Name, i32)> = all().map(|(topic, index)| (topic.name.as_str().into(), index)).collect();
+    let count = partitions.len();
+    let writer = writer(&transactional_id, producer_id, producer_epoch);
+    let ask = if verify_only { Ask::Verify { writer, partitions } } else { Ask::Add { writer, partitions } };
+    let is_whole = !unknown.contains(&true);
+    let missing = node.unknown(&image, ErrorCode::UnknownTopicOrPartition).code();
+    let answer = is_whole.then(|| node.coordinators.ask_of_transactions(node, ask));
+    async move {
+        let mut codes: Vec<i16> = match answer {
+            // All of them or none.
+            None => {
+                let code = |is_unknown| if is_unknown { missing } else { ErrorCode::OperationNotAttempted.code() };
+                unknown.into_iter().map(code).collect()
+            }
+            Some(answer) => match answer.await {
+                Ok(Decided::Verified(has)) => {
+                    has.into_iter().map(|has| if has { NO_ERROR } else { ErrorCode::InvalidTxnState.code() }).collect()
+                }
+                Ok(_) => vec![NO_ERROR; count],
+                Err(why) => vec![why.transaction_code(KNOWS_FENCED <= version); count],
+            },
+        };
+        codes.reverse();
+        let results = topics.into_iter().map(|topic| {
+            let partition = |index: i32| {
+                let code = codes.pop().unwrap_or(NO_ERROR);
+                AddPartitionsToTxnPartitionResult::default().with_partition_index(index).with_partition_error_code(code)
+            };
+            let partitions = topic.partitions.into_iter().map(partition).collect();
+            AddPartitionsToTxnTopicResult::default().with_name(topic.name).with_results_by_partition(partitions)
+        });
+        AddPartitionsToTxnResult::default()
+            .with_topic_results(results.collect())
+            .with_transactional_id(transactional_id)
+    }
+}

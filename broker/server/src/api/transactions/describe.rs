@@ -1,0 +1,51 @@
+//! DescribeTransactions: all that is known of transactional ids (KIP-664).
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use futures_util::future::join_all;
+use host::Host;
+use protocol::messages::describe_transactions_response::{TopicData, TransactionState};
+use protocol::messages::{
+    DescribeTransactionsRequest, DescribeTransactionsResponse, WireProducerId, string, topic_name,
+};
+use protocol::{ErrorCode, Response};
+use roles::group::Name;
+use roles::transaction::{Answer as Decided, Ask, Described};
+
+use crate::api::dispatch::Answer;
+use crate::node::Node;
+
+pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, request: DescribeTransactionsRequest) -> Answer {
+    let one = |id: protocol::messages::TransactionalId| {
+        let answer = node.coordinators.ask_of_transactions(node, Ask::Describe { id: id.as_str().into() });
+        async move {
+            let state = TransactionState::default().with_transactional_id(id);
+            match answer.await {
+                Ok(Decided::Described(described)) => told(state, &described),
+                Ok(_) => state.with_error_code(ErrorCode::UnknownServerError.code()),
+                Err(why) => state.with_error_code(why.transaction_code(true)),
+            }
+        }
+    };
+    let all: Vec<_> = request.transactional_ids.into_iter().map(one).collect();
+    Answer::later(async move {
+        let states = join_all(all).await;
+        Response::DescribeTransactions(DescribeTransactionsResponse::default().with_transaction_states(states))
+    })
+}
+
+fn told(answer: TransactionState, Described(state): &Described) -> TransactionState {
+    let mut topics: BTreeMap<&Name, Vec<i32>> = BTreeMap::new();
+    state.partitions.iter().for_each(|(topic, index)| topics.entry(topic).or_default().push(*index));
+    let topic = |(name, partitions): (&Name, Vec<i32>)| {
+        TopicData::default().with_topic(topic_name(name)).with_partitions(partitions)
+    };
+    answer
+        .with_transaction_state(string(state.status.name()))
+        .with_transaction_timeout_ms(i32::try_from(state.timeout.as_millis()).unwrap_or(i32::MAX))
+        .with_transaction_start_time_ms(state.began.map_or(-1, |began| began.0))
+        .with_producer_id(WireProducerId(state.producer.0))
+        .with_producer_epoch(state.epoch)
+        .with_topics(topics.into_iter().map(topic).collect())
+}

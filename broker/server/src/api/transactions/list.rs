@@ -1,0 +1,57 @@
+//! ListTransactions: the transactional ids that this broker coordinates (KIP-664).
+
+use std::sync::Arc;
+
+use futures_util::future::join_all;
+use host::Host;
+use protocol::messages::list_transactions_response::TransactionState;
+use protocol::messages::{ListTransactionsRequest, ListTransactionsResponse, WireProducerId, string, transactional_id};
+use protocol::{ErrorCode, Response};
+use regex_lite::Regex;
+use roles::transaction::{Answer as Decided, Listed, Status};
+
+use crate::api::dispatch::Answer;
+use crate::coordinator::Refused;
+use crate::node::Node;
+
+pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, request: ListTransactionsRequest) -> Answer {
+    let answers = node.coordinators.list_transactions();
+    Answer::later(async move {
+        let mut response = ListTransactionsResponse::default();
+        let is_known = |word: &str| Status::ALL.iter().any(|status| status.name() == word);
+        let unknown = request.state_filters.iter().filter(|word| !is_known(word)).cloned();
+        response.unknown_state_filters = unknown.collect();
+        let pattern = request.transactional_id_pattern.as_deref().filter(|pattern| !pattern.is_empty());
+        let pattern = match pattern.map(|pattern| Regex::new(&format!("^(?:{pattern})$"))).transpose() {
+            Ok(pattern) => pattern,
+            Err(_) => {
+                let code = ErrorCode::InvalidRegularExpression.code();
+                return Response::ListTransactions(response.with_error_code(code));
+            }
+        };
+        let is_wanted = |one: &Listed| {
+            let is_state = |word: &protocol::messages::StrBytes| word.as_str() == one.status.name();
+            let has_state = request.state_filters.is_empty() || request.state_filters.iter().any(is_state);
+            let of_producer = request.producer_id_filters.is_empty()
+                || request.producer_id_filters.iter().any(|id| id.0 == one.producer.0);
+            let is_long = request.duration_filter <= 0 || one.runs_for.is_some_and(|ms| request.duration_filter < ms);
+            has_state && of_producer && is_long && pattern.as_ref().is_none_or(|pattern| pattern.is_match(&one.id))
+        };
+        for answer in join_all(answers).await {
+            match answer {
+                Ok(Decided::Listed(listed)) => {
+                    let told = |one: Listed| {
+                        TransactionState::default()
+                            .with_transactional_id(transactional_id(&one.id))
+                            .with_producer_id(WireProducerId(one.producer.0))
+                            .with_transaction_state(string(one.status.name()))
+                    };
+                    response.transaction_states.extend(listed.into_iter().filter(is_wanted).map(told));
+                }
+                Ok(_) | Err(Refused::NotCoordinator) => {}
+                Err(why) => response.error_code = why.transaction_code(true),
+            }
+        }
+        Response::ListTransactions(response)
+    })
+}

@@ -1,0 +1,95 @@
+//! TxnOffsetCommit: how far a group will have read once a producer's transaction is committed.
+
+use std::sync::Arc;
+
+use host::Host;
+use model::{PartitionId, ProducerId};
+use protocol::messages::txn_offset_commit_response::{TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic};
+use protocol::messages::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
+use protocol::{ErrorCode, NO_ERROR, Response};
+use roles::group::{Answer as Decided, Ask, CommittedPartition, Name, OffsetCommit, Refusal};
+
+use super::{join, writer};
+use crate::api::dispatch::Answer;
+use crate::api::groups::{committed, name, name_or_none, unknown};
+use crate::coordinator::{GROUPS_TOPIC, Refused, partition_of};
+use crate::errors::group_code;
+use crate::node::Node;
+
+/// From here on nobody has said before that the group's partition belongs to the transaction (KIP-890).
+const ADDS: i16 = 5;
+
+pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: TxnOffsetCommitRequest) -> Answer {
+    let node = node.clone();
+    Answer::later(async move { Response::TxnOffsetCommit(commit(&node, version, request).await) })
+}
+
+async fn commit<H: Host>(
+    node: &Arc<Node<H>>,
+    version: i16,
+    request: TxnOffsetCommitRequest,
+) -> TxnOffsetCommitResponse {
+    let image = node.image();
+    let (mut partitions, mut topics) = (Vec::new(), Vec::new());
+    for topic in &request.topics {
+        let id = image.topic_ids.get(topic.name.as_str()).copied();
+        let topic_name: Name = topic.name.as_str().into();
+        let answers = topic.partitions.iter().map(|asked| {
+            let index = asked.partition_index;
+            let answer = TxnOffsetCommitResponsePartition::default().with_partition_index(index);
+            if id.and_then(|topic| image.partition(PartitionId { topic, index })).is_none() {
+                return answer.with_error_code(unknown(node, &image, ErrorCode::UnknownTopicOrPartition));
+            }
+            let metadata = asked.committed_metadata.as_ref();
+            let (offset, epoch) = (asked.committed_offset, asked.committed_leader_epoch);
+            partitions.push(committed(&topic_name, index, offset, epoch, metadata));
+            answer
+        });
+        let answers = answers.collect();
+        topics.push(TxnOffsetCommitResponseTopic::default().with_name(topic.name.clone()).with_partitions(answers));
+    }
+    let codes = match stage(node, version, &request, partitions).await {
+        Ok(results) => results,
+        Err(code) => vec![code; topics.iter().map(|topic| topic.partitions.len()).sum()],
+    };
+    let asked = topics.iter_mut().flat_map(|topic| &mut topic.partitions).filter(|one| one.error_code == NO_ERROR);
+    asked.zip(codes).for_each(|(partition, code)| partition.error_code = code);
+    TxnOffsetCommitResponse::default().with_topics(topics)
+}
+
+/// The code of each partition.
+async fn stage<H: Host>(
+    node: &Arc<Node<H>>,
+    version: i16,
+    request: &TxnOffsetCommitRequest,
+    partitions: Vec<CommittedPartition>,
+) -> Result<Vec<i16>, i16> {
+    let not_here = ErrorCode::NotCoordinator.code();
+    let of_group = partition_of(&node.image(), GROUPS_TOPIC, &request.group_id).ok_or(not_here)?;
+    let (producer, epoch) = (ProducerId(request.producer_id.0), request.producer_epoch);
+    // Asked each time: an open transaction may be that of whoever has taken this producer's place.
+    let writer = writer(&request.transactional_id, request.producer_id, epoch);
+    join(node, &writer, (GROUPS_TOPIC.into(), of_group.index), ADDS <= version).await.map_err(in_words_of_groups)?;
+    let commit = OffsetCommit {
+        group: name(&request.group_id),
+        member: name(&request.member_id),
+        instance: name_or_none(request.group_instance_id.as_ref()),
+        generation: request.generation_id,
+        retention: None,
+        partitions,
+    };
+    match node.coordinators.ask(node, Ask::Stage { commit, producer, epoch }).await {
+        Ok(Decided::Committed(results)) => {
+            Ok(results.into_iter().map(|one| one.map_or_else(|why| group_code(&why), |()| NO_ERROR)).collect())
+        }
+        Ok(_) => Err(ErrorCode::UnknownServerError.code()),
+        // Producers do not know that a group may not be there.
+        Err(Refused::Said(Refusal::GroupIdNotFound)) => Err(ErrorCode::IllegalGeneration.code()),
+        Err(why) => Err(why.code()),
+    }
+}
+
+/// What a producer is told that commits offsets, for what one is told that writes records.
+fn in_words_of_groups(code: i16) -> i16 {
+    if code == ErrorCode::NotEnoughReplicas.code() { ErrorCode::CoordinatorLoadInProgress.code() } else { code }
+}

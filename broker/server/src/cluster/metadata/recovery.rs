@@ -1,0 +1,234 @@
+//! What a starting node finds of the metadata, and whether it may start on that.
+
+use std::sync::Arc;
+
+use host::{Disk, Host};
+use model::{Bug, Event, Offset, PartitionId};
+use roles::quorum::{self, QuorumState, VoterHistory, VoterSet};
+use storage::{Recovery, StorageError};
+use thiserror::Error;
+
+use super::history::Checkpoint;
+use super::log;
+use super::log::{MetadataLog, ReadError};
+use super::mark::CommitMark;
+use super::snapshot::Content;
+use super::snapshots::Snapshots;
+use super::state_file;
+use crate::config::Config;
+use crate::disks::free_space::Room;
+use crate::disks::{partition_directories, set_aside};
+
+/// With fewer voters each of them has every committed record, so one that lost its log may go on voting.
+const VOTERS_FOR_ABSTENTION_MIN: usize = 3;
+
+/// Why a node cannot take part in the metadata.
+#[derive(Debug, Error)]
+pub(crate) enum OpenError {
+    #[error(transparent)]
+    Storage(#[from] StorageError),
+    #[error(transparent)]
+    Read(#[from] ReadError),
+    #[error("the quorum's state in {path} cannot be read: {source}")]
+    State { path: String, source: std::io::Error },
+    #[error(
+        "the quorum's state in {path} is damaged ({reason}): this node cannot know how it voted; if the other voters are healthy, \
+         run `broker quorum reset` here and start it again"
+    )]
+    StateDamaged { path: String, reason: String },
+    #[error("the metadata log in {directory} begins at {start}, and no complete snapshot has the records before that")]
+    SnapshotMissing { directory: String, start: Offset },
+    #[error("this release is too old for its snapshot of the metadata: {0}")]
+    SnapshotTooNew(String),
+    #[error(
+        "{0}. No other voter is configured to fetch the log from: restore a backup (`broker restore`), or give up the metadata with \
+         `broker quorum reset` and copy the records to new topics with `broker set-aside replay`"
+    )]
+    OnlyCopyDamaged(Box<OpenError>),
+    #[error(
+        "{metadata} has no metadata, but {data} has partitions: is a disk not mounted, or has the order of log.dirs changed? Nothing was \
+         deleted. If this node was one of several voters, list them all in controller.quorum.voters. If the metadata is lost for good, \
+         `broker quorum reset` sets the partitions aside and lets the node start a new cluster"
+    )]
+    MetadataMissing { metadata: String, data: String },
+    #[error(
+        "controller.quorum.voters no longer lists all voters of this cluster, which are {0}: with two lists, two controllers could be \
+         elected. List them again and use `broker quorum remove`, or `broker quorum recover` if most of them are gone for good"
+    )]
+    VotersDropped(String),
+    #[error(
+        "the metadata log is in {found}, but this node looks for it in {expected}: has the order of log.dirs changed? Restore the order, \
+         or set metadata.log.dir to {found}"
+    )]
+    MetadataElsewhere { expected: String, found: String },
+}
+
+impl OpenError {
+    /// The disk works, and the node does not start because that could lose data.
+    pub(crate) fn is_refusal(&self) -> bool {
+        matches!(
+            self,
+            OpenError::MetadataMissing { .. } | OpenError::MetadataElsewhere { .. } | OpenError::VotersDropped(_)
+        )
+    }
+
+    fn is_damage(&self) -> bool {
+        match self {
+            OpenError::Storage(error) | OpenError::Read(ReadError::Storage(error)) => error.is_damage(),
+            other => matches!(other, OpenError::SnapshotMissing { .. }),
+        }
+    }
+}
+
+/// The metadata log with its snapshots, in step with each other.
+pub(super) struct Stored<H: Host> {
+    pub(super) log: MetadataLog<H>,
+    pub(super) recovery: Recovery,
+    pub(super) snapshots: Snapshots<H>,
+    /// The newest snapshot.
+    pub(super) snapshot: Option<Content>,
+    /// The voter records after it.
+    voter_records: Vec<(Offset, VoterSet)>,
+}
+
+/// All that a node starts with.
+pub(super) struct Found<H: Host> {
+    pub(super) stored: Stored<H>,
+    pub(super) state: QuorumState,
+    pub(super) voters: VoterHistory,
+    pub(super) checkpoint: Checkpoint,
+}
+
+pub(super) fn configured_voters(config: &Config) -> VoterSet {
+    let voter =
+        |voter: &crate::Voter| quorum::Voter { id: voter.id, directory: None, endpoint: voter.endpoint.clone() };
+    VoterSet::new(config.voters.iter().map(voter))
+}
+
+/// Opens the metadata of a starting node. A damaged log is set aside if other voters have it.
+pub(super) async fn find<H: Host>(config: &Config, host: &H, room: &Arc<Room<H::Disk>>) -> Result<Found<H>, OpenError> {
+    let disk = host.disk();
+    let configured = configured_voters(config);
+    let mut checkpoint = Checkpoint::read(disk, config);
+    let known_voters = checkpoint.recorded_voters.clone().unwrap_or_else(|| configured.clone());
+    let has_other_voters = known_voters.ids().any(|id| id != config.node_id);
+    // Before the log is created: beside the real one, it would stop the node after log.dirs is corrected.
+    if !has_log(disk, config.metadata_directory()) && !host.planted().has(Bug::StartsWithoutMetadata) {
+        check_log_is_not_elsewhere(config, disk)?;
+        if !has_other_voters {
+            check_no_partitions(config, disk)?;
+        }
+    }
+    let stored = match open_stored(config, host, room, has_other_voters).await {
+        Err(error) if error.is_damage() && !has_other_voters => return Err(OpenError::OnlyCopyDamaged(error.into())),
+        Err(error) if error.is_damage() && !host.planted().has(Bug::DamagedMetadataStopsNode) => {
+            model::reached!("a damaged metadata log was set aside");
+            let state = state_file::read(disk, &state_file::path(config.metadata_directory()))?;
+            let reason = format!("the metadata log is damaged: {error}");
+            let entry = give_up_log(config, disk, state, &known_voters, &reason).await?;
+            host.witness(Event::ReplicaSetAside { partition: PartitionId::METADATA });
+            tracing::error!(%error, entry, "the metadata log is damaged; set it aside, and fetching it from the quorum");
+            open_stored(config, host, room, has_other_voters).await?
+        }
+        opened => opened?,
+    };
+    let state = state_file::read(disk, &state_file::path(config.metadata_directory()))?;
+    let is_empty = stored.log.end() == Offset::ZERO;
+    let ignores_partitions = is_empty && host.planted().has(Bug::StartsWithoutMetadata);
+    let marks = config.log_directories.iter().filter_map(|directory| CommitMark::read(disk, directory));
+    for mark in marks.filter(|_| !ignores_partitions) {
+        checkpoint.mark = std::cmp::max_by_key(checkpoint.mark, mark, |mark| mark.end);
+    }
+    if is_empty && !has_other_voters && !ignores_partitions {
+        check_no_partitions(config, disk)?;
+    }
+
+    let mut recorded = stored.snapshot.as_ref().and_then(|content| content.image.voters.as_deref().cloned());
+    if recorded.is_none() && stored.voter_records.is_empty() {
+        match &checkpoint.recorded_voters {
+            // A node that fetches its log again must not take itself for the only voter meanwhile.
+            Some(voters) if stored.log.end() < checkpoint.mark.end => recorded = Some(voters.clone()),
+            Some(_) => {}
+            None => check_listed_voters(config, checkpoint.listed_voters.get_or_insert_with(|| configured.clone()))?,
+        }
+    }
+    let voters = VoterHistory::recovered(configured, recorded, stored.voter_records.clone());
+    Ok(Found { stored, state, voters, checkpoint })
+}
+
+/// With `verifies_all` it also reads the batches that the newest snapshot covers, which followers may still fetch.
+pub(super) async fn open_stored<H: Host>(
+    config: &Config,
+    host: &H,
+    room: &Arc<Room<H::Disk>>,
+    verifies_all: bool,
+) -> Result<Stored<H>, OpenError> {
+    let (mut log, recovery) = MetadataLog::open(host, config, room.clone()).await?;
+    let (snapshots, snapshot) = Snapshots::open(config, host, &mut log).await?;
+    let from = snapshots.newest_end();
+    let voter_records = log.voters_from(from, if verifies_all { Offset::ZERO } else { from }).inspect_err(|_| {
+        host.witness(Event::StorageFailed { partition: PartitionId::METADATA });
+    })?;
+    Ok(Stored { log, recovery, snapshots, snapshot, voter_records })
+}
+
+/// Sets the metadata log aside, and returns where it is now. A voter abstains until it has caught up, like one with an empty disk, and
+/// continues in a later epoch, in which no leader counts on what it had.
+pub(super) async fn give_up_log<D: Disk>(
+    config: &Config,
+    disk: &D,
+    state: QuorumState,
+    voters: &VoterSet,
+    reason: &str,
+) -> Result<String, StorageError> {
+    let directory = config.metadata_directory();
+    let failed = |error| StorageError::of(directory, &error);
+    if voters.contains(config.node_id) && VOTERS_FOR_ABSTENTION_MIN <= voters.len() {
+        let state = QuorumState { epoch: state.epoch.next(), lacks_records: true, ..QuorumState::default() };
+        state_file::write(disk.clone(), state_file::path(directory), state).await.map_err(failed)?;
+    }
+    set_aside::move_in(disk, directory, &[log::NAME], reason).await.map_err(failed)
+}
+
+fn has_log<D: Disk>(disk: &D, directory: &str) -> bool {
+    let listed = disk.list(&format!("{directory}/{}", log::NAME));
+    !listed.is_err_and(|error| error.kind() == std::io::ErrorKind::NotFound)
+}
+
+/// Two directories of `log.dirs` must never both have a metadata log.
+fn check_log_is_not_elsewhere<D: Disk>(config: &Config, disk: &D) -> Result<(), OpenError> {
+    let (expected, directories) = (config.metadata_directory(), &config.log_directories);
+    let found = directories.iter().find(|directory| disk.list(&format!("{directory}/{}", log::NAME)).is_ok());
+    match found.filter(|_| directories.iter().any(|directory| directory == expected)) {
+        Some(found) => Err(OpenError::MetadataElsewhere { expected: expected.into(), found: found.clone() }),
+        None => Ok(()),
+    }
+}
+
+/// The only voter would start a new cluster on an empty metadata log, in which none of its partitions exists.
+fn check_no_partitions<D: Disk>(config: &Config, disk: &D) -> Result<(), OpenError> {
+    let has_partitions =
+        |directory: &&String| partition_directories::owned(disk, directory).is_ok_and(|owned| !owned.is_empty());
+    let Some(data) = config.log_directories.iter().find(has_partitions) else { return Ok(()) };
+    model::reached!("a node with partitions refused to start without its metadata");
+    Err(OpenError::MetadataMissing { metadata: config.metadata_directory().into(), data: data.clone() })
+}
+
+/// Until a voter record exists, the configured list decides who votes. A voter with a shorter list could be elected beside the leader.
+fn check_listed_voters(config: &Config, first: &VoterSet) -> Result<(), OpenError> {
+    let configured = configured_voters(config);
+    if !config.is_controller() && !first.contains(config.node_id) {
+        return Ok(());
+    }
+    let ids = first.ids().map(|id| id.to_string()).collect::<Vec<_>>().join(", ");
+    if first.ids().any(|id| !configured.contains(id)) {
+        return Err(OpenError::VotersDropped(ids));
+    }
+    if first.len() < configured.len() {
+        tracing::warn!(
+            before = ids,
+            "controller.quorum.voters lists more voters than this cluster began with; voters are added with `broker quorum add`"
+        );
+    }
+    Ok(())
+}

@@ -1,0 +1,166 @@
+//! A voter keeps its own entry in the voter set true (KIP-853).
+//!
+//! If the entry has its address and another disk, the disk was replaced: the node removes the old voter and adds itself, in two changes, as an
+//! operator would. If the entry has its disk and another address, it tells the leader (UpdateRaftVoter).
+//! It moved while it was down, or whoever had it vote named another address. What the cluster's level is says which requests it knows, so the
+//! range of `kraft.version` that goes with each is the same for every node that speaks of voters at all.
+
+use std::convert::Infallible;
+use std::future::pending;
+use std::time::Duration;
+
+use host::Host;
+use model::{Bug, DirectoryId, Endpoint};
+use protocol::messages::update_raft_voter_request::{KRaftVersionFeature, Listener};
+use protocol::messages::{
+    AddRaftVoterRequest, RemoveRaftVoterRequest, UpdateRaftVoterRequest, add_raft_voter_request, directory_uuid, string,
+};
+use protocol::{ErrorCode, NO_ERROR};
+use roles::quorum::{ChangeRefusal, Replica, Voter, VoterChange, VoterSet};
+
+use super::metadata::LISTENER;
+use crate::node::Node;
+
+const VERSION: i16 = 0;
+/// How long to wait before saying it again.
+const PAUSE: Duration = Duration::from_millis(500);
+/// Voters are told by records.
+pub(crate) const KRAFT_VERSION: i16 = 1;
+
+/// Says where this node listens, whenever the voters of its log have it elsewhere, until they do not.
+pub(crate) async fn keep_told<H: Host>(node: &Node<H>, directory: Option<DirectoryId>) -> Infallible {
+    let (mut voters, mut applied) = (node.metadata.watch_voters(), node.applied.subscribe());
+    loop {
+        // Before that level no record tells who votes.
+        if applied.wait_for(|image| image.metadata_version().has_voters()).await.is_err() {
+            return pending().await; // The node is ending.
+        }
+        let replaced = replaced(node, directory, &voters.borrow_and_update());
+        if let Some(old) = replaced {
+            replace(node, directory, &old).await;
+            continue;
+        }
+        let moved = moved(node, directory, &voters.borrow_and_update());
+        match moved {
+            Some(voter) => {
+                tell(node, voter).await;
+                node.host.sleep(PAUSE).await;
+            }
+            None if voters.changed().await.is_ok() => {}
+            None => return pending().await,
+        }
+    }
+}
+
+/// The voter that has this node's id and another disk.
+fn replaced<H: Host>(node: &Node<H>, directory: Option<DirectoryId>, voters: &VoterSet) -> Option<Voter> {
+    let id = node.config.node_id;
+    let is_controller = node.config.is_controller() || node.config.may_join_quorum;
+    let rejoins = is_controller && directory.is_some() && !node.host.planted().has(Bug::ReplacedVoterStaysOut);
+    voters.get(id).filter(|known| rejoins && !known.is(Replica { id, directory })).cloned()
+}
+
+/// Takes the place of `old`, unless the voters change otherwise first.
+async fn replace<H: Host>(node: &Node<H>, directory: Option<DirectoryId>, old: &Voter) {
+    let id = node.config.node_id;
+    let is_listed = || node.metadata.voters().get(id) == Some(old);
+    // A node that replays the log passes through voter sets that are long gone.
+    while is_listed() && (node.metadata.leader().is_none() || !node.knows_the_cluster(&node.image())) {
+        node.host.sleep(PAUSE).await;
+    }
+    node.host.sleep(PAUSE).await;
+    if !is_listed() {
+        return;
+    }
+    if old.endpoint != own(node) {
+        // The old voter may still be running at its own address.
+        tracing::warn!(
+            voter = %old.endpoint,
+            "this node does not vote: voter {id} has another disk and address. If it is gone, run `broker quorum remove {id}` and `broker quorum add {id}`"
+        );
+        let _changed = node.metadata.watch_voters().wait_for(|voters| voters.get(id) != Some(old)).await.map(drop);
+        return;
+    }
+    tracing::warn!(
+        "this voter has a new disk; replacing the old one in the quorum, which `broker quorum describe` shows"
+    );
+    let cluster_id = Some(string(&node.cluster_id.0));
+    let remove = RemoveRaftVoterRequest::default()
+        .with_cluster_id(cluster_id.clone())
+        .with_voter_id(id.0)
+        .with_voter_directory_id(directory_uuid(old.directory));
+    let mut may_have_removed = false;
+    while is_listed() {
+        let response = node.controller.call(VERSION, &remove).await;
+        may_have_removed |= !response.is_ok_and(|response| response.error_code == ErrorCode::VoterNotFound.code());
+        node.host.sleep(PAUSE).await;
+    }
+    if !may_have_removed {
+        return; // An operator removed it.
+    }
+    let listener = add_raft_voter_request::Listener::default()
+        .with_name(string(LISTENER))
+        .with_host(string(&old.endpoint.host))
+        .with_port(old.endpoint.port);
+    let add = AddRaftVoterRequest::default()
+        .with_cluster_id(cluster_id)
+        .with_voter_id(id.0)
+        .with_voter_directory_id(directory_uuid(directory))
+        .with_listeners(vec![listener]);
+    while !node.metadata.voters().contains(id) {
+        let _shown_by_the_log = node.controller.call(VERSION, &add).await;
+        node.host.sleep(PAUSE).await;
+    }
+    model::reached!("a voter with a new disk took its place again");
+}
+
+/// This node as it should stand among the voters, if they have it elsewhere.
+fn moved<H: Host>(node: &Node<H>, directory: Option<DirectoryId>, voters: &VoterSet) -> Option<Voter> {
+    let id = node.config.node_id;
+    let own = own(node);
+    let known = voters.get(id).filter(|known| known.is(Replica { id, directory }) && known.endpoint != own)?;
+    Some(Voter { endpoint: own, ..known.clone() })
+}
+
+/// Where it listens: for a configured voter, where its own file says that voters look for it.
+fn own<H: Host>(node: &Node<H>) -> Endpoint {
+    let configured = node.config.voters.iter().find(|voter| voter.id == node.config.node_id);
+    configured.map_or(node.config.advertised(), |voter| &voter.endpoint).clone()
+}
+
+async fn tell<H: Host>(node: &Node<H>, voter: Voter) {
+    let at = voter.endpoint.clone();
+    let told = match node.metadata.change_voters(VoterChange::Update(voter.clone())).await {
+        Err(ChangeRefusal::NotLeader) => tell_leader(node, &voter).await,
+        other => other.map_err(|refusal| format!("{refusal:?}")),
+    };
+    match told {
+        Ok(()) => {
+            model::reached!("the quorum heard that a voter listens elsewhere");
+            tracing::info!(%at, "the quorum knows where this voter listens now");
+        }
+        Err(why) => tracing::debug!(%at, why, "the quorum does not take note of where this voter listens"),
+    }
+}
+
+async fn tell_leader<H: Host>(node: &Node<H>, voter: &Voter) -> Result<(), String> {
+    let listener = Listener::default()
+        .with_name(string(LISTENER))
+        .with_host(string(&voter.endpoint.host))
+        .with_port(voter.endpoint.port);
+    let versions =
+        KRaftVersionFeature::default().with_min_supported_version(0).with_max_supported_version(KRAFT_VERSION);
+    let request = UpdateRaftVoterRequest::default()
+        .with_cluster_id(Some(string(&node.cluster_id.0)))
+        .with_current_leader_epoch(node.metadata.epoch().0)
+        .with_voter_id(voter.id.0)
+        .with_voter_directory_id(directory_uuid(voter.directory))
+        .with_listeners(vec![listener])
+        .with_k_raft_version_feature(versions);
+    let answer = node.controller.call(VERSION, &request).await.map_err(|error| error.to_string())?;
+    if answer.error_code == NO_ERROR {
+        Ok(())
+    } else {
+        Err(format!("{:?}", ErrorCode::try_from_code(answer.error_code)))
+    }
+}

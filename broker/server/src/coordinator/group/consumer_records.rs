@@ -1,0 +1,268 @@
+//! The values of a consumer group's records (KIP-848), in the formats that Kafka has for them: lengths are numbers of variable size, one more than
+//! what they count so that zero says that there is nothing, and each structure ends with fields that have tags.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use bytes::{Buf, BufMut, Bytes, TryGetError};
+use model::TopicId;
+use roles::group::{ClassicProtocols, ConsumerMember, Current, GroupEpoch, Name, Partitions, Progress};
+
+const VERSION: i16 = 0;
+/// The tag of the hash of topics in a group's epoch.
+const TOPICS_HASH: u32 = 0;
+/// The tag of what a member says in the classic protocol.
+const CLASSIC_PROTOCOLS: u32 = 0;
+/// What a structure begins with that may be missing.
+const IS_THERE: u8 = 1;
+
+pub(crate) fn put_epoch(out: &mut Vec<u8>, known: GroupEpoch) {
+    out.put_i16(VERSION);
+    out.put_i32(known.epoch);
+    for number in [1, TOPICS_HASH, 8] {
+        put_number(out, number);
+    }
+    out.put_u64(known.topics_hash);
+}
+
+pub(crate) fn epoch(mut value: Bytes) -> Result<GroupEpoch, String> {
+    check_version(&mut value)?;
+    let epoch = value.try_get_i32().map_err(short)?;
+    let mut topics_hash = 0;
+    for _ in 0..number(&mut value)? {
+        let (tag, size) = (number(&mut value)?, number(&mut value)? as usize);
+        let mut field = take(&mut value, size)?;
+        if tag == TOPICS_HASH {
+            topics_hash = field.try_get_u64().map_err(short)?;
+        }
+    }
+    Ok(GroupEpoch { epoch, topics_hash })
+}
+
+pub(crate) fn put_target_epoch(out: &mut Vec<u8>, epoch: i32) {
+    out.put_i16(VERSION);
+    out.put_i32(epoch);
+    put_number(out, 0);
+}
+
+pub(crate) fn target_epoch(mut value: Bytes) -> Result<i32, String> {
+    check_version(&mut value)?;
+    value.try_get_i32().map_err(short)
+}
+
+pub(crate) fn put_member(out: &mut Vec<u8>, said: &ConsumerMember) {
+    out.put_i16(VERSION);
+    put_text(out, said.instance.as_deref());
+    put_text(out, said.rack.as_deref());
+    put_text(out, Some(&said.client_id));
+    put_text(out, Some(&said.client_host));
+    put_count(out, said.topics.len());
+    said.topics.iter().for_each(|topic| put_text(out, Some(topic)));
+    put_text(out, said.pattern.as_deref());
+    out.put_i32(i32::try_from(said.rebalance_timeout.as_millis()).unwrap_or(i32::MAX));
+    put_text(out, said.assignor.as_deref());
+    let Some(classic) = &said.classic else { return put_number(out, 0) };
+    let mut field = vec![IS_THERE];
+    field.put_i32(i32::try_from(classic.session_timeout.as_millis()).unwrap_or(i32::MAX));
+    put_count(&mut field, classic.protocols.len());
+    for (name, metadata) in &classic.protocols {
+        put_text(&mut field, Some(name));
+        put_count(&mut field, metadata.len());
+        field.put_slice(metadata);
+        put_number(&mut field, 0);
+    }
+    put_number(&mut field, 0);
+    put_number(out, 1);
+    put_number(out, CLASSIC_PROTOCOLS);
+    put_number(out, u32::try_from(field.len()).unwrap_or_else(|_| panic!("what is said here came in one request")));
+    out.put_slice(&field);
+}
+
+fn classic_protocols(mut field: Bytes) -> Result<Option<ClassicProtocols>, String> {
+    if field.try_get_u8().map_err(short)? != IS_THERE {
+        return Ok(None);
+    }
+    let session_timeout = u64::try_from(field.try_get_i32().map_err(short)?).unwrap_or(0);
+    let mut protocols = Vec::new();
+    for _ in 0..count(&mut field)? {
+        let name = text(&mut field)?.unwrap_or_default();
+        let size = count(&mut field)? as usize;
+        // A copy: the batch that it came in is not to stay for it.
+        protocols.push((name, Bytes::copy_from_slice(&take(&mut field, size)?)));
+        skip_tags(&mut field)?;
+    }
+    Ok(Some(ClassicProtocols { session_timeout: Duration::from_millis(session_timeout), protocols }))
+}
+
+pub(crate) fn member(mut value: Bytes) -> Result<ConsumerMember, String> {
+    check_version(&mut value)?;
+    let (instance, rack) = (text(&mut value)?, text(&mut value)?);
+    let (client_id, client_host) = (text(&mut value)?.unwrap_or_default(), text(&mut value)?.unwrap_or_default());
+    let mut topics = BTreeSet::new();
+    for _ in 0..count(&mut value)? {
+        topics.extend(text(&mut value)?);
+    }
+    let pattern = text(&mut value)?;
+    let rebalance_timeout = u64::try_from(value.try_get_i32().map_err(short)?).unwrap_or(0);
+    let assignor = text(&mut value)?;
+    let rebalance_timeout = Duration::from_millis(rebalance_timeout);
+    let mut classic = None;
+    for _ in 0..number(&mut value)? {
+        let (tag, size) = (number(&mut value)?, number(&mut value)? as usize);
+        let field = take(&mut value, size)?;
+        if tag == CLASSIC_PROTOCOLS {
+            classic = classic_protocols(field)?;
+        }
+    }
+    Ok(ConsumerMember { instance, rack, client_id, client_host, topics, pattern, assignor, rebalance_timeout, classic })
+}
+
+pub(crate) fn put_target(out: &mut Vec<u8>, partitions: &Partitions) {
+    out.put_i16(VERSION);
+    put_partitions(out, partitions);
+    put_number(out, 0);
+}
+
+pub(crate) fn target(mut value: Bytes) -> Result<Partitions, String> {
+    check_version(&mut value)?;
+    partitions(&mut value)
+}
+
+pub(crate) fn put_current(out: &mut Vec<u8>, current: &Current) {
+    out.put_i16(VERSION);
+    out.put_i32(current.epoch);
+    out.put_i32(current.previous_epoch);
+    out.put_i8(match current.progress {
+        Progress::Stable => 0,
+        Progress::Unrevoked => 1,
+        Progress::Unreleased => 2,
+    });
+    put_partitions(out, &current.assigned);
+    put_partitions(out, &current.revoking);
+    put_number(out, 0);
+}
+
+pub(crate) fn current(mut value: Bytes) -> Result<Current, String> {
+    check_version(&mut value)?;
+    let (epoch, previous_epoch) = (value.try_get_i32().map_err(short)?, value.try_get_i32().map_err(short)?);
+    let progress = match value.try_get_i8().map_err(short)? {
+        0 => Progress::Stable,
+        1 => Progress::Unrevoked,
+        2 => Progress::Unreleased,
+        other => return Err(format!("a member in state {other}")),
+    };
+    let (assigned, revoking) = (partitions(&mut value)?, partitions(&mut value)?);
+    Ok(Current { epoch, previous_epoch, progress, assigned, revoking })
+}
+
+fn check_version(value: &mut Bytes) -> Result<(), String> {
+    match value.try_get_i16().map_err(short)? {
+        VERSION => Ok(()),
+        other => Err(format!("a record of version {other}")),
+    }
+}
+
+fn put_partitions(out: &mut Vec<u8>, partitions: &Partitions) {
+    put_count(out, partitions.len());
+    for (topic, partitions) in partitions {
+        out.put_u128(topic.0);
+        put_count(out, partitions.len());
+        partitions.iter().for_each(|partition| out.put_i32(*partition));
+        put_number(out, 0);
+    }
+}
+
+fn partitions(value: &mut Bytes) -> Result<Partitions, String> {
+    let mut partitions = Partitions::new();
+    for _ in 0..count(value)? {
+        let topic = TopicId(value.try_get_u128().map_err(short)?);
+        let own = partitions.entry(topic).or_default();
+        for _ in 0..count(value)? {
+            own.insert(value.try_get_i32().map_err(short)?);
+        }
+        skip_tags(value)?;
+    }
+    Ok(partitions)
+}
+
+fn put_number(out: &mut Vec<u8>, mut number: u32) {
+    while 0x80 <= number {
+        out.put_u8(number as u8 | 0x80);
+        number >>= 7;
+    }
+    out.put_u8(number as u8);
+}
+
+fn number(value: &mut Bytes) -> Result<u32, String> {
+    let mut number = 0;
+    for shift in (0..35).step_by(7) {
+        let byte = value.try_get_u8().map_err(short)?;
+        number |= u32::from(byte & 0x7f).wrapping_shl(shift);
+        if byte & 0x80 == 0 {
+            return Ok(number);
+        }
+    }
+    Err("a number has no end".into())
+}
+
+fn put_count(out: &mut Vec<u8>, count: usize) {
+    put_number(out, u32::try_from(count + 1).unwrap_or_else(|_| panic!("what is counted here came in one request")));
+}
+
+fn count(value: &mut Bytes) -> Result<u32, String> {
+    Ok(number(value)?.saturating_sub(1))
+}
+
+fn put_text(out: &mut Vec<u8>, text: Option<&str>) {
+    let Some(text) = text else { return put_number(out, 0) };
+    put_count(out, text.len());
+    out.put_slice(text.as_bytes());
+}
+
+fn text(value: &mut Bytes) -> Result<Option<Name>, String> {
+    let Some(length) = number(value)?.checked_sub(1) else { return Ok(None) };
+    let text = take(value, length as usize)?;
+    std::str::from_utf8(&text).map(|text| Some(text.into())).map_err(|error| error.to_string())
+}
+
+fn skip_tags(value: &mut Bytes) -> Result<(), String> {
+    for _ in 0..number(value)? {
+        let (_tag, size) = (number(value)?, number(value)? as usize);
+        take(value, size)?;
+    }
+    Ok(())
+}
+
+fn take(value: &mut Bytes, size: usize) -> Result<Bytes, String> {
+    if value.len() < size { Err("a length goes past the end".into()) } else { Ok(value.split_to(size)) }
+}
+
+fn short(error: TryGetError) -> String {
+    error.to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_member_that_speaks_the_classic_protocol_is_written_as_kafka_writes_it() {
+        let said = ConsumerMember {
+            client_id: "c".into(),
+            client_host: "h".into(),
+            topics: ["t".into()].into(),
+            rebalance_timeout: Duration::from_millis(7),
+            classic: Some(ClassicProtocols {
+                session_timeout: Duration::from_millis(9),
+                protocols: vec![("range".into(), Bytes::from_static(&[1, 2]))],
+            }),
+            ..ConsumerMember::default()
+        };
+        let mut written = Vec::new();
+        put_member(&mut written, &said);
+        // ConsumerGroupMemberMetadataValue of Apache Kafka 4.2.
+        let kafkas = b"\0\0\0\0\x02c\x02h\x02\x02t\0\0\0\0\x07\0\x01\0\x11\x01\0\0\0\x09\x02\x06range\x03\x01\x02\0\0";
+        assert_eq!(written, kafkas);
+        assert_eq!(member(written.into()), Ok(said));
+    }
+}

@@ -1,0 +1,108 @@
+//! Groups as a role whose decisions `__consumer_offsets` keeps.
+
+pub(crate) mod consumer_records;
+pub(crate) mod records;
+
+use std::convert::Infallible;
+use std::future::Future;
+use std::pin::Pin;
+use std::sync::Arc;
+
+use host::Host;
+use model::{BatchHeader, LeaderEpoch, Marker, Planted, ProducerId, Time};
+use protocol::records::Record;
+use roles::group::{self, Answer, Ask, Groups, Input, Name, Output, Refusal};
+use roles::replica::Ticket;
+
+use super::role::{Decision, Moment, Role};
+use crate::config::Config;
+use crate::node::Node;
+
+impl Role for Groups {
+    type Ask = Ask;
+    type Answer = Answer;
+    type Refusal = Refusal;
+    /// Topics that are no more.
+    type News = Vec<Name>;
+    type Deed = Infallible;
+    type Reading = records::Names;
+
+    fn new(config: &Config, planted: Planted, now: Time) -> Groups {
+        Groups::new(config.groups.settings(planted), now)
+    }
+
+    fn replay(&mut self, batch: &BatchHeader, record: &Record, names: &mut records::Names) -> Result<(), String> {
+        match records::decode(record, names)? {
+            Some(record) if batch.is_transactional() => self.replay_staged(ProducerId(batch.producer_id), record),
+            Some(record) => self.replay(record),
+            None => {}
+        }
+        Ok(())
+    }
+
+    fn replay_marker(&mut self, marker: &Marker) {
+        self.replay_marker(marker);
+    }
+
+    /// What is lost makes a group rebalance or read again, never skip.
+    fn replay_gap(&mut self) {}
+
+    fn risks(&self) -> Vec<String> {
+        let risk = "groups of this partition may resume from older committed offsets, or have none, and process records again, \
+                    also those of committed transactions; check them with `broker group describe`";
+        vec![risk.into()]
+    }
+
+    fn begin(&mut self, moment: Moment<'_>, _out: &mut Vec<Decision<Groups>>) {
+        self.begin(moment.now);
+    }
+
+    fn deadline(&self) -> Time {
+        self.deadline()
+    }
+
+    fn may_write(ask: &Ask) -> bool {
+        ask.may_write()
+    }
+
+    fn ask(&mut self, moment: Moment<'_>, ticket: Ticket, ask: Box<Ask>, out: &mut Vec<Decision<Groups>>) {
+        step(self, moment, Input::Asked { ticket, ask }, out);
+    }
+
+    fn hear(&mut self, moment: Moment<'_>, topics: Vec<Name>, out: &mut Vec<Decision<Groups>>) {
+        step(self, moment, Input::TopicsDeleted { topics }, out);
+    }
+
+    fn tick(&mut self, moment: Moment<'_>, out: &mut Vec<Decision<Groups>>) {
+        step(self, moment, Input::Tick, out);
+    }
+
+    fn is_as_told(&self, told: &Groups) -> bool {
+        self.is_as_told(told)
+    }
+
+    fn act<H: Host>(
+        _: Arc<Node<H>>,
+        _: LeaderEpoch,
+        deed: Infallible,
+    ) -> Pin<Box<dyn Future<Output = Vec<Name>> + Send>> {
+        match deed {}
+    }
+}
+
+fn step(groups: &mut Groups, moment: Moment<'_>, input: Input, out: &mut Vec<Decision<Groups>>) {
+    let Moment { now, clock, chance, cluster } = moment;
+    let mut outputs = Vec::new();
+    groups.step(group::Moment { now, clock, chance, cluster }, input, &mut outputs);
+    out.extend(outputs.into_iter().map(|output| match output {
+        Output::Append(record) => {
+            Decision::Append { of: record.group().clone(), record: records::encode(&record, clock), writer: None }
+        }
+        Output::Stage { producer, epoch, record } => {
+            let of = record.group().clone();
+            Decision::Append { of, record: records::encode(&record, clock), writer: Some((producer, epoch)) }
+        }
+        Output::End { marker, groups } => Decision::End { of: groups, marker },
+        Output::Reply { ticket, answer, of } => Decision::Reply { ticket, answer, of },
+    }));
+}

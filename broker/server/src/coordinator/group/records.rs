@@ -1,0 +1,286 @@
+//! The records of `__consumer_offsets`, in the formats that Kafka has for them: its own tools read them, and people's monitoring.
+//!
+//! ```text
+//!   key:    type of the record (2 bytes), then what it is about        value: version (2 bytes), then what holds; none: nothing does
+//!   1 offset    group, topic, partition                                3, or 1 where the client set an end to it
+//!   2 group     group                                                  3
+//!   3 epoch, 6 epoch of the target      group                          0: see `consumer_records.rs`
+//!   5 member, 7 its target, 8 where it is      group, member           0
+//! ```
+
+use std::time::Duration;
+
+use super::consumer_records;
+use bytes::{Buf, BufMut, Bytes, TryGetError};
+use model::{LeaderEpoch, Timestamp};
+use protocol::consumer_protocol::Subscription;
+use protocol::records::Record;
+use roles::group::{self, ClassicMember, ClassicState, Committed, Name};
+use roles::limits::NAME_BYTES_MAX;
+
+const OFFSET: i16 = 1;
+const CLASSIC: i16 = 2;
+const EPOCH: i16 = 3;
+const MEMBER: i16 = 5;
+const TARGET_EPOCH: i16 = 6;
+const TARGET: i16 = 7;
+const CURRENT: i16 = 8;
+
+/// An offset whose client set an end to it says so in this version alone.
+const OFFSET_WITH_END: i16 = 1;
+const OFFSET_VALUE: i16 = 3;
+const CLASSIC_VALUE: i16 = 3;
+
+pub(crate) fn encode(record: &group::Record, clock: Timestamp) -> Record {
+    let (mut key, mut value) = (Vec::new(), Vec::new());
+    let is_there = match record {
+        group::Record::Offset { group, topic, partition, committed } => {
+            put_key(&mut key, OFFSET, &[group, topic]);
+            key.put_i32(*partition);
+            committed.as_ref().map(|committed| put_committed(&mut value, committed))
+        }
+        group::Record::Classic { group, state } => {
+            put_key(&mut key, CLASSIC, &[group]);
+            state.as_ref().map(|state| put_classic(&mut value, state))
+        }
+        group::Record::Epoch { group, epoch } => {
+            put_key(&mut key, EPOCH, &[group]);
+            epoch.map(|epoch| consumer_records::put_epoch(&mut value, epoch))
+        }
+        group::Record::Member { group, member, said } => {
+            put_key(&mut key, MEMBER, &[group, member]);
+            said.as_ref().map(|said| consumer_records::put_member(&mut value, said))
+        }
+        group::Record::TargetEpoch { group, epoch } => {
+            put_key(&mut key, TARGET_EPOCH, &[group]);
+            epoch.map(|epoch| consumer_records::put_target_epoch(&mut value, epoch))
+        }
+        group::Record::Target { group, member, partitions } => {
+            put_key(&mut key, TARGET, &[group, member]);
+            partitions.as_ref().map(|partitions| consumer_records::put_target(&mut value, partitions))
+        }
+        group::Record::Current { group, member, current } => {
+            put_key(&mut key, CURRENT, &[group, member]);
+            current.as_ref().map(|current| consumer_records::put_current(&mut value, current))
+        }
+    };
+    Record { timestamp: clock, key: Some(key.into()), value: is_there.map(|()| value.into()), headers: Vec::new() }
+}
+
+/// Names that came last: most records speak of the group and the topic of the one before, and share them.
+#[derive(Default)]
+pub(crate) struct Names {
+    group: Name,
+    topic: Name,
+}
+
+/// A name, which may be the one that came last.
+fn name(from: &mut Bytes, last: &mut Name) -> Result<Name, String> {
+    let text = piece(from)?.ok_or("a name is missing")?;
+    let text = std::str::from_utf8(&text).map_err(|error| error.to_string())?;
+    if **last != *text {
+        *last = text.into();
+    }
+    Ok(last.clone())
+}
+
+/// None: a record of a kind that is of no use here.
+pub(crate) fn decode(record: &Record, names: &mut Names) -> Result<Option<group::Record>, String> {
+    let mut key = record.key.clone().unwrap_or_default();
+    let value = record.value.clone();
+    let read = |error: TryGetError| error.to_string();
+    match key.try_get_i16().map_err(read)? {
+        // Zero is the same, as Kafka wrote it before there were versions of it.
+        0 | OFFSET => {
+            let (group, topic) = (name(&mut key, &mut names.group)?, name(&mut key, &mut names.topic)?);
+            let partition = key.try_get_i32().map_err(read)?;
+            let committed = value.map(committed).transpose()?;
+            Ok(Some(group::Record::Offset { group, topic, partition, committed }))
+        }
+        CLASSIC => {
+            let group = name(&mut key, &mut names.group)?;
+            let state = value.map(classic).transpose()?;
+            Ok(Some(group::Record::Classic { group, state }))
+        }
+        kind @ (EPOCH | TARGET_EPOCH) => {
+            let group = name(&mut key, &mut names.group)?;
+            Ok(Some(if kind == EPOCH {
+                group::Record::Epoch { group, epoch: value.map(consumer_records::epoch).transpose()? }
+            } else {
+                group::Record::TargetEpoch { group, epoch: value.map(consumer_records::target_epoch).transpose()? }
+            }))
+        }
+        kind @ (MEMBER | TARGET | CURRENT) => {
+            let (group, member) = (name(&mut key, &mut names.group)?, text(&mut key)?);
+            Ok(Some(match kind {
+                MEMBER => {
+                    let said = value.map(consumer_records::member).transpose()?;
+                    group::Record::Member { group, member, said }
+                }
+                TARGET => {
+                    let partitions = value.map(consumer_records::target).transpose()?;
+                    group::Record::Target { group, member, partitions }
+                }
+                _ => {
+                    let current = value.map(consumer_records::current).transpose()?;
+                    group::Record::Current { group, member, current }
+                }
+            }))
+        }
+        _ => Ok(None),
+    }
+}
+
+fn put_key(out: &mut Vec<u8>, kind: i16, about: &[&Name]) {
+    out.put_i16(kind);
+    about.iter().for_each(|name| put_text(out, name));
+}
+
+fn put_committed(out: &mut Vec<u8>, committed: &Committed) {
+    let Committed { offset, leader_epoch, metadata, at, expires_at } = committed;
+    out.put_i16(if expires_at.is_some() { OFFSET_WITH_END } else { OFFSET_VALUE });
+    out.put_i64(*offset);
+    if expires_at.is_none() {
+        out.put_i32(leader_epoch.0);
+    }
+    put_text(out, metadata);
+    out.put_i64(at.0);
+    if let Some(expires_at) = expires_at {
+        out.put_i64(expires_at.0);
+    }
+}
+
+fn committed(mut value: Bytes) -> Result<Committed, String> {
+    let read = |error: TryGetError| error.to_string();
+    let version = value.try_get_i16().map_err(read)?;
+    if !(0..=OFFSET_VALUE).contains(&version) {
+        return Err(format!("an offset of version {version}"));
+    }
+    let offset = value.try_get_i64().map_err(read)?;
+    let epoch = if version < 3 { Ok(-1) } else { value.try_get_i32() };
+    let leader_epoch = LeaderEpoch(epoch.map_err(read)?);
+    let metadata = text(&mut value)?;
+    let at = Timestamp(value.try_get_i64().map_err(read)?);
+    let expires_at = if version == OFFSET_WITH_END { Some(value.try_get_i64().map_err(read)?) } else { None };
+    let expires_at = expires_at.filter(|at| 0 <= *at).map(Timestamp);
+    Ok(Committed { offset, leader_epoch, metadata, at, expires_at })
+}
+
+fn put_classic(out: &mut Vec<u8>, state: &ClassicState) {
+    out.put_i16(CLASSIC_VALUE);
+    put_text(out, &state.protocol_type);
+    out.put_i32(state.generation);
+    put_text_or_null(out, state.protocol.as_ref());
+    put_text_or_null(out, state.leader.as_ref());
+    out.put_i64(state.since.0);
+    out.put_i32(i32::try_from(state.members.len()).unwrap_or(i32::MAX));
+    for member in &state.members {
+        put_text(out, &member.member);
+        put_text_or_null(out, member.instance.as_ref());
+        put_text(out, &member.client_id);
+        put_text(out, &member.client_host);
+        out.put_i32(milliseconds(member.rebalance_timeout));
+        out.put_i32(milliseconds(member.session_timeout));
+        put_bytes(out, &member.subscription);
+        put_bytes(out, &member.assignment);
+    }
+}
+
+fn classic(mut value: Bytes) -> Result<ClassicState, String> {
+    let read = |error: TryGetError| error.to_string();
+    let version = value.try_get_i16().map_err(read)?;
+    if !(0..=CLASSIC_VALUE).contains(&version) {
+        return Err(format!("a group of version {version}"));
+    }
+    let protocol_type = text(&mut value)?;
+    let generation = value.try_get_i32().map_err(read)?;
+    let (protocol, leader) = (text_or_null(&mut value)?, text_or_null(&mut value)?);
+    let since = Timestamp(if version < 2 { -1 } else { value.try_get_i64().map_err(read)? });
+    let count = value.try_get_i32().map_err(read)?;
+    let mut members = Vec::new();
+    for _ in 0..count {
+        let member = text(&mut value)?;
+        let instance = if version < 3 { None } else { text_or_null(&mut value)? };
+        let (client_id, client_host) = (text(&mut value)?, text(&mut value)?);
+        let rebalance = if version < 1 { None } else { Some(value.try_get_i32().map_err(read)?) };
+        let session = value.try_get_i32().map_err(read)?;
+        let (subscription, assignment) = (bytes(&mut value)?, bytes(&mut value)?);
+        members.push(ClassicMember {
+            member,
+            instance,
+            client_id,
+            client_host,
+            rebalance_timeout: duration(rebalance.unwrap_or(session)),
+            session_timeout: duration(session),
+            topics: self::subscription(&protocol_type, &subscription)
+                .map(|said| said.topics.into_iter().map(Name::from).collect()),
+            subscription,
+            assignment,
+        });
+    }
+    Ok(ClassicState { protocol_type, generation, protocol, leader, since, members })
+}
+
+/// What a member of a classic group wants and has, if it is a consumer and says so.
+pub(crate) fn subscription(protocol_type: &str, said: &Bytes) -> Option<Subscription> {
+    (protocol_type == "consumer").then(|| Subscription::decode(said)).flatten()
+}
+
+fn milliseconds(duration: Duration) -> i32 {
+    i32::try_from(duration.as_millis()).unwrap_or(i32::MAX)
+}
+
+fn duration(milliseconds: i32) -> Duration {
+    Duration::from_millis(u64::try_from(milliseconds).unwrap_or(0))
+}
+
+/// No request has a longer name. One in a record that a client produced here, as earlier releases allowed, is cut.
+fn put_text(out: &mut Vec<u8>, text: &str) {
+    let text = &text[..text.floor_char_boundary(NAME_BYTES_MAX)];
+    out.put_i16(text.len() as i16);
+    out.put_slice(text.as_bytes());
+}
+
+fn put_text_or_null(out: &mut Vec<u8>, text: Option<&Name>) {
+    match text {
+        Some(text) => put_text(out, text),
+        None => out.put_i16(-1),
+    }
+}
+
+fn put_bytes(out: &mut Vec<u8>, bytes: &Bytes) {
+    out.put_i32(i32::try_from(bytes.len()).unwrap_or_else(|_| panic!("bytes came with a length of four bytes")));
+    out.put_slice(bytes);
+}
+
+fn text(from: &mut Bytes) -> Result<Name, String> {
+    text_or_null(from)?.ok_or_else(|| "a text is missing".into())
+}
+
+fn text_or_null(from: &mut Bytes) -> Result<Option<Name>, String> {
+    let Some(text) = piece(from)? else { return Ok(None) };
+    let text = std::str::from_utf8(&text).map_err(|error| error.to_string())?;
+    // Nothing takes no memory.
+    Ok(Some(if text.is_empty() { Name::default() } else { text.into() }))
+}
+
+/// The bytes of a text; none if there is none.
+fn piece(from: &mut Bytes) -> Result<Option<Bytes>, String> {
+    let length = from.try_get_i16().map_err(|error| error.to_string())?;
+    let Ok(length) = usize::try_from(length) else { return Ok(None) };
+    if from.len() < length {
+        return Err("a text goes past the end".into());
+    }
+    Ok(Some(from.split_to(length)))
+}
+
+fn bytes(from: &mut Bytes) -> Result<Bytes, String> {
+    let length = from.try_get_i32().map_err(|error| error.to_string())?;
+    let length = usize::try_from(length).unwrap_or(0);
+    // A copy: the batch that it came in is not to stay for it.
+    if from.len() < length {
+        Err("bytes go past the end".into())
+    } else {
+        Ok(Bytes::copy_from_slice(&from.split_to(length)))
+    }
+}

@@ -1,0 +1,102 @@
+//! Tells the partitions of a transaction what became of it: once it is decided, markers arrive whatever dies.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use host::Host;
+use model::{BrokerId, Bug, LeaderEpoch, Marker, PartitionId};
+use protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
+use protocol::messages::{WireProducerId, WriteTxnMarkersRequest, topic_name};
+use protocol::{ErrorCode, NO_ERROR};
+use roles::group::Name;
+use roles::transaction::Markers;
+
+use crate::api::transactions::write_markers;
+use crate::node::Node;
+
+const VERSION: i16 = 1;
+/// How long to wait before the partitions are told again that were not reached, at first and at most.
+const PAUSE: [Duration; 2] = [Duration::from_millis(20), Duration::from_secs(1)];
+
+/// Returns once every partition has its marker, or is no more.
+pub(crate) async fn write<H: Host>(node: &Arc<Node<H>>, epoch: LeaderEpoch, markers: &Markers) {
+    let Markers { producer, epoch: producer_epoch, is_commit, partitions, .. } = markers;
+    let marker =
+        Marker { producer: *producer, epoch: *producer_epoch, is_commit: *is_commit, coordinator_epoch: epoch.0 };
+    let mut left: BTreeSet<(Name, i32)> = partitions.clone();
+    let [mut pause, pause_max] = PAUSE;
+    while !left.is_empty() {
+        let by_leader = by_leader(node, &mut left);
+        let told = by_leader.into_iter().map(|(leader, partitions)| tell(node, leader, marker, partitions));
+        for done in join_all(told).await.into_iter().flatten() {
+            left.remove(&done);
+        }
+        if node.host.planted().has(Bug::MarkerTriedOnce) {
+            break;
+        }
+        if !left.is_empty() {
+            model::reached!("a partition was told again what became of a transaction");
+            node.host.sleep(pause).await;
+            pause = pause_max.min(2 * pause);
+        }
+    }
+}
+
+/// The partitions that have a leader. Those that are no more need no marker.
+fn by_leader<H: Host>(node: &Node<H>, left: &mut BTreeSet<(Name, i32)>) -> BTreeMap<BrokerId, Vec<(Name, i32)>> {
+    let image = node.image();
+    let knows_all = node.knows_the_cluster(&image);
+    let mut leaders: BTreeMap<BrokerId, Vec<(Name, i32)>> = BTreeMap::new();
+    left.retain(|(name, index)| {
+        let topic = image.topic_ids.get(&**name).copied();
+        let known = topic.and_then(|topic| image.partition(PartitionId { topic, index: *index }));
+        if let Some(leader) = known.and_then(|known| known.leader) {
+            leaders.entry(leader).or_default().push((name.clone(), *index));
+        }
+        known.is_some() || !knows_all
+    });
+    leaders
+}
+
+/// Those that have the marker now.
+async fn tell<H: Host>(
+    node: &Arc<Node<H>>,
+    leader: BrokerId,
+    marker: Marker,
+    partitions: Vec<(Name, i32)>,
+) -> Vec<(Name, i32)> {
+    if leader == node.config.node_id {
+        let answers = join_all(partitions.iter().map(|(name, index)| write_markers::write(node, marker, name, *index)));
+        return done(partitions.iter().cloned().zip(answers.await));
+    }
+    let mut topics: BTreeMap<&Name, Vec<i32>> = BTreeMap::new();
+    partitions.iter().for_each(|(name, index)| topics.entry(name).or_default().push(*index));
+    let topic = |(name, indexes): (&Name, Vec<i32>)| {
+        WritableTxnMarkerTopic::default().with_name(topic_name(name)).with_partition_indexes(indexes)
+    };
+    let wire = WritableTxnMarker::default()
+        .with_producer_id(WireProducerId(marker.producer.0))
+        .with_producer_epoch(marker.epoch)
+        .with_transaction_result(marker.is_commit)
+        .with_coordinator_epoch(marker.coordinator_epoch)
+        .with_topics(topics.into_iter().map(topic).collect());
+    let request = WriteTxnMarkersRequest::default().with_markers(vec![wire]);
+    let Ok(answer) = node.peers.call(node, leader, VERSION, &request).await else { return Vec::new() };
+    let topics = answer.markers.into_iter().flat_map(|marker| marker.topics);
+    done(topics.flat_map(|topic| {
+        let name: Name = topic.name.as_str().into();
+        topic.partitions.into_iter().map(move |one| ((name.clone(), one.partition_index), one.error_code))
+    }))
+}
+
+fn done(answers: impl Iterator<Item = ((Name, i32), i16)>) -> Vec<(Name, i32)> {
+    // Whoever has a later word of the producer, or of another coordinator, needs ours no more.
+    let is_over = |code: i16| {
+        code == NO_ERROR
+            || code == ErrorCode::InvalidProducerEpoch.code()
+            || code == ErrorCode::TransactionCoordinatorFenced.code()
+    };
+    answers.filter(|(_, code)| is_over(*code)).map(|(partition, _)| partition).collect()
+}

@@ -1,0 +1,142 @@
+//! Transactions as a role whose decisions `__transaction_state` keeps.
+
+pub(crate) mod markers;
+pub(crate) mod records;
+
+use std::future::Future;
+use std::pin::Pin;
+use std::sync::Arc;
+
+use host::Host;
+use model::{BatchHeader, Event, LeaderEpoch, Marker, Planted, Time};
+use protocol::records::Record;
+use roles::group::Name;
+use roles::replica::Ticket;
+use roles::transaction::{self, Answer, Ask, Input, Markers, Output, Refusal, Settings, State, Status, Transactions};
+
+use super::role::{Decision, Moment, Role};
+use crate::config::Config;
+use crate::config::transactions::TransactionConfig;
+use crate::node::Node;
+
+impl Role for Transactions {
+    type Ask = Ask;
+    type Answer = Answer;
+    type Refusal = Refusal;
+    /// Markers that are committed.
+    type News = Markers;
+    type Deed = Markers;
+    type Reading = ();
+
+    fn new(config: &Config, planted: Planted, now: Time) -> Transactions {
+        let TransactionConfig { timeout_max, id_expiration: expiration, .. } = config.transactions;
+        let settings = Settings { timeout_max, expiration, planted };
+        Transactions::new(settings, now)
+    }
+
+    fn replay(&mut self, _: &BatchHeader, record: &Record, (): &mut ()) -> Result<(), String> {
+        if let Some(record) = records::decode(record)? {
+            self.replay(record);
+        }
+        Ok(())
+    }
+
+    fn replay_marker(&mut self, _: &Marker) {}
+
+    fn replay_gap(&mut self) {
+        self.replay_gap();
+    }
+
+    fn risks(&self) -> Vec<String> {
+        let risk = |(id, state): (&Name, &State)| {
+            let State { producer, status, partitions, .. } = state;
+            let outcome = match status {
+                Status::Ongoing => {
+                    "is aborted; if its commit was among the skipped records, some partitions may have committed it"
+                }
+                Status::PrepareCommit => {
+                    "is committed; if the next one began among the skipped records, a part of that may be committed too"
+                }
+                Status::PrepareAbort => "is aborted",
+                Status::Empty | Status::CompleteCommit | Status::CompleteAbort => {
+                    return format!(
+                        "transactional id {id:?} (producer {producer}) may have lost its state and is expired"
+                    );
+                }
+            };
+            format!(
+                "transactional id {id:?} (producer {producer}) may have lost its state and is fenced: its transaction in {partitions:?} {outcome}"
+            )
+        };
+        let hanging = "a transaction that only the skipped records knew stays open and blocks read_committed consumers; \
+                       find and abort it with `broker transaction hanging`";
+        self.in_doubt().map(risk).chain([hanging.into()]).collect()
+    }
+
+    fn begin(&mut self, moment: Moment<'_>, out: &mut Vec<Decision<Transactions>>) {
+        let mut outputs = Vec::new();
+        self.begin(moment.now, &mut outputs);
+        decide(moment, outputs, out);
+    }
+
+    fn deadline(&self) -> Time {
+        self.deadline()
+    }
+
+    fn may_write(ask: &Ask) -> bool {
+        ask.may_write()
+    }
+
+    fn ask(&mut self, moment: Moment<'_>, ticket: Ticket, ask: Box<Ask>, out: &mut Vec<Decision<Transactions>>) {
+        step(self, moment, Input::Asked { ticket, ask }, out);
+    }
+
+    fn hear(&mut self, moment: Moment<'_>, markers: Markers, out: &mut Vec<Decision<Transactions>>) {
+        step(self, moment, Input::Marked(markers), out);
+    }
+
+    fn tick(&mut self, moment: Moment<'_>, out: &mut Vec<Decision<Transactions>>) {
+        step(self, moment, Input::Tick, out);
+    }
+
+    fn is_as_told(&self, told: &Transactions) -> bool {
+        self.is_as_told(told)
+    }
+
+    fn act<H: Host>(
+        node: Arc<Node<H>>,
+        epoch: LeaderEpoch,
+        markers: Markers,
+    ) -> Pin<Box<dyn Future<Output = Markers> + Send>> {
+        Box::pin(async move {
+            let Markers { producer, epoch: producer_epoch, bumps_epoch, is_commit, .. } = markers;
+            let (coordinator_epoch, keeps_epoch) = (epoch.0, !bumps_epoch);
+            node.host.witness(Event::TransactionDecided {
+                producer,
+                producer_epoch,
+                coordinator_epoch,
+                keeps_epoch,
+                is_commit,
+            });
+            markers::write(&node, epoch, &markers).await;
+            markers
+        })
+    }
+}
+
+fn step(transactions: &mut Transactions, moment: Moment<'_>, input: Input, out: &mut Vec<Decision<Transactions>>) {
+    let mut outputs = Vec::new();
+    transactions.step(transaction::Moment { now: moment.now, clock: moment.clock }, input, &mut outputs);
+    decide(moment, outputs, out);
+}
+
+fn decide(moment: Moment<'_>, outputs: Vec<Output>, out: &mut Vec<Decision<Transactions>>) {
+    out.extend(outputs.into_iter().map(|output| match output {
+        Output::Append(record) => {
+            let of = record.id.clone();
+            Decision::Append { of, record: records::encode(&record, moment.clock), writer: None }
+        }
+        Output::Mark(markers) => Decision::Do { of: markers.id.clone(), deed: markers },
+        Output::Reply { ticket, answer, of } => Decision::Reply { ticket, answer, of },
+    }));
+}

@@ -1,0 +1,233 @@
+//! The records of `__transaction_state`, in the formats that Kafka has for them.
+//!
+//! ```text
+//!   key    version 0, transactional id
+//!   value  version 1: producer id and epoch, timeout, status, partitions by topic, last update, begin
+//!          tagged: 0 the producer id before, 1 the next one, 2 the generation of the client's protocol
+//!          version 0 is the same without tags, and with lengths of two and four bytes
+//! ```
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use bytes::{Buf, BufMut, Bytes, TryGetError};
+use model::{ProducerId, Timestamp};
+use protocol::records::Record;
+use roles::group::Name;
+use roles::transaction::{self, State, Status};
+
+const KEY: i16 = 0;
+const VALUE: i16 = 1;
+const PREVIOUS: u32 = 0;
+const NEXT: u32 = 1;
+const GENERATION: u32 = 2;
+/// Clients that take a new epoch with each transaction (KIP-890).
+const BUMPS_EPOCH: i16 = 2;
+
+pub(crate) fn encode(record: &transaction::Record, clock: Timestamp) -> Record {
+    let mut key = Vec::new();
+    key.put_i16(KEY);
+    key.put_i16(i16::try_from(record.id.len()).unwrap_or_else(|_| panic!("an id came with a length of two bytes")));
+    key.put_slice(record.id.as_bytes());
+    let value = record.state.as_ref().map(|state| Bytes::from(put_state(state)));
+    Record { timestamp: clock, key: Some(key.into()), value, headers: Vec::new() }
+}
+
+fn put_state(state: &State) -> Vec<u8> {
+    let mut out = Vec::new();
+    out.put_i16(VALUE);
+    out.put_i64(state.producer.0);
+    out.put_i16(state.epoch);
+    out.put_i32(i32::try_from(state.timeout.as_millis()).unwrap_or(i32::MAX));
+    out.put_i8(state.status as i8);
+    let mut topics: BTreeMap<&Name, Vec<i32>> = BTreeMap::new();
+    state.partitions.iter().for_each(|(topic, partition)| topics.entry(topic).or_default().push(*partition));
+    put_length(&mut out, topics.len());
+    for (topic, partitions) in topics {
+        put_length(&mut out, topic.len());
+        out.put_slice(topic.as_bytes());
+        put_length(&mut out, partitions.len());
+        partitions.into_iter().for_each(|partition| out.put_i32(partition));
+        put_varint(&mut out, 0);
+    }
+    out.put_i64(state.updated.0);
+    out.put_i64(state.began.map_or(-1, |began| began.0));
+    let mut tags: Vec<(u32, Vec<u8>)> = Vec::new();
+    tags.extend(state.previous.map(|id| (PREVIOUS, id.0.to_be_bytes().to_vec())));
+    tags.extend(state.next.map(|id| (NEXT, id.0.to_be_bytes().to_vec())));
+    if state.bumps_epoch {
+        tags.push((GENERATION, BUMPS_EPOCH.to_be_bytes().to_vec()));
+    }
+    put_varint(&mut out, tags.len() as u32);
+    for (tag, value) in tags {
+        put_varint(&mut out, tag);
+        put_varint(&mut out, value.len() as u32);
+        out.put_slice(&value);
+    }
+    out
+}
+
+/// None: a record of a kind that is of no use here.
+pub(crate) fn decode(record: &Record) -> Result<Option<transaction::Record>, String> {
+    let read = |error: TryGetError| error.to_string();
+    let mut key = record.key.clone().unwrap_or_default();
+    if key.try_get_i16().map_err(read)? != KEY {
+        return Ok(None);
+    }
+    let length = key.try_get_i16().map_err(read)?;
+    let id = text(&mut key, usize::try_from(length).unwrap_or(0))?;
+    let state = record.value.clone().map(state).transpose()?;
+    Ok(Some(transaction::Record { id, state }))
+}
+
+fn state(mut value: Bytes) -> Result<State, String> {
+    let read = |error: TryGetError| error.to_string();
+    let version = value.try_get_i16().map_err(read)?;
+    if !(0..=VALUE).contains(&version) {
+        return Err(format!("a transaction of version {version}"));
+    }
+    let is_flexible = version == VALUE;
+    let (producer, epoch) = (ProducerId(value.try_get_i64().map_err(read)?), value.try_get_i16().map_err(read)?);
+    let timeout = Duration::from_millis(u64::try_from(value.try_get_i32().map_err(read)?).unwrap_or(0));
+    let status = value.try_get_i8().map_err(read)?;
+    let status = Status::ALL.into_iter().find(|known| *known as i8 == status).ok_or("a status that is unknown")?;
+    let mut partitions = BTreeSet::new();
+    for _ in 0..count(&mut value, is_flexible, 4)? {
+        let length = count(&mut value, is_flexible, 2)?;
+        let topic = text(&mut value, length)?;
+        for _ in 0..count(&mut value, is_flexible, 4)? {
+            partitions.insert((topic.clone(), value.try_get_i32().map_err(read)?));
+        }
+        if is_flexible {
+            tags(&mut value)?;
+        }
+    }
+    let updated = Timestamp(value.try_get_i64().map_err(read)?);
+    let began = Some(value.try_get_i64().map_err(read)?).filter(|began| 0 <= *began).map(Timestamp);
+    let tags = if is_flexible { tags(&mut value)? } else { BTreeMap::new() };
+    let id = |tag| Some(ProducerId(tags.get(&tag)?.clone().try_get_i64().ok()?)).filter(|id| 0 <= id.0);
+    let generation = tags.get(&GENERATION).and_then(|bytes| bytes.clone().try_get_i16().ok()).unwrap_or(0);
+    Ok(State {
+        producer,
+        previous: id(PREVIOUS),
+        next: id(NEXT),
+        epoch,
+        last_epoch: None,
+        timeout,
+        status,
+        partitions,
+        began,
+        updated,
+        bumps_epoch: BUMPS_EPOCH <= generation,
+    })
+}
+
+fn tags(from: &mut Bytes) -> Result<BTreeMap<u32, Bytes>, String> {
+    let mut tags = BTreeMap::new();
+    for _ in 0..varint(from)? {
+        let (tag, length) = (varint(from)?, varint(from)? as usize);
+        if from.len() < length {
+            return Err("a tagged field goes past the end".into());
+        }
+        tags.insert(tag, from.split_to(length));
+    }
+    Ok(tags)
+}
+
+/// A length, and zero where there is nothing.
+fn count(from: &mut Bytes, is_flexible: bool, width: usize) -> Result<usize, String> {
+    let read = |error: TryGetError| error.to_string();
+    let count = match (is_flexible, width) {
+        (true, _) => i64::from(varint(from)?) - 1,
+        (false, 2) => i64::from(from.try_get_i16().map_err(read)?),
+        (false, _) => i64::from(from.try_get_i32().map_err(read)?),
+    };
+    Ok(usize::try_from(count).unwrap_or(0))
+}
+
+fn text(from: &mut Bytes, length: usize) -> Result<Name, String> {
+    if from.len() < length {
+        return Err("a text goes past the end".into());
+    }
+    let text = from.split_to(length);
+    Ok(std::str::from_utf8(&text).map_err(|error| error.to_string())?.into())
+}
+
+/// Lengths are one more than they are: zero is for what is not there.
+fn put_length(out: &mut Vec<u8>, length: usize) {
+    put_varint(out, length as u32 + 1);
+}
+
+fn put_varint(out: &mut Vec<u8>, mut number: u32) {
+    while 0x7f < number {
+        out.put_u8(number as u8 | 0x80);
+        number >>= 7;
+    }
+    out.put_u8(number as u8);
+}
+
+fn varint(from: &mut Bytes) -> Result<u32, String> {
+    let mut number = 0;
+    for shift in (0..35).step_by(7) {
+        let byte = from.try_get_u8().map_err(|error| error.to_string())?;
+        number |= u32::from(byte & 0x7f) << shift;
+        if byte & 0x80 == 0 {
+            return Ok(number);
+        }
+    }
+    Err("a number has too many bytes".into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn state() -> State {
+        State {
+            producer: ProducerId(4_000),
+            previous: None,
+            next: None,
+            epoch: 3,
+            last_epoch: None,
+            timeout: Duration::from_secs(60),
+            status: Status::Ongoing,
+            partitions: [("orders".into(), 0), ("orders".into(), 300), ("sums".into(), 1)].into(),
+            began: Some(Timestamp(1_700_000_000_000)),
+            updated: Timestamp(1_700_000_000_500),
+            bumps_epoch: true,
+        }
+    }
+
+    #[test]
+    fn records_read_back() {
+        let rotated = State { previous: Some(ProducerId(7)), next: Some(ProducerId(9)), ..state() };
+        let empty = State { partitions: BTreeSet::new(), began: None, bumps_epoch: false, ..state() };
+        for state in [Some(state()), Some(rotated), Some(empty), None] {
+            let record = transaction::Record { id: "billing".into(), state };
+            assert_eq!(decode(&encode(&record, Timestamp(5))), Ok(Some(record)));
+        }
+    }
+
+    #[test]
+    fn a_record_has_the_bytes_that_kafka_writes() {
+        let one = State { partitions: [("a".into(), 2)].into(), previous: Some(ProducerId(1)), ..state() };
+        let record = encode(&transaction::Record { id: "b".into(), state: Some(one) }, Timestamp(0));
+        assert_eq!(record.key.unwrap()[..], [0, 0, 0, 1, b'b']);
+        let mut expected =
+            vec![0, 1, 0, 0, 0, 0, 0, 0, 0x0f, 0xa0, 0, 3, 0, 0, 0xea, 0x60, 1, 2, 2, b'a', 2, 0, 0, 0, 2, 0];
+        expected.extend(1_700_000_000_500_i64.to_be_bytes());
+        expected.extend(1_700_000_000_000_i64.to_be_bytes());
+        expected.extend([2, 0, 8, 0, 0, 0, 0, 0, 0, 0, 1, 2, 2, 0, 2]);
+        assert_eq!(record.value.unwrap()[..], expected);
+    }
+
+    #[test]
+    fn what_is_cut_short_is_an_error() {
+        let record = encode(&transaction::Record { id: "billing".into(), state: Some(state()) }, Timestamp(0));
+        let whole = record.value.clone().unwrap();
+        for end in 0..whole.len() {
+            let cut = Record { value: Some(whole.slice(..end)), ..record.clone() };
+            assert!(decode(&cut).is_err(), "{end}");
+        }
+    }
+}

@@ -1,0 +1,226 @@
+//! Room on the disks of a node's log directories, and what becomes of one that is full.
+//!
+//! Each directory keeps a file that only takes room. When nothing more fits on the disk that file goes, and so there is room for what makes
+//! room: log starts that retention moves, checkpoints, and the metadata. Until there is enough for the reserve again no record is taken
+//! there; what retention allows goes at once, and what waits for `log.segment.delete.delay.ms`, too. Leaders that were to write hand
+//! their partitions over to replicas that can ([`crate::replication::failed_replicas`]).
+//!
+//! The free space that a disk reports proves nothing: a quota may be exhausted, or the inodes. So a disk stops being full only when the
+//! reserve and a second file of its size can be written.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use host::{Disk, File, Host, on_disk};
+use model::{Bug, Planted};
+use parking_lot::Mutex;
+use storage::StorageError;
+use tokio::sync::watch;
+
+use crate::node::Node;
+
+/// How often it is looked how much room there is.
+const LOOK_INTERVAL: Duration = Duration::from_secs(1);
+/// The reserve is at most this part of the disk.
+const SHARE_MAX: u64 = 100;
+/// A reserve that is smaller holds nothing: then there is none.
+const RESERVE_BYTES_MIN: u64 = 16 << 10;
+/// A disk counts as full when this part of the reserve is all that is left beside it.
+const LEFT_SHARE: u64 = 4;
+/// What the reserve is written in.
+const PIECE_BYTES: usize = 1 << 20;
+
+/// How soon a partition repeats a step that cannot be taken back and lacked space.
+pub(crate) const RETRY_INTERVAL: Duration = LOOK_INTERVAL;
+
+const FILE: &str = ".reserve";
+/// Written and removed again, to test for space.
+const PROBE_FILE: &str = ".reserve.probe";
+
+/// The room of one log directory's disk.
+pub(crate) struct Room<D: Disk> {
+    disk: D,
+    directory: String,
+    /// Bytes that are kept; zero: none.
+    reserve: u64,
+    /// The reserve is there.
+    is_kept: AtomicBool,
+    is_full: watch::Sender<bool>,
+    /// Held while the reserve or the probe is open for a write: an open file keeps its space when it is removed.
+    writing: Mutex<()>,
+}
+
+impl<D: Disk> Room<D> {
+    /// The first look takes the reserve.
+    pub(crate) fn new(disk: &D, directory: &str, reserve_bytes_max: u64) -> Room<D> {
+        let total = disk.space(directory).map_or(0, |space| space.total);
+        let reserve = Some(reserve_bytes_max.min(total / SHARE_MAX)).filter(|&bytes| RESERVE_BYTES_MIN <= bytes);
+        Room {
+            disk: disk.clone(),
+            directory: directory.into(),
+            reserve: reserve.unwrap_or(0),
+            is_kept: AtomicBool::new(false),
+            is_full: watch::Sender::new(false),
+            writing: Mutex::new(()),
+        }
+    }
+
+    pub(crate) fn directory(&self) -> &str {
+        &self.directory
+    }
+
+    pub(crate) fn is_full(&self) -> bool {
+        *self.is_full.borrow()
+    }
+
+    /// Resolves when the disk is full.
+    pub(crate) async fn until_full(&self) {
+        // It lives as long as this does.
+        let _ = self.is_full.subscribe().wait_for(|is_full| *is_full).await;
+    }
+
+    /// May records be written?
+    ///
+    /// # Errors
+    /// `Full`: what is left is for what makes room.
+    pub(crate) fn check(&self) -> Result<(), StorageError> {
+        if self.is_full() { Err(StorageError::Full { file: self.directory.clone() }) } else { Ok(()) }
+    }
+
+    /// Something did not fit any more: the reserve is given up, and what cannot wait may be tried again.
+    pub(crate) fn refused(&self) {
+        if self.is_full.send_replace(true) {
+            return;
+        }
+        model::reached!("a disk was full");
+        tracing::error!(directory = self.directory, "the disk is full: takes no records there until there is room");
+        self.remove_files();
+    }
+
+    /// The same, for a write that cannot wait: it also gets the space that a test for space is holding at this moment.
+    pub(crate) fn release(&self) {
+        self.refused();
+        self.remove_files();
+    }
+
+    /// A write of one of them that is under way then fails with `NotFound`.
+    fn remove_files(&self) {
+        let _writing = self.writing.lock();
+        self.is_kept.store(false, Ordering::Relaxed);
+        for name in [FILE, PROBE_FILE] {
+            let _there_may_be_none = self.disk.remove(&self.path(name));
+        }
+    }
+
+    /// Looks how much room there is. True if that is enough again, and was not.
+    async fn look(&self, planted: Planted) -> bool {
+        let Ok(space) = self.disk.space(&self.directory) else { return false };
+        if !self.is_full() {
+            let is_kept = self.is_kept.load(Ordering::Relaxed) || self.take_reserve(0).await;
+            if !is_kept || space.free <= self.reserve / LEFT_SHARE {
+                self.refused();
+            }
+            return false;
+        }
+        // Beside the reserve there must be room for records, or it would be full again at once.
+        let spare = self.reserve.max(RESERVE_BYTES_MIN);
+        let probe = if planted.has(Bug::FreeSpaceTrusted) { 0 } else { spare };
+        let has_room = 2 * spare <= space.free && self.take_reserve(probe).await;
+        if has_room {
+            model::reached!("a disk that was full had room again");
+            tracing::info!(directory = self.directory, free = space.free, "the disk has room again: takes records");
+            self.is_full.send_replace(false);
+        }
+        has_room
+    }
+
+    /// False if there is no room for it and `spare` bytes more. A disk that fails otherwise is for those to notice who have records there.
+    async fn take_reserve(&self, spare: u64) -> bool {
+        // Before the writes, so that a release meanwhile is not forgotten.
+        self.is_kept.store(true, Ordering::Relaxed);
+        let Err(error) = self.write_reserve(spare).await else { return true };
+        // A full disk was reported already, and is tested every second.
+        if !self.is_full() {
+            let (directory, bytes) = (&self.directory, self.reserve);
+            tracing::warn!(directory, bytes, %error, "cannot write the reserve; a quota must be far above log.dir.reserve.bytes");
+        }
+        self.remove_files();
+        let was_released = error.kind() == io::ErrorKind::NotFound && self.is_full();
+        let is_taken = !was_released && !matches!(StorageError::of(&self.directory, &error), StorageError::Full { .. });
+        self.is_kept.store(is_taken, Ordering::Relaxed);
+        is_taken
+    }
+
+    /// Makes the file, unless an earlier life left it, and tests that `spare` bytes fit beside it.
+    async fn write_reserve(&self, spare: u64) -> io::Result<()> {
+        let (path, probe) = (self.path(FILE), self.path(PROBE_FILE));
+        let _a_crash_may_have_left_it = self.disk.remove(&probe);
+        let is_there = self.disk.open(&path).and_then(|file| file.length()).unwrap_or(0) == self.reserve;
+        if !is_there {
+            let _there_may_be_none = self.disk.remove(&path);
+            self.fill(&path, self.reserve)?;
+        }
+        if 0 < spare {
+            self.fill(&probe, spare)?;
+            self.disk.remove(&probe)?;
+        }
+        if is_there || self.reserve == 0 {
+            return Ok(());
+        }
+        self.disk.open(&path)?.sync().await?;
+        self.disk.sync_directory(&self.directory).await
+    }
+
+    /// Creates a file of so many bytes; none for zero.
+    fn fill(&self, path: &str, bytes: u64) -> io::Result<()> {
+        for position in (0..bytes).step_by(PIECE_BYTES) {
+            let piece = noise(position, (bytes - position).min(PIECE_BYTES as u64) as usize);
+            let _writing = self.writing.lock();
+            let file = if position == 0 { self.disk.create(path) } else { self.disk.open(path) }?;
+            file.write_at(position, &piece)?;
+        }
+        Ok(())
+    }
+
+    fn path(&self, name: &str) -> String {
+        format!("{}/{name}", self.directory)
+    }
+}
+
+/// Bytes that no file system packs: zeros would take no room on some.
+fn noise(seed: u64, length: usize) -> Vec<u8> {
+    let mut state = seed | 1;
+    let words = std::iter::repeat_with(|| {
+        state ^= state << 13;
+        state ^= state >> 7;
+        state ^= state << 17;
+        state.to_le_bytes()
+    });
+    words.flatten().take(length).collect()
+}
+
+/// Watches over the room of every log directory, and makes some where there is none.
+pub(crate) async fn watch<H: Host>(node: Arc<Node<H>>) {
+    let mut was_full = vec![false; node.holdings.rooms.len()];
+    loop {
+        for (directory, room) in node.holdings.rooms.iter().enumerate() {
+            // The test for space fills the disk for a moment, so retention has an interval to itself first.
+            let is_newly_full = room.is_full() && !was_full[directory];
+            let (looking, planted) = (room.clone(), node.host.planted());
+            if (!is_newly_full || planted.has(Bug::FreeSpaceTrusted))
+                && on_disk(&node.host, room.directory(), async move { looking.look(planted).await }).await
+            {
+                node.has_room(directory);
+            }
+            was_full[directory] = room.is_full();
+            if was_full[directory] {
+                let now = node.host.wall_clock();
+                let partitions = node.partitions().into_iter().filter(|partition| partition.directory == directory);
+                partitions.for_each(|partition| partition.retain(now));
+            }
+        }
+        node.host.sleep(LOOK_INTERVAL).await;
+    }
+}

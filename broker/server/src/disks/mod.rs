@@ -1,0 +1,8 @@
+//! Log directories and what is in them: identity, locks, partition directories, free space, records that were set aside.
+
+pub(crate) mod data_directory;
+pub(crate) mod directory_epochs;
+pub(crate) mod free_space;
+pub(crate) mod log_directories;
+pub(crate) mod partition_directories;
+pub(crate) mod set_aside;

@@ -1,0 +1,141 @@
+//! Where a node puts records that it must stop using but has no proof that it may delete.
+//!
+//! ```text
+//!  set-aside/3/reason       why, for the operator
+//!  set-aside/3/orders-0/    the directory as it was, or the batches that were cut from it
+//! ```
+//! One entry has all that was set aside for one reason. The broker never reads or deletes an entry: `broker set-aside` does.
+
+use std::io;
+
+use host::{Disk, File, Host};
+use model::{Event, PartitionId, TopicId};
+use storage::checkpoint::{create_directory, read_file, replace_file};
+
+use super::partition_directories;
+
+pub(crate) const DIRECTORY: &str = "set-aside";
+const REASON_FILE: &str = "reason";
+
+/// Logs that were set aside together.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SetAside {
+    /// The entry's directory, such as `data/set-aside/3`.
+    pub path: String,
+    pub reason: String,
+    /// The names of the logs in it, such as `orders-0`, each with its size in bytes.
+    pub logs: Vec<(String, u64)>,
+}
+
+impl SetAside {
+    /// The data directory that the entry is in.
+    pub fn data_directory(&self) -> &str {
+        self.path.rsplitn(3, '/').last().unwrap_or_default()
+    }
+}
+
+/// Moves the directories of partitions into a new entry, and returns its path.
+pub(crate) async fn move_partitions<H: Host>(
+    host: &H,
+    log_directory: &str,
+    partitions: &[(String, TopicId)],
+    reason: &str,
+) -> io::Result<String> {
+    let names: Vec<&str> = partitions.iter().map(|(name, _)| name.as_str()).collect();
+    let entry = move_in(host.disk(), log_directory, &names, reason).await?;
+    for (name, topic) in partitions {
+        if let Some(index) = partition_directories::index_of(name) {
+            host.witness(Event::ReplicaSetAside { partition: PartitionId { topic: *topic, index } });
+        }
+    }
+    Ok(entry)
+}
+
+/// Moves the logs of an entry back into its data directory, and removes the entry.
+pub(crate) async fn move_back<D: Disk>(disk: &D, entry: &SetAside) -> io::Result<()> {
+    for (name, _) in &entry.logs {
+        disk.rename(&format!("{}/{name}", entry.path), &format!("{}/{name}", entry.data_directory()))?;
+    }
+    disk.sync_directory(entry.data_directory()).await?;
+    disk.sync_directory(&entry.path).await?;
+    if disk.list(&entry.path)? == [REASON_FILE] { disk.remove_directory(&entry.path) } else { Ok(()) }
+}
+
+/// Moves directories of `data_directory` into a new entry, and returns its path.
+pub(crate) async fn move_in<D: Disk>(
+    disk: &D,
+    data_directory: &str,
+    names: &[&str],
+    reason: &str,
+) -> io::Result<String> {
+    let entry = new_entry(disk, data_directory, reason).await?;
+    for name in names {
+        disk.rename(&format!("{data_directory}/{name}"), &format!("{entry}/{name}"))?;
+    }
+    // The new names first: a power loss in between must not leave the directories without any.
+    disk.sync_directory(&entry).await?;
+    disk.sync_directory(data_directory).await?;
+    Ok(entry)
+}
+
+/// Makes an empty directory for a part of the log `name` in a new entry, and returns its path.
+pub(crate) async fn create<D: Disk>(
+    disk: &D,
+    data_directory: &str,
+    name: &str,
+    topic: TopicId,
+    reason: &str,
+) -> io::Result<String> {
+    let directory = format!("{}/{name}", new_entry(disk, data_directory, reason).await?);
+    partition_directories::claim(disk, &directory, topic).await?;
+    Ok(directory)
+}
+
+async fn new_entry<D: Disk>(disk: &D, data_directory: &str, reason: &str) -> io::Result<String> {
+    let parent = format!("{data_directory}/{DIRECTORY}");
+    disk.create_directory(&parent)?;
+    let mut number = numbers(disk, &parent)?.last().map_or(1, |last| last.saturating_add(1));
+    // Several tasks may get here at once. Only one of them can create the file.
+    let entry = loop {
+        let entry = format!("{parent}/{number}");
+        disk.create_directory(&entry)?;
+        match disk.create(&format!("{entry}/{REASON_FILE}")) {
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists && number < u64::MAX => number += 1,
+            created => break created.map(|_| entry)?,
+        }
+    };
+    create_directory(disk, &entry).await?;
+    replace_file(disk, &format!("{entry}/{REASON_FILE}"), format!("{reason}\n").as_bytes()).await?;
+    Ok(entry)
+}
+
+/// The entries of a data directory that have logs, oldest first.
+pub(crate) fn list<D: Disk>(disk: &D, data_directory: &str) -> io::Result<Vec<SetAside>> {
+    let parent = format!("{data_directory}/{DIRECTORY}");
+    let mut entries = Vec::new();
+    for number in numbers(disk, &parent)? {
+        let path = format!("{parent}/{number}");
+        let reason = read_file(disk, &format!("{path}/{REASON_FILE}"))?.unwrap_or_default();
+        let mut logs = Vec::new();
+        for name in partition_directories::partitions(disk, &path)? {
+            let files = disk.list(&format!("{path}/{name}"))?;
+            let sizes = files.iter().filter_map(|file| disk.open(&format!("{path}/{name}/{file}")).ok()?.length().ok());
+            let bytes = sizes.sum();
+            logs.push((name, bytes));
+        }
+        if !logs.is_empty() {
+            entries.push(SetAside { path, reason: String::from_utf8_lossy(&reason).trim().to_owned(), logs });
+        }
+    }
+    Ok(entries)
+}
+
+fn numbers<D: Disk>(disk: &D, parent: &str) -> io::Result<Vec<u64>> {
+    let names = match disk.list(parent) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
+        names => names?,
+    };
+    let mut numbers: Vec<u64> = names.iter().filter_map(|name| name.parse().ok()).collect();
+    numbers.sort_unstable();
+    Ok(numbers)
+}

@@ -1,0 +1,112 @@
+//! The responses that a connection is writing, and the memory that they hold until the peer has read them.
+
+use std::io::ErrorKind::{BrokenPipe, ConnectionAborted, ConnectionReset, TimedOut};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use host::{Connection, FileRange, Host, Writer};
+use model::Time;
+use protocol::{EncodeError, Header, Piece, encode_response_around};
+
+use super::Hangup;
+use super::inbox::PROGRESS_BYTES;
+use crate::api::dispatch::Reply;
+use crate::api::records::fetch;
+use crate::memory::{Account, Charge};
+use crate::node::Node;
+
+/// Lists with more capacity than this are not kept between writes.
+pub(super) const KEPT_ENTRIES_MAX: usize = 8;
+
+/// A response as it goes on the wire.
+pub(super) struct Encoded {
+    pieces: Vec<Piece>,
+    /// Kept only if it has records in files.
+    reply: Option<Reply>,
+    pub(super) charge: Option<Charge>,
+}
+
+impl Encoded {
+    pub(super) fn new(header: &Header, mut reply: Reply) -> Result<Encoded, EncodeError> {
+        let lengths: Vec<_> = reply.in_files.iter().map(|range| range.as_ref().map_or(0, FileRange::length)).collect();
+        let pieces = encode_response_around(header, &reply.response, &lengths)?;
+        Ok(Encoded { pieces, charge: reply.charge.take(), reply: (!lengths.is_empty()).then_some(reply) })
+    }
+
+    /// Its bytes in memory.
+    pub(super) fn bytes(&self) -> usize {
+        self.pieces.iter().map(|piece| if let Piece::Bytes(part) = piece { part.len() } else { 0 }).sum()
+    }
+}
+
+pub(super) struct Outbox<H: Host> {
+    writer: <H::Connection as Connection>::Writer,
+    account: Arc<Account>,
+    /// What leaves with the next write.
+    parts: Vec<Bytes>,
+    /// The responses in it: API key, when the request came, and their memory.
+    responses: Vec<(i16, Time, Option<Charge>)>,
+}
+
+impl<H: Host> Outbox<H> {
+    pub(super) fn new(writer: <H::Connection as Connection>::Writer, account: Arc<Account>) -> Outbox<H> {
+        Outbox { writer, account, parts: Vec::new(), responses: Vec::new() }
+    }
+
+    /// Adds a response to the next write. Records in files are sent at once, after all that precedes them.
+    pub(super) async fn push(&mut self, node: &Node<H>, key: i16, since: Time, encoded: Encoded) -> Result<(), Hangup> {
+        let Encoded { pieces, reply, charge } = encoded;
+        for piece in pieces {
+            match piece {
+                Piece::Bytes(part) => self.parts.push(part),
+                Piece::Apart(number) => {
+                    self.write().await?;
+                    if let Some(reply) = &reply {
+                        self.send_file(node, reply, number).await?;
+                    }
+                }
+            }
+        }
+        self.responses.push((key, since, charge));
+        Ok(())
+    }
+
+    /// Writes all responses, and releases their memory.
+    pub(super) async fn flush(&mut self, node: &Node<H>) -> Result<(), Hangup> {
+        self.write().await?;
+        for (key, since, _charge) in self.responses.drain(..) {
+            node.metrics.answered(key, node.host.now().since(since));
+        }
+        self.parts.shrink_to(KEPT_ENTRIES_MAX);
+        self.responses.shrink_to(KEPT_ENTRIES_MAX);
+        Ok(())
+    }
+
+    /// A long write is divided, so that a peer that reads it steadily is seen to make progress.
+    async fn write(&mut self) -> Result<(), Hangup> {
+        let (mut first, mut bytes) = (0, 0);
+        for next in 0..self.parts.len() {
+            while PROGRESS_BYTES < bytes + self.parts[next].len() {
+                let rest = self.parts[next].split_off(PROGRESS_BYTES - bytes);
+                self.writer.write(&self.parts[first..=next]).await?;
+                self.account.made_progress();
+                (self.parts[next], first, bytes) = (rest, next, 0);
+            }
+            bytes += self.parts[next].len();
+        }
+        self.writer.write(&self.parts[first..]).await?;
+        self.account.made_progress();
+        self.parts.clear();
+        Ok(())
+    }
+
+    async fn send_file(&mut self, node: &Node<H>, reply: &Reply, number: usize) -> Result<(), Hangup> {
+        let Some(range) = &reply.in_files[number] else { return Ok(()) };
+        let Err(error) = self.writer.send_file(range).await else { return Ok(()) };
+        // Most clients that go in the middle say so, and nothing is wrong with the disk.
+        if !matches!(error.kind(), ConnectionReset | BrokenPipe | ConnectionAborted | TimedOut) {
+            fetch::look_why_unsent(node, &reply.response, number, range).await;
+        }
+        Err(error.into())
+    }
+}

@@ -1,0 +1,4 @@
+//! Incoming connections.
+
+pub(crate) mod connection;
+pub(crate) mod limits;

@@ -1,0 +1,214 @@
+//! A broker's life with its controller: registration, heartbeats, an orderly end (KIP-631).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use host::{Host, buggify};
+use model::{BrokerEpoch, Bug, MetadataVersion, MetadataVersions, Time};
+use protocol::messages::broker_registration_request::{Feature, Listener};
+use protocol::messages::{
+    BrokerHeartbeatRequest, BrokerId as WireBrokerId, BrokerRegistrationRequest, Uuid, directory_uuid, string,
+};
+use protocol::{ErrorCode, NO_ERROR};
+use roles::controller::DirectoryEpochs;
+use tokio::sync::watch;
+
+use super::Node;
+use crate::Failure;
+use crate::api::discovery::api_versions::on_the_wire;
+use crate::disks::directory_epochs;
+
+/// What a broker says that has nothing to tell of its log directories, one that has (KIP-858), and one that was left in order (KIP-966).
+const REGISTRATION_VERSIONS: [i16; 3] = [1, 2, 3];
+/// The same of log directories that were lost.
+const HEARTBEAT_VERSIONS: [i16; 2] = [0, 1];
+/// How long to wait before asking a controller again that did not answer, or is not one.
+const BACKOFF: Duration = Duration::from_millis(50);
+/// While fenced or stopping, a broker asks more often: somebody waits for it.
+const EAGER_INTERVAL: Duration = Duration::from_millis(100);
+/// How often a process that is refused as a duplicate tries again, and how often it logs the refusal.
+const DUPLICATE_BACKOFF: Duration = Duration::from_millis(250);
+const REMINDER_INTERVAL: Duration = Duration::from_secs(10);
+
+/// This process, as the controller sees it.
+#[derive(Default)]
+pub(crate) struct Process {
+    /// Random, new with each start; none on a node that is no broker.
+    pub(crate) incarnation: Option<u128>,
+    /// Why the controller refuses its registration, and what the operator can do.
+    pub(crate) refusal: Option<String>,
+}
+
+/// Where a broker stands.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Standing {
+    Fenced,
+    /// The controller counts on it: it may lead.
+    Serving,
+    /// It leads nothing any more.
+    MayStop,
+}
+
+/// Registers and keeps the session for as long as the node lives. `stopping` turns true when the node wants to end in order.
+pub(crate) async fn run<H: Host>(
+    node: Arc<Node<H>>,
+    standing: watch::Sender<Standing>,
+    mut stopping: watch::Receiver<bool>,
+) {
+    let incarnation = (u128::from(node.host.entropy()) << 64) | u128::from(node.host.entropy());
+    node.process.lock().incarnation = Some(incarnation);
+    let mut epochs = directory_epochs::read(&node);
+    loop {
+        let epoch = register(&node, incarnation, &epochs).await;
+        node.process.lock().refusal = None;
+        *node.broker_epoch.lock() = Some(epoch);
+        node.registered.notify_one();
+        keep_session(&node, epoch, &mut epochs, &standing, &mut stopping).await;
+        // Another process may hold the registration for a long time, and until it ends no metadata reaches the partitions.
+        for partition in node.partitions() {
+            if let Err(error) = partition.resign() {
+                node.note(partition.id, &error);
+            }
+        }
+    }
+}
+
+async fn register<H: Host>(node: &Node<H>, incarnation: u128, epochs: &DirectoryEpochs) -> BrokerEpoch {
+    // The first one is that of brokers.
+    let listeners = node.config.listeners_of_clients().map(|listener| {
+        let advertised = listener.advertised();
+        Listener::default()
+            .with_name(string(&listener.name))
+            .with_host(string(&advertised.host))
+            .with_port(advertised.port)
+    });
+    let known = MetadataVersions::up_to(node.config.metadata_version_max);
+    let feature = Feature::default()
+        .with_name(string(MetadataVersion::FEATURE))
+        .with_min_supported_version(on_the_wire(known.oldest))
+        .with_max_supported_version(on_the_wire(known.newest));
+    let directories: Vec<Uuid> =
+        node.holdings.directories.online_ids().into_iter().map(|id| directory_uuid(Some(id))).collect();
+    let previous = node.left_in_order;
+    let version = REGISTRATION_VERSIONS[if previous.is_some() { 2 } else { usize::from(!directories.is_empty()) }];
+    let request = BrokerRegistrationRequest::default()
+        .with_broker_id(WireBrokerId(node.config.node_id.0))
+        .with_cluster_id(string(&node.cluster_id.0))
+        .with_incarnation_id(Uuid::from_u128(incarnation))
+        .with_listeners(listeners.collect())
+        .with_features(vec![feature])
+        .with_rack(node.config.rack.as_deref().map(string))
+        .with_log_dirs(directories)
+        .with_previous_broker_epoch(previous.map_or(-1, |epoch| epoch.0))
+        .with_unknown_tagged_fields(directory_epochs::to_tagged_fields(epochs));
+    let mut reminded: Option<Time> = None;
+    loop {
+        match node.controller.call(version, &request).await {
+            Ok(response) if response.error_code == NO_ERROR => return BrokerEpoch(response.broker_epoch),
+            Ok(response) if response.error_code == ErrorCode::UnsupportedVersion.code() => {
+                node.fail(Failure::Release(format!(
+                    "the controller refuses this broker, since it knows metadata.version {known} and the cluster is at another: run a newer release here"
+                )));
+                std::future::pending().await
+            }
+            Ok(response) if response.error_code == ErrorCode::DuplicateBrokerRegistration.code() => {
+                let refusal = duplicate_message(node);
+                if reminded.is_none_or(|at| REMINDER_INTERVAL <= node.host.now().since(at)) {
+                    reminded = Some(node.host.now());
+                    tracing::error!("{refusal}");
+                }
+                node.process.lock().refusal = Some(refusal);
+                node.host.sleep(DUPLICATE_BACKOFF).await;
+                continue;
+            }
+            Ok(response) => {
+                let error = ErrorCode::try_from_code(response.error_code);
+                tracing::debug!(?error, "the controller refused our registration");
+                node.controller.forget().await;
+            }
+            Err(error) => tracing::debug!(%error, "cannot register"),
+        }
+        node.host.sleep(BACKOFF).await;
+    }
+}
+
+fn duplicate_message<H: Host>(node: &Node<H>) -> String {
+    let id = node.config.node_id;
+    let place = node.endpoint(id).map(|endpoint| format!(" at {endpoint}")).unwrap_or_default();
+    format!(
+        "the controller refused the registration (DUPLICATE_BROKER_REGISTRATION): another process with node.id {id} is registered\
+         {place}. If that broker is running, stop this process and give it its own node.id and empty log.dirs. If it has stopped, this \
+         process registers when its session expires (broker.session.timeout.ms)"
+    )
+}
+
+/// Returns when the registration is not the current one any more.
+async fn keep_session<H: Host>(
+    node: &Node<H>,
+    epoch: BrokerEpoch,
+    epochs: &mut DirectoryEpochs,
+    standing: &watch::Sender<Standing>,
+    stopping: &mut watch::Receiver<bool>,
+) {
+    let mut failures = node.holdings.directories.failures();
+    // The controller must see the old epochs of the directories before they are overwritten, and the new ones before this broker leads.
+    let mut has_written_epochs = false;
+    loop {
+        let wants_to_stop = *stopping.borrow_and_update();
+        failures.mark_unchanged();
+        let is_silent = node.host.planted().has(Bug::OfflineDirectoryKeepsLeading);
+        let lost = if is_silent { Vec::new() } else { node.holdings.directories.offline_ids() };
+        let lost: Vec<Uuid> = lost.into_iter().map(|id| directory_uuid(Some(id))).collect();
+        let version = HEARTBEAT_VERSIONS[usize::from(!lost.is_empty())];
+        let request = BrokerHeartbeatRequest::default()
+            .with_broker_id(WireBrokerId(node.config.node_id.0))
+            .with_broker_epoch(epoch.0)
+            .with_current_metadata_offset(node.partitions_end.lock().0)
+            // Nobody may count on what is not here: first the controller hears of that.
+            .with_want_fence(!has_written_epochs || !node.holdings.directories.vanished().is_empty())
+            .with_want_shut_down(wants_to_stop)
+            .with_offline_log_dirs(lost)
+            .with_unknown_tagged_fields(directory_epochs::to_tagged_fields(epochs));
+        let mut interval = BACKOFF;
+        match node.controller.call(version, &request).await {
+            Ok(response) => match ErrorCode::try_from_code(response.error_code) {
+                None => {
+                    let now = if response.should_shut_down {
+                        Standing::MayStop
+                    } else if response.is_fenced {
+                        Standing::Fenced
+                    } else {
+                        Standing::Serving
+                    };
+                    standing.send_replace(now);
+                    let is_settled = now == Standing::Serving && !wants_to_stop;
+                    interval = if is_settled { node.config.broker_heartbeat_interval } else { EAGER_INTERVAL };
+                    if !has_written_epochs {
+                        let began = node.host.now();
+                        directory_epochs::write(node, epoch, epochs).await;
+                        has_written_epochs = true;
+                        interval = interval.saturating_sub(node.host.now().since(began));
+                    }
+                }
+                Some(ErrorCode::StaleBrokerEpoch | ErrorCode::BrokerIdNotRegistered) => {
+                    model::reached!("a broker learned that its registration is void");
+                    return;
+                }
+                Some(error) => {
+                    tracing::debug!(?error, "the controller refused our heartbeat");
+                    node.controller.forget().await;
+                }
+            },
+            Err(error) => tracing::debug!(%error, "cannot send a heartbeat"),
+        }
+        if buggify!(node.host, "a heartbeat was sent late") {
+            interval *= 3;
+        }
+        tokio::select! {
+            biased;
+            changed = stopping.changed(), if !wants_to_stop => if changed.is_err() { return },
+            changed = failures.changed() => if changed.is_err() { return },
+            () = node.host.sleep(interval) => {}
+        }
+    }
+}

@@ -1,0 +1,136 @@
+//! What the metadata says, done: a node's partitions come, go, and are led by whom it names.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use host::Host;
+use model::{Bug, Event, Offset, PartitionId, TopicId};
+use roles::controller::{FOLLOWER_THROTTLE, Image, LEADER_THROTTLE, Topic};
+use roles::replica::Assignment;
+
+use super::partition::{Partition, PartitionError};
+use super::throttle::Throttled;
+use crate::node::Node;
+use crate::topic_settings::TopicSettings;
+
+/// A topic of which something changed, and what holds for it.
+pub(super) type Changed<'a> = (&'a Topic, TopicSettings);
+
+impl<H: Host> Node<H> {
+    /// Brings this broker's partitions to what `image` says, skipping topics for which nothing changed since `before`.
+    pub(crate) async fn apply(self: &Arc<Self>, before: &Image, image: &Image) {
+        let is_first = before.end == Offset::ZERO;
+        if is_first {
+            for directory in self.holdings.directories.online() {
+                self.clear_strays(directory, image).await;
+            }
+        }
+        let gone = before.topics.values().filter(|topic| !image.topics.contains_key(&topic.id));
+        let gone_names: Vec<Arc<str>> = gone.clone().map(|topic| topic.name.as_str().into()).collect();
+        if !gone_names.is_empty() {
+            self.coordinators.forget_topics(&gone_names);
+        }
+        let notices = !self.host.planted().has(Bug::DeletedTopicsStay);
+        self.remove_all(gone.flat_map(|topic| replicas(topic, |_| notices))).await;
+        let has_same_defaults = image.has_broker_configs_of(before);
+        if !has_same_defaults {
+            let keeps = self.host.planted().has(Bug::ThrottleNeverLifted);
+            let rates = [&LEADER_THROTTLE, &FOLLOWER_THROTTLE].map(|rate| rate.number(image, self.config.node_id));
+            for (throttle, rate) in [&self.throttles.leader, &self.throttles.follower].into_iter().zip(rates) {
+                let is_lifted = rate.is_none_or(|rate| i64::MAX as u64 <= rate);
+                if !is_lifted || !keeps {
+                    throttle.set(rate);
+                }
+            }
+        }
+        let unopened: BTreeSet<TopicId> = self.holdings.unopened.lock().iter().map(|id| id.topic).collect();
+        let is_as_before = |topic: &Arc<Topic>| {
+            has_same_defaults
+                && !unopened.contains(&topic.id)
+                && before.topics.get(&topic.id).is_some_and(|known| Arc::ptr_eq(known, topic))
+        };
+        let changed: Vec<Changed<'_>> = image
+            .topics
+            .values()
+            .filter(|topic| !is_as_before(topic))
+            .map(|topic| (&**topic, TopicSettings::of(image, topic, &self.config.topic_defaults)))
+            .collect();
+        let is_elsewhere = |state: &roles::controller::Partition| !state.replicas.contains(&self.config.node_id);
+        self.remove_all(changed.iter().flat_map(|(topic, _)| replicas(topic, is_elsewhere))).await;
+        let opened = self.open_new(image, &changed, is_first).await;
+        for (topic, settings) in changed {
+            let known = before.topics.get(&topic.id);
+            for (index, state) in (0..).zip(&topic.partitions) {
+                let id = PartitionId { topic: topic.id, index };
+                if is_elsewhere(state) {
+                    continue;
+                }
+                let known = known.and_then(|known| known.partitions.get(index as usize));
+                self.count_change(known, state);
+                let Some(partition) = self.partition(id) else { continue };
+                let has_same_replicas =
+                    known.is_some_and(|known| known.replicas == state.replicas && known.adding == state.adding);
+                let is_placed_anew = opened.contains(&id) || !has_same_replicas;
+                if let Err(error) = self.assign(&partition, state, is_placed_anew, settings) {
+                    tracing::error!(%id, topic = topic.name, %error, "cannot hold the partition");
+                    self.note(id, &error);
+                }
+                partition.throttle(Throttled::of(topic, index, self.config.node_id));
+            }
+        }
+        self.remove_leftovers(image).await;
+        self.begin_damaged_anew(image).await;
+    }
+
+    /// Counts what changed for a partition that this broker leads.
+    fn count_change(&self, before: Option<&roles::controller::Partition>, now: &roles::controller::Partition) {
+        let own = self.config.node_id;
+        let Some(before) = before.filter(|_| now.leader == Some(own)) else { return };
+        if before.in_sync.iter().any(|member| !now.in_sync.contains(member)) {
+            self.metrics.in_sync_shrinks.add(1);
+        }
+        if now.in_sync.iter().any(|member| !before.in_sync.contains(member)) {
+            self.metrics.in_sync_expands.add(1);
+        }
+        if before.leader != Some(own) && !before.in_sync.contains(&own) {
+            self.metrics.unclean_elections.add(1);
+        }
+    }
+
+    pub(crate) fn assign(
+        &self,
+        partition: &Partition<H>,
+        state: &roles::controller::Partition,
+        is_placed_anew: bool,
+        settings: TopicSettings,
+    ) -> Result<(), PartitionError> {
+        // Never more than there are replicas (KIP-966). As in Kafka, those that are still being added do not count.
+        let in_sync_min = settings.in_sync_min.clamp(1, (state.replicas.len() - state.adding.len()).max(1));
+        let before = partition.settings();
+        partition.configure(settings);
+        if is_placed_anew || before.in_sync_min != settings.in_sync_min {
+            self.host.witness(Event::ReplicaPlaced {
+                partition: partition.id,
+                replicas: state.replicas.clone(),
+                in_sync_min: u32::try_from(in_sync_min).unwrap_or(u32::MAX),
+            });
+        }
+        partition.assign(Assignment {
+            leader: state.leader,
+            leader_epoch: state.leader_epoch,
+            partition_epoch: state.partition_epoch,
+            replicas: state.replicas.clone(),
+            in_sync: state.in_sync.clone(),
+            in_sync_min,
+        })
+    }
+}
+
+/// The partitions of a topic of which `is_one` is true, with its name.
+fn replicas(
+    topic: &Topic,
+    is_one: impl Fn(&roles::controller::Partition) -> bool,
+) -> impl Iterator<Item = (PartitionId, &str)> {
+    let partitions = (0..).zip(&topic.partitions).filter(move |(_, state)| is_one(state));
+    partitions.map(|(index, _)| (PartitionId { topic: topic.id, index }, topic.name.as_str()))
+}

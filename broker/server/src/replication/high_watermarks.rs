@@ -1,0 +1,147 @@
+//! `high-watermark-checkpoint`: up to which offset the replicas in a log directory were known to be committed, written every few seconds
+//! and at a clean shutdown.
+//!
+//! It decides only whether a follower saves records before it truncates them (`partition/saving.rs`). Nothing is served or truncated by it,
+//! so a file that is stale, missing or damaged is safe. Partitions with one replica have no entry.
+//!
+//! After a CRC-32C come 28 bytes for each replica, big-endian: topic id, partition index, offset.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::{Buf, BufMut};
+use host::{Host, on_disk};
+use model::{Offset, PartitionId, TopicId};
+use parking_lot::Mutex;
+use storage::StorageError;
+use storage::checkpoint::{read_file, replace_file, seal, unseal};
+
+use super::partition::Partition;
+use crate::node::Node;
+
+const FILE: &str = "high-watermark-checkpoint";
+const ENTRY_BYTES: usize = 28;
+
+/// The default of Kafka's `replica.high.watermark.checkpoint.interval.ms`.
+const INTERVAL: Duration = Duration::from_secs(5);
+
+type Offsets = BTreeMap<PartitionId, Offset>;
+
+/// The checkpoints of one node, by the number of their log directory.
+#[derive(Default)]
+pub(crate) struct HighWatermarks {
+    known: Mutex<BTreeMap<usize, Offsets>>,
+    /// What the files have. Locked while one is written.
+    written: Arc<tokio::sync::Mutex<BTreeMap<usize, Offsets>>>,
+}
+
+impl HighWatermarks {
+    /// The offset below which this replica has known its records to be committed, in this run or an earlier one.
+    pub(crate) fn committed<H: Host>(&self, partition: &Partition<H>) -> Offset {
+        let kept = self.known.lock().get(&partition.directory).and_then(|known| known.get(&partition.id).copied());
+        let standing = partition.standing();
+        standing.high_watermark.max(kept.unwrap_or_default()).min(standing.end)
+    }
+
+    /// The log may have been truncated: what it gets in the place of the removed records is not known to be committed.
+    pub(crate) fn update<H: Host>(&self, partition: &Partition<H>) {
+        let committed = self.committed(partition);
+        self.known.lock().entry(partition.directory).or_default().insert(partition.id, committed);
+    }
+}
+
+/// Reads the checkpoints, and keeps them up to date for as long as the node runs.
+pub(crate) async fn run<H: Host>(node: Arc<Node<H>>) {
+    for directory in node.holdings.directories.online() {
+        let path = path(&node, directory);
+        let offsets = match read_file(node.host.disk(), &path) {
+            Ok(None) => continue,
+            Ok(Some(bytes)) => decode(&bytes),
+            Err(_) => None,
+        };
+        match offsets {
+            Some(offsets) => _ = node.high_watermarks.known.lock().insert(directory, offsets),
+            None => tracing::warn!(path, "cannot read the file; it will be replaced"),
+        }
+    }
+    loop {
+        node.host.sleep(INTERVAL).await;
+        write(&node).await;
+    }
+}
+
+/// Replaces the checkpoints that have changed.
+pub(crate) async fn write<H: Host>(node: &Node<H>) {
+    let (image, checkpoints) = (node.image(), &node.high_watermarks);
+    if !node.is_registered_in(&image) {
+        return;
+    }
+    node.partitions().iter().for_each(|partition| checkpoints.update(partition));
+    let is_replicated = |id: PartitionId| {
+        image
+            .partition(id)
+            .is_some_and(|state| 1 < state.replicas.len() && state.replicas.contains(&node.config.node_id))
+    };
+    for directory in node.holdings.directories.online() {
+        let offsets = {
+            let mut known = checkpoints.known.lock();
+            let offsets = known.entry(directory).or_default();
+            offsets.retain(|&id, offset| Offset::ZERO < *offset && is_replicated(id));
+            offsets.clone()
+        };
+        let mut written = checkpoints.written.clone().lock_owned().await;
+        if *written.entry(directory).or_default() == offsets {
+            continue;
+        }
+        let (disk, path, first) = (node.host.disk().clone(), path(node, directory), offsets.keys().next().copied());
+        let writing = async move {
+            replace_file(&disk, &path, &encode(&offsets)).await.map_err(|error| StorageError::of(&path, &error))?;
+            written.insert(directory, offsets);
+            Ok::<(), StorageError>(())
+        };
+        if let Err(error) = on_disk(&node.host, node.holdings.directories.path(directory), writing).await {
+            match first.filter(|_| error.is_final()) {
+                Some(partition) => node.note_in(directory, partition, &error),
+                None => tracing::debug!(%error, "cannot write the high watermarks; will retry"),
+            }
+        }
+    }
+}
+
+fn path<H: Host>(node: &Node<H>, directory: usize) -> String {
+    format!("{}/{FILE}", node.holdings.directories.path(directory))
+}
+
+fn encode(offsets: &Offsets) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(offsets.len() * ENTRY_BYTES);
+    for (id, offset) in offsets {
+        bytes.put_u128(id.topic.0);
+        bytes.put_i32(id.index);
+        bytes.put_i64(offset.0);
+    }
+    seal(&bytes)
+}
+
+fn decode(bytes: &[u8]) -> Option<Offsets> {
+    let entries = unseal(bytes)?.chunks_exact(ENTRY_BYTES).map(|mut entry| {
+        (PartitionId { topic: TopicId(entry.get_u128()), index: entry.get_i32() }, Offset(entry.get_i64()))
+    });
+    Some(entries.collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn any_content_is_read_as_whole_entries_that_can_be_written_again(content: Vec<u8>) {
+            let offsets = decode(&seal(&content)).unwrap();
+            prop_assert!(offsets.len() <= content.len() / ENTRY_BYTES);
+            prop_assert_eq!(decode(&encode(&offsets)), Some(offsets));
+        }
+    }
+}

@@ -1,0 +1,321 @@
+//! How a node opens the logs of its partitions, and shuts them in the end. What may wait for a disk runs on its threads, and holds up nobody
+//! who is served.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::{StreamExt, stream};
+use host::{Disk, Host, OpenFiles, TooManyFiles, buggify, on_disk};
+use model::{Bug, Event, PartitionId, TopicId};
+use roles::controller::Image;
+use roles::replica::Replica;
+use storage::{Log, LogConfig, StorageError, clean_shutdown};
+
+use super::apply::Changed;
+use super::partition::{OfNode, Partition};
+use super::removing::Leftover;
+use super::strays::look_alikes;
+use crate::coordinator::decided_in;
+use crate::disks::partition_directories;
+use crate::node::Node;
+use crate::topic_settings::TopicSettings;
+
+/// Bytes of a segment where a trial wants many.
+const TINY_SEGMENT_BYTES: u64 = 4096;
+
+/// Logs that are opened at once. Each may hold two files more open meanwhile; and what they sync, they sync together.
+const LOGS_OPENED_AT_ONCE: usize = 256;
+/// Logs that are closed at once, likewise: each may hold a handful of small files open, and waits for the device alone.
+const LOGS_CLOSED_AT_ONCE: usize = 1_024;
+
+/// A log that is to be opened.
+struct Opening<'a> {
+    directory: usize,
+    id: PartitionId,
+    topic: &'a str,
+    settings: TopicSettings,
+}
+
+impl<H: Host> Node<H> {
+    /// Opens the logs of all partitions that this broker is to hold and does not yet, some at once; `is_first` if they may have been here
+    /// before this start. Those that are open now.
+    pub(super) async fn open_new(
+        self: &Arc<Self>,
+        image: &Image,
+        changed: &[Changed<'_>],
+        is_first: bool,
+    ) -> BTreeSet<PartitionId> {
+        let mut opening = Vec::new();
+        for (topic, settings) in changed {
+            for (index, state) in (0..).zip(&topic.partitions) {
+                let id = PartitionId { topic: topic.id, index };
+                let is_new = state.replicas.contains(&self.config.node_id)
+                    && self.partition(id).is_none()
+                    && !self.holdings.unfit.is_damaged(id);
+                if is_new && let Some(directory) = self.directory_of(id, &topic.name, state, is_first) {
+                    // Whoever registers for the first time with an identity cannot be missed by another one.
+                    let is_placed = state.directories.contains_key(&self.config.node_id);
+                    if is_first
+                        && !is_placed
+                        && self.holdings.directories.is_new(directory)
+                        && self.holdings.directories.have_ids()
+                    {
+                        model::reached!("a start found nothing where the metadata knew of no directory");
+                        self.holdings.directories.vanish(id);
+                    }
+                    self.holdings.directories.hold(directory);
+                    opening.push(Opening { directory, id, topic: &topic.name, settings: *settings });
+                }
+            }
+        }
+        self.refuse_too_many(&mut opening).await;
+        self.mark_directories(opening.iter().map(|one| one.directory).collect()).await;
+        self.refuse_look_alikes(image, &mut opening).await;
+        let opening: Vec<_> = opening
+            .into_iter()
+            .map(|Opening { directory, id, topic, settings }| self.open_aside(directory, id, topic, settings))
+            .collect();
+        let mut open = BTreeSet::new();
+        let opened: Vec<_> = stream::iter(opening).buffered(LOGS_OPENED_AT_ONCE).collect().await;
+        for (id, directory, opened) in opened {
+            if let Err(error) = &opened {
+                tracing::error!(%id, %error, "cannot open the log of a partition");
+                self.note_in(directory, id, error);
+            }
+            match opened {
+                Ok(partition) if self.holdings.directories.is_online(directory) => {
+                    self.holdings.insert(partition);
+                    self.holdings.unopened.lock().remove(&id);
+                    open.insert(id);
+                    continue;
+                }
+                // Others of the directory may have failed meanwhile, and that is the end of all of it.
+                _ if !self.holdings.directories.is_online(directory) => {
+                    self.lose(id, self.holdings.directories.id(directory))
+                }
+                _ if self.holdings.unfit.is_damaged(id) => {}
+                _ => {
+                    self.holdings.unopened.lock().insert(id);
+                }
+            }
+            self.holdings.directories.let_go(directory);
+        }
+        open
+    }
+
+    /// Takes out those whose directory another topic has, on a file system that ignores case. One at a time, or two could both claim it.
+    async fn refuse_look_alikes(&self, image: &Image, opening: &mut Vec<Opening<'_>>) {
+        if opening.is_empty() {
+            return;
+        }
+        let look_alikes = look_alikes(image);
+        for one in std::mem::take(opening) {
+            if !look_alikes.contains(&one.id.topic)
+                || self.claim_despite_case(image, one.directory, one.id, one.topic).await
+            {
+                opening.push(one);
+            } else {
+                self.holdings.directories.let_go(one.directory);
+                self.holdings.unopened.lock().insert(one.id);
+            }
+        }
+    }
+
+    /// Takes out those for which this process cannot have the files open: what is served already needs more of them now and then.
+    async fn refuse_too_many(&self, opening: &mut Vec<Opening<'_>>) {
+        let Some(first) = opening.first() else { return };
+        let disk = self.host.disk().clone();
+        let count = async move { disk.open_files() };
+        let OpenFiles { limit, left } =
+            on_disk(&self.host, self.holdings.directories.path(first.directory), count).await;
+        if opening.len() <= left {
+            return;
+        }
+        let refused = opening.split_off(left);
+        let topics: BTreeSet<&str> = refused.iter().map(|one| one.topic).collect();
+        let topics = topics.into_iter().collect::<Vec<_>>().join(", ");
+        let (partitions, why) = (refused.len(), TooManyFiles { limit });
+        tracing::error!(topics, partitions, %why, "cannot open the logs of some partitions");
+        for one in refused {
+            self.holdings.directories.let_go(one.directory);
+            self.holdings.unopened.lock().insert(one.id);
+        }
+    }
+
+    /// Are there partitions that are to be opened or removed, and could not be?
+    pub(crate) fn has_unfinished(&self) -> bool {
+        !self.holdings.unopened.lock().is_empty() || !self.holdings.leftovers.lock().is_empty()
+    }
+
+    /// Opens a log where that holds up nobody who is served. It goes on even if this is given up, and an orderly stop waits for it.
+    async fn open_aside(
+        self: &Arc<Self>,
+        directory: usize,
+        id: PartitionId,
+        topic: &str,
+        settings: TopicSettings,
+    ) -> (PartitionId, usize, Result<Partition<H>, StorageError>) {
+        let (node, topic) = (self.clone(), topic.to_owned());
+        let open = self.holdings.opening.clone().read_owned().await;
+        let opened = on_disk(&self.host, self.holdings.directories.path(directory), async move {
+            let _open = open;
+            if buggify!(node.host, "a log could not be opened at once", 0.02) {
+                let limit = node.host.disk().open_files().limit;
+                return Err(StorageError::TooManyFiles {
+                    file: format!("{topic}-{}", id.index),
+                    reason: TooManyFiles { limit },
+                });
+            }
+            match node.open(directory, id, &topic, settings).await {
+                Err(StorageError::Full { .. }) => {
+                    node.holdings.rooms[directory].refused();
+                    node.open(directory, id, &topic, settings).await
+                }
+                opened => opened,
+            }
+        });
+        (id, directory, opened.await)
+    }
+
+    /// The directory of a partition, as its own.
+    async fn claim(
+        &self,
+        log_directory: usize,
+        directory: &str,
+        name: &str,
+        topic: TopicId,
+    ) -> Result<(), StorageError> {
+        let failed = |error: std::io::Error| StorageError::of(directory, &error);
+        let disk = self.host.disk();
+        match partition_directories::owner(disk, directory).map_err(failed)? {
+            Some(owner) if owner == topic || self.host.planted().has(Bug::StaleDirectory) => Ok(()),
+            Some(other) => {
+                model::reached!("a topic that was made again found the directory of the one before");
+                let is_known =
+                    |left: &Leftover| (left.directory, left.topic) == (log_directory, other) && left.name == name;
+                let was_deleted = self.holdings.leftovers.lock().iter().any(is_known);
+                if was_deleted {
+                    self.bury(log_directory, name, other, Duration::ZERO).await;
+                } else {
+                    self.set_aside(log_directory, vec![(name.to_owned(), other)]).await.map_err(failed)?;
+                }
+                // If the directory is still there, claiming it would hand the old topic's records to the new one.
+                if partition_directories::owner(disk, directory).map_err(failed)?.is_some() {
+                    return Err(StorageError::Full { file: directory.into() });
+                }
+                partition_directories::claim(disk, directory, topic).await.map_err(failed)
+            }
+            None => partition_directories::claim(disk, directory, topic).await.map_err(failed),
+        }
+    }
+
+    /// The directory that has the log of a replica, or is to have it; none if it lies in one that failed.
+    fn directory_of(
+        &self,
+        id: PartitionId,
+        topic: &str,
+        state: &roles::controller::Partition,
+        is_old: bool,
+    ) -> Option<usize> {
+        if self.holdings.directories.lost(id).is_some() {
+            return None;
+        }
+        let online = self.holdings.directories.online();
+        if let [only] = online[..]
+            && self.holdings.directories.offline_count() == 0
+        {
+            return Some(only);
+        }
+        for directory in online {
+            let path = partition_directories::directory_of(self.holdings.directories.path(directory), topic, id.index);
+            let owner = || partition_directories::owner(self.host.disk(), &path).ok().flatten();
+            match self.host.disk().list(&path).map(|_| owner()) {
+                // What a topic of this name left there that is gone has nothing to do with this one.
+                Ok(Some(other)) if other != id.topic => {}
+                Ok(_) => return Some(directory),
+                Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
+                Err(error) => self.note_in(directory, id, &StorageError::of(&path, &error)),
+            }
+        }
+        if let Some(lost) = self.holdings.directories.lost_with(state, self.config.node_id, is_old) {
+            model::reached!("a start found no log where a directory was missing");
+            self.holdings.directories.lose(id, lost);
+            return None;
+        }
+        self.holdings.directories.room_for(state.directories.get(&self.config.node_id).copied())
+    }
+
+    pub(crate) async fn open(
+        &self,
+        directory_number: usize,
+        id: PartitionId,
+        topic: &str,
+        settings: TopicSettings,
+    ) -> Result<Partition<H>, StorageError> {
+        let directory =
+            partition_directories::directory_of(self.holdings.directories.path(directory_number), topic, id.index);
+        self.claim(directory_number, &directory, &format!("{topic}-{}", id.index), id.topic).await?;
+        let planted = self.host.planted();
+        // What a trial makes tiny stays so until somebody changes a setting.
+        let is_small = buggify!(self.host, "segments were made tiny");
+        let segment_bytes = if is_small { TINY_SEGMENT_BYTES } else { settings.log.segment_bytes };
+        let are_many = buggify!(self.host, "checkpoints were taken often");
+        let checkpoint_bytes = if are_many { TINY_SEGMENT_BYTES } else { settings.log.checkpoint_bytes };
+        let are_sent = buggify!(self.host, "records were sent from their files, however few");
+        let sent_bytes_min = if are_sent { 1 } else { settings.log.sent_bytes_min };
+        let config = LogConfig { segment_bytes, checkpoint_bytes, sent_bytes_min, planted, ..settings.log };
+        let (mut log, recovery) = Log::open(self.host.disk(), &directory, config).await?;
+        log.keep_in(self.holdings.recent.clone());
+        if let Some(to) = recovery.begun_anew {
+            self.host.witness(Event::LogBegunAnew { partition: id, to });
+            let settled = log.begin_settling().run().await?;
+            log.settled(settled);
+        }
+        self.host.witness(Event::Recovered {
+            partition: id,
+            log_start: log.start(),
+            log_end: log.end(),
+            cut_bytes: recovery.cut_bytes,
+        });
+        if buggify!(self.host, "indexes were compared with their segments", 0.5)
+            && let Ok(are_equal) = log.indexes_equal_a_scan()
+        {
+            self.host.witness(Event::IndexesCompared { partition: id, are_equal });
+        }
+        let replica = Replica::new(id, self.config.node_id, self.config.replica_lag_time_max, planted, log.start());
+        let of_node = OfNode {
+            host: self.host.clone(),
+            flush_policy: self.config.flush_policy,
+            errands: self.errands.clone(),
+            metrics: self.metrics.clone(),
+            room: self.holdings.rooms[directory_number].clone(),
+            decides_over: decided_in(topic),
+        };
+        Ok(Partition::new(id, directory_number, of_node, settings, replica, log))
+    }
+
+    /// Syncs every log for the last time, and says so in each directory of which all are in order. No task runs any more but those of
+    /// connections, to whom logs are closed.
+    pub(crate) async fn close(&self, metadata_is_safe: bool) {
+        let _nobody_opens = self.holdings.opening.write().await;
+        let closing = self.partitions().into_iter().map(|partition| async move {
+            let closed = partition.close().await;
+            if let Err(error) = &closed {
+                tracing::error!(id = %partition.id, %error, "cannot sync the log for the last time");
+            }
+            (partition.directory, closed.is_ok())
+        });
+        let closed: Vec<(usize, bool)> = stream::iter(closing).buffer_unordered(LOGS_CLOSED_AT_ONCE).collect().await;
+        // Who never registered has opened no log: all is as the life before left it.
+        let Some(epoch) = self.broker_epoch.lock().or(self.left_in_order) else { return };
+        for directory in self.holdings.directories.online() {
+            let path = self.holdings.directories.path(directory);
+            let is_in_order = closed.iter().all(|&(of, is_safe)| of != directory || is_safe)
+                && (metadata_is_safe || path != self.config.metadata_directory());
+            if is_in_order && let Err(error) = clean_shutdown::leave(self.host.disk(), path, epoch).await {
+                tracing::warn!(directory = path, %error, "cannot say that all is in order: the next start takes longer");
+            }
+        }
+    }
+}

@@ -1,0 +1,165 @@
+//! Where the log of a partition begins, and how that moves: by retention, by a client's word, by the leader's.
+//!
+//! Two steps wait for the disk: until the first is done the log begins where it did, and then the files are removed that lie below.
+
+use std::pin::Pin;
+use std::sync::Arc;
+
+use host::{Host, on_disk};
+use model::{Bug, Event, LogStartReason, Offset, Timestamp};
+use parking_lot::MutexGuard;
+use roles::replica::{Input, Refusal};
+use storage::{PendingRemoval, StartKept, StorageError};
+use tokio::sync::Notify;
+
+use super::watchers::{Change, wake, watch};
+use super::{Errand, Partition, PartitionError, State};
+use crate::disks::free_space::RETRY_INTERVAL;
+use crate::disks::partition_directories::remove_in_steps;
+
+/// One step, on its way to the disk. It must be seen to its end.
+pub(crate) type StartStep = Pin<Box<dyn Future<Output = Result<StartStepDone, StorageError>> + Send>>;
+
+/// What a step has done.
+pub(crate) enum StartStepDone {
+    Kept(StartKept),
+    Removed,
+}
+
+impl<H: Host> Partition<H> {
+    /// Lets go what retention allows; `now` is wall-clock time.
+    pub(crate) fn retain(&self, now: Timestamp) {
+        let mut state = self.state.lock();
+        state.log.forget_false_age(now);
+        if let Some((to, reason)) = state.log.retention_due(now, state.replica.high_watermark()) {
+            self.move_start(&mut state, to, reason);
+        }
+    }
+
+    /// A client asks that all below `offset` be deleted, or with -1 all that is committed. The answer is how far that is.
+    pub(crate) fn admit_deletion(&self, offset: Offset) -> Result<Offset, Refusal> {
+        let below = self.state.lock().replica.admit_deletion(offset)?;
+        self.host.witness(Event::DeletionAsked { partition: self.id, below });
+        Ok(below)
+    }
+
+    /// Deletes all below `below`. None until no in-sync replica has any of it; then the offset below which nobody has anything.
+    pub(crate) fn delete_below(&self, below: Offset) -> Result<Option<Offset>, Refusal> {
+        let mut state = self.state.lock();
+        let planted = self.host.planted();
+        if planted.has(Bug::DeletionAnsweredOnly) {
+            return Ok(Some(below));
+        }
+        let mut low_watermark = state.replica.low_watermark(state.view(self.flush_policy))?;
+        if planted.has(Bug::DeletionOnLeaderAlone) {
+            low_watermark = state.log.start();
+        }
+        self.move_start(&mut state, below, LogStartReason::Asked);
+        Ok(Some(low_watermark).filter(|&low_watermark| below <= low_watermark))
+    }
+
+    /// Calls `notify` once, when this log or that of a follower may begin later.
+    pub(crate) fn watch_start(&self, notify: &Arc<Notify>) {
+        watch(&mut self.state.lock().start_watchers, notify);
+    }
+
+    /// Has the log begin at `to`, if it begins before and is not about to begin elsewhere: then whoever asks must come again.
+    pub(super) fn move_start(&self, state: &mut MutexGuard<'_, State<H>>, to: Offset, reason: LogStartReason) {
+        if state.is_start_moving() || state.giving_up.is_some() || state.is_given_up {
+            return;
+        }
+        let Some(pending) = state.log.begin_start(to) else { return };
+        state.next_start = Some((to, reason));
+        self.step_start(state, async move { pending.run().await.map(StartStepDone::Kept) });
+    }
+
+    /// Has this done where it holds up nobody. Whoever gives the partition up waits for it.
+    fn step_start(
+        &self,
+        state: &State<H>,
+        step: impl Future<Output = Result<StartStepDone, StorageError>> + Send + 'static,
+    ) {
+        let turn = self.starting.clone().try_lock_owned();
+        let (host, directory) = (self.host.clone(), state.log.directory().to_owned());
+        let step = async move {
+            let _turn = turn;
+            on_disk(&host, &directory, step).await
+        };
+        let _node_stops = self.errands.send(Errand::MoveStart(self.id, Box::pin(step)));
+    }
+
+    /// A step is done, or could not be.
+    pub(crate) fn start_moved(&self, done: Result<StartStepDone, StorageError>) -> Result<(), PartitionError> {
+        let mut state = self.state.lock();
+        if state.is_given_up {
+            (state.next_start, state.is_removing) = (None, false);
+            return Ok(());
+        }
+        match done {
+            Ok(StartStepDone::Kept(kept)) => self.start_kept(&mut state, kept),
+            Ok(StartStepDone::Removed) => {
+                state.is_removing = false;
+                state.log.removed();
+                // Who wanted it to begin later still was sent away.
+                wake(&mut state.start_watchers);
+                self.sync_if_needed(&mut state);
+                Ok(())
+            }
+            Err(error) => {
+                let next = state.next_start.take();
+                if let (StorageError::Full { .. }, Some((to, _))) = (&error, next) {
+                    model::reached!("a full disk had no room for a log start");
+                    state.log.make_room_below(to)?;
+                }
+                Err(error.into())
+            }
+        }
+    }
+
+    /// A new log start is safe.
+    fn start_kept(&self, state: &mut MutexGuard<'_, State<H>>, kept: StartKept) -> Result<(), PartitionError> {
+        let from = state.log.start();
+        let removal = match state.log.let_go(kept.clone()) {
+            // The start is on disk and cannot be taken back.
+            Err(error) if error.is_for_want() => {
+                let host = self.host.clone();
+                self.step_start(state, async move {
+                    host.sleep(RETRY_INTERVAL).await;
+                    Ok(StartStepDone::Kept(kept))
+                });
+                return Err(error.into());
+            }
+            removal => removal,
+        };
+        let next = state.next_start.take();
+        let removal = removal?;
+        self.remove_aside(state, removal);
+        let to = state.log.start();
+        if let Some((_, reason)) = next.filter(|_| from < to) {
+            self.host.witness(Event::LogStartAdvanced { partition: self.id, from, to, reason });
+        }
+        self.step(state, Input::LogStartMoved)?;
+        wake(&mut state.start_watchers);
+        state.fetches.tell(Change::Start);
+        self.sync_if_needed(state);
+        Ok(())
+    }
+
+    fn remove_aside(&self, state: &mut State<H>, mut removal: PendingRemoval<H::Disk>) {
+        if removal.is_empty() {
+            return;
+        }
+        state.is_removing = true;
+        let host = self.host.clone();
+        self.step_start(state, async move {
+            remove_in_steps(&host, || removal.step()).await.map(|()| StartStepDone::Removed)
+        });
+    }
+}
+
+impl<H: Host> State<H> {
+    /// Is a step under way that moves the log's start?
+    pub(super) fn is_start_moving(&self) -> bool {
+        self.next_start.is_some() || self.is_removing
+    }
+}

@@ -1,0 +1,132 @@
+//! How a node gives up replicas, and what is left of them on its disks.
+
+use std::time::Duration;
+
+use futures_util::{StreamExt, stream};
+use host::{Host, on_disk};
+use model::{Bug, Event, PartitionId, TopicId};
+use roles::controller::Image;
+
+use crate::disks::partition_directories;
+use crate::node::Node;
+
+/// Logs that are given up at once. Each may hold two files more open meanwhile.
+const LOGS_REMOVED_AT_ONCE: usize = 256;
+
+/// The directory of a partition that is gone, which could not be given up yet.
+#[derive(Clone)]
+pub(super) struct Leftover {
+    pub(super) directory: usize,
+    pub(super) name: String,
+    pub(super) topic: TopicId,
+}
+
+impl<H: Host> Node<H> {
+    /// Gives up these replicas, some at once.
+    pub(super) async fn remove_all(&self, replicas: impl Iterator<Item = (PartitionId, &str)>) {
+        let removing: Vec<_> = replicas.map(|(id, topic)| self.remove(id, topic)).collect();
+        stream::iter(removing).buffered(LOGS_REMOVED_AT_ONCE).collect::<()>().await;
+    }
+
+    /// Gives up a replica that nobody wants any more, and its directory.
+    async fn remove(&self, id: PartitionId, topic: &str) {
+        self.holdings.directories.forget(id);
+        let was_unopened = self.holdings.unopened.lock().remove(&id);
+        let damaged_in = self.holdings.unfit.forget(id);
+        let Some(partition) = self.holdings.take_out(id) else {
+            if was_unopened {
+                model::reached!("a replica was removed that had not been opened");
+                let name = format!("{topic}-{}", id.index);
+                let anywhere = self.holdings.directories.online().into_iter();
+                let leftovers = anywhere.map(|directory| Leftover { directory, name: name.clone(), topic: id.topic });
+                self.holdings.leftovers.lock().extend(leftovers);
+                self.host.witness(Event::ReplicaRemoved { partition: id });
+            }
+            if let Some(directory) = damaged_in {
+                model::reached!("a replica was removed whose log could not be opened");
+                self.host.witness(Event::ReplicaRemoved { partition: id });
+                self.bury(directory, &format!("{topic}-{}", id.index), id.topic, Duration::ZERO).await;
+            }
+            return;
+        };
+        partition.remove().await;
+        self.host.witness(Event::ReplicaRemoved { partition: id });
+        let delay = partition.settings().file_delete_delay;
+        self.bury(partition.directory, &format!("{topic}-{}", id.index), id.topic, delay).await;
+    }
+
+    /// Gives a directory another name now, and removes it later (`file.delete.delay.ms`).
+    pub(super) async fn bury(&self, directory: usize, name: &str, topic: TopicId, delay: Duration) {
+        if self.host.planted().has(Bug::RemovedLogsStay) {
+            return;
+        }
+        let log_directory = self.holdings.directories.path(directory);
+        let (disk, path, name) = (self.host.disk().clone(), log_directory.to_owned(), name.to_owned());
+        let dooming = async move { (partition_directories::doom(&disk, &path, &name, topic).await, name) };
+        match on_disk(&self.host, log_directory, dooming).await {
+            (Ok(doomed), _) => self.remove_later(directory, doomed, delay),
+            (Err(error), name) => {
+                if let storage::StorageError::Full { .. } = storage::StorageError::of(&name, &error) {
+                    self.holdings.rooms[directory].refused();
+                }
+                tracing::error!(name, %error, "cannot remove the directory of a partition that is gone: it is tried again");
+                self.leave_over(Leftover { directory, name, topic });
+            }
+        }
+    }
+
+    pub(super) fn leave_over(&self, leftover: Leftover) {
+        if let Some(index) = partition_directories::index_of(&leftover.name) {
+            self.host.witness(Event::StorageFailed { partition: PartitionId { topic: leftover.topic, index } });
+        }
+        self.holdings.leftovers.lock().push(leftover);
+    }
+
+    /// Tries again what could not be given up, unless somebody has claimed it meanwhile.
+    pub(super) async fn remove_leftovers(&self, image: &Image) {
+        let leftovers = std::mem::take(&mut *self.holdings.leftovers.lock());
+        for Leftover { directory, name, topic } in leftovers {
+            if !self.holdings.directories.is_online(directory) || self.is_held_here(image, &name, topic) {
+                continue;
+            }
+            let log_directory = self.holdings.directories.path(directory);
+            let (disk, path) = (self.host.disk().clone(), format!("{log_directory}/{name}"));
+            let looking = async move { partition_directories::is_left_of(&disk, &path, topic) };
+            match on_disk(&self.host, log_directory, looking).await {
+                Ok(true) => self.bury(directory, &name, topic, Duration::ZERO).await,
+                Ok(false) => {}
+                Err(_) => self.holdings.leftovers.lock().push(Leftover { directory, name, topic }),
+            }
+        }
+    }
+
+    /// Is a directory of this name that of a partition which this broker is to hold?
+    pub(super) fn is_held_here(&self, image: &Image, name: &str, topic: TopicId) -> bool {
+        let partition =
+            partition_directories::index_of(name).and_then(|index| image.partition(PartitionId { topic, index }));
+        partition.is_some_and(|partition| partition.replicas.contains(&self.config.node_id))
+    }
+
+    /// Removes a directory after `delay`, or as soon as its disk is full.
+    pub(super) fn remove_later(&self, directory: usize, doomed: String, delay: Duration) {
+        let (host, room, turn) =
+            (self.host.clone(), self.holdings.rooms[directory].clone(), self.holdings.removing[directory].clone());
+        if self.host.planted().has(Bug::RenamedLogsStay) {
+            return;
+        }
+        self.host.spawn_detached(async move {
+            tokio::select! {
+                biased;
+                () = room.until_full(), if !delay.is_zero() => {}
+                () = host.sleep(delay) => {}
+            }
+            let _turn = turn.lock().await;
+            let (path, removing) = (doomed.clone(), host.clone());
+            let removed =
+                on_disk(&host, &path, async move { partition_directories::remove(&removing, &doomed).await }).await;
+            if let Err(error) = removed {
+                tracing::warn!(doomed = path, %error, "cannot remove a directory: the next start will");
+            }
+        });
+    }
+}

@@ -1,0 +1,151 @@
+//! Partition directories that the metadata does not assign to this broker. They are deleted only with proof that the topic was deleted
+//! or moved, which is the [mark](crate::cluster::metadata::CommitMark) of their log directory. Without proof they are set aside.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::time::Duration;
+
+use host::{Host, buggify, on_disk};
+use model::{Bug, Event, PartitionId, TopicId};
+use roles::controller::Image;
+
+use super::removing::Leftover;
+use crate::cluster::metadata::CommitMark;
+use crate::disks::{partition_directories, set_aside};
+use crate::node::Node;
+
+const NO_PROOF: &str = "the cluster's metadata does not assign these partitions to this broker, and nothing proves that they were deleted or moved";
+
+impl<H: Host> Node<H> {
+    /// Cleans up a log directory after a start: finishes deletions, and deals with partitions that are not this broker's.
+    pub(super) async fn clear_strays(&self, directory: usize, image: &Image) {
+        let log_directory = self.holdings.directories.path(directory);
+        let (disk, path) = (self.host.disk().clone(), log_directory.to_owned());
+        let looking = async move {
+            io::Result::Ok((
+                partition_directories::doomed(&disk, &path)?,
+                partition_directories::owned(&disk, &path)?,
+                CommitMark::read(&disk, &path),
+            ))
+        };
+        let (doomed, mut strays, mark) = match on_disk(&self.host, log_directory, looking).await {
+            Ok(found) => found,
+            Err(error) => return tracing::error!(log_directory, %error, "cannot look for stray partitions"),
+        };
+        for doomed in doomed {
+            model::reached!("a start found a directory that a crash had left to remove");
+            self.remove_later(directory, doomed, Duration::ZERO);
+        }
+        let planted = self.host.planted();
+        strays.retain(|(name, topic)| {
+            !self.is_held_here(image, name, *topic)
+                && !is_copy(image, name, *topic)
+                && !planted.has(Bug::StaleDirectory)
+        });
+        let is_proven = match mark {
+            _ if planted.has(Bug::DeletedWithoutProof) || planted.has(Bug::StartsWithoutMetadata) => true,
+            Some(mark) => self.metadata.contains(mark).await,
+            None => false,
+        };
+        if is_proven {
+            for (name, topic) in strays {
+                self.delete_stray(directory, name, topic).await;
+            }
+        } else if !strays.is_empty() && self.set_aside(directory, strays).await.is_err() {
+            return;
+        }
+        self.holdings.cleared.lock().insert(directory);
+    }
+
+    async fn delete_stray(&self, directory: usize, name: String, topic: TopicId) {
+        if buggify!(self.host, "a start could not remove what is left of a partition", 0.5) {
+            return self.leave_over(Leftover { directory, name, topic });
+        }
+        model::reached!("a start found a partition that is not this broker's any more");
+        tracing::info!(name, "deleting a partition that was deleted or moved while this broker was down");
+        self.bury(directory, &name, topic, Duration::ZERO).await;
+        if let Some(index) = partition_directories::index_of(&name) {
+            self.host.witness(Event::ReplicaRemoved { partition: PartitionId { topic, index } });
+        }
+    }
+
+    pub(super) async fn set_aside(&self, directory: usize, partitions: Vec<(String, TopicId)>) -> io::Result<()> {
+        model::reached!("partitions were set aside for lack of proof that they were deleted");
+        let log_directory = self.holdings.directories.path(directory);
+        let (host, path, count) = (self.host.clone(), log_directory.to_owned(), partitions.len());
+        let moving = async move { set_aside::move_partitions(&host, &path, &partitions, NO_PROOF).await };
+        let moved = on_disk(&self.host, log_directory, moving).await;
+        match &moved {
+            Ok(entry) => tracing::warn!(entry, count, "set partitions aside: {NO_PROOF}; see `broker set-aside`"),
+            Err(error) => {
+                tracing::error!(log_directory, count, %error, "cannot set stray partitions aside; leaving them in place")
+            }
+        }
+        moved.map(drop)
+    }
+
+    /// Writes the current mark to log directories in which partitions are about to be opened. A directory with strays of unknown origin
+    /// gets none, since the next start would take it as proof against them.
+    pub(super) async fn mark_directories(&self, directories: BTreeSet<usize>) {
+        let mark = self.metadata.mark();
+        for directory in directories {
+            if !self.holdings.cleared.lock().contains(&directory) {
+                continue;
+            }
+            let log_directory = self.holdings.directories.path(directory);
+            let (disk, path) = (self.host.disk().clone(), log_directory.to_owned());
+            if let Err(error) = on_disk(&self.host, log_directory, async move { mark.write(&disk, &path).await }).await
+            {
+                tracing::warn!(log_directory, %error, "cannot write the metadata mark");
+            }
+        }
+    }
+
+    /// Claims the directory of a partition whose topic has a [look-alike](look_alikes). False if the file system does not tell their names
+    /// apart and the other topic has the directory: the partition stays offline then.
+    pub(super) async fn claim_despite_case(
+        &self,
+        image: &Image,
+        directory: usize,
+        id: PartitionId,
+        topic: &str,
+    ) -> bool {
+        let log_directory = self.holdings.directories.path(directory);
+        let (disk, path) =
+            (self.host.disk().clone(), partition_directories::directory_of(log_directory, topic, id.index));
+        let claiming = async move {
+            match partition_directories::owner(&disk, &path)? {
+                None => partition_directories::claim(&disk, &path, id.topic).await.map(|()| id.topic),
+                Some(owner) => Ok(owner),
+            }
+        };
+        match on_disk(&self.host, log_directory, claiming).await {
+            Ok(owner) => {
+                let Some(other) = image.topics.get(&owner).filter(|other| other.id != id.topic) else { return true };
+                tracing::error!(
+                    topic,
+                    other = other.name,
+                    log_directory,
+                    "the partition stays offline: this file system ignores case, and another topic has its directory; delete one of the topics"
+                );
+            }
+            Err(error) => tracing::error!(%id, topic, %error, "cannot create the directory of a partition"),
+        }
+        false
+    }
+}
+
+/// The topics whose names differ from another topic's only in case.
+pub(super) fn look_alikes(image: &Image) -> BTreeSet<TopicId> {
+    let mut by_name: BTreeMap<String, Vec<TopicId>> = BTreeMap::new();
+    for (name, &id) in &image.topic_ids {
+        by_name.entry(name.to_ascii_lowercase()).or_default().push(id);
+    }
+    by_name.into_values().filter(|ids| 1 < ids.len()).flatten().collect()
+}
+
+/// Is this an operator's copy of a partition, under a name that its topic never had?
+fn is_copy(image: &Image, name: &str, topic: TopicId) -> bool {
+    let named = name.rsplit_once('-').map_or(name, |(topic, _)| topic);
+    image.topics.get(&topic).is_some_and(|topic| !topic.name.eq_ignore_ascii_case(named))
+}
