@@ -4,21 +4,13 @@ use std::collections::BTreeMap;
 use std::io;
 
 use host::Disk;
-use model::{BrokerId, ClusterId, DirectoryId, TopicId};
+use model::{BrokerId, TopicId};
 
 use crate::cluster::metadata::{LOG_NAME, stored};
+pub use crate::disks::data_directory::Identity;
 use crate::disks::set_aside;
 use crate::disks::set_aside::SetAside;
 use crate::disks::{data_directory, partition_directories};
-
-/// What `meta.properties` says.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Identity {
-    pub cluster: ClusterId,
-    pub node: BrokerId,
-    /// None in a directory of the first release.
-    pub directory: Option<DirectoryId>,
-}
 
 /// A node's copy of the metadata. Its last records may not be committed, and the cluster may have gone on since.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

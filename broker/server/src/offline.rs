@@ -5,14 +5,14 @@
 use std::io;
 
 use host::{Disk, Host};
-use model::{DirectoryId, Event, PartitionId};
+use model::{Event, PartitionId};
 use storage::StorageError;
 use thiserror::Error;
 
 use crate::cluster::metadata::{CommitMark, LOG_NAME, repair};
 use crate::config::Config;
 use crate::disks::data_directory;
-use crate::disks::data_directory::DataDirectoryError;
+use crate::disks::data_directory::{DataDirectoryError, Locked};
 pub use crate::disks::set_aside::SetAside;
 use crate::disks::{partition_directories, set_aside};
 
@@ -176,13 +176,6 @@ pub async fn restore_set_aside<H: Host>(
     }
     set_aside::move_back(disk, &entry).await.map_err(failed)?;
     Ok(steps)
-}
-
-/// The locks of a stopped node's directories.
-pub(crate) struct Locked {
-    /// The `directory.id` of the metadata's directory.
-    pub(crate) metadata_id: Option<DirectoryId>,
-    pub(crate) _locks: Vec<Box<dyn Send + Sync>>,
 }
 
 fn lock_with_metadata<H: Host>(config: &Config, host: &H) -> Result<Locked, OfflineError> {

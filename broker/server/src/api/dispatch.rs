@@ -9,6 +9,7 @@ use model::Time;
 use protocol::messages::StrBytes;
 use protocol::{Request, Response};
 
+use super::Services;
 use super::admin::{
     alter_configs, create_partitions, create_topics, delete_topics, describe_configs, describe_log_dirs,
     describe_quorum, elect_leaders, list_config_resources, raft_voters, reassignments, unregister_broker,
@@ -29,7 +30,6 @@ use super::transactions::{
     add_offsets, add_partitions, describe, end, list, offset_commit as offsets_of_transaction, write_markers,
 };
 use crate::memory::{Account, Charge};
-use crate::node::Node;
 
 /// An answer, and what is sent with it.
 pub(crate) struct Reply {
@@ -113,65 +113,77 @@ pub(crate) fn stays_in_memory(request: &Request) -> bool {
 }
 
 /// Begins a request's work.
-pub(crate) fn route<H: Host>(node: &Arc<Node<H>>, origin: Origin<'_>, request: Request) -> Answer {
+pub(crate) fn route<H: Host>(services: &Arc<Services<H>>, origin: Origin<'_>, request: Request) -> Answer {
     let Origin { version, listener, answered, client, account } = origin;
     asked::note(&request);
     match request {
-        Request::ApiVersions(request) => Answer::now(api_versions::handle(node, version, &request)),
-        Request::Metadata(request) => metadata::handle(node, version, listener.clone(), request),
-        Request::Produce(request) => produce::handle(node, version, request),
-        Request::Fetch(request) => fetch::handle(node, version, answered, account, request),
-        Request::ListOffsets(request) => Answer::now(list_offsets::handle(node, version, request)),
-        Request::OffsetForLeaderEpoch(request) => Answer::now(offset_for_leader_epoch::handle(node, request)),
-        Request::DescribeLogDirs(request) => Answer::now(describe_log_dirs::handle(node, &request)),
-        Request::CreateTopics(request) => create_topics::handle(node, version, request),
-        Request::DeleteRecords(request) => delete_records::handle(node, version, &request),
-        Request::InitProducerId(request) => init_producer_id::handle(node, version, request),
-        Request::AllocateProducerIds(request) => allocate_producer_ids::handle(node, request),
-        Request::AssignReplicasToDirs(request) => assign_replicas_to_dirs::handle(node, request),
-        Request::DescribeProducers(request) => Answer::now(describe_producers::handle(node, request)),
-        Request::DescribeCluster(request) => Answer::now(describe_cluster::handle(node, version, listener, &request)),
-        Request::DeleteTopics(request) => delete_topics::handle(node, version, request),
-        Request::CreatePartitions(request) => create_partitions::handle(node, request),
-        Request::DescribeTopicPartitions(request) => Answer::now(describe_topic_partitions::handle(node, &request)),
-        Request::DescribeConfigs(request) => Answer::now(describe_configs::handle(node, &request)),
-        Request::IncrementalAlterConfigs(request) => alter_configs::handle_incremental(node, request),
-        Request::AlterConfigs(request) => alter_configs::handle_whole(node, request),
-        Request::ListConfigResources(request) => Answer::now(list_config_resources::handle(node, version, &request)),
-        Request::ElectLeaders(request) => elect_leaders::handle(node, version, request),
-        Request::AlterPartitionReassignments(request) => reassignments::handle_alter(node, version, request),
-        Request::ListPartitionReassignments(request) => Answer::now(reassignments::handle_list(node, &request)),
-        Request::UnregisterBroker(request) => unregister_broker::handle(node, request),
-        Request::UpdateFeatures(request) => update_features::handle(node, version, request),
-        Request::FindCoordinator(request) => Answer::now(find_coordinator::handle(node, version, listener, request)),
-        Request::JoinGroup(request) => join_group::handle(node, version, client, request),
-        Request::SyncGroup(request) => sync_group::handle(node, request),
-        Request::Heartbeat(request) => heartbeat::handle(node, &request),
-        Request::LeaveGroup(request) => leave_group::handle(node, version, request),
-        Request::OffsetCommit(request) => offset_commit::handle(node, version, request),
-        Request::OffsetFetch(request) => offset_fetch::handle(node, version, request),
-        Request::OffsetDelete(request) => offset_delete::handle(node, request),
-        Request::ListGroups(request) => list_groups::handle(node, request),
-        Request::DescribeGroups(request) => describe_groups::handle(node, version, request),
-        Request::DeleteGroups(request) => delete_groups::handle(node, request),
-        Request::ConsumerGroupHeartbeat(request) => consumer_group_heartbeat::handle(node, client, request),
-        Request::ConsumerGroupDescribe(request) => consumer_group_describe::handle(node, version, request),
-        Request::AddPartitionsToTxn(request) => add_partitions::handle(node, version, request),
-        Request::AddOffsetsToTxn(request) => add_offsets::handle(node, version, request),
-        Request::EndTxn(request) => end::handle(node, version, request),
-        Request::TxnOffsetCommit(request) => offsets_of_transaction::handle(node, version, request),
-        Request::WriteTxnMarkers(request) => write_markers::handle(node, request),
-        Request::DescribeTransactions(request) => describe::handle(node, request),
-        Request::ListTransactions(request) => list::handle(node, request),
-        Request::AddRaftVoter(request) => raft_voters::handle_add(node, request),
-        Request::RemoveRaftVoter(request) => raft_voters::handle_remove(node, request),
-        Request::UpdateRaftVoter(request) => raft_voters::handle_update(node, request),
-        Request::AlterPartition(request) => alter_partition::handle(node, request),
-        Request::BrokerRegistration(request) => broker_registration::handle(node, request),
-        Request::BrokerHeartbeat(request) => broker_heartbeat::handle(node, request),
-        Request::DescribeQuorum(request) => describe_quorum::handle(node, version, request),
+        Request::ApiVersions(request) => Answer::now(api_versions::handle(&services.cluster, version, &request)),
+        Request::Metadata(request) => metadata::handle(services, version, listener.clone(), request),
+        Request::Produce(request) => produce::handle(services, version, request),
+        Request::Fetch(request) => fetch::handle(services, version, answered, account, request),
+        Request::ListOffsets(request) => Answer::now(list_offsets::handle(services, version, request)),
+        Request::OffsetForLeaderEpoch(request) => Answer::now(offset_for_leader_epoch::handle(services, request)),
+        Request::DescribeLogDirs(request) => Answer::now(describe_log_dirs::handle(services, &request)),
+        Request::CreateTopics(request) => create_topics::handle(services, version, request),
+        Request::DeleteRecords(request) => delete_records::handle(services, version, &request),
+        Request::InitProducerId(request) => init_producer_id::handle(services, version, request),
+        Request::AllocateProducerIds(request) => allocate_producer_ids::handle(&services.cluster, request),
+        Request::AssignReplicasToDirs(request) => assign_replicas_to_dirs::handle(&services.cluster, request),
+        Request::DescribeProducers(request) => Answer::now(describe_producers::handle(services, request)),
+        Request::DescribeCluster(request) => {
+            Answer::now(describe_cluster::handle(&services.cluster, version, listener, &request))
+        }
+        Request::DeleteTopics(request) => delete_topics::handle(&services.cluster, version, request),
+        Request::CreatePartitions(request) => create_partitions::handle(&services.cluster, request),
+        Request::DescribeTopicPartitions(request) => {
+            Answer::now(describe_topic_partitions::handle(&services.cluster, &request))
+        }
+        Request::DescribeConfigs(request) => Answer::now(describe_configs::handle(&services.cluster, &request)),
+        Request::IncrementalAlterConfigs(request) => alter_configs::handle_incremental(&services.cluster, request),
+        Request::AlterConfigs(request) => alter_configs::handle_whole(&services.cluster, request),
+        Request::ListConfigResources(request) => {
+            Answer::now(list_config_resources::handle(&services.cluster, version, &request))
+        }
+        Request::ElectLeaders(request) => elect_leaders::handle(&services.cluster, version, request),
+        Request::AlterPartitionReassignments(request) => {
+            reassignments::handle_alter(&services.cluster, version, request)
+        }
+        Request::ListPartitionReassignments(request) => {
+            Answer::now(reassignments::handle_list(&services.cluster, &request))
+        }
+        Request::UnregisterBroker(request) => unregister_broker::handle(&services.cluster, request),
+        Request::UpdateFeatures(request) => update_features::handle(&services.cluster, version, request),
+        Request::FindCoordinator(request) => {
+            Answer::now(find_coordinator::handle(services, version, listener, request))
+        }
+        Request::JoinGroup(request) => join_group::handle(services, version, client, request),
+        Request::SyncGroup(request) => sync_group::handle(services, request),
+        Request::Heartbeat(request) => heartbeat::handle(services, &request),
+        Request::LeaveGroup(request) => leave_group::handle(services, version, request),
+        Request::OffsetCommit(request) => offset_commit::handle(services, version, request),
+        Request::OffsetFetch(request) => offset_fetch::handle(services, version, request),
+        Request::OffsetDelete(request) => offset_delete::handle(services, request),
+        Request::ListGroups(request) => list_groups::handle(services, request),
+        Request::DescribeGroups(request) => describe_groups::handle(services, version, request),
+        Request::DeleteGroups(request) => delete_groups::handle(services, request),
+        Request::ConsumerGroupHeartbeat(request) => consumer_group_heartbeat::handle(services, client, request),
+        Request::ConsumerGroupDescribe(request) => consumer_group_describe::handle(services, version, request),
+        Request::AddPartitionsToTxn(request) => add_partitions::handle(services, version, request),
+        Request::AddOffsetsToTxn(request) => add_offsets::handle(services, version, request),
+        Request::EndTxn(request) => end::handle(services, version, request),
+        Request::TxnOffsetCommit(request) => offsets_of_transaction::handle(services, version, request),
+        Request::WriteTxnMarkers(request) => write_markers::handle(services, request),
+        Request::DescribeTransactions(request) => describe::handle(services, request),
+        Request::ListTransactions(request) => list::handle(services, request),
+        Request::AddRaftVoter(request) => raft_voters::handle_add(&services.cluster, request),
+        Request::RemoveRaftVoter(request) => raft_voters::handle_remove(&services.cluster, request),
+        Request::UpdateRaftVoter(request) => raft_voters::handle_update(&services.cluster, request),
+        Request::AlterPartition(request) => alter_partition::handle(&services.cluster, request),
+        Request::BrokerRegistration(request) => broker_registration::handle(&services.cluster, request),
+        Request::BrokerHeartbeat(request) => broker_heartbeat::handle(&services.cluster, request),
+        Request::DescribeQuorum(request) => describe_quorum::handle(&services.cluster, version, request),
         Request::Vote(_) | Request::BeginQuorumEpoch(_) | Request::EndQuorumEpoch(_) | Request::FetchSnapshot(_) => {
-            quorum::handle(node, version, request)
+            quorum::handle(&services.cluster, version, request)
         }
     }
 }

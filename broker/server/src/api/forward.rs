@@ -7,10 +7,10 @@ use protocol::ErrorCode;
 use protocol::messages::RequestMessage;
 use roles::controller::{Command, Image, Reply};
 
+use crate::cluster::Cluster;
 use crate::cluster::controller_channel::ControllerError;
+use crate::cluster::errors::{submit_code, submit_message};
 use crate::cluster::metadata::SubmitError;
-use crate::errors::{submit_code, submit_message};
-use crate::node::Node;
 
 /// An error of the whole request: its code, and what to do about it.
 pub(crate) struct Undecided {
@@ -20,29 +20,29 @@ pub(crate) struct Undecided {
 
 /// The answer to `request`, which says the same as `command`; `version` is what it is passed on in.
 pub(crate) async fn decide<H: Host, R: RequestMessage + Sync>(
-    node: &Node<H>,
+    cluster: &Cluster<H>,
     version: i16,
     request: &R,
     command: Command,
     answer: impl FnOnce(Reply) -> Option<R::Response>,
 ) -> Result<R::Response, Undecided> {
-    match node.metadata.submit(command).await {
+    match cluster.metadata.submit(command).await {
         Ok(reply) => answer(reply).ok_or_else(|| Undecided {
             code: ErrorCode::UnknownServerError.code(),
             message: "the controller answered another question".into(),
         }),
-        Err(SubmitError::NotController) => pass_on(node, version, request).await,
+        Err(SubmitError::NotController) => pass_on(cluster, version, request).await,
         Err(error) => Err(Undecided { code: submit_code(&error), message: submit_message(&error) }),
     }
 }
 
 /// The controller's answer to `request`, which is passed on to it as it came.
 pub(crate) async fn pass_on<H: Host, R: RequestMessage + Sync>(
-    node: &Node<H>,
+    cluster: &Cluster<H>,
     version: i16,
     request: &R,
 ) -> Result<R::Response, Undecided> {
-    node.controller.pass_on(version, request).await.map_err(|error| {
+    cluster.controller.pass_on(version, request).await.map_err(|error| {
         tracing::debug!(%error, "cannot pass a request on to the controller");
         let code = match error {
             ControllerError::Unknown | ControllerError::Unreachable(_) => ErrorCode::NotController,
@@ -54,13 +54,13 @@ pub(crate) async fn pass_on<H: Host, R: RequestMessage + Sync>(
 
 /// Waits until this node has applied what was decided: whoever asks it next should find it here.
 pub(crate) async fn wait_until_applied<H: Host>(
-    node: &Node<H>,
+    cluster: &Cluster<H>,
     wait_max: Duration,
     is_there: impl Fn(&Image) -> bool + Send + Sync,
 ) {
-    let mut applied = node.applied.subscribe();
+    let mut applied = cluster.applied.subscribe();
     let there = applied.wait_for(|image| is_there(image));
-    if host::timeout(&node.host, wait_max, there).await.is_err() {
+    if host::timeout(&cluster.host, wait_max, there).await.is_err() {
         tracing::debug!("what was decided is not applied here yet");
     }
 }

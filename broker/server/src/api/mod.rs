@@ -7,11 +7,66 @@ pub(crate) mod discovery;
 pub(crate) mod dispatch;
 pub(crate) mod forward;
 pub(crate) mod groups;
+mod older_codes;
 pub(crate) mod records;
 pub(crate) mod transactions;
 
+use std::sync::Arc;
+
+use host::Host;
 use model::BrokerId;
 use protocol::messages;
+
+use self::admin::auto_create::AutoCreate;
+use self::records::append_order::AppendOrder;
+use self::records::fetch_sessions::FetchSessions;
+use crate::cluster::Cluster;
+use crate::config::Config;
+use crate::coordinator::Coordinators;
+use crate::counters::Counters;
+use crate::memory::Memory;
+use crate::replication::ReplicaManager;
+
+/// The parts of a node that handlers use, and the state that handlers share.
+pub(crate) struct Services<H: Host> {
+    pub(crate) config: Arc<Config>,
+    pub(crate) host: H,
+    pub(crate) cluster: Arc<Cluster<H>>,
+    pub(crate) replicas: Arc<ReplicaManager<H>>,
+    pub(crate) coordinators: Arc<Coordinators<H>>,
+    pub(crate) memory: Arc<Memory>,
+    pub(crate) counters: Arc<Counters>,
+    fetch_sessions: FetchSessions,
+    append_order: AppendOrder,
+    auto_create: AutoCreate,
+}
+
+impl<H: Host> Services<H> {
+    pub(crate) fn new(
+        replicas: Arc<ReplicaManager<H>>,
+        coordinators: Arc<Coordinators<H>>,
+        memory: Arc<Memory>,
+        counters: Arc<Counters>,
+    ) -> Services<H> {
+        let (config, host, cluster) = (replicas.config.clone(), replicas.host.clone(), replicas.cluster.clone());
+        Services {
+            fetch_sessions: FetchSessions::new(
+                config.fetch_session_slots_max,
+                config.replica_lag_time_max,
+                host.planted(),
+            ),
+            append_order: AppendOrder::default(),
+            auto_create: AutoCreate::default(),
+            config,
+            host,
+            cluster,
+            replicas,
+            coordinators,
+            memory,
+            counters,
+        }
+    }
+}
 
 /// A broker's id as the wire says it; -1 for none.
 fn wire_id(id: Option<BrokerId>) -> messages::BrokerId {

@@ -1,15 +1,17 @@
 //! How this node speaks to the active controller: a connection for each request that is under way, so that none waits behind another. A
 //! heartbeat on time is what a broker lives by, however long the controller takes over what clients ask of it.
 
+use std::time::Duration;
+
 use client::{CallError, Channel};
 use host::Host;
-use model::{BrokerId, Endpoint};
+use model::BrokerId;
 use protocol::messages::RequestMessage;
 use thiserror::Error;
 use tokio::sync::{Mutex, Semaphore};
 
+use super::dialer::{Dialer, Purpose};
 use super::metadata::Metadata;
-use crate::config::Config;
 
 /// Requests of clients that are passed on at a time; others wait here, and not at the controller. What this broker has to say itself is
 /// beside them.
@@ -31,9 +33,8 @@ pub(crate) enum ControllerError {
 }
 
 pub(crate) struct ControllerChannel<H: Host> {
-    host: H,
-    client_id: String,
-    timeout: std::time::Duration,
+    dialer: Dialer<H>,
+    timeout: Duration,
     metadata: Metadata<H>,
     /// Connections to who was the controller, on which nothing is under way.
     free: Mutex<Vec<(BrokerId, Channel<H>)>>,
@@ -41,12 +42,10 @@ pub(crate) struct ControllerChannel<H: Host> {
 }
 
 impl<H: Host> ControllerChannel<H> {
-    pub(crate) fn new(config: &Config, host: H, metadata: Metadata<H>) -> ControllerChannel<H> {
-        let client_id = format!("broker-{}", config.node_id);
+    pub(crate) fn new(dialer: Dialer<H>, metadata: Metadata<H>, timeout: Duration) -> ControllerChannel<H> {
         ControllerChannel {
-            host,
-            client_id,
-            timeout: config.request_timeout,
+            dialer,
+            timeout,
             metadata,
             free: Mutex::default(),
             places_to_pass_on: Semaphore::new(PASSED_ON_MAX),
@@ -76,7 +75,9 @@ impl<H: Host> ControllerChannel<H> {
             Some(channel) => channel,
             None => tokio::select! {
                 biased;
-                channel = self.connect(&endpoint) => channel.map_err(ControllerError::Unreachable)?,
+                channel = self.dialer.connect(Purpose::Broker, &endpoint, self.timeout) => {
+                    channel.map_err(ControllerError::Unreachable)?
+                }
                 () = self.metadata.leader_other_than(id) => return Err(ControllerError::Unknown),
             },
         };
@@ -106,9 +107,5 @@ impl<H: Host> ControllerChannel<H> {
     /// Forgets all connections: whoever answered was not the controller.
     pub(crate) async fn forget(&self) {
         self.free.lock().await.clear();
-    }
-
-    async fn connect(&self, endpoint: &Endpoint) -> Result<Channel<H>, CallError> {
-        Channel::connect(&self.host, endpoint, &self.client_id, self.timeout).await
     }
 }

@@ -24,7 +24,7 @@ use model::{BrokerEpoch, BrokerId, Endpoint};
 use roles::controller::Command;
 use tokio::sync::mpsc;
 
-use crate::node::Node;
+use super::Cluster;
 
 /// How long to wait before making another connection, at first and at most.
 const PAUSE: [Duration; 2] = [Duration::from_millis(20), Duration::from_secs(2)];
@@ -36,9 +36,9 @@ const TOGETHER: Duration = Duration::from_millis(50);
 type Registration = (BrokerId, BrokerEpoch);
 
 /// Looks after the brokers for as long as this node is the controller, and whenever it is.
-pub(crate) async fn run<H: Host>(node: Arc<Node<H>>) {
-    let (mut leadership, mut images) = (node.metadata.watch_leadership(), node.metadata.images());
-    let own = node.config.node_id;
+pub(crate) async fn run<H: Host>(cluster: Arc<Cluster<H>>) {
+    let (mut leadership, mut images) = (cluster.metadata.watch_leadership(), cluster.metadata.images());
+    let own = cluster.config.node_id;
     let mut looked_after: BTreeMap<Registration, Task> = BTreeMap::new();
     let (tell, mut gone) = mpsc::unbounded_channel();
     loop {
@@ -50,10 +50,9 @@ pub(crate) async fn run<H: Host>(node: Arc<Node<H>>) {
         for (&id, known) in image.brokers.iter().filter(|(id, known)| leads && **id != own && !known.fenced) {
             let registration = (id, known.epoch);
             looked_after.entry(registration).or_insert_with(|| {
-                let (host, tell) = (node.host.clone(), tell.clone());
-                let (endpoint, patience) = (known.endpoint.clone(), node.config.request_timeout);
-                spawn(&node.host, async move {
-                    until_nobody_listens(&host, &endpoint, patience).await;
+                let (of_task, tell, endpoint) = (cluster.clone(), tell.clone(), known.endpoint.clone());
+                spawn(&cluster.host, async move {
+                    until_refused(&of_task, &endpoint).await;
                     tracing::info!(broker = %id, %endpoint, "nobody listens there any more: the broker's session is over");
                     let _node_stops = tell.send(registration);
                 })
@@ -64,33 +63,30 @@ pub(crate) async fn run<H: Host>(node: Arc<Node<H>>) {
             changed = leadership.changed() => if changed.is_err() { return },
             changed = images.changed() => if changed.is_err() { return },
             Some(first) = gone.recv() => {
-                node.host.sleep(TOGETHER).await;
+                cluster.host.sleep(TOGETHER).await;
                 let mut all = vec![first];
                 while let Ok(other) = gone.try_recv() {
                     all.push(other);
                 }
-                end_sessions(&node, all).await;
+                end_sessions(&cluster, all).await;
             }
         }
     }
 }
 
 /// Returns when it is decided, or for others to decide.
-async fn end_sessions<H: Host>(node: &Node<H>, gone: Vec<Registration>) {
+async fn end_sessions<H: Host>(cluster: &Cluster<H>, gone: Vec<Registration>) {
     // Who has just been elected must first commit a record of its own.
-    while node.metadata.leader().is_some_and(|(leader, _)| leader == node.config.node_id)
-        && node.metadata.submit(Command::EndSessions(gone.clone())).await.is_err()
-    {
-        node.host.sleep(PAUSE[0]).await;
+    while cluster.is_active_controller() && cluster.metadata.submit(Command::EndSessions(gone.clone())).await.is_err() {
+        cluster.host.sleep(PAUSE[0]).await;
     }
 }
 
 /// Returns when so many voters are gone that the rest is no majority.
-pub(crate) async fn until_no_majority_is_left<H: Host>(node: &Node<H>) {
-    let voters = node.metadata.voters();
-    let others = voters.iter().filter(|voter| voter.id != node.config.node_id);
-    let mut gone: FuturesUnordered<_> =
-        others.map(|voter| until_nobody_listens(&node.host, &voter.endpoint, node.config.request_timeout)).collect();
+pub(crate) async fn until_no_majority_is_left<H: Host>(cluster: &Cluster<H>) {
+    let voters = cluster.metadata.voters();
+    let others = voters.iter().filter(|voter| voter.id != cluster.config.node_id);
+    let mut gone: FuturesUnordered<_> = others.map(|voter| until_refused(cluster, &voter.endpoint)).collect();
     for _ in voters.majority()..=voters.len() {
         if gone.next().await.is_none() {
             return pending().await;
@@ -100,12 +96,13 @@ pub(crate) async fn until_no_majority_is_left<H: Host>(node: &Node<H>) {
 }
 
 /// Returns when a connection is refused. As long as there is one, nothing is asked.
-async fn until_nobody_listens<H: Host>(host: &H, endpoint: &Endpoint, patience: Duration) {
+async fn until_refused<H: Host>(cluster: &Cluster<H>, endpoint: &Endpoint) {
+    let host = &cluster.host;
     let [pause_min, pause_max] = PAUSE;
     let mut pause = pause_min;
     loop {
         let began = host.now();
-        match timeout(host, patience, host.connect(endpoint)).await {
+        match timeout(host, cluster.config.request_timeout, cluster.dialer.probe(endpoint)).await {
             Ok(Ok(connection)) => until_it_ends(connection).await,
             Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused => return,
             Ok(Err(_)) | Err(_) => {}

@@ -18,8 +18,8 @@ use protocol::messages::{
 use protocol::{ErrorCode, NO_ERROR};
 use roles::quorum::{ChangeRefusal, Replica, Voter, VoterChange, VoterSet};
 
+use super::Cluster;
 use super::metadata::LISTENER;
-use crate::node::Node;
 
 const VERSION: i16 = 0;
 /// How long to wait before saying it again.
@@ -28,23 +28,23 @@ const PAUSE: Duration = Duration::from_millis(500);
 pub(crate) const KRAFT_VERSION: i16 = 1;
 
 /// Says where this node listens, whenever the voters of its log have it elsewhere, until they do not.
-pub(crate) async fn keep_told<H: Host>(node: &Node<H>, directory: Option<DirectoryId>) -> Infallible {
-    let (mut voters, mut applied) = (node.metadata.watch_voters(), node.applied.subscribe());
+pub(crate) async fn keep_told<H: Host>(cluster: &Cluster<H>, directory: Option<DirectoryId>) -> Infallible {
+    let (mut voters, mut applied) = (cluster.metadata.watch_voters(), cluster.applied.subscribe());
     loop {
         // Before that level no record tells who votes.
         if applied.wait_for(|image| image.metadata_version().has_voters()).await.is_err() {
-            return pending().await; // The node is ending.
+            return pending().await; // The cluster is ending.
         }
-        let replaced = replaced(node, directory, &voters.borrow_and_update());
+        let replaced = replaced(cluster, directory, &voters.borrow_and_update());
         if let Some(old) = replaced {
-            replace(node, directory, &old).await;
+            replace(cluster, directory, &old).await;
             continue;
         }
-        let moved = moved(node, directory, &voters.borrow_and_update());
+        let moved = moved(cluster, directory, &voters.borrow_and_update());
         match moved {
             Some(voter) => {
-                tell(node, voter).await;
-                node.host.sleep(PAUSE).await;
+                tell(cluster, voter).await;
+                cluster.host.sleep(PAUSE).await;
             }
             None if voters.changed().await.is_ok() => {}
             None => return pending().await,
@@ -53,47 +53,47 @@ pub(crate) async fn keep_told<H: Host>(node: &Node<H>, directory: Option<Directo
 }
 
 /// The voter that has this node's id and another disk.
-fn replaced<H: Host>(node: &Node<H>, directory: Option<DirectoryId>, voters: &VoterSet) -> Option<Voter> {
-    let id = node.config.node_id;
-    let is_controller = node.config.is_controller() || node.config.may_join_quorum;
-    let rejoins = is_controller && directory.is_some() && !node.host.planted().has(Bug::ReplacedVoterStaysOut);
+fn replaced<H: Host>(cluster: &Cluster<H>, directory: Option<DirectoryId>, voters: &VoterSet) -> Option<Voter> {
+    let id = cluster.config.node_id;
+    let is_controller = cluster.config.is_controller() || cluster.config.may_join_quorum;
+    let rejoins = is_controller && directory.is_some() && !cluster.host.planted().has(Bug::ReplacedVoterStaysOut);
     voters.get(id).filter(|known| rejoins && !known.is(Replica { id, directory })).cloned()
 }
 
 /// Takes the place of `old`, unless the voters change otherwise first.
-async fn replace<H: Host>(node: &Node<H>, directory: Option<DirectoryId>, old: &Voter) {
-    let id = node.config.node_id;
-    let is_listed = || node.metadata.voters().get(id) == Some(old);
+async fn replace<H: Host>(cluster: &Cluster<H>, directory: Option<DirectoryId>, old: &Voter) {
+    let id = cluster.config.node_id;
+    let is_listed = || cluster.metadata.voters().get(id) == Some(old);
     // A node that replays the log passes through voter sets that are long gone.
-    while is_listed() && (node.metadata.leader().is_none() || !node.knows_the_cluster(&node.image())) {
-        node.host.sleep(PAUSE).await;
+    while is_listed() && (cluster.metadata.leader().is_none() || !cluster.is_caught_up(&cluster.image())) {
+        cluster.host.sleep(PAUSE).await;
     }
-    node.host.sleep(PAUSE).await;
+    cluster.host.sleep(PAUSE).await;
     if !is_listed() {
         return;
     }
-    if old.endpoint != own(node) {
+    if old.endpoint != own(cluster) {
         // The old voter may still be running at its own address.
         tracing::warn!(
             voter = %old.endpoint,
             "this node does not vote: voter {id} has another disk and address. If it is gone, run `broker quorum remove {id}` and `broker quorum add {id}`"
         );
-        let _changed = node.metadata.watch_voters().wait_for(|voters| voters.get(id) != Some(old)).await.map(drop);
+        let _changed = cluster.metadata.watch_voters().wait_for(|voters| voters.get(id) != Some(old)).await.map(drop);
         return;
     }
     tracing::warn!(
         "this voter has a new disk; replacing the old one in the quorum, which `broker quorum describe` shows"
     );
-    let cluster_id = Some(string(&node.cluster_id.0));
+    let cluster_id = Some(string(&cluster.id.0));
     let remove = RemoveRaftVoterRequest::default()
         .with_cluster_id(cluster_id.clone())
         .with_voter_id(id.0)
         .with_voter_directory_id(directory_uuid(old.directory));
     let mut may_have_removed = false;
     while is_listed() {
-        let response = node.controller.call(VERSION, &remove).await;
+        let response = cluster.controller.call(VERSION, &remove).await;
         may_have_removed |= !response.is_ok_and(|response| response.error_code == ErrorCode::VoterNotFound.code());
-        node.host.sleep(PAUSE).await;
+        cluster.host.sleep(PAUSE).await;
     }
     if !may_have_removed {
         return; // An operator removed it.
@@ -107,31 +107,31 @@ async fn replace<H: Host>(node: &Node<H>, directory: Option<DirectoryId>, old: &
         .with_voter_id(id.0)
         .with_voter_directory_id(directory_uuid(directory))
         .with_listeners(vec![listener]);
-    while !node.metadata.voters().contains(id) {
-        let _shown_by_the_log = node.controller.call(VERSION, &add).await;
-        node.host.sleep(PAUSE).await;
+    while !cluster.metadata.voters().contains(id) {
+        let _shown_by_the_log = cluster.controller.call(VERSION, &add).await;
+        cluster.host.sleep(PAUSE).await;
     }
     model::reached!("a voter with a new disk took its place again");
 }
 
 /// This node as it should stand among the voters, if they have it elsewhere.
-fn moved<H: Host>(node: &Node<H>, directory: Option<DirectoryId>, voters: &VoterSet) -> Option<Voter> {
-    let id = node.config.node_id;
-    let own = own(node);
+fn moved<H: Host>(cluster: &Cluster<H>, directory: Option<DirectoryId>, voters: &VoterSet) -> Option<Voter> {
+    let id = cluster.config.node_id;
+    let own = own(cluster);
     let known = voters.get(id).filter(|known| known.is(Replica { id, directory }) && known.endpoint != own)?;
     Some(Voter { endpoint: own, ..known.clone() })
 }
 
 /// Where it listens: for a configured voter, where its own file says that voters look for it.
-fn own<H: Host>(node: &Node<H>) -> Endpoint {
-    let configured = node.config.voters.iter().find(|voter| voter.id == node.config.node_id);
-    configured.map_or(node.config.advertised(), |voter| &voter.endpoint).clone()
+fn own<H: Host>(cluster: &Cluster<H>) -> Endpoint {
+    let configured = cluster.config.voters.iter().find(|voter| voter.id == cluster.config.node_id);
+    configured.map_or(cluster.config.advertised(), |voter| &voter.endpoint).clone()
 }
 
-async fn tell<H: Host>(node: &Node<H>, voter: Voter) {
+async fn tell<H: Host>(cluster: &Cluster<H>, voter: Voter) {
     let at = voter.endpoint.clone();
-    let told = match node.metadata.change_voters(VoterChange::Update(voter.clone())).await {
-        Err(ChangeRefusal::NotLeader) => tell_leader(node, &voter).await,
+    let told = match cluster.metadata.change_voters(VoterChange::Update(voter.clone())).await {
+        Err(ChangeRefusal::NotLeader) => tell_leader(cluster, &voter).await,
         other => other.map_err(|refusal| format!("{refusal:?}")),
     };
     match told {
@@ -143,7 +143,7 @@ async fn tell<H: Host>(node: &Node<H>, voter: Voter) {
     }
 }
 
-async fn tell_leader<H: Host>(node: &Node<H>, voter: &Voter) -> Result<(), String> {
+async fn tell_leader<H: Host>(cluster: &Cluster<H>, voter: &Voter) -> Result<(), String> {
     let listener = Listener::default()
         .with_name(string(LISTENER))
         .with_host(string(&voter.endpoint.host))
@@ -151,13 +151,13 @@ async fn tell_leader<H: Host>(node: &Node<H>, voter: &Voter) -> Result<(), Strin
     let versions =
         KRaftVersionFeature::default().with_min_supported_version(0).with_max_supported_version(KRAFT_VERSION);
     let request = UpdateRaftVoterRequest::default()
-        .with_cluster_id(Some(string(&node.cluster_id.0)))
-        .with_current_leader_epoch(node.metadata.epoch().0)
+        .with_cluster_id(Some(string(&cluster.id.0)))
+        .with_current_leader_epoch(cluster.metadata.epoch().0)
         .with_voter_id(voter.id.0)
         .with_voter_directory_id(directory_uuid(voter.directory))
         .with_listeners(vec![listener])
         .with_k_raft_version_feature(versions);
-    let answer = node.controller.call(VERSION, &request).await.map_err(|error| error.to_string())?;
+    let answer = cluster.controller.call(VERSION, &request).await.map_err(|error| error.to_string())?;
     if answer.error_code == NO_ERROR {
         Ok(())
     } else {

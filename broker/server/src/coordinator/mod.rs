@@ -1,113 +1,154 @@
-//! Decisions that a partition of an internal topic replicates: whoever leads it takes them, appends them, and answers once they are
-//! committed. Another one knows all of them by the log.
+//! Coordinators: state machines whose state is replicated by a partition of an internal topic.
 //!
 //! ```text
-//!   handler ── ask ──▶ coordinator of the partition ── step ──▶ records ──▶ partition ── committed ──▶ answer
-//!                          ▲ leadership gained: the log is taken in, lost: it ends
+//!   handler ── request ──▶ shard of the partition ── step ──▶ records ──▶ partition ── committed ──▶ response
+//!                            ▲ starts by replaying the log when this broker becomes leader, stops when it no longer is
 //! ```
-//! `__consumer_offsets` has those of groups, `__transaction_state` those of transactions. Which partition a group belongs to, its name says, as
-//! with Kafka.
+//! As in Kafka, the hash of a group id or transactional id decides its partition.
+//!
+//! To add a kind of coordinator, implement [`Role`] and name it in `register!` below.
 
+pub(crate) mod errors;
 pub(crate) mod group;
-pub(crate) mod role;
-pub(crate) mod shard;
+mod role;
+mod shard;
 pub(crate) mod transaction;
 
+use std::any::Any;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use host::Host;
 use model::PartitionId;
 use parking_lot::Mutex;
-use protocol::ErrorCode;
 use roles::controller::Image;
 pub use roles::controller::{GROUPS_TOPIC, TRANSACTIONS_TOPIC};
-use roles::group::{Answer, Ask, Groups, Name};
+use roles::group::{Groups, Name};
 use roles::transaction::Transactions;
+use tokio::sync::oneshot;
 
+pub(crate) use self::errors::CoordinatorError;
 use self::role::Role;
-use self::shard::{Answered, Shard};
-use crate::errors::{group_code, transaction_code};
-use crate::node::Node;
-use crate::replication::partition::Decided;
+pub(crate) use self::role::{InternalTopic, Kind};
+use self::shard::{Outcome, Shard};
+use crate::cluster::Cluster;
+use crate::config::Config;
+use crate::replication::ReplicaManager;
 
-/// What the leaders of a topic's partitions decide over.
-pub(crate) fn decided_in(topic: &str) -> Option<Decided> {
-    match topic {
-        GROUPS_TOPIC => Some(Decided::Groups),
-        TRANSACTIONS_TOPIC => Some(Decided::Transactions),
-        _ => None,
-    }
-}
+macro_rules! register {
+    ($($role:ty),+) => {
+        /// Every kind of coordinator.
+        pub(crate) const KINDS: &[Kind] = &[$(<$role>::KIND),+];
 
-/// Is the topic the cluster's own?
-pub(crate) fn is_internal(topic: &str) -> bool {
-    decided_in(topic).is_some()
-}
-
-/// Why a coordinator gave no answer of its own, or what it answered instead.
-#[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Refused<E = roles::group::Refusal> {
-    /// Another broker is the coordinator.
-    NotCoordinator,
-    /// It takes in what others have decided: soon.
-    Loading,
-    /// It cannot decide now, as for want of in-sync replicas.
-    Unavailable,
-    Said(E),
-}
-
-impl<E> Refused<E> {
-    fn code_by(&self, said: impl FnOnce(&E) -> i16) -> i16 {
-        match self {
-            Refused::NotCoordinator => ErrorCode::NotCoordinator.code(),
-            Refused::Loading => ErrorCode::CoordinatorLoadInProgress.code(),
-            Refused::Unavailable => ErrorCode::CoordinatorNotAvailable.code(),
-            Refused::Said(refusal) => said(refusal),
+        fn shards_by_topic<H: Host>() -> BTreeMap<&'static str, Box<dyn AnyShards<H>>> {
+            BTreeMap::from([$((<$role>::KIND.topic, Box::new(Shards::<$role>(Mutex::default())) as _)),+])
         }
+    };
+}
+
+register!(Groups, Transactions);
+
+/// The kind of coordinator that writes `topic`, if it is an internal topic.
+pub(crate) fn kind_of(topic: &str) -> Option<&'static Kind> {
+    KINDS.iter().find(|kind| kind.topic == topic)
+}
+
+pub(crate) fn is_internal(topic: &str) -> bool {
+    kind_of(topic).is_some()
+}
+
+/// The coordinators on this broker: one shard for each partition of an internal topic that it leads.
+pub(crate) struct Coordinators<H: Host> {
+    config: Arc<Config>,
+    host: H,
+    cluster: Arc<Cluster<H>>,
+    replicas: Arc<ReplicaManager<H>>,
+    by_topic: BTreeMap<&'static str, Box<dyn AnyShards<H>>>,
+}
+
+impl<H: Host> Coordinators<H> {
+    pub(crate) fn new(replicas: Arc<ReplicaManager<H>>) -> Coordinators<H> {
+        let (config, host, cluster) = (replicas.config.clone(), replicas.host.clone(), replicas.cluster.clone());
+        Coordinators { config, host, cluster, replicas, by_topic: shards_by_topic() }
+    }
+
+    /// Starts or stops the shard of a partition, according to whether this broker leads it.
+    pub(crate) fn on_leadership_change(self: &Arc<Self>, id: PartitionId) {
+        self.by_topic.values().for_each(|shards| shards.on_leadership_change(self, id));
+    }
+
+    /// A topic that is created under one of these names later is a different topic.
+    pub(crate) fn on_topics_deleted(&self, topics: &[Name]) {
+        self.by_topic.values().for_each(|shards| shards.on_topics_deleted(topics));
+    }
+
+    /// Stops all shards. Their tasks refer back to `self`, so dropping it would not.
+    pub(crate) fn stop(&self) {
+        self.by_topic.values().for_each(|shards| shards.stop());
+    }
+
+    /// Queues a request for the coordinator of its key. The order of calls is the order of processing, whenever the
+    /// futures are polled.
+    pub(crate) fn send<R: Role>(&self, request: R::Request) -> impl Future<Output = Outcome<R>> + Send + use<H, R> {
+        let partition =
+            R::key(&request).and_then(|key| partition_of(&self.cluster.applied.borrow(), R::KIND.topic, key));
+        self.send_to::<R>(partition, request)
+    }
+
+    fn send_to<R: Role>(
+        &self,
+        partition: Option<PartitionId>,
+        request: R::Request,
+    ) -> impl Future<Output = Outcome<R>> + Send + use<H, R> {
+        let shards = self.shards::<R>().map(|shards| shards.0.lock());
+        let shard = shards.as_ref().zip(partition).and_then(|(shards, partition)| shards.get(&partition));
+        outcome::<R>(shard.ok_or(CoordinatorError::NotCoordinator).and_then(|shard| shard.send(request)))
+    }
+
+    /// Queues a request for every shard of one kind on this broker.
+    pub(crate) fn send_to_all<R: Role<Request: Clone>>(
+        &self,
+        request: &R::Request,
+    ) -> Vec<impl Future<Output = Outcome<R>> + Send + use<H, R>> {
+        let shards = self.shards::<R>().map(|shards| shards.0.lock());
+        shards
+            .iter()
+            .flat_map(|shards| shards.values())
+            .map(|shard| outcome::<R>(shard.send(request.clone())))
+            .collect()
+    }
+
+    fn shards<R: Role>(&self) -> Option<&Shards<R>> {
+        let shards: &dyn Any = &**self.by_topic.get(R::KIND.topic)?;
+        shards.downcast_ref()
     }
 }
 
-impl Refused {
-    pub(crate) fn code(&self) -> i16 {
-        self.code_by(group_code)
-    }
+/// If the shard stops before it responds, the client must find the next coordinator.
+async fn outcome<R: Role>(queued: Result<oneshot::Receiver<Outcome<R>>, CoordinatorError<R::Error>>) -> Outcome<R> {
+    queued?.await.unwrap_or(Err(CoordinatorError::NotCoordinator))
 }
 
-impl Refused<roles::transaction::Refusal> {
-    /// In words that the client knows.
-    pub(crate) fn transaction_code(&self, knows_fenced: bool) -> i16 {
-        self.code_by(|refusal| transaction_code(refusal, knows_fenced))
-    }
-}
-
-/// What a coordinator of transactions says.
-type OfTransactions = Result<roles::transaction::Answer, Refused<roles::transaction::Refusal>>;
-
-/// The coordinators on this broker, by the partitions that it leads.
-#[derive(Default)]
-pub(crate) struct Coordinators {
-    groups: Shards<Groups>,
-    transactions: Shards<Transactions>,
-}
-
+/// The shards of one kind.
 struct Shards<R: Role>(Mutex<BTreeMap<PartitionId, Shard<R>>>);
 
-impl<R: Role> Default for Shards<R> {
-    fn default() -> Shards<R> {
-        Shards(Mutex::default())
-    }
+/// [`Shards`] without their role's type.
+trait AnyShards<H: Host>: Any + Send + Sync {
+    fn on_leadership_change(&self, coordinators: &Arc<Coordinators<H>>, id: PartitionId);
+    fn on_topics_deleted(&self, topics: &[Name]);
+    fn stop(&self);
 }
 
-impl<R: Role> Shards<R> {
-    fn look_at<H: Host>(&self, node: &Arc<Node<H>>, id: PartitionId) {
-        let leads = node.partition(id).and_then(|partition| Some((partition.leads()?, partition)));
+impl<H: Host, R: Role> AnyShards<H> for Shards<R> {
+    fn on_leadership_change(&self, coordinators: &Arc<Coordinators<H>>, id: PartitionId) {
+        let partition = coordinators.replicas.partition(id).filter(|one| one.internal_topic == Some(R::KIND.topic));
+        let leads = partition.and_then(|partition| Some((partition.leads()?, partition)));
         let mut shards = self.0.lock();
         let known = shards.get(&id).map(Shard::epoch);
         match leads {
             Some((epoch, _)) if known == Some(epoch) => {}
             Some((epoch, partition)) => {
-                shards.insert(id, Shard::begin(node, partition, epoch));
+                shards.insert(id, Shard::start(coordinators, partition, epoch));
             }
             None => {
                 shards.remove(&id);
@@ -115,85 +156,16 @@ impl<R: Role> Shards<R> {
         }
     }
 
-    fn ask(&self, partition: Option<PartitionId>, ask: R::Ask) -> impl Future<Output = Answered<R>> + Send + use<R> {
-        let shards = self.0.lock();
-        let shard = partition.and_then(|partition| shards.get(&partition)).ok_or(Refused::NotCoordinator);
-        let answer = shard.and_then(|shard| shard.ask(ask));
-        // A coordinator that ends while it decides leaves it to the next one to tell.
-        async move { answer?.await.unwrap_or(Err(Refused::NotCoordinator)) }
-    }
-
-    fn ask_all(&self, ask: &R::Ask) -> Vec<impl Future<Output = Answered<R>> + Send + use<R>>
-    where
-        R::Ask: Clone,
-    {
-        let shards = self.0.lock();
-        let answers: Vec<_> = shards.values().map(|shard| shard.ask(ask.clone())).collect();
-        answers.into_iter().map(|answer| async move { answer?.await.unwrap_or(Err(Refused::NotCoordinator)) }).collect()
-    }
-}
-
-impl Coordinators {
-    /// Begins or ends to coordinate, as this broker leads the partition or does not.
-    pub(crate) fn look_at<H: Host>(&self, node: &Arc<Node<H>>, id: PartitionId) {
-        let decided = node.partition(id).and_then(|partition| partition.decides_over);
-        // Of one that is gone nobody can tell.
-        if decided != Some(Decided::Transactions) {
-            self.groups.look_at(node, id);
-        }
-        if decided != Some(Decided::Groups) {
-            self.transactions.look_at(node, id);
+    fn on_topics_deleted(&self, topics: &[Name]) {
+        for shard in self.0.lock().values() {
+            if let Some(event) = R::topics_deleted(topics) {
+                shard.notify(event);
+            }
         }
     }
 
-    /// Whatever has these names next is another topic.
-    pub(crate) fn forget_topics(&self, topics: &[Name]) {
-        self.groups.0.lock().values().for_each(|shard| shard.tell(topics.to_vec()));
-    }
-
-    /// Their tasks hold what the node holds.
-    pub(crate) fn end(&self) {
-        self.groups.0.lock().clear();
-        self.transactions.0.lock().clear();
-    }
-
-    /// Asks the coordinator of a group. What was asked before is decided before.
-    pub(crate) fn ask<H: Host>(
-        &self,
-        node: &Node<H>,
-        ask: Ask,
-    ) -> impl Future<Output = Result<Answer, Refused>> + Send + use<H> {
-        let partition = ask.group().and_then(|group| partition_of(&node.applied.borrow(), GROUPS_TOPIC, group));
-        self.groups.ask(partition, ask)
-    }
-
-    /// Asks the coordinator of groups that leads this partition.
-    pub(crate) fn ask_leader(
-        &self,
-        partition: PartitionId,
-        ask: Ask,
-    ) -> impl Future<Output = Result<Answer, Refused>> + Send + use<> {
-        self.groups.ask(Some(partition), ask)
-    }
-
-    /// Asks every coordinator of groups here.
-    pub(crate) fn ask_all(&self, ask: &Ask) -> Vec<impl Future<Output = Result<Answer, Refused>> + Send + use<>> {
-        self.groups.ask_all(ask)
-    }
-
-    /// Asks the coordinator of a transactional id.
-    pub(crate) fn ask_of_transactions<H: Host>(
-        &self,
-        node: &Node<H>,
-        ask: roles::transaction::Ask,
-    ) -> impl Future<Output = OfTransactions> + Send + use<H> {
-        let partition = ask.id().and_then(|id| partition_of(&node.applied.borrow(), TRANSACTIONS_TOPIC, id));
-        self.transactions.ask(partition, ask)
-    }
-
-    /// Asks every coordinator of transactions here.
-    pub(crate) fn list_transactions(&self) -> Vec<impl Future<Output = OfTransactions> + Send + use<>> {
-        self.transactions.ask_all(&roles::transaction::Ask::List)
+    fn stop(&self) {
+        self.0.lock().clear();
     }
 }
 

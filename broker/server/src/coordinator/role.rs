@@ -1,4 +1,4 @@
-//! What a role needs to have its decisions kept by a partition: groups and transactions are two of them.
+//! The interface between a coordinator's state machine and the [shard](super::shard) that replicates it.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -11,87 +11,114 @@ use roles::controller::Image;
 use roles::group::Name;
 use roles::replica::Ticket;
 
+use super::Coordinators;
 use crate::config::Config;
-use crate::node::Node;
 
-/// When a step happens, its share of chance, and the cluster as it is then.
+/// What the rest of the broker needs to know of a kind of coordinator.
+pub(crate) struct Kind {
+    pub(crate) topic: &'static str,
+    /// The key type by which FindCoordinator asks for it.
+    pub(crate) key_type: i8,
+    /// How its topic is created on first use.
+    pub(crate) new_topic: fn(&Config) -> InternalTopic,
+}
+
+/// The controller chooses what is `None`.
+pub(crate) struct InternalTopic {
+    pub(crate) partitions: i32,
+    pub(crate) replication_factor: Option<i16>,
+    pub(crate) segment_bytes: i32,
+    pub(crate) in_sync_min: Option<i16>,
+}
+
+/// The inputs that every step has: time, randomness and the cluster's metadata.
 #[derive(Clone, Copy)]
-pub(super) struct Moment<'a> {
+pub(crate) struct Moment<'a> {
     pub(super) now: Time,
     pub(super) clock: Timestamp,
     pub(super) chance: u128,
     pub(super) cluster: &'a Image,
 }
 
-/// What a role has decided, in order.
-pub(super) enum Decision<R: Role> {
+/// An output of a role. `of` is the key (group id or transactional id) that it concerns.
+pub(crate) enum Decision<R: Role> {
     Append {
-        /// The name that it is about.
         of: Name,
         record: Record,
-        /// The producer in whose transaction it counts.
+        /// The producer whose transaction the record belongs to.
         writer: Option<(ProducerId, i16)>,
     },
-    /// A producer's transaction ends here.
+    /// Ends a producer's transaction in this partition.
     End { of: Vec<Name>, marker: Marker },
-    /// To be done once all that was appended of this name is committed.
-    Do { of: Name, deed: R::Deed },
-    Reply {
-        ticket: Ticket,
-        answer: Result<R::Answer, R::Refusal>,
-        /// The answer rests on all that was appended of this name so far; none: on nothing.
-        of: Option<Name>,
-    },
+    /// Performed once all earlier records of this key are committed.
+    Perform { of: Name, effect: R::Effect },
+    /// Sent once all earlier records of this key are committed; at once if there is no key.
+    Reply { ticket: Ticket, response: Result<R::Response, R::Error>, of: Option<Name> },
 }
 
-pub(super) trait Role: Send + Sized + 'static {
-    type Ask: Send + 'static;
-    type Answer: Send + 'static;
-    type Refusal: Send + 'static;
-    /// What it hears beside questions.
-    type News: Send + 'static;
-    /// What is done for it outside of the log. That it is done is news.
-    type Deed: Send + 'static;
-    /// Kept from record to record while a log is taken in.
-    type Reading: Default + Send;
+pub(crate) trait Role: Send + Sized + 'static {
+    const KIND: Kind;
+
+    type Request: Send + 'static;
+    type Response: Send + 'static;
+    type Error: Send + 'static;
+    /// An input that is not a request.
+    type Event: Send + 'static;
+    /// Work outside the log. Its completion comes back as an event.
+    type Effect: Send + 'static;
+    /// Kept from record to record during a replay.
+    type ReplayState: Default + Send;
 
     fn new(config: &Config, planted: Planted, now: Time) -> Self;
 
-    /// Takes in a record of the log.
+    /// The key that decides which partition a request goes to.
+    fn key(request: &Self::Request) -> Option<&str>;
+
+    /// False if the request can be served while the partition cannot be written.
+    fn may_write(request: &Self::Request) -> bool;
+
+    /// The event for deleted topics, if this role keeps state about topics.
+    fn topics_deleted(topics: &[Name]) -> Option<Self::Event>;
+
+    /// Applies a record of the log.
     ///
     /// # Errors
-    /// Says why it makes no sense.
-    fn replay(&mut self, batch: &BatchHeader, record: &Record, reading: &mut Self::Reading) -> Result<(), String>;
+    /// Why the record cannot be decoded.
+    fn replay(&mut self, batch: &BatchHeader, record: &Record, state: &mut Self::ReplayState) -> Result<(), String>;
 
     fn replay_marker(&mut self, marker: &Marker);
 
-    /// Records of the log are lost at this place.
+    /// Records are lost at this point of the log.
     fn replay_gap(&mut self);
 
-    /// What the gaps may have cost, and what the operator can do: a sentence each. Asked before [`Role::begin`].
+    /// What the gaps may have cost and what the operator can do, a sentence each. Called before [`Role::begin`].
     fn risks(&self) -> Vec<String>;
 
-    /// The log is taken in.
+    /// True if this state equals that of `replayed`, which was built from the log alone.
+    fn matches_replay(&self, replayed: &Self) -> bool;
+
+    /// The replay is complete.
     fn begin(&mut self, moment: Moment<'_>, out: &mut Vec<Decision<Self>>);
 
+    /// When [`Role::tick`] is due.
     fn deadline(&self) -> Time;
 
-    /// May the answer need a record? Without one it can be given at any time.
-    fn may_write(ask: &Self::Ask) -> bool;
+    fn on_request(
+        &mut self,
+        moment: Moment<'_>,
+        ticket: Ticket,
+        request: Box<Self::Request>,
+        out: &mut Vec<Decision<Self>>,
+    );
 
-    fn ask(&mut self, moment: Moment<'_>, ticket: Ticket, ask: Box<Self::Ask>, out: &mut Vec<Decision<Self>>);
-
-    fn hear(&mut self, moment: Moment<'_>, news: Self::News, out: &mut Vec<Decision<Self>>);
+    fn on_event(&mut self, moment: Moment<'_>, event: Self::Event, out: &mut Vec<Decision<Self>>);
 
     fn tick(&mut self, moment: Moment<'_>, out: &mut Vec<Decision<Self>>);
 
-    /// Does it know what `told` does, which knows the log alone?
-    fn is_as_told(&self, told: &Self) -> bool;
-
-    /// Does a deed, as the leader of `epoch`, for as long as it takes.
-    fn act<H: Host>(
-        node: Arc<Node<H>>,
+    /// Performs an effect as the leader of `epoch`, retrying until it succeeds.
+    fn perform<H: Host>(
+        coordinators: Arc<Coordinators<H>>,
         epoch: LeaderEpoch,
-        deed: Self::Deed,
-    ) -> Pin<Box<dyn Future<Output = Self::News> + Send>>;
+        effect: Self::Effect,
+    ) -> Pin<Box<dyn Future<Output = Self::Event> + Send>>;
 }

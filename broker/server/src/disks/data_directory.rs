@@ -15,10 +15,24 @@ use thiserror::Error;
 
 use super::partition_directories;
 use crate::config::Config;
-use crate::inventory::Identity;
-use crate::offline::Locked;
 
 const FILE: &str = "meta.properties";
+
+/// The locks of a stopped node's directories.
+pub(crate) struct Locked {
+    /// The `directory.id` of the metadata's directory.
+    pub(crate) metadata_id: Option<DirectoryId>,
+    pub(crate) _locks: Vec<Box<dyn Send + Sync>>,
+}
+
+/// What `meta.properties` says.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Identity {
+    pub cluster: ClusterId,
+    pub node: BrokerId,
+    /// None in a directory of the first release.
+    pub directory: Option<DirectoryId>,
+}
 
 /// Why a node cannot use its data directories.
 #[derive(Debug, Error)]

@@ -7,13 +7,13 @@
 use std::collections::BTreeMap;
 
 use bytes::{BufMut, Bytes};
-use host::Host;
+use host::Disk;
 use model::{BrokerEpoch, DirectoryId};
 use roles::controller::DirectoryEpochs;
 use storage::StorageError;
 use storage::checkpoint::{read_file, replace_file, seal, unseal};
 
-use crate::node::Node;
+use super::log_directories::LogDirectories;
 
 const FILE: &str = "broker-epoch-checkpoint";
 
@@ -24,9 +24,9 @@ const TAG: i32 = 10_000;
 const NEVER_USED: BrokerEpoch = BrokerEpoch(-1);
 
 /// The epochs of the usable log directories. One whose file is damaged is left out, since damage is no evidence of a rollback.
-pub(crate) fn read<H: Host>(node: &Node<H>) -> DirectoryEpochs {
-    let epochs = files(node).filter_map(|(_, id, path)| {
-        let epoch = match read_file(node.host.disk(), &path) {
+pub(crate) fn read(disk: &impl Disk, directories: &LogDirectories) -> DirectoryEpochs {
+    let epochs = files(directories).filter_map(|(_, id, path)| {
+        let epoch = match read_file(disk, &path) {
             Ok(None) => Some(NEVER_USED),
             Ok(Some(bytes)) => unseal(&bytes).and_then(|bytes| bytes.try_into().ok()).map(epoch_from),
             Err(_) => None,
@@ -40,16 +40,22 @@ pub(crate) fn read<H: Host>(node: &Node<H>) -> DirectoryEpochs {
 }
 
 /// Writes `epoch` to every usable log directory and updates `epochs`. A directory that cannot be written keeps its older entry.
-pub(crate) async fn write<H: Host>(node: &Node<H>, epoch: BrokerEpoch, epochs: &mut DirectoryEpochs) {
+pub(crate) async fn write(
+    disk: &impl Disk,
+    directories: &LogDirectories,
+    epoch: BrokerEpoch,
+    epochs: &mut DirectoryEpochs,
+    fail_directory: impl Fn(usize, &str),
+) {
     let bytes = seal(&epoch.0.to_be_bytes());
-    for (number, id, path) in files(node).collect::<Vec<_>>() {
-        match replace_file(node.host.disk(), &path, &bytes).await {
+    for (number, id, path) in files(directories).collect::<Vec<_>>() {
+        match replace_file(disk, &path, &bytes).await {
             Ok(()) => {
                 epochs.retain(|(other, _)| *other != id);
                 epochs.push((id, epoch));
             }
             Err(error) if StorageError::of(&path, &error).is_final() => {
-                node.fail_directory(number, &StorageError::of(&path, &error).to_string());
+                fail_directory(number, &StorageError::of(&path, &error).to_string());
             }
             Err(error) => {
                 tracing::warn!(path, %error, "cannot write the file; a rollback to before this start will not be detected");
@@ -58,8 +64,7 @@ pub(crate) async fn write<H: Host>(node: &Node<H>, epoch: BrokerEpoch, epochs: &
     }
 }
 
-fn files<H: Host>(node: &Node<H>) -> impl Iterator<Item = (usize, DirectoryId, String)> {
-    let directories = &node.holdings.directories;
+fn files(directories: &LogDirectories) -> impl Iterator<Item = (usize, DirectoryId, String)> {
     let online = directories.online().into_iter();
     online.filter_map(|number| Some((number, directories.id(number)?, format!("{}/{FILE}", directories.path(number)))))
 }

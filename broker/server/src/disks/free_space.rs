@@ -3,26 +3,23 @@
 //! Each directory keeps a file that only takes room. When nothing more fits on the disk that file goes, and so there is room for what makes
 //! room: log starts that retention moves, checkpoints, and the metadata. Until there is enough for the reserve again no record is taken
 //! there; what retention allows goes at once, and what waits for `log.segment.delete.delay.ms`, too. Leaders that were to write hand
-//! their partitions over to replicas that can ([`crate::replication::failed_replicas`]).
+//! their partitions over to replicas that can (`replication/failed_replicas`).
 //!
 //! The free space that a disk reports proves nothing: a quota may be exhausted, or the inodes. So a disk stops being full only when the
 //! reserve and a second file of its size can be written.
 
 use std::io;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use host::{Disk, File, Host, on_disk};
+use host::{Disk, File};
 use model::{Bug, Planted};
 use parking_lot::Mutex;
 use storage::StorageError;
 use tokio::sync::watch;
 
-use crate::node::Node;
-
 /// How often it is looked how much room there is.
-const LOOK_INTERVAL: Duration = Duration::from_secs(1);
+pub(crate) const LOOK_INTERVAL: Duration = Duration::from_secs(1);
 /// The reserve is at most this part of the disk.
 const SHARE_MAX: u64 = 100;
 /// A reserve that is smaller holds nothing: then there is none.
@@ -40,7 +37,7 @@ const FILE: &str = ".reserve";
 const PROBE_FILE: &str = ".reserve.probe";
 
 /// The room of one log directory's disk.
-pub(crate) struct Room<D: Disk> {
+pub(crate) struct FreeSpace<D: Disk> {
     disk: D,
     directory: String,
     /// Bytes that are kept; zero: none.
@@ -52,12 +49,12 @@ pub(crate) struct Room<D: Disk> {
     writing: Mutex<()>,
 }
 
-impl<D: Disk> Room<D> {
+impl<D: Disk> FreeSpace<D> {
     /// The first look takes the reserve.
-    pub(crate) fn new(disk: &D, directory: &str, reserve_bytes_max: u64) -> Room<D> {
+    pub(crate) fn new(disk: &D, directory: &str, reserve_bytes_max: u64) -> FreeSpace<D> {
         let total = disk.space(directory).map_or(0, |space| space.total);
         let reserve = Some(reserve_bytes_max.min(total / SHARE_MAX)).filter(|&bytes| RESERVE_BYTES_MIN <= bytes);
-        Room {
+        FreeSpace {
             disk: disk.clone(),
             directory: directory.into(),
             reserve: reserve.unwrap_or(0),
@@ -115,7 +112,7 @@ impl<D: Disk> Room<D> {
     }
 
     /// Looks how much room there is. True if that is enough again, and was not.
-    async fn look(&self, planted: Planted) -> bool {
+    pub(crate) async fn look(&self, planted: Planted) -> bool {
         let Ok(space) = self.disk.space(&self.directory) else { return false };
         if !self.is_full() {
             let is_kept = self.is_kept.load(Ordering::Relaxed) || self.take_reserve(0).await;
@@ -199,28 +196,4 @@ fn noise(seed: u64, length: usize) -> Vec<u8> {
         state.to_le_bytes()
     });
     words.flatten().take(length).collect()
-}
-
-/// Watches over the room of every log directory, and makes some where there is none.
-pub(crate) async fn watch<H: Host>(node: Arc<Node<H>>) {
-    let mut was_full = vec![false; node.holdings.rooms.len()];
-    loop {
-        for (directory, room) in node.holdings.rooms.iter().enumerate() {
-            // The test for space fills the disk for a moment, so retention has an interval to itself first.
-            let is_newly_full = room.is_full() && !was_full[directory];
-            let (looking, planted) = (room.clone(), node.host.planted());
-            if (!is_newly_full || planted.has(Bug::FreeSpaceTrusted))
-                && on_disk(&node.host, room.directory(), async move { looking.look(planted).await }).await
-            {
-                node.has_room(directory);
-            }
-            was_full[directory] = room.is_full();
-            if was_full[directory] {
-                let now = node.host.wall_clock();
-                let partitions = node.partitions().into_iter().filter(|partition| partition.directory == directory);
-                partitions.for_each(|partition| partition.retain(now));
-            }
-        }
-        node.host.sleep(LOOK_INTERVAL).await;
-    }
 }

@@ -16,7 +16,7 @@ use protocol::messages::{DescribeQuorumRequest, topic_name};
 use roles::controller::{Image, Partition};
 
 use super::endpoint::readiness;
-use crate::node::Node;
+use crate::replication::ReplicaManager;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 const REMINDER_INTERVAL: Duration = Duration::from_secs(10);
@@ -41,20 +41,20 @@ impl CatchUp {
     }
 
     /// Checks until the node has caught up, whether or not a probe asks, and logs what it waits for.
-    pub(super) async fn watch<H: Host>(&self, node: &Node<H>) {
-        let mut remind_at = node.host.now() + REMINDER_INTERVAL;
+    pub(super) async fn watch<H: Host>(&self, replicas: &ReplicaManager<H>) {
+        let mut remind_at = replicas.host.now() + REMINDER_INTERVAL;
         loop {
-            if readiness(node).is_ok() {
-                match self.check(node).await {
+            if readiness(replicas).is_ok() {
+                match self.check(replicas).await {
                     Ok(()) => return tracing::info!("this node has caught up"),
-                    Err(awaited) if remind_at <= node.host.now() => {
+                    Err(awaited) if remind_at <= replicas.host.now() => {
                         tracing::info!("not ready: {awaited}");
-                        remind_at = node.host.now() + REMINDER_INTERVAL;
+                        remind_at = replicas.host.now() + REMINDER_INTERVAL;
                     }
                     Err(_) => {}
                 }
             }
-            node.host.sleep(CHECK_INTERVAL).await;
+            replicas.host.sleep(CHECK_INTERVAL).await;
         }
     }
 
@@ -62,17 +62,17 @@ impl CatchUp {
     ///
     /// # Errors
     /// What the node waits for.
-    pub(super) async fn check<H: Host>(&self, node: &Node<H>) -> Result<(), String> {
+    pub(super) async fn check<H: Host>(&self, replicas: &ReplicaManager<H>) -> Result<(), String> {
         if self.is_done.load(Ordering::Relaxed) {
             return Ok(());
         }
-        let (id, now) = (node.config.node_id, node.host.now());
+        let (id, now) = (replicas.config.node_id, replicas.host.now());
         let serving_for = now.since(*self.serving_since.get_or_init(|| now));
-        if node.config.is_broker {
-            replicas_are_in_sync(&node.image(), id, serving_for)?;
+        if replicas.config.is_broker {
+            replicas_are_in_sync(&replicas.cluster.image(), id, serving_for)?;
         }
-        if node.config.is_controller() || node.config.may_join_quorum {
-            let quorum = describe_quorum(node).await?;
+        if replicas.config.is_controller() || replicas.config.may_join_quorum {
+            let quorum = describe_quorum(replicas).await?;
             metadata_is_in_sync(&quorum, id, now.since(self.started))?;
         }
         self.is_done.store(true, Ordering::Relaxed);
@@ -117,13 +117,13 @@ fn partitions(image: &Image, id: BrokerId, matches: impl Fn(&Partition) -> bool)
 }
 
 /// Only the leader knows whether it counts this node's log: a voter with another disk has the same id, and is not counted.
-async fn describe_quorum<H: Host>(node: &Node<H>) -> Result<PartitionData, String> {
+async fn describe_quorum<H: Host>(replicas: &ReplicaManager<H>) -> Result<PartitionData, String> {
     let partition = Wanted::default().with_partition_index(PartitionId::METADATA.index);
     let topic = TopicData::default().with_topic_name(topic_name("__cluster_metadata")).with_partitions(vec![partition]);
     let request = DescribeQuorumRequest::default().with_topics(vec![topic]);
-    let response = match node.metadata.describe(&request).await {
+    let response = match replicas.cluster.metadata.describe(&request).await {
         Some(response) => Some(response),
-        None => node.controller.pass_on(DESCRIBE_QUORUM_VERSION, &request).await.ok(),
+        None => replicas.cluster.controller.pass_on(DESCRIBE_QUORUM_VERSION, &request).await.ok(),
     };
     let topics = response.into_iter().flat_map(|response| response.topics);
     let described = topics.flat_map(|topic| topic.partitions).find(|partition| partition.error_code == NO_ERROR);

@@ -12,9 +12,9 @@ use super::catch_up;
 use super::catch_up::CatchUp;
 use super::request;
 use super::request::{Asked, Page};
-use super::{lag, scrape};
-use crate::Failure;
-use crate::node::Node;
+use super::{Sources, lag, scrape};
+use crate::failure::Failure;
+use crate::replication::ReplicaManager;
 
 /// Who asks does it every few seconds: more at a time are turned away.
 const CONNECTIONS_MAX: usize = 32;
@@ -25,32 +25,37 @@ const PLAIN: &str = "text/plain; charset=utf-8";
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
 /// Answers for as long as the node lives.
-pub(crate) async fn serve<H: Host>(node: Arc<Node<H>>, listener: H::Listener) {
-    let catch_up = Arc::new(CatchUp::new(node.host.now()));
-    join(catch_up.watch(&node), accept(&node, &catch_up, listener)).await;
+pub(crate) async fn serve<H: Host>(sources: Arc<Sources<H>>, listener: H::Listener) {
+    let replicas = &sources.services.replicas;
+    let catch_up = Arc::new(CatchUp::new(replicas.host.now()));
+    join(catch_up.watch(replicas), accept(&sources, &catch_up, listener)).await;
 }
 
-async fn accept<H: Host>(node: &Arc<Node<H>>, catch_up: &Arc<CatchUp>, listener: H::Listener) {
+async fn accept<H: Host>(sources: &Arc<Sources<H>>, catch_up: &Arc<CatchUp>, listener: H::Listener) {
     let open = Arc::new(AtomicUsize::new(0));
     loop {
         let Ok(connection) = listener.accept().await else {
-            node.host.sleep(Duration::from_millis(100)).await;
+            sources.services.host.sleep(Duration::from_millis(100)).await;
             continue;
         };
         if CONNECTIONS_MAX <= open.fetch_add(1, Ordering::Relaxed) {
             open.fetch_sub(1, Ordering::Relaxed);
             continue;
         }
-        let (node, catch_up, open) = (node.clone(), catch_up.clone(), open.clone());
-        node.host.clone().spawn_detached(async move {
+        let (sources, catch_up, open) = (sources.clone(), catch_up.clone(), open.clone());
+        sources.services.host.clone().spawn_detached(async move {
             // Nobody is told of a scraper that hung up: it asks again.
-            let _gone = timeout(&node.host, PATIENCE, converse(&node, &catch_up, connection)).await;
+            let _gone = timeout(&sources.services.host, PATIENCE, converse(&sources, &catch_up, connection)).await;
             open.fetch_sub(1, Ordering::Relaxed);
         });
     }
 }
 
-async fn converse<H: Host>(node: &Arc<Node<H>>, catch_up: &CatchUp, connection: H::Connection) -> std::io::Result<()> {
+async fn converse<H: Host>(
+    sources: &Arc<Sources<H>>,
+    catch_up: &CatchUp,
+    connection: H::Connection,
+) -> std::io::Result<()> {
     let (mut reader, mut writer) = connection.split();
     let mut buffer = BytesMut::new();
     let asked = loop {
@@ -61,23 +66,23 @@ async fn converse<H: Host>(node: &Arc<Node<H>>, catch_up: &CatchUp, connection: 
             return Ok(());
         }
     };
-    writer.write(&[Bytes::from(answer(node, catch_up, &asked).await)]).await?;
+    writer.write(&[Bytes::from(answer(sources, catch_up, &asked).await)]).await?;
     writer.shutdown().await
 }
 
-async fn answer<H: Host>(node: &Arc<Node<H>>, catch_up: &CatchUp, asked: &Asked) -> String {
+async fn answer<H: Host>(sources: &Arc<Sources<H>>, catch_up: &CatchUp, asked: &Asked) -> String {
     let plain = |status, body: &str| request::answer(status, PLAIN, body, asked.wants_body);
     let stands = |standing: Result<String, String>| match standing {
         Ok(body) => plain("200 OK", &format!("{body}\n")),
         Err(why) => plain("503 Service Unavailable", &format!("{why}\n")),
     };
     match asked.page {
-        Ok(Page::Metrics) => match scrape::text(node, lag::readers(node).await) {
+        Ok(Page::Metrics) => match scrape::text(sources, lag::readers(&sources.services).await) {
             Ok(text) => request::answer("200 OK", OPEN_METRICS, &text, asked.wants_body),
             Err(error) => plain("500 Internal Server Error", &format!("cannot write the metrics: {error}\n")),
         },
-        Ok(Page::Health) => stands(health(node).map(|()| "ok".into())),
-        Ok(Page::Readiness) => stands(ready(node, catch_up).await),
+        Ok(Page::Health) => stands(health(&sources.services.replicas).map(|()| "ok".into())),
+        Ok(Page::Readiness) => stands(ready(&sources.services.replicas, catch_up).await),
         Err(refused) => plain(refused.status, refused.remedy),
     }
 }
@@ -86,21 +91,21 @@ async fn answer<H: Host>(node: &Arc<Node<H>>, catch_up: &CatchUp, asked: &Asked)
 ///
 /// # Errors
 /// What the node waits for.
-async fn ready<H: Host>(node: &Node<H>, catch_up: &CatchUp) -> Result<String, String> {
-    health(node)?;
-    readiness(node)?;
-    catch_up.check(node).await?;
-    let count = node.holdings.unfit.damaged_count();
+async fn ready<H: Host>(replicas: &ReplicaManager<H>, catch_up: &CatchUp) -> Result<String, String> {
+    health(replicas)?;
+    readiness(replicas)?;
+    catch_up.check(replicas).await?;
+    let count = replicas.failed.damaged_count();
     let damaged = (0 < count).then(|| format!("{count} damaged logs wait for another replica to restore them"));
-    let offline = catch_up::without_leader(&node.image(), node.config.node_id);
+    let offline = catch_up::without_leader(&replicas.cluster.image(), replicas.config.node_id);
     let offline = offline.map(|partitions| format!("there is no leader of {partitions}"));
     let remarks: Vec<String> = damaged.into_iter().chain(offline).collect();
     Ok(if remarks.is_empty() { "ok".into() } else { format!("ok, but {}", remarks.join(", and ")) })
 }
 
 /// Nothing failed that only a restart can mend.
-fn health<H: Host>(node: &Node<H>) -> Result<(), String> {
-    match &*node.failed.borrow() {
+fn health<H: Host>(replicas: &ReplicaManager<H>) -> Result<(), String> {
+    match &*replicas.cluster.failed.borrow() {
         Some(Failure::Disk(failure)) => Err(format!("a disk failed: {failure}")),
         Some(Failure::Release(failure)) => Err(failure.clone()),
         Some(Failure::Refused(why)) => Err(why.clone()),
@@ -113,30 +118,30 @@ fn health<H: Host>(node: &Node<H>) -> Result<(), String> {
 ///
 /// # Errors
 /// What it waits for.
-pub(crate) fn readiness<H: Host>(node: &Node<H>) -> Result<(), String> {
-    if node.metadata.leader().is_none() {
+pub(crate) fn readiness<H: Host>(replicas: &ReplicaManager<H>) -> Result<(), String> {
+    if replicas.cluster.metadata.leader().is_none() {
         let voters: Vec<_> =
-            node.metadata.voters().iter().map(|voter| format!("{}@{}", voter.id, voter.endpoint)).collect();
+            replicas.cluster.metadata.voters().iter().map(|voter| format!("{}@{}", voter.id, voter.endpoint)).collect();
         return Err(format!(
             "no controller is known: a majority of the voters must be up ({}); if most are gone for good, see `broker quorum recover`",
             voters.join(", ")
         ));
     }
-    if !node.config.is_broker {
+    if !replicas.config.is_broker {
         return Ok(());
     }
-    if let Some(refusal) = node.process.lock().refusal.clone() {
+    if let Some(refusal) = replicas.cluster.process.lock().refusal.clone() {
         return Err(refusal);
     }
-    if node.is_recovering() {
+    if replicas.cluster.is_recovering() {
         return Err("this broker recovers its partitions".into());
     }
-    if let Some(room) = node.holdings.rooms.iter().find(|room| room.is_full()) {
+    if let Some(room) = replicas.free_space.iter().find(|room| room.is_full()) {
         return Err(format!("the disk of {} is full: no record is taken there until there is room", room.directory()));
     }
-    let image = node.image();
-    let is_fenced = || image.brokers.get(&node.config.node_id).is_none_or(|registration| !registration.is_active());
-    match node.is_registered_in(&image) {
+    let image = replicas.cluster.image();
+    let is_fenced = || image.brokers.get(&replicas.config.node_id).is_none_or(|registration| !registration.is_active());
+    match replicas.cluster.is_registered_in(&image) {
         false => Err("this broker is not registered yet".into()),
         true if is_fenced() => Err("this broker is fenced, or stopping".into()),
         true => Ok(()),

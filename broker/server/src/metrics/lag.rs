@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::Channel;
 use futures_util::future::join_all;
 use host::Host;
 use model::{BrokerId, PartitionId};
@@ -12,9 +11,10 @@ use protocol::NO_ERROR;
 use protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use protocol::messages::{BrokerId as NodeId, ListOffsetsRequest, topic_name};
 use roles::controller::Image;
-use roles::group::{Answer, Ask, Reader};
+use roles::group::{Answer, Ask, Groups, Reader};
 
-use crate::node::Node;
+use crate::api::Services;
+use crate::cluster::dialer::Purpose;
 
 /// A leader that does not answer by then leaves its partitions without a lag: whoever scrapes waits for the others.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -35,15 +35,15 @@ impl Readers {
     }
 }
 
-pub(super) async fn readers<H: Host>(node: &Arc<Node<H>>) -> Readers {
-    let answers = join_all(node.coordinators.ask_all(&Ask::Readers)).await;
+pub(super) async fn readers<H: Host>(services: &Arc<Services<H>>) -> Readers {
+    let answers = join_all(services.coordinators.send_to_all::<Groups>(&Ask::Readers)).await;
     let of_one = |answer| match answer {
         Ok(Answer::Readers(readers)) => readers,
         // It is not the coordinator any more, or not yet.
         _ => Vec::new(),
     };
     let groups: Vec<Reader> = answers.into_iter().flat_map(of_one).collect();
-    let image = node.image();
+    let image = services.cluster.image();
     let mut by_leader: BTreeMap<BrokerId, BTreeMap<&str, Vec<i32>>> = BTreeMap::new();
     for (topic, partition, _) in groups.iter().flat_map(|group| &group.offsets) {
         if let Some(leader) = partition_id(&image, topic, *partition).and_then(|id| image.partition(id)?.leader) {
@@ -55,23 +55,23 @@ pub(super) async fn readers<H: Host>(node: &Arc<Node<H>>) -> Readers {
         partitions.sort_unstable();
         partitions.dedup();
     }
-    let ends = by_leader.into_iter().map(|(leader, topics)| ends(node, &image, leader, topics));
+    let ends = by_leader.into_iter().map(|(leader, topics)| ends(services, &image, leader, topics));
     let ends = join_all(ends).await.into_iter().flatten().collect();
     Readers { groups, ends }
 }
 
 async fn ends<H: Host>(
-    node: &Arc<Node<H>>,
+    services: &Arc<Services<H>>,
     image: &Image,
     leader: BrokerId,
     topics: BTreeMap<&str, Vec<i32>>,
 ) -> Vec<((String, i32), i64)> {
-    if leader != node.config.node_id {
-        return asked(node, leader, &topics).await.unwrap_or_default();
+    if leader != services.config.node_id {
+        return asked(services, leader, &topics).await.unwrap_or_default();
     }
     let end = |topic: &str, partition: i32| {
         let id = partition_id(image, topic, partition)?;
-        let end = node.find_in_partition(id, |partition| Some(partition.standing().high_watermark.0))?;
+        let end = services.replicas.find_in_partition(id, |partition| Some(partition.standing().high_watermark.0))?;
         Some(((topic.to_owned(), partition), end))
     };
     topics.iter().flat_map(|(topic, own)| own.iter().filter_map(|&partition| end(topic, partition))).collect()
@@ -79,11 +79,11 @@ async fn ends<H: Host>(
 
 /// What another broker says; none: it does not answer.
 async fn asked<H: Host>(
-    node: &Arc<Node<H>>,
+    services: &Arc<Services<H>>,
     leader: BrokerId,
     topics: &BTreeMap<&str, Vec<i32>>,
 ) -> Option<Vec<((String, i32), i64)>> {
-    let endpoint = node.endpoint(leader)?;
+    let endpoint = services.cluster.endpoint(leader)?;
     let partition = |&index: &i32| {
         ListOffsetsPartition::default().with_partition_index(index).with_current_leader_epoch(-1).with_timestamp(LATEST)
     };
@@ -93,8 +93,7 @@ async fn asked<H: Host>(
     };
     let request =
         ListOffsetsRequest::default().with_replica_id(NodeId(-1)).with_topics(topics.iter().map(topic).collect());
-    let client_id = format!("broker-{}-lag", node.config.node_id);
-    let mut channel = Channel::connect(&node.host, &endpoint, &client_id, PATIENCE).await.ok()?;
+    let mut channel = services.cluster.dialer.connect(Purpose::Lag, &endpoint, PATIENCE).await.ok()?;
     let answer = channel.call(LIST_OFFSETS_VERSION, &request, PATIENCE).await.ok()?;
     let ends = answer.topics.into_iter().flat_map(|topic| {
         let name = topic.name.to_string();

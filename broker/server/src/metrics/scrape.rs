@@ -12,30 +12,32 @@ use prometheus_client::registry::Registry;
 use protocol::SUPPORTED;
 use roles::controller::{Image, Partition};
 
-use super::Count;
+use super::Sources;
 use super::lag::Readers;
+use crate::api::Services;
+use crate::counters::{Count, Traffic};
 use crate::memory::Usage;
-use crate::node::Node;
+use crate::network::limits::Connections;
 use crate::replication::partition::Standing;
 use crate::replication::throttle::Throttle;
 use crate::topic_settings::TopicSettings;
 
-pub(super) fn text<H: Host>(node: &Arc<Node<H>>, readers: Readers) -> Result<String, fmt::Error> {
+pub(super) fn text<H: Host>(sources: &Arc<Sources<H>>, readers: Readers) -> Result<String, fmt::Error> {
     let mut registry = Registry::default();
-    registry.register_collector(Box::new(Scrape { node: node.clone(), readers }));
+    registry.register_collector(Box::new(Scrape { sources: sources.clone(), readers }));
     let mut text = String::new();
     text::encode(&mut text, &registry)?;
     Ok(text)
 }
 
 struct Scrape<H: Host> {
-    node: Arc<Node<H>>,
+    sources: Arc<Sources<H>>,
     readers: Readers,
 }
 
 impl<H: Host> fmt::Debug for Scrape<H> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Scrape").field("node", &self.node.config.node_id).finish()
+        f.debug_struct("Scrape").field("node", &self.sources.services.config.node_id).finish()
     }
 }
 
@@ -54,23 +56,24 @@ impl Place {
 impl<H: Host> Collector for Scrape<H> {
     fn encode(&self, encoder: DescriptorEncoder<'_>) -> Result<(), fmt::Error> {
         let mut page = Page(encoder);
-        let (node, image) = (&*self.node, self.node.image());
-        node_wide(&mut page, node)?;
-        memory(&mut page, node)?;
-        process(&mut page, node)?;
-        disks(&mut page, node)?;
-        logs(&mut page, node, &image)?;
-        if node.config.is_broker {
-            replicas(&mut page, node, &image)?;
+        let Sources { services, connections } = &*self.sources;
+        let image = services.cluster.image();
+        node_wide(&mut page, services, connections)?;
+        memory(&mut page, services, connections)?;
+        process(&mut page, services)?;
+        disks(&mut page, services)?;
+        logs(&mut page, services, &image)?;
+        if services.config.is_broker {
+            replicas(&mut page, services, &image)?;
             groups(&mut page, &self.readers)?;
         }
-        cluster(&mut page, node, &image)
+        cluster(&mut page, services, &image)
     }
 }
 
-fn node_wide<H: Host>(page: &mut Page<'_>, node: &Node<H>) -> fmt::Result {
-    let metrics = &node.metrics;
-    let connections = node.connections.count();
+fn node_wide<H: Host>(page: &mut Page<'_>, services: &Services<H>, connections: &Connections) -> fmt::Result {
+    let metrics = &services.counters;
+    let connections = connections.count();
     page.gauge("kafka_server_socketservermetrics_connection_count", "connections that are open", connections)?;
     let refused = &metrics.connections_refused;
     page.counter("kafka_server_socketservermetrics_connection_refused", "connections beyond max.connections", refused)?;
@@ -90,21 +93,21 @@ fn node_wide<H: Host>(page: &mut Page<'_>, node: &Node<H>) -> fmt::Result {
     metrics.flushes.encode(flushes)
 }
 
-fn memory<H: Host>(page: &mut Page<'_>, node: &Node<H>) -> fmt::Result {
-    let Usage { transfers, state, waiting, waits, .. } = node.memory.usage();
-    page.gauge("kafka_server_memory_limit_bytes", "memory.budget.bytes", node.config.memory_bytes_max)?;
+fn memory<H: Host>(page: &mut Page<'_>, services: &Services<H>, connections: &Connections) -> fmt::Result {
+    let Usage { transfers, state, waiting, waits, .. } = services.memory.usage();
+    page.gauge("kafka_server_memory_limit_bytes", "memory.budget.bytes", services.config.memory_bytes_max)?;
     page.gauge("kafka_server_memory_used_bytes", "requests, responses and producer state", transfers + state)?;
     page.gauge("kafka_server_memory_producer_state_bytes", "producer state and aborted transactions", state)?;
     page.gauge("kafka_server_memory_waiting_connections", "connections that wait for memory", waiting)?;
     let help = "how often a connection had to wait for memory";
     encode_count(&mut page.0.encode_descriptor("kafka_server_memory_waits", help, None, MetricType::Counter)?, waits)?;
     let stalled = "connections that were closed because they held memory without making progress";
-    page.counter("kafka_server_memory_stalled_connections", stalled, &node.connections.stalled)
+    page.counter("kafka_server_memory_stalled_connections", stalled, &connections.stalled)
 }
 
 /// What the process takes of its machine, by the names that Prometheus' own clients give it.
-fn process<H: Host>(page: &mut Page<'_>, node: &Node<H>) -> fmt::Result {
-    let Some(usage) = node.host.usage() else { return Ok(()) };
+fn process<H: Host>(page: &mut Page<'_>, services: &Services<H>) -> fmt::Result {
+    let Some(usage) = services.host.usage() else { return Ok(()) };
     page.gauge("process_resident_memory_bytes", "memory that the process holds", usage.resident_bytes)?;
     page.gauge("process_virtual_memory_bytes", "addresses that it has", usage.virtual_bytes)?;
     page.gauge("process_open_fds", "files and connections that are open", usage.open_files)?;
@@ -118,12 +121,12 @@ fn process<H: Host>(page: &mut Page<'_>, node: &Node<H>) -> fmt::Result {
 }
 
 /// The room of each directory that can be used.
-fn disks<H: Host>(page: &mut Page<'_>, node: &Node<H>) -> fmt::Result {
+fn disks<H: Host>(page: &mut Page<'_>, services: &Services<H>) -> fmt::Result {
     let space = |directory: String| {
-        let space = node.host.disk().space(&directory).ok()?;
+        let space = services.host.disk().space(&directory).ok()?;
         Some((directory, space))
     };
-    let spaces: Vec<(String, Space)> = node.config.directories().into_iter().filter_map(space).collect();
+    let spaces: Vec<(String, Space)> = services.config.directories().into_iter().filter_map(space).collect();
     let mut gauges = |name, help, get: fn(&Space) -> u64| {
         let mut family = page.0.encode_descriptor(name, help, None, MetricType::Gauge)?;
         for (directory, space) in &spaces {
@@ -138,9 +141,10 @@ fn disks<H: Host>(page: &mut Page<'_>, node: &Node<H>) -> fmt::Result {
 }
 
 /// The logs that this broker holds, by partition.
-fn logs<H: Host>(page: &mut Page<'_>, node: &Node<H>, image: &Image) -> fmt::Result {
+fn logs<H: Host>(page: &mut Page<'_>, services: &Services<H>, image: &Image) -> fmt::Result {
     let name_of = |topic| image.topics.get(&topic).map(|topic| topic.name.clone());
-    let partitions: Vec<_> = node
+    let partitions: Vec<_> = services
+        .replicas
         .partitions()
         .into_iter()
         .filter_map(|partition| {
@@ -149,7 +153,7 @@ fn logs<H: Host>(page: &mut Page<'_>, node: &Node<H>, image: &Image) -> fmt::Res
             Some((place, partition, standing))
         })
         .collect();
-    let mut counters = |name, help, get: fn(&crate::metrics::Traffic) -> &Count| {
+    let mut counters = |name, help, get: fn(&Traffic) -> &Count| {
         page.counters(name, help, partitions.iter().map(|(place, partition, _)| (place, get(&partition.traffic).get())))
     };
     counters("kafka_server_brokertopicmetrics_messagesin", "records from producers", |traffic| &traffic.records_in)?;
@@ -200,11 +204,11 @@ fn groups(page: &mut Page<'_>, readers: &Readers) -> fmt::Result {
 }
 
 /// What the metadata says of the partitions that this broker holds.
-fn replicas<H: Host>(page: &mut Page<'_>, node: &Node<H>, image: &Image) -> fmt::Result {
-    let id = node.config.node_id;
+fn replicas<H: Host>(page: &mut Page<'_>, services: &Services<H>, image: &Image) -> fmt::Result {
+    let id = services.config.node_id;
     let (mut held, mut led, mut offline, mut lacking, mut below, mut at, mut moving) = (0, 0, 0, 0, 0, 0, 0);
     for topic in image.topics.values() {
-        let settings = TopicSettings::of(image, topic, &node.config.topic_defaults);
+        let settings = TopicSettings::of(image, topic, &services.config.topic_defaults);
         for partition in topic.partitions.iter().filter(|partition| partition.replicas.contains(&id)) {
             held += 1;
             offline += i64::from(partition.leader.is_none());
@@ -232,21 +236,21 @@ fn replicas<H: Host>(page: &mut Page<'_>, node: &Node<H>, image: &Image) -> fmt:
         "replicas here of partitions without a leader",
         offline,
     )?;
-    let failed = node.holdings.directories.offline_count();
+    let failed = services.replicas.directories.offline_count();
     page.gauge(
         "kafka_log_logmanager_offlinelogdirectorycount",
         "log directories that cannot be used any more",
         failed,
     )?;
-    let full = node.holdings.rooms.iter().filter(|room| room.is_full()).count();
+    let full = services.replicas.free_space.iter().filter(|room| room.is_full()).count();
     let help = "log directories whose disk is full: no record is taken there";
     page.gauge("kafka_log_logmanager_fulllogdirectorycount", help, full)?;
     let damaged = "replicas here whose log is damaged, and is not restored from another replica yet";
-    page.gauge("kafka_log_logmanager_damagedlogcount", damaged, node.holdings.unfit.damaged_count())?;
+    page.gauge("kafka_log_logmanager_damagedlogcount", damaged, services.replicas.failed.damaged_count())?;
     page.gauge("kafka_server_replicamanager_reassigningpartitions", "partitions that it leads and that move", moving)?;
-    throttles(page, node, image)?;
-    cleaner(page, node)?;
-    let metrics = &node.metrics;
+    throttles(page, services, image)?;
+    cleaner(page, services)?;
+    let metrics = &services.counters;
     let (shrinks, expands) = ("in-sync sets that lost a member", "in-sync sets that gained one");
     page.counter("kafka_server_replicamanager_isrshrinks", shrinks, &metrics.in_sync_shrinks)?;
     page.counter("kafka_server_replicamanager_isrexpands", expands, &metrics.in_sync_expands)?;
@@ -255,29 +259,33 @@ fn replicas<H: Host>(page: &mut Page<'_>, node: &Node<H>, image: &Image) -> fmt:
 }
 
 /// Compaction, which goes on behind everybody's back.
-fn cleaner<H: Host>(page: &mut Page<'_>, node: &Node<H>) -> fmt::Result {
-    let (max_dirty_percent, uncleanable, looked) = node.metrics.cleaner.last_look();
+fn cleaner<H: Host>(page: &mut Page<'_>, services: &Services<H>) -> fmt::Result {
+    let (max_dirty_percent, uncleanable, looked) = services.counters.cleaner.last_look();
     let percent = "how dirty the dirtiest log was that was due for compaction at the last look; 0: none was";
     page.gauge("kafka_log_logcleanermanager_max_dirty_percent", percent, max_dirty_percent)?;
     let alone = "logs that are not compacted until the next start, since their records make no sense";
     page.gauge("kafka_log_logcleanermanager_uncleanable_partitions_count", alone, uncleanable)?;
-    let since = node.host.now().since(looked).as_millis();
+    let since = services.host.now().since(looked).as_millis();
     let last = "milliseconds since the cleaner last looked for a log to compact";
     page.gauge("kafka_log_logcleanermanager_time_since_last_run_ms", last, i64::try_from(since).unwrap_or(i64::MAX))?;
-    page.counter("kafka_log_logcleaner_runs", "logs that were compacted to their end", &node.metrics.cleaner.runs)?;
+    page.counter(
+        "kafka_log_logcleaner_runs",
+        "logs that were compacted to their end",
+        &services.counters.cleaner.runs,
+    )?;
     let read = "bytes that compaction has read";
-    page.counter("kafka_log_logcleaner_readbytes", read, &node.metrics.cleaner.read_bytes)
+    page.counter("kafka_log_logcleaner_readbytes", read, &services.counters.cleaner.read_bytes)
 }
 
 /// Replication that is throttled (KIP-73): the limit, what passed under it, and the replicas that it holds back at this moment.
-fn throttles<H: Host>(page: &mut Page<'_>, node: &Node<H>, image: &Image) -> fmt::Result {
-    let (id, now) = (node.config.node_id, node.host.now());
+fn throttles<H: Host>(page: &mut Page<'_>, services: &Services<H>, image: &Image) -> fmt::Result {
+    let (id, now) = (services.config.node_id, services.host.now());
     let limit =
         |throttle: &Throttle| throttle.bytes_per_second().map_or(-1, |rate| i64::try_from(rate).unwrap_or(i64::MAX));
     let is_closed = |throttle: &Throttle| throttle.room(now) == Some(0);
-    let (sends, fetches) = (&node.throttles.leader, &node.throttles.follower);
+    let (sends, fetches) = (&services.replicas.throttles.leader, &services.replicas.throttles.follower);
     let (mut kept_waiting, mut waiting) = (0, 0);
-    for partition in node.partitions() {
+    for partition in services.replicas.partitions() {
         let Some(known) = image.partition(partition.id) else { continue };
         let out_of_sync = known.replicas.iter().filter(|replica| !known.in_sync.contains(replica)).count();
         if known.leader == Some(id) && partition.throttled().as_leader && is_closed(sends) {
@@ -311,15 +319,15 @@ fn is_under_replicated(partition: &Partition) -> bool {
 }
 
 /// The quorum as this node knows it; and the cluster as a whole, told by the active controller alone, so that sums count it once.
-fn cluster<H: Host>(page: &mut Page<'_>, node: &Node<H>, image: &Image) -> fmt::Result {
-    let leader = node.metadata.leader().map(|(leader, _)| leader);
-    let is_active = leader == Some(node.config.node_id);
+fn cluster<H: Host>(page: &mut Page<'_>, services: &Services<H>, image: &Image) -> fmt::Result {
+    let leader = services.cluster.metadata.leader().map(|(leader, _)| leader);
+    let is_active = leader == Some(services.config.node_id);
     page.gauge(
         "kafka_server_raft_metrics_current_leader",
         "the active controller; -1 if none is known",
         leader.map_or(-1, |BrokerId(id)| id),
     )?;
-    page.gauge("kafka_server_raft_metrics_current_epoch", "the quorum's epoch", node.metadata.epoch().0)?;
+    page.gauge("kafka_server_raft_metrics_current_epoch", "the quorum's epoch", services.cluster.metadata.epoch().0)?;
     page.gauge("kafka_server_raft_metrics_high_watermark", "up to where metadata is applied here", image.end.0)?;
     page.gauge(
         "kafka_controller_kafkacontroller_activecontrollercount",

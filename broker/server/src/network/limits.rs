@@ -18,9 +18,8 @@ use protocol::Request;
 use protocol::messages::ApiKey;
 use tokio::sync::oneshot;
 
-use crate::memory::{Account, STALL_CHECK_INTERVAL, Stalls};
-use crate::metrics::Count;
-use crate::node::Node;
+use crate::counters::Count;
+use crate::memory::{Account, Memory, STALL_CHECK_INTERVAL, Stalls};
 
 /// Where all clients are at work, so many of them that came last make room for each other; the others are left alone.
 const LATEST: usize = 16;
@@ -185,19 +184,19 @@ impl Open {
 }
 
 /// Closes connections that are idle for too long (`connections.max.idle.ms`), and those that stall while others wait for memory.
-pub(crate) async fn close_inactive<H: Host>(node: Arc<Node<H>>) {
+pub(crate) async fn close_inactive<H: Host>(host: H, connections: Arc<Connections>, memory: Arc<Memory>) {
     let idle = async {
         loop {
-            let next = node.connections.end_idle(node.host.now());
-            node.host.sleep_until(next).await;
+            let next = connections.end_idle(host.now());
+            host.sleep_until(next).await;
         }
     };
     let stalled = async {
         let mut stalls = Stalls::default();
         loop {
-            node.memory.shortage().await;
-            node.connections.end_stalled(node.host.now(), node.memory.usage().grants, &mut stalls);
-            node.host.sleep(STALL_CHECK_INTERVAL).await;
+            memory.shortage().await;
+            connections.end_stalled(host.now(), memory.usage().grants, &mut stalls);
+            host.sleep(STALL_CHECK_INTERVAL).await;
         }
     };
     futures_util::future::join(idle, stalled).await;

@@ -13,10 +13,10 @@ use protocol::{ErrorCode, NO_ERROR};
 use roles::controller::DirectoryEpochs;
 use tokio::sync::watch;
 
-use super::Node;
-use crate::Failure;
 use crate::api::discovery::api_versions::on_the_wire;
 use crate::disks::directory_epochs;
+use crate::failure::Failure;
+use crate::replication::ReplicaManager;
 
 /// What a broker says that has nothing to tell of its log directories, one that has (KIP-858), and one that was left in order (KIP-966).
 const REGISTRATION_VERSIONS: [i16; 3] = [1, 2, 3];
@@ -30,15 +30,6 @@ const EAGER_INTERVAL: Duration = Duration::from_millis(100);
 const DUPLICATE_BACKOFF: Duration = Duration::from_millis(250);
 const REMINDER_INTERVAL: Duration = Duration::from_secs(10);
 
-/// This process, as the controller sees it.
-#[derive(Default)]
-pub(crate) struct Process {
-    /// Random, new with each start; none on a node that is no broker.
-    pub(crate) incarnation: Option<u128>,
-    /// Why the controller refuses its registration, and what the operator can do.
-    pub(crate) refusal: Option<String>,
-}
-
 /// Where a broker stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Standing {
@@ -51,126 +42,126 @@ pub(crate) enum Standing {
 
 /// Registers and keeps the session for as long as the node lives. `stopping` turns true when the node wants to end in order.
 pub(crate) async fn run<H: Host>(
-    node: Arc<Node<H>>,
+    replicas: Arc<ReplicaManager<H>>,
     standing: watch::Sender<Standing>,
     mut stopping: watch::Receiver<bool>,
 ) {
-    let incarnation = (u128::from(node.host.entropy()) << 64) | u128::from(node.host.entropy());
-    node.process.lock().incarnation = Some(incarnation);
-    let mut epochs = directory_epochs::read(&node);
+    let incarnation = (u128::from(replicas.host.entropy()) << 64) | u128::from(replicas.host.entropy());
+    replicas.cluster.process.lock().incarnation = Some(incarnation);
+    let mut epochs = directory_epochs::read(replicas.host.disk(), &replicas.directories);
     loop {
-        let epoch = register(&node, incarnation, &epochs).await;
-        node.process.lock().refusal = None;
-        *node.broker_epoch.lock() = Some(epoch);
-        node.registered.notify_one();
-        keep_session(&node, epoch, &mut epochs, &standing, &mut stopping).await;
+        let epoch = register(&replicas, incarnation, &epochs).await;
+        replicas.cluster.process.lock().refusal = None;
+        *replicas.cluster.broker_epoch.lock() = Some(epoch);
+        replicas.cluster.registered.notify_one();
+        keep_session(&replicas, epoch, &mut epochs, &standing, &mut stopping).await;
         // Another process may hold the registration for a long time, and until it ends no metadata reaches the partitions.
-        for partition in node.partitions() {
+        for partition in replicas.partitions() {
             if let Err(error) = partition.resign() {
-                node.note(partition.id, &error);
+                replicas.note(partition.id, &error);
             }
         }
     }
 }
 
-async fn register<H: Host>(node: &Node<H>, incarnation: u128, epochs: &DirectoryEpochs) -> BrokerEpoch {
+async fn register<H: Host>(replicas: &ReplicaManager<H>, incarnation: u128, epochs: &DirectoryEpochs) -> BrokerEpoch {
     // The first one is that of brokers.
-    let listeners = node.config.listeners_of_clients().map(|listener| {
+    let listeners = replicas.config.listeners_of_clients().map(|listener| {
         let advertised = listener.advertised();
         Listener::default()
             .with_name(string(&listener.name))
             .with_host(string(&advertised.host))
             .with_port(advertised.port)
     });
-    let known = MetadataVersions::up_to(node.config.metadata_version_max);
+    let known = MetadataVersions::up_to(replicas.config.metadata_version_max);
     let feature = Feature::default()
         .with_name(string(MetadataVersion::FEATURE))
         .with_min_supported_version(on_the_wire(known.oldest))
         .with_max_supported_version(on_the_wire(known.newest));
     let directories: Vec<Uuid> =
-        node.holdings.directories.online_ids().into_iter().map(|id| directory_uuid(Some(id))).collect();
-    let previous = node.left_in_order;
+        replicas.directories.online_ids().into_iter().map(|id| directory_uuid(Some(id))).collect();
+    let previous = replicas.cluster.left_in_order;
     let version = REGISTRATION_VERSIONS[if previous.is_some() { 2 } else { usize::from(!directories.is_empty()) }];
     let request = BrokerRegistrationRequest::default()
-        .with_broker_id(WireBrokerId(node.config.node_id.0))
-        .with_cluster_id(string(&node.cluster_id.0))
+        .with_broker_id(WireBrokerId(replicas.config.node_id.0))
+        .with_cluster_id(string(&replicas.cluster.id.0))
         .with_incarnation_id(Uuid::from_u128(incarnation))
         .with_listeners(listeners.collect())
         .with_features(vec![feature])
-        .with_rack(node.config.rack.as_deref().map(string))
+        .with_rack(replicas.config.rack.as_deref().map(string))
         .with_log_dirs(directories)
         .with_previous_broker_epoch(previous.map_or(-1, |epoch| epoch.0))
         .with_unknown_tagged_fields(directory_epochs::to_tagged_fields(epochs));
     let mut reminded: Option<Time> = None;
     loop {
-        match node.controller.call(version, &request).await {
+        match replicas.cluster.controller.call(version, &request).await {
             Ok(response) if response.error_code == NO_ERROR => return BrokerEpoch(response.broker_epoch),
             Ok(response) if response.error_code == ErrorCode::UnsupportedVersion.code() => {
-                node.fail(Failure::Release(format!(
+                replicas.cluster.fail(Failure::Release(format!(
                     "the controller refuses this broker, since it knows metadata.version {known} and the cluster is at another: run a newer release here"
                 )));
                 std::future::pending().await
             }
             Ok(response) if response.error_code == ErrorCode::DuplicateBrokerRegistration.code() => {
-                let refusal = duplicate_message(node);
-                if reminded.is_none_or(|at| REMINDER_INTERVAL <= node.host.now().since(at)) {
-                    reminded = Some(node.host.now());
+                let refusal = duplicate_message(replicas);
+                if reminded.is_none_or(|at| REMINDER_INTERVAL <= replicas.host.now().since(at)) {
+                    reminded = Some(replicas.host.now());
                     tracing::error!("{refusal}");
                 }
-                node.process.lock().refusal = Some(refusal);
-                node.host.sleep(DUPLICATE_BACKOFF).await;
+                replicas.cluster.process.lock().refusal = Some(refusal);
+                replicas.host.sleep(DUPLICATE_BACKOFF).await;
                 continue;
             }
             Ok(response) => {
                 let error = ErrorCode::try_from_code(response.error_code);
                 tracing::debug!(?error, "the controller refused our registration");
-                node.controller.forget().await;
+                replicas.cluster.controller.forget().await;
             }
             Err(error) => tracing::debug!(%error, "cannot register"),
         }
-        node.host.sleep(BACKOFF).await;
+        replicas.host.sleep(BACKOFF).await;
     }
 }
 
-fn duplicate_message<H: Host>(node: &Node<H>) -> String {
-    let id = node.config.node_id;
-    let place = node.endpoint(id).map(|endpoint| format!(" at {endpoint}")).unwrap_or_default();
+fn duplicate_message<H: Host>(replicas: &ReplicaManager<H>) -> String {
+    let id = replicas.config.node_id;
+    let place = replicas.cluster.endpoint(id).map(|endpoint| format!(" at {endpoint}")).unwrap_or_default();
     format!(
-        "the controller refused the registration (DUPLICATE_BROKER_REGISTRATION): another process with node.id {id} is registered\
-         {place}. If that broker is running, stop this process and give it its own node.id and empty log.dirs. If it has stopped, this \
+        "the controller refused the registration (DUPLICATE_BROKER_REGISTRATION): another process with replicas.id {id} is registered\
+         {place}. If that broker is running, stop this process and give it its own replicas.id and empty log.dirs. If it has stopped, this \
          process registers when its session expires (broker.session.timeout.ms)"
     )
 }
 
 /// Returns when the registration is not the current one any more.
 async fn keep_session<H: Host>(
-    node: &Node<H>,
+    replicas: &ReplicaManager<H>,
     epoch: BrokerEpoch,
     epochs: &mut DirectoryEpochs,
     standing: &watch::Sender<Standing>,
     stopping: &mut watch::Receiver<bool>,
 ) {
-    let mut failures = node.holdings.directories.failures();
+    let mut failures = replicas.directories.failures();
     // The controller must see the old epochs of the directories before they are overwritten, and the new ones before this broker leads.
     let mut has_written_epochs = false;
     loop {
         let wants_to_stop = *stopping.borrow_and_update();
         failures.mark_unchanged();
-        let is_silent = node.host.planted().has(Bug::OfflineDirectoryKeepsLeading);
-        let lost = if is_silent { Vec::new() } else { node.holdings.directories.offline_ids() };
+        let is_silent = replicas.host.planted().has(Bug::OfflineDirectoryKeepsLeading);
+        let lost = if is_silent { Vec::new() } else { replicas.directories.offline_ids() };
         let lost: Vec<Uuid> = lost.into_iter().map(|id| directory_uuid(Some(id))).collect();
         let version = HEARTBEAT_VERSIONS[usize::from(!lost.is_empty())];
         let request = BrokerHeartbeatRequest::default()
-            .with_broker_id(WireBrokerId(node.config.node_id.0))
+            .with_broker_id(WireBrokerId(replicas.config.node_id.0))
             .with_broker_epoch(epoch.0)
-            .with_current_metadata_offset(node.partitions_end.lock().0)
+            .with_current_metadata_offset(replicas.cluster.partitions_end.lock().0)
             // Nobody may count on what is not here: first the controller hears of that.
-            .with_want_fence(!has_written_epochs || !node.holdings.directories.vanished().is_empty())
+            .with_want_fence(!has_written_epochs || !replicas.directories.vanished().is_empty())
             .with_want_shut_down(wants_to_stop)
             .with_offline_log_dirs(lost)
             .with_unknown_tagged_fields(directory_epochs::to_tagged_fields(epochs));
         let mut interval = BACKOFF;
-        match node.controller.call(version, &request).await {
+        match replicas.cluster.controller.call(version, &request).await {
             Ok(response) => match ErrorCode::try_from_code(response.error_code) {
                 None => {
                     let now = if response.should_shut_down {
@@ -182,12 +173,13 @@ async fn keep_session<H: Host>(
                     };
                     standing.send_replace(now);
                     let is_settled = now == Standing::Serving && !wants_to_stop;
-                    interval = if is_settled { node.config.broker_heartbeat_interval } else { EAGER_INTERVAL };
+                    interval = if is_settled { replicas.config.broker_heartbeat_interval } else { EAGER_INTERVAL };
                     if !has_written_epochs {
-                        let began = node.host.now();
-                        directory_epochs::write(node, epoch, epochs).await;
+                        let began = replicas.host.now();
+                        let fail = |directory, why: &str| replicas.fail_directory(directory, why);
+                        directory_epochs::write(replicas.host.disk(), &replicas.directories, epoch, epochs, fail).await;
                         has_written_epochs = true;
-                        interval = interval.saturating_sub(node.host.now().since(began));
+                        interval = interval.saturating_sub(replicas.host.now().since(began));
                     }
                 }
                 Some(ErrorCode::StaleBrokerEpoch | ErrorCode::BrokerIdNotRegistered) => {
@@ -196,19 +188,19 @@ async fn keep_session<H: Host>(
                 }
                 Some(error) => {
                     tracing::debug!(?error, "the controller refused our heartbeat");
-                    node.controller.forget().await;
+                    replicas.cluster.controller.forget().await;
                 }
             },
             Err(error) => tracing::debug!(%error, "cannot send a heartbeat"),
         }
-        if buggify!(node.host, "a heartbeat was sent late") {
+        if buggify!(replicas.host, "a heartbeat was sent late") {
             interval *= 3;
         }
         tokio::select! {
             biased;
             changed = stopping.changed(), if !wants_to_stop => if changed.is_err() { return },
             changed = failures.changed() => if changed.is_err() { return },
-            () = node.host.sleep(interval) => {}
+            () = replicas.host.sleep(interval) => {}
         }
     }
 }

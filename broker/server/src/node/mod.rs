@@ -1,172 +1,280 @@
-//! What every task of one node shares: configuration, host, metadata, partitions.
+//! One node: opens its directories and listeners, builds its parts, runs their tasks, and stops them in order.
 
-pub(crate) mod lifecycle;
-pub(crate) mod startup;
+mod lifecycle;
+mod startup;
 
-use std::collections::BTreeMap;
+use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
-use host::Host;
-use model::{BrokerEpoch, BrokerId, Bug, ClusterId, Event, Offset, PartitionId, Time};
-use parking_lot::Mutex;
-use protocol::ErrorCode;
+use host::{Host, Listener as _, Task, buggify, spawn, timeout};
+use model::{Bug, Endpoint, Event};
 use roles::controller::Image;
-use tokio::sync::{Notify, mpsc, watch};
+use roles::group::Name;
+use thiserror::Error;
+use tokio::sync::{mpsc, watch};
 
-use self::lifecycle::Process;
-use crate::Failure;
-use crate::api::admin::auto_create::WantedTopics;
-use crate::api::records::append_order::Turns;
-use crate::api::records::fetch_sessions::FetchSessions;
-use crate::cluster::controller_channel::ControllerChannel;
-use crate::cluster::metadata::Metadata;
-use crate::cluster::peers::Peers;
-use crate::cluster::producer_ids::ProducerIds;
+use self::lifecycle::Standing;
+use crate::api::Services;
+use crate::cluster::dialer::Dialer;
+use crate::cluster::metadata::{self, Metadata};
+use crate::cluster::{Cluster, failure_detection, own_voter};
 use crate::config::Config;
-use crate::coordinator::Coordinators;
-use crate::disks::data_directory::DataDirectories;
+use crate::coordinator::{self, Coordinators};
+use crate::counters::Counters;
+use crate::disks::data_directory::{self, DataDirectories, DataDirectoryError};
+use crate::failure::Failure;
 use crate::memory::Memory;
-use crate::metrics::Metrics;
-use crate::network::limits::Connections;
-use crate::replication::high_watermarks::HighWatermarks;
-use crate::replication::manager::Holdings;
-use crate::replication::partition::Errand;
-use crate::replication::throttle::Throttles;
+use crate::network::connection;
+use crate::network::limits::{self, Connections};
+use crate::replication::{
+    ReplicaManager, background, cleaner, directory_assignments, failed_replicas, fetcher, high_watermarks, retention,
+};
+use crate::{LATE, metrics};
 
-/// One node. Tasks hold it by `Arc`.
-pub(crate) struct Node<H: Host> {
-    pub(crate) config: Config,
-    pub(crate) cluster_id: ClusterId,
-    pub(crate) host: H,
-    pub(crate) metadata: Metadata<H>,
-    pub(crate) controller: ControllerChannel<H>,
-    pub(crate) peers: Peers<H>,
-    pub(crate) connections: Arc<Connections>,
-    pub(crate) memory: Arc<Memory>,
-    /// Committed metadata as this node has applied it to its partitions.
-    pub(crate) applied: watch::Sender<Arc<Image>>,
-    /// Its partitions are as the metadata below says; zero until they are recovered after a start.
-    pub(crate) partitions_end: Mutex<Offset>,
-    /// This node's registration; none before the first.
-    pub(crate) broker_epoch: Mutex<Option<BrokerEpoch>>,
-    pub(crate) process: Mutex<Process>,
-    /// Tells whoever applies the metadata that there is another one.
-    pub(crate) registered: Notify,
-    /// The registration under which the process before left every log directory in order; none if it did not.
-    pub(crate) left_in_order: Option<BrokerEpoch>,
-    pub(crate) errands: mpsc::UnboundedSender<Errand>,
-    pub(crate) producer_ids: ProducerIds,
-    pub(crate) wanted_topics: WantedTopics,
-    pub(crate) fetch_sessions: FetchSessions,
-    pub(crate) coordinators: Coordinators,
-    pub(crate) throttles: Throttles,
-    pub(crate) turns: Turns,
-    pub(crate) metrics: Arc<Metrics>,
-    pub(crate) holdings: Holdings<H>,
-    pub(crate) high_watermarks: HighWatermarks,
-    /// When each leader that this node follows last answered.
-    leaders_heard: Mutex<BTreeMap<BrokerId, Time>>,
-    /// What stops the node, as a disk does that failed for good, if it has the metadata or is the last: the first failure is kept.
-    pub(crate) failed: watch::Sender<Option<Failure>>,
+/// How soon partitions are opened that could not be before.
+const TRY_AGAIN: Duration = Duration::from_secs(10);
+
+/// Why a node did not start, or did not go on.
+#[derive(Debug, Error)]
+pub enum StartError {
+    #[error(transparent)]
+    DataDirectory(#[from] DataDirectoryError),
+    #[error("cannot listen at {endpoint}: {}", explain(.source))]
+    Listen { endpoint: Endpoint, source: std::io::Error },
+    #[error("cannot open the metadata log: {0}")]
+    Metadata(String),
+    #[error("a disk failed, and nothing that was written to it since can be trusted: {0}")]
+    Storage(String),
+    #[error("this release is too old for the cluster: {0}")]
+    Release(String),
+    /// Going on could lose data. The message names the way out.
+    #[error("{0}")]
+    Refused(String),
 }
 
-impl<H: Host> Node<H> {
-    pub(crate) fn new(
-        config: Config,
-        directories: &DataDirectories,
-        host: H,
-        metadata: Metadata<H>,
-        errands: mpsc::UnboundedSender<Errand>,
-    ) -> Node<H> {
-        let controller = ControllerChannel::new(&config, host.clone(), metadata.clone());
-        let fetch_sessions =
-            FetchSessions::new(config.fetch_session_slots_max, config.replica_lag_time_max, host.planted());
-        let holdings = Holdings::new(&config, directories, &host, &metadata);
-        Node {
-            connections: Arc::new(Connections::new(config.connections_max, config.connection_idle_max)),
-            memory: Arc::new(Memory::new(config.memory_bytes_max, host.planted())),
-            config,
-            cluster_id: directories.cluster_id.clone(),
-            host,
-            metadata,
-            controller,
-            peers: Peers::default(),
-            applied: watch::Sender::new(Arc::new(Image::default())),
-            partitions_end: Mutex::new(Offset::ZERO),
-            broker_epoch: Mutex::new(None),
-            process: Mutex::default(),
-            registered: Notify::new(),
-            left_in_order: directories.left_in_order,
-            errands,
-            producer_ids: ProducerIds::default(),
-            wanted_topics: WantedTopics::default(),
-            fetch_sessions,
-            coordinators: Coordinators::default(),
-            throttles: Throttles::default(),
-            turns: Turns::default(),
-            metrics: Arc::default(),
-            holdings,
-            high_watermarks: HighWatermarks::default(),
-            leaders_heard: Mutex::default(),
-            failed: watch::Sender::new(None),
+fn explain(error: &std::io::Error) -> String {
+    match error.kind() {
+        std::io::ErrorKind::AddrInUse => "somebody else listens there; stop it, or choose another port".into(),
+        std::io::ErrorKind::AddrNotAvailable => "the address is not one of this machine's".into(),
+        std::io::ErrorKind::PermissionDenied => "this user may not; choose a port above 1023".into(),
+        _ => error.to_string(),
+    }
+}
+
+/// What a node has taken before it does anything.
+struct Opened<H: Host> {
+    directories: DataDirectories,
+    /// Each with the name of the places that are told to those who come there.
+    listeners: Vec<(Arc<str>, H::Listener)>,
+    metrics_listener: Option<H::Listener>,
+    metadata: Metadata<H>,
+}
+
+/// Runs one node until `stop` resolves, at whatever time that is, then ends in order: leaders move first. `ready` is called once, when
+/// clients can write.
+///
+/// # Errors
+/// If the node cannot start, or a disk failed for good.
+pub async fn run<H: Host>(
+    mut config: Config,
+    host: H,
+    stop: impl Future<Output = ()> + Send,
+    ready: impl FnOnce(&Endpoint) + Send,
+) -> Result<(), StartError> {
+    let mut stop = pin!(stop);
+    let dialer = Dialer::new(host.clone(), config.node_id);
+    let Opened { directories, listeners, metrics_listener, metadata } = tokio::select! {
+        biased;
+        () = &mut stop => {
+            model::reached!("a node was stopped before it had opened its metadata");
+            return Ok(());
+        }
+        opened = open(&mut config, &host, dialer.clone()) => opened?,
+    };
+    let config = Arc::new(config);
+    let counters = Arc::new(Counters::default());
+    let memory = Arc::new(Memory::new(config.memory_bytes_max, host.planted()));
+    let cluster = Arc::new(Cluster::new(config.clone(), host.clone(), &directories, metadata, dialer));
+    let (to_background, background_tasks) = mpsc::unbounded_channel();
+    let internal_topics = coordinator::KINDS.iter().map(|kind| kind.topic).collect();
+    let replicas =
+        Arc::new(ReplicaManager::new(cluster.clone(), &directories, counters.clone(), internal_topics, to_background));
+    let coordinators = Arc::new(Coordinators::new(replicas.clone()));
+    let services = Arc::new(Services::new(replicas.clone(), coordinators.clone(), memory.clone(), counters));
+    let connections = Arc::new(Connections::new(config.connections_max, config.connection_idle_max));
+
+    for (_, directory, _) in replicas.directories.each().filter(|(_, _, failure)| failure.is_some()) {
+        host.witness(Event::LogDirectoryFailed { directory: directory.into(), replicas: Vec::new() });
+    }
+    let mut tasks: Vec<Task> = Vec::new();
+    for (name, listener) in listeners {
+        tasks.push(spawn(&host, connection::accept(services.clone(), connections.clone(), name, listener)));
+    }
+    tasks.push(spawn(&host, limits::close_inactive(host.clone(), connections.clone(), memory.clone())));
+    if let Some(listener) = metrics_listener {
+        tasks.push(spawn(&host, metrics::serve(Arc::new(metrics::Sources { services, connections }), listener)));
+    }
+    tasks.push(spawn(&host, apply_metadata(replicas.clone(), coordinators.clone())));
+    tasks.push(spawn(&host, failure_detection::run(cluster.clone())));
+    let (readiness, mut is_ready) = watch::channel(false);
+    tasks.push(spawn(&host, startup::until_ready(replicas.clone(), readiness)));
+    tasks.push(spawn(&host, retention::watch_free_space(replicas.clone())));
+    let (standing, mut stands) = watch::channel(Standing::Fenced);
+    let (stopping, wants_to_stop) = watch::channel(false);
+    if config.is_broker {
+        let coordinators = coordinators.clone();
+        let on_leadership_change = move |partition| coordinators.on_leadership_change(partition);
+        tasks.push(spawn(&host, background::run(replicas.clone(), background_tasks, on_leadership_change)));
+        tasks.push(spawn(&host, background::tick(replicas.clone(), memory)));
+        tasks.push(spawn(&host, retention::run(replicas.clone())));
+        tasks.push(spawn(&host, cleaner::run(replicas.clone())));
+        tasks.push(spawn(&host, high_watermarks::run(replicas.clone())));
+        tasks.push(spawn(&host, fetcher::run(replicas.clone())));
+        tasks.push(spawn(&host, failed_replicas::leave_in_sync_sets(replicas.clone())));
+        tasks.push(spawn(&host, lifecycle::run(replicas.clone(), standing, wants_to_stop)));
+        if replicas.directories.have_ids() {
+            tasks.push(spawn(&host, directory_assignments::run(replicas.clone())));
         }
     }
 
-    pub(crate) fn image(&self) -> Arc<Image> {
-        self.applied.borrow().clone()
-    }
-
-    /// What is said of a topic that the metadata does not have: `error`, if this node can know.
-    pub(crate) fn unknown(&self, image: &Image, error: ErrorCode) -> ErrorCode {
-        if self.knows_the_cluster(image) { error } else { ErrorCode::NotLeaderOrFollower }
-    }
-
-    /// Has this node seen all that the cluster knew when its process came? Until then it may never have heard of a topic that is there.
-    pub(crate) fn knows_the_cluster(&self, image: &Image) -> bool {
-        !self.config.is_broker || self.is_registered_in(image)
-    }
-
-    /// True if a replica of a partition is to be held back where a throttle names it: it is not in sync.
-    pub(crate) fn may_hold_back(&self, partition: PartitionId, replica: BrokerId) -> bool {
-        if self.host.planted().has(Bug::ThrottleInSync) {
-            return true;
+    let mut failed = cluster.failed.subscribe();
+    let mut metadata_failed = cluster.metadata.failed();
+    let end = async {
+        let is_ready = tokio::select! {
+            biased;
+            () = &mut stop => false,
+            Ok(_) = is_ready.wait_for(|is_ready| *is_ready) => true,
+        };
+        if is_ready {
+            ready(config.advertised());
+            stop.await;
+        } else {
+            model::reached!("a node was stopped before it was ready");
         }
-        self.applied.borrow().partition(partition).is_some_and(|known| !known.in_sync.contains(&replica))
+        stopping.send_replace(true);
+        // Who never registered leads nothing.
+        if cluster.broker_epoch.lock().is_some() {
+            let may_stop = async {
+                tokio::select! {
+                    biased;
+                    _ = stands.wait_for(|standing| *standing == Standing::MayStop) => {}
+                    () = failure_detection::until_no_majority_is_left(&cluster) => {}
+                }
+            };
+            let _ = timeout(&host, config.controlled_shutdown_wait_max, may_stop).await;
+        }
+        cluster.metadata.resign().await;
+    };
+    let failure = tokio::select! {
+        biased;
+        Ok(failure) = failed.wait_for(Option::is_some) => failure.clone(),
+        Ok(failure) = metadata_failed.wait_for(Option::is_some) => failure.clone(),
+        never = own_voter::keep_told(&cluster, directories.metadata_id) => match never {},
+        () = end => None,
+    };
+    if failure.is_none() && cluster.is_recovering() {
+        // To wait for the end of its recovery would take as long as that: it leaves its logs as a crash does.
+        model::reached!("a broker was stopped while it recovered its partitions");
+        drop(tasks);
+        coordinators.stop();
+        cluster.metadata.close().await;
+        return Ok(());
     }
-
-    /// A throttle has nothing left for this replica now.
-    pub(crate) fn held_back(&self, partition: PartitionId, replica: BrokerId) {
-        let state = self.applied.borrow().partition(partition).map(|known| known.partition_epoch);
-        if let Some(partition_epoch) = state {
-            self.host.witness(Event::HeldBack { partition, partition_epoch, replica });
+    for task in tasks {
+        task.end().await;
+    }
+    coordinators.stop();
+    match failure {
+        Some(Failure::Disk(failure)) => Err(StartError::Storage(failure)),
+        Some(Failure::Release(failure)) => Err(StartError::Release(failure)),
+        Some(Failure::Refused(failure)) => Err(StartError::Refused(failure)),
+        None => {
+            let metadata_is_safe = cluster.metadata.close().await;
+            high_watermarks::write(&replicas).await;
+            replicas.close(metadata_is_safe).await;
+            Ok(())
         }
     }
+}
 
-    /// A leader answered what it was asked as a leader.
-    pub(crate) fn hear(&self, leader: BrokerId) {
-        self.leaders_heard.lock().insert(leader, self.host.now());
+async fn open<H: Host>(config: &mut Config, host: &H, dialer: Dialer<H>) -> Result<Opened<H>, StartError> {
+    let directories = data_directory::open(config, host).await?;
+    let listener = listen(host, &config.listener).await?;
+    let own_name: Arc<str> = config.listener_name.as_str().into();
+    let mut others = Vec::new();
+    for listener in &mut config.more_listeners {
+        let bound = listen(host, &listener.endpoint).await?;
+        let port = bound.endpoint().port;
+        for endpoint in std::iter::once(&mut listener.endpoint).chain(&mut listener.advertised) {
+            endpoint.port = if endpoint.port == 0 { port } else { endpoint.port };
+        }
+        let is_of_controllers = config.controller_listener_names.contains(&listener.name);
+        others.push((if is_of_controllers { own_name.clone() } else { listener.name.as_str().into() }, bound));
     }
+    let metrics_listener = match &config.metrics_listener {
+        Some(endpoint) => Some(listen(host, endpoint).await?),
+        None => None,
+    };
+    take_free_port(config, listener.endpoint());
+    let metadata = metadata::open(config, &directories, host, dialer).await.map_err(|error| {
+        if error.is_refusal() {
+            StartError::Refused(error.to_string())
+        } else {
+            StartError::Metadata(error.to_string())
+        }
+    })?;
+    let listeners = std::iter::once((own_name, listener)).chain(others).collect();
+    Ok(Opened { directories, listeners, metrics_listener, metadata })
+}
 
-    /// True if this leader answered so lately that it may count this node in sync.
-    pub(crate) fn has_heard(&self, leader: BrokerId) -> bool {
-        let heard = self.leaders_heard.lock().get(&leader).copied();
-        heard.is_some_and(|at| self.host.now().since(at) <= self.config.replica_lag_time_max)
+async fn listen<H: Host>(host: &H, endpoint: &Endpoint) -> Result<H::Listener, StartError> {
+    host.listen(endpoint).await.map_err(|source| StartError::Listen { endpoint: endpoint.clone(), source })
+}
+
+/// Port 0 asks for any free one; everybody must be told which it became.
+fn take_free_port(config: &mut Config, bound: Endpoint) {
+    for endpoint in std::iter::once(&mut config.listener)
+        .chain(&mut config.advertised)
+        .chain(config.voters.iter_mut().filter(|voter| voter.id == config.node_id).map(|voter| &mut voter.endpoint))
+    {
+        if endpoint.port == 0 {
+            endpoint.port = bound.port;
+        }
     }
+}
 
-    /// Does `image` know the registration of this very process?
-    pub(crate) fn is_registered_in(&self, image: &Image) -> bool {
-        let own = *self.broker_epoch.lock();
-        let known = image.brokers.get(&self.config.node_id).map(|registration| registration.epoch);
-        own.is_some() && own == known
-    }
-
-    /// Does this process have partitions of a life before it that are not all open yet?
-    pub(crate) fn is_recovering(&self) -> bool {
-        self.broker_epoch.lock().is_some() && *self.partitions_end.lock() == Offset::ZERO
-    }
-
-    /// Where a live broker listens.
-    pub(crate) fn endpoint(&self, broker: BrokerId) -> Option<model::Endpoint> {
-        self.applied.borrow().brokers.get(&broker).map(|registration| registration.endpoint.clone())
+/// Brings committed metadata to this node's partitions, and then to everybody who asks.
+///
+/// Partitions hear nothing from before this process registered: until then metadata may still name it leader of an epoch in which
+/// it has written, and lost with its page cache, other records at the same offsets.
+async fn apply_metadata<H: Host>(replicas: Arc<ReplicaManager<H>>, coordinators: Arc<Coordinators<H>>) {
+    let ReplicaManager { config, host, cluster, .. } = &*replicas;
+    let mut images = cluster.metadata.images();
+    let mut held = Arc::new(Image::default());
+    loop {
+        let image = images.borrow_and_update().clone();
+        let may_lead = cluster.is_registered_in(&image) || host.planted().has(Bug::ResumeOldEpoch);
+        if config.is_broker && may_lead {
+            if buggify!(replicas.host, "metadata came late to partitions", 0.1) {
+                host.sleep(LATE).await;
+            }
+            let deleted = held.topics.values().filter(|topic| !image.topics.contains_key(&topic.id));
+            let deleted: Vec<Name> = deleted.map(|topic| topic.name.as_str().into()).collect();
+            if !deleted.is_empty() {
+                coordinators.on_topics_deleted(&deleted);
+            }
+            replicas.apply(&held, &image).await;
+            held = image.clone();
+            *cluster.partitions_end.lock() = image.end;
+        }
+        cluster.applied.send_replace(image);
+        tokio::select! {
+            biased;
+            changed = images.changed() => if changed.is_err() { return },
+            // The metadata may have told of it first.
+            () = cluster.registered.notified() => {}
+            () = host.sleep(TRY_AGAIN), if replicas.has_unfinished() => {}
+        }
     }
 }

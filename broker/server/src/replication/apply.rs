@@ -8,28 +8,24 @@ use model::{Bug, Event, Offset, PartitionId, TopicId};
 use roles::controller::{FOLLOWER_THROTTLE, Image, LEADER_THROTTLE, Topic};
 use roles::replica::Assignment;
 
+use super::ReplicaManager;
 use super::partition::{Partition, PartitionError};
 use super::throttle::Throttled;
-use crate::node::Node;
 use crate::topic_settings::TopicSettings;
 
 /// A topic of which something changed, and what holds for it.
 pub(super) type Changed<'a> = (&'a Topic, TopicSettings);
 
-impl<H: Host> Node<H> {
+impl<H: Host> ReplicaManager<H> {
     /// Brings this broker's partitions to what `image` says, skipping topics for which nothing changed since `before`.
     pub(crate) async fn apply(self: &Arc<Self>, before: &Image, image: &Image) {
         let is_first = before.end == Offset::ZERO;
         if is_first {
-            for directory in self.holdings.directories.online() {
+            for directory in self.directories.online() {
                 self.clear_strays(directory, image).await;
             }
         }
         let gone = before.topics.values().filter(|topic| !image.topics.contains_key(&topic.id));
-        let gone_names: Vec<Arc<str>> = gone.clone().map(|topic| topic.name.as_str().into()).collect();
-        if !gone_names.is_empty() {
-            self.coordinators.forget_topics(&gone_names);
-        }
         let notices = !self.host.planted().has(Bug::DeletedTopicsStay);
         self.remove_all(gone.flat_map(|topic| replicas(topic, |_| notices))).await;
         let has_same_defaults = image.has_broker_configs_of(before);
@@ -43,7 +39,7 @@ impl<H: Host> Node<H> {
                 }
             }
         }
-        let unopened: BTreeSet<TopicId> = self.holdings.unopened.lock().iter().map(|id| id.topic).collect();
+        let unopened: BTreeSet<TopicId> = self.unopened.lock().iter().map(|id| id.topic).collect();
         let is_as_before = |topic: &Arc<Topic>| {
             has_same_defaults
                 && !unopened.contains(&topic.id)
@@ -87,13 +83,13 @@ impl<H: Host> Node<H> {
         let own = self.config.node_id;
         let Some(before) = before.filter(|_| now.leader == Some(own)) else { return };
         if before.in_sync.iter().any(|member| !now.in_sync.contains(member)) {
-            self.metrics.in_sync_shrinks.add(1);
+            self.counters.in_sync_shrinks.add(1);
         }
         if now.in_sync.iter().any(|member| !before.in_sync.contains(member)) {
-            self.metrics.in_sync_expands.add(1);
+            self.counters.in_sync_expands.add(1);
         }
         if before.leader != Some(own) && !before.in_sync.contains(&own) {
-            self.metrics.unclean_elections.add(1);
+            self.counters.unclean_elections.add(1);
         }
     }
 

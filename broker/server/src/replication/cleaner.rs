@@ -11,9 +11,9 @@ use host::{Host, buggify};
 use model::PartitionId;
 use storage::{Step, StorageError};
 
+use super::ReplicaManager;
 use super::partition::{Partition, PartitionError};
 use crate::LATE;
-use crate::node::Node;
 
 /// Between two steps, however fast the cleaner may be: others have their turn.
 const REST_MIN: Duration = Duration::from_micros(100);
@@ -40,15 +40,15 @@ struct Tally {
     batches_rewritten: usize,
 }
 
-pub(crate) async fn run<H: Host>(node: Arc<Node<H>>) {
+pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>) {
     let mut hopeless: BTreeSet<PartitionId> = BTreeSet::new();
     loop {
-        let dirtiest = dirtiest(&node, &hopeless);
+        let dirtiest = dirtiest(&replicas, &hopeless);
         let ratio = dirtiest.as_ref().map(|(due, _)| due.dirty_ratio());
-        node.metrics.cleaner.looked(node.host.now(), ratio, hopeless.len());
+        replicas.counters.cleaner.looked(replicas.host.now(), ratio, hopeless.len());
         let end = match dirtiest {
             Some((_, partition)) => {
-                let end = compact(&node, &partition).await;
+                let end = compact(&replicas, &partition).await;
                 if end == End::Hopeless {
                     hopeless.insert(partition.id);
                 }
@@ -57,21 +57,24 @@ pub(crate) async fn run<H: Host>(node: Arc<Node<H>>) {
             None => End::GivenUp,
         };
         if end != End::Done {
-            node.host.sleep(node.config.cleaner_backoff).await;
+            replicas.host.sleep(replicas.config.cleaner_backoff).await;
         }
     }
 }
 
 /// The log that is to be compacted next: one that is overdue, else the one of which the largest part is dirty.
-fn dirtiest<H: Host>(node: &Node<H>, hopeless: &BTreeSet<PartitionId>) -> Option<(storage::Due, Arc<Partition<H>>)> {
-    let now = node.host.wall_clock();
+fn dirtiest<H: Host>(
+    replicas: &ReplicaManager<H>,
+    hopeless: &BTreeSet<PartitionId>,
+) -> Option<(storage::Due, Arc<Partition<H>>)> {
+    let now = replicas.host.wall_clock();
     // It would come by the same damage again and again.
-    let is_left_alone = |id| hopeless.contains(&id) || node.holdings.unfit.is_damaged(id);
-    let partitions = node.partitions().into_iter().filter(|partition| !is_left_alone(partition.id));
+    let is_left_alone = |id| hopeless.contains(&id) || replicas.failed.is_damaged(id);
+    let partitions = replicas.partitions().into_iter().filter(|partition| !is_left_alone(partition.id));
     let due = partitions.filter_map(|partition| match partition.compaction_due(now) {
         Ok(due) => due.map(|due| (due, partition)),
         Err(error) => {
-            node.note(partition.id, &error);
+            replicas.note(partition.id, &error);
             None
         }
     });
@@ -80,9 +83,9 @@ fn dirtiest<H: Host>(node: &Node<H>, hopeless: &BTreeSet<PartitionId>) -> Option
     due.reduce(|most, next| if rank(&most.0) < rank(&next.0) { next } else { most })
 }
 
-async fn compact<H: Host>(node: &Node<H>, partition: &Partition<H>) -> End {
+async fn compact<H: Host>(replicas: &ReplicaManager<H>, partition: &Partition<H>) -> End {
     let mut tally = Tally::default();
-    let end = match run_compaction(node, partition, &mut tally).await {
+    let end = match run_compaction(replicas, partition, &mut tally).await {
         Ok(end) => end,
         Err(PartitionError::Storage(error @ StorageError::Uncompactable { .. })) => {
             tracing::warn!(id = %partition.id, %error, "leaves a log as it is until the next start");
@@ -91,7 +94,7 @@ async fn compact<H: Host>(node: &Node<H>, partition: &Partition<H>) -> End {
         Err(_) if partition.is_given_up() => End::GivenUp,
         Err(error) => {
             tracing::warn!(id = %partition.id, %error, "cannot compact a log");
-            node.note(partition.id, &error);
+            replicas.note(partition.id, &error);
             End::GivenUp
         }
     };
@@ -101,12 +104,12 @@ async fn compact<H: Host>(node: &Node<H>, partition: &Partition<H>) -> End {
 }
 
 async fn run_compaction<H: Host>(
-    node: &Node<H>,
+    replicas: &ReplicaManager<H>,
     partition: &Partition<H>,
     tally: &mut Tally,
 ) -> Result<End, PartitionError> {
-    let host = &node.host;
-    let begun = partition.begin_compaction(host.wall_clock(), node.config.cleaner_key_bytes_max);
+    let host = &replicas.host;
+    let begun = partition.begin_compaction(host.wall_clock(), replicas.config.cleaner_key_bytes_max);
     let Some(mut compacting) = begun else { return Ok(End::GivenUp) };
     loop {
         if partition.is_given_up() {
@@ -115,18 +118,18 @@ async fn run_compaction<H: Host>(
         match compacting.step()? {
             Step::Worked { bytes, rewritten } => {
                 tally.read_bytes += bytes;
-                node.metrics.cleaner.read_bytes.add(bytes);
+                replicas.counters.cleaner.read_bytes.add(bytes);
                 tally.batches_rewritten += rewritten.len();
                 tally.records_kept += rewritten.iter().map(|batch| batch.kept.len()).sum::<usize>();
                 partition.will_be_rewritten(rewritten);
-                let until = host.now() + rest(bytes, node.config.cleaner_bytes_per_second_max);
+                let until = host.now() + rest(bytes, replicas.config.cleaner_bytes_per_second_max);
                 while host.now() < until && !partition.is_given_up() {
                     host.sleep(until.since(host.now()).min(NAP_MAX)).await;
                 }
             }
             Step::Ready(pending) => {
                 let swap = pending.run().await?;
-                if buggify!(node.host, "a compacted file took its place late") {
+                if buggify!(replicas.host, "a compacted file took its place late") {
                     host.sleep(LATE).await;
                 }
                 if !partition.swap(&compacting, swap)? {
@@ -138,7 +141,7 @@ async fn run_compaction<H: Host>(
         }
     }
     partition.finish_compaction(compacting.keep().await?)?;
-    node.metrics.cleaner.runs.add(1);
+    replicas.counters.cleaner.runs.add(1);
     model::reached!("a log was compacted");
     Ok(End::Done)
 }

@@ -18,8 +18,8 @@ use protocol::messages::{
 use protocol::{ErrorCode, NO_ERROR};
 use roles::controller::{Image, ROLLED_BACK, Topic};
 
+use super::ReplicaManager;
 use crate::disks::log_directories::LOST;
-use crate::node::Node;
 
 const VERSION: i16 = 0;
 
@@ -45,38 +45,38 @@ struct Assignments {
 }
 
 /// Runs for as long as the node lives.
-pub(crate) async fn run<H: Host>(node: Arc<Node<H>>) {
-    let mut applied = node.applied.subscribe();
-    let mut failures = node.holdings.directories.failures();
-    if applied.wait_for(|image| node.is_registered_in(image)).await.is_err() {
+pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>) {
+    let mut applied = replicas.cluster.applied.subscribe();
+    let mut failures = replicas.directories.failures();
+    if applied.wait_for(|image| replicas.cluster.is_registered_in(image)).await.is_err() {
         return;
     }
-    warn_of_missing(&node, &node.image());
+    warn_of_missing(&replicas, &replicas.cluster.image());
     let mut assignments = Assignments::default();
     let mut has_reported_rollback = false;
     loop {
         applied.mark_unchanged();
         failures.mark_unchanged();
-        let untold = assignments.untold(&node);
-        let epoch = *node.broker_epoch.lock();
+        let untold = assignments.untold(&replicas);
+        let epoch = *replicas.cluster.broker_epoch.lock();
         if !has_reported_rollback && !untold.is_empty() {
-            has_reported_rollback = report_rollback(&node, &node.image());
+            has_reported_rollback = report_rollback(&replicas, &replicas.cluster.image());
         }
         if let Some(epoch) = epoch.filter(|_| !untold.is_empty()) {
             let request = AssignReplicasToDirsRequest::default()
-                .with_broker_id(WireBrokerId(node.config.node_id.0))
+                .with_broker_id(WireBrokerId(replicas.config.node_id.0))
                 .with_broker_epoch(epoch.0)
                 .with_directories(directories(&untold));
-            match node.controller.call(VERSION, &request).await {
-                Ok(response) if response.error_code == NO_ERROR => assignments.take_refusals(&node, &response),
+            match replicas.cluster.controller.call(VERSION, &request).await {
+                Ok(response) if response.error_code == NO_ERROR => assignments.take_refusals(&replicas, &response),
                 Ok(response) => {
                     let error = ErrorCode::try_from_code(response.error_code);
                     tracing::debug!(?error, "the controller did not take where replicas lie");
-                    node.controller.forget().await;
+                    replicas.cluster.controller.forget().await;
                 }
                 Err(error) => tracing::debug!(%error, "cannot tell where replicas lie"),
             }
-            node.host.sleep(BACKOFF).await;
+            replicas.host.sleep(BACKOFF).await;
             continue;
         }
         tokio::select! {
@@ -88,7 +88,7 @@ pub(crate) async fn run<H: Host>(node: Arc<Node<H>>) {
                 }
                 assignments.told = Arc::default();
             }
-            () = node.host.sleep(REMINDER_INTERVAL), if !assignments.refused.is_empty() => {
+            () = replicas.host.sleep(REMINDER_INTERVAL), if !assignments.refused.is_empty() => {
                 assignments = Assignments::default();
             }
         }
@@ -97,16 +97,16 @@ pub(crate) async fn run<H: Host>(node: Arc<Node<H>>) {
 
 impl Assignments {
     /// Where replicas lie of which the metadata says something else, some of them.
-    fn untold<H: Host>(&mut self, node: &Node<H>) -> Vec<(DirectoryId, PartitionId)> {
-        let own = node.config.node_id;
-        let image = node.image();
+    fn untold<H: Host>(&mut self, replicas: &ReplicaManager<H>) -> Vec<(DirectoryId, PartitionId)> {
+        let own = replicas.config.node_id;
+        let image = replicas.cluster.image();
         // First of all, so that nobody counts on them.
-        for id in node.holdings.directories.vanished() {
+        for id in replicas.directories.vanished() {
             if image.partition(id).is_none_or(|partition| partition.directories.contains_key(&own)) {
-                node.holdings.directories.vanishing_is_known(id);
+                replicas.directories.vanishing_is_known(id);
             }
         }
-        let vanished = node.holdings.directories.vanished();
+        let vanished = replicas.directories.vanished();
         if !vanished.is_empty() {
             return vanished.into_iter().take(REPLICAS_MAX).map(|id| (LOST, id)).collect();
         }
@@ -119,9 +119,8 @@ impl Assignments {
                 if !replica.replicas.contains(&own) || self.refused.contains_key(&id) {
                     continue;
                 }
-                let held =
-                    || node.partition(id).and_then(|partition| node.holdings.directories.id(partition.directory));
-                let Some(directory) = node.holdings.directories.lost(id).or_else(held) else { continue };
+                let held = || replicas.partition(id).and_then(|partition| replicas.directories.id(partition.directory));
+                let Some(directory) = replicas.directories.lost(id).or_else(held) else { continue };
                 if replica.directories.get(&own) != Some(&directory) {
                     untold.push((directory, id));
                 }
@@ -137,8 +136,8 @@ impl Assignments {
         untold
     }
 
-    fn take_refusals<H: Host>(&mut self, node: &Node<H>, response: &AssignReplicasToDirsResponse) {
-        let image = node.image();
+    fn take_refusals<H: Host>(&mut self, replicas: &ReplicaManager<H>, response: &AssignReplicasToDirsResponse) {
+        let image = replicas.cluster.image();
         let mut offline = Vec::new();
         for topic in response.directories.iter().flat_map(|directory| &directory.topics) {
             for partition in topic.partitions.iter().filter(|partition| partition.error_code != NO_ERROR) {
@@ -153,7 +152,7 @@ impl Assignments {
             }
         }
         let (rolled_back, offline): (Vec<_>, Vec<_>) =
-            offline.into_iter().partition(|&id| is_rolled_back(node, &image, id));
+            offline.into_iter().partition(|&id| is_rolled_back(replicas, &image, id));
         if !rolled_back.is_empty() {
             tracing::error!(
                 partitions = names(&image, &rolled_back),
@@ -173,19 +172,22 @@ impl Assignments {
     }
 }
 
-fn is_rolled_back<H: Host>(node: &Node<H>, image: &Image, id: PartitionId) -> bool {
-    image.partition(id).is_some_and(|partition| partition.directories.get(&node.config.node_id) == Some(&ROLLED_BACK))
+fn is_rolled_back<H: Host>(replicas: &ReplicaManager<H>, image: &Image, id: PartitionId) -> bool {
+    image
+        .partition(id)
+        .is_some_and(|partition| partition.directories.get(&replicas.config.node_id) == Some(&ROLLED_BACK))
 }
 
 /// Logs the replicas that the controller found to be rolled back. False if there are none.
-fn report_rollback<H: Host>(node: &Node<H>, image: &Image) -> bool {
-    let replicas: Vec<_> = image.partitions().map(|(id, _)| id).filter(|&id| is_rolled_back(node, image, id)).collect();
-    if replicas.is_empty() {
+fn report_rollback<H: Host>(replicas: &ReplicaManager<H>, image: &Image) -> bool {
+    let rolled_back: Vec<_> =
+        image.partitions().map(|(id, _)| id).filter(|&id| is_rolled_back(replicas, image, id)).collect();
+    if rolled_back.is_empty() {
         return false;
     }
     tracing::error!(
-        partitions = names(image, &replicas),
-        log_dirs = node.config.log_directories.join(","),
+        partitions = names(image, &rolled_back),
+        log_dirs = replicas.config.log_directories.join(","),
         "a log directory was rolled back: it is older than this broker's previous run, as after a restore from a snapshot. Its replicas \
          do not count as in sync until they have caught up with their leaders"
     );
@@ -193,23 +195,22 @@ fn report_rollback<H: Host>(node: &Node<H>, image: &Image) -> bool {
 }
 
 /// Says what the metadata knows in directories that this start did not find.
-fn warn_of_missing<H: Host>(node: &Node<H>, image: &Image) {
-    let own = node.config.node_id;
+fn warn_of_missing<H: Host>(replicas: &ReplicaManager<H>, image: &Image) {
+    let own = replicas.config.node_id;
     let mut missing: BTreeMap<DirectoryId, Vec<PartitionId>> = BTreeMap::new();
-    let here =
-        [node.holdings.directories.online_ids(), node.holdings.directories.offline_ids(), vec![ROLLED_BACK]].concat();
+    let here = [replicas.directories.online_ids(), replicas.directories.offline_ids(), vec![ROLLED_BACK]].concat();
     for (id, partition) in image.partitions().filter(|(_, partition)| partition.replicas.contains(&own)) {
         if let Some(place) = partition.directories.get(&own).filter(|place| !here.contains(place)) {
             missing.entry(*place).or_default().push(id);
         }
     }
-    for (directory, replicas) in missing {
+    for (directory, lost) in missing {
         model::reached!("a start found a log directory missing that the metadata knows");
         tracing::warn!(
             %directory,
-            replicas = replicas.len(),
-            partitions = names(image, &replicas),
-            log_dirs = node.config.log_directories.join(","),
+            replicas = lost.len(),
+            partitions = names(image, &lost),
+            log_dirs = replicas.config.log_directories.join(","),
             "a log directory with replicas of this broker is not here any more: they count as lost, and are copied anew from their leaders. If \
              its disk is only not mounted, or log.dirs names another place, stop this broker, mend that and start it again"
         );

@@ -7,14 +7,14 @@ use host::Host;
 use model::{Bug, DirectoryId, Event, PartitionId};
 use storage::StorageError;
 
+use super::ReplicaManager;
 use super::partition::PartitionError;
-use crate::Failure;
-use crate::node::Node;
+use crate::failure::Failure;
 
 /// How often the operator is told that a disk refuses.
 const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 
-impl<H: Host> Node<H> {
+impl<H: Host> ReplicaManager<H> {
     /// Notes an error of a disk: the operator is told, a log that is damaged is left to other replicas, and an error that no retry can
     /// mend ends the use of its directory. Any other is the caller's.
     pub(crate) fn note(&self, partition: PartitionId, error: &PartitionError) {
@@ -29,7 +29,7 @@ impl<H: Host> Node<H> {
             tracing::warn!(%partition, error = %storage, "a log cannot be written or read");
         }
         if storage.is_damage() {
-            if self.holdings.unfit.is_damaged(partition) {
+            if self.failed.is_damaged(partition) {
                 return;
             }
             self.host.witness(match storage {
@@ -51,45 +51,36 @@ impl<H: Host> Node<H> {
 
     /// A directory cannot be used any more. The node goes on with the others, if the metadata is in one of them.
     pub(crate) fn fail_directory(&self, directory: usize, why: &str) {
-        if !self.holdings.directories.fail(directory, why) {
+        if !self.directories.fail(directory, why) {
             return;
         }
-        let path = self.holdings.directories.path(directory);
-        if path == self.config.metadata_directory() || self.holdings.directories.online().is_empty() {
-            return self.fail(Failure::Disk(why.to_owned()));
+        let path = self.directories.path(directory);
+        if path == self.config.metadata_directory() || self.directories.online().is_empty() {
+            return self.cluster.fail(Failure::Disk(why.to_owned()));
         }
         tracing::error!(directory = path, why, "a log directory failed: goes on with the others, until the next start");
-        let gone = self.holdings.take_out_of(directory);
+        let gone = self.take_out_of(directory);
         gone.iter().for_each(|partition| partition.abandon());
         // And those that could not even be opened.
-        let mut replicas: BTreeSet<PartitionId> = self.holdings.unfit.forget_in(directory).into_iter().collect();
+        let mut replicas: BTreeSet<PartitionId> = self.failed.forget_in(directory).into_iter().collect();
         replicas.extend(gone.iter().map(|partition| partition.id));
-        replicas.iter().for_each(|&id| self.lose(id, self.holdings.directories.id(directory)));
+        replicas.iter().for_each(|&id| self.lose(id, self.directories.id(directory)));
         let replicas = replicas.into_iter().collect();
         self.host.witness(Event::LogDirectoryFailed { directory: path.into(), replicas });
-        self.holdings.directories.announce();
+        self.directories.announce();
     }
 
     pub(crate) fn lose(&self, replica: PartitionId, directory: Option<DirectoryId>) {
         // Each of several directories has an identity.
         if let Some(directory) = directory {
-            self.holdings.directories.lose(replica, directory);
+            self.directories.lose(replica, directory);
         }
-    }
-
-    /// The node cannot go on. Its first reason is kept.
-    pub(crate) fn fail(&self, failure: Failure) {
-        self.failed.send_if_modified(|failed| {
-            let is_first = failed.is_none();
-            failed.get_or_insert(failure);
-            is_first
-        });
     }
 
     /// A full disk fails every request; its operator hears of it once in a while.
     fn may_warn(&self) -> bool {
         let now = self.host.now();
-        let mut warned = self.holdings.warned.lock();
+        let mut warned = self.warned.lock();
         let may = warned.is_none_or(|last| WARNING_INTERVAL <= now.since(last));
         if may {
             *warned = Some(now);

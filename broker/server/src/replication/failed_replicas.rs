@@ -24,11 +24,10 @@ use roles::replica::InSyncProposal;
 use storage::StorageError;
 use tokio::sync::watch;
 
-use super::background;
-use super::background::ALTER_PARTITION_VERSION;
+use super::ReplicaManager;
+use super::isr_updates::{self, ALTER_PARTITION_VERSION};
 use super::partition::PartitionError;
 use crate::disks::partition_directories;
-use crate::node::Node;
 use crate::topic_settings::TopicSettings;
 
 /// How long to wait after a request before the next: the metadata comes meanwhile that shows what was taken.
@@ -39,34 +38,34 @@ const REFUSED_BACKOFF: Duration = Duration::from_secs(10);
 const FULL_PATIENCE: Duration = Duration::from_secs(2);
 
 /// The replicas of one broker that cannot do their part.
-pub(crate) struct Unfit {
-    known: Mutex<BTreeMap<PartitionId, Ailing>>,
+pub(crate) struct FailedReplicas {
+    known: Mutex<BTreeMap<PartitionId, FailedReplica>>,
     /// Whoever speaks with the controller learns of another one.
     news: watch::Sender<()>,
 }
 
-struct Ailing {
+struct FailedReplica {
     /// The number of the log directory that it lies in.
     directory: usize,
-    ailment: Ailment,
+    cause: Cause,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Ailment {
+enum Cause {
     /// It may have fetched in leader epochs up to this one, and in none after it.
     Damaged { fetched_in: LeaderEpoch },
     /// There was no room for what it was to write.
     Full { since: Time },
 }
 
-impl Ailment {
+impl Cause {
     fn is_damage(self) -> bool {
-        matches!(self, Ailment::Damaged { .. })
+        matches!(self, Cause::Damaged { .. })
     }
 
     /// Is it certain that nobody counts on a replica whose log is damaged, and that another one has the records?
     fn may_begin_anew(self, own: BrokerId, state: &controller::Partition) -> bool {
-        let Ailment::Damaged { fetched_in } = self else { return false };
+        let Cause::Damaged { fetched_in } = self else { return false };
         let is_led_by_another = state.leader.is_some_and(|leader| leader != own);
         is_led_by_another && !state.in_sync.contains(&own) && fetched_in < state.leader_epoch
     }
@@ -74,56 +73,56 @@ impl Ailment {
     /// Must the controller hear of it?
     fn is_untold(self, own: BrokerId, state: &controller::Partition, now: Time) -> bool {
         match self {
-            Ailment::Damaged { .. } => !self.may_begin_anew(own, state),
-            Ailment::Full { since } => state.in_sync.contains(&own) && FULL_PATIENCE <= now.since(since),
+            Cause::Damaged { .. } => !self.may_begin_anew(own, state),
+            Cause::Full { since } => state.in_sync.contains(&own) && FULL_PATIENCE <= now.since(since),
         }
     }
 }
 
-impl Default for Unfit {
-    fn default() -> Unfit {
-        Unfit { known: Mutex::default(), news: watch::Sender::new(()) }
+impl Default for FailedReplicas {
+    fn default() -> FailedReplicas {
+        FailedReplicas { known: Mutex::default(), news: watch::Sender::new(()) }
     }
 }
 
-impl Unfit {
+impl FailedReplicas {
     /// How many logs are damaged.
     pub(crate) fn damaged_count(&self) -> usize {
-        self.known.lock().values().filter(|ailing| ailing.ailment.is_damage()).count()
+        self.known.lock().values().filter(|failed| failed.cause.is_damage()).count()
     }
 
     pub(crate) fn is_damaged(&self, id: PartitionId) -> bool {
-        self.known.lock().get(&id).is_some_and(|ailing| ailing.ailment.is_damage())
+        self.known.lock().get(&id).is_some_and(|failed| failed.cause.is_damage())
     }
 
     fn has_full(&self) -> bool {
-        self.known.lock().values().any(|ailing| !ailing.ailment.is_damage())
+        self.known.lock().values().any(|failed| !failed.cause.is_damage())
     }
 
     /// The replica is gone, or has another log. The directory that it lay in, if it was known here.
     pub(crate) fn forget(&self, id: PartitionId) -> Option<usize> {
-        self.known.lock().remove(&id).map(|ailing| ailing.directory)
+        self.known.lock().remove(&id).map(|failed| failed.directory)
     }
 
     /// All that lay in a log directory that is given up.
     pub(crate) fn forget_in(&self, directory: usize) -> Vec<PartitionId> {
         let mut known = self.known.lock();
-        known.extract_if(.., |_, ailing| ailing.directory == directory).map(|(id, _)| id).collect()
+        known.extract_if(.., |_, failed| failed.directory == directory).map(|(id, _)| id).collect()
     }
 
-    fn add(&self, id: PartitionId, directory: usize, ailment: Ailment) {
-        self.known.lock().insert(id, Ailing { directory, ailment });
+    fn add(&self, id: PartitionId, directory: usize, cause: Cause) {
+        self.known.lock().insert(id, FailedReplica { directory, cause });
         self.news.send_replace(());
     }
 
     /// What is to be said of each replica that is still counted on, or may be again: the set without it.
     fn leaving(&self, own: BrokerId, image: &Image, now: Time) -> BTreeMap<PartitionId, InSyncProposal> {
         let known = self.known.lock();
-        let leaving = known.iter().filter_map(|(&id, ailing)| {
+        let leaving = known.iter().filter_map(|(&id, failed)| {
             let state = image.partition(id).filter(|state| state.replicas.contains(&own))?;
             let others: Vec<_> =
                 state.in_sync.iter().filter(|&&member| member != own).map(|&member| (member, None)).collect();
-            (!others.is_empty() && ailing.ailment.is_untold(own, state, now)).then_some((
+            (!others.is_empty() && failed.cause.is_untold(own, state, now)).then_some((
                 id,
                 InSyncProposal {
                     leader_epoch: state.leader_epoch,
@@ -139,39 +138,45 @@ impl Unfit {
     fn given_up(&self, own: BrokerId, image: &Image) -> Vec<(PartitionId, usize)> {
         let known = self.known.lock();
         let may_begin_anew =
-            |id, ailment: Ailment| image.partition(id).is_some_and(|state| ailment.may_begin_anew(own, state));
-        let given_up = known.iter().filter(|(id, ailing)| may_begin_anew(**id, ailing.ailment));
-        given_up.map(|(&id, ailing)| (id, ailing.directory)).collect()
+            |id, cause: Cause| image.partition(id).is_some_and(|state| cause.may_begin_anew(own, state));
+        let given_up = known.iter().filter(|(id, failed)| may_begin_anew(**id, failed.cause));
+        given_up.map(|(&id, failed)| (id, failed.directory)).collect()
     }
 }
 
 /// Has this broker's replicas that cannot do their part leave their in-sync sets, for as long as the node lives.
-pub(crate) async fn leave_in_sync_sets<H: Host>(node: Arc<Node<H>>) {
-    let mut applied = node.applied.subscribe();
-    let mut news = node.holdings.unfit.news.subscribe();
+pub(crate) async fn leave_in_sync_sets<H: Host>(replicas: Arc<ReplicaManager<H>>) {
+    let mut applied = replicas.cluster.applied.subscribe();
+    let mut news = replicas.failed.news.subscribe();
     loop {
         applied.mark_unchanged();
         news.mark_unchanged();
-        let mut leaving = node.holdings.unfit.leaving(node.config.node_id, &node.image(), node.host.now());
-        if node.host.planted().has(Bug::FullDiskKeepsLeading) {
-            leaving.retain(|id, _| node.holdings.unfit.is_damaged(*id));
+        let mut leaving =
+            replicas.failed.leaving(replicas.config.node_id, &replicas.cluster.image(), replicas.host.now());
+        if replicas.host.planted().has(Bug::FullDiskKeepsLeading) {
+            leaving.retain(|id, _| replicas.failed.is_damaged(*id));
         }
         if leaving.is_empty() {
             tokio::select! {
                 biased;
                 changed = news.changed() => if changed.is_err() { return },
                 changed = applied.changed() => if changed.is_err() { return },
-                () = node.host.sleep(FULL_PATIENCE), if node.holdings.unfit.has_full() => {}
+                () = replicas.host.sleep(FULL_PATIENCE), if replicas.failed.has_full() => {}
             }
             continue;
         }
-        let backoff = match node.controller.call(ALTER_PARTITION_VERSION, &background::request(&node, &leaving)).await {
+        let backoff = match replicas
+            .cluster
+            .controller
+            .call(ALTER_PARTITION_VERSION, &isr_updates::request(&replicas, &leaving))
+            .await
+        {
             Ok(response) if response.error_code == NO_ERROR && is_unknown_word(&response) => REFUSED_BACKOFF,
             Ok(response) if response.error_code == NO_ERROR => BACKOFF,
             Ok(response) => {
                 let error = ErrorCode::try_from_code(response.error_code);
                 tracing::debug!(?error, "the controller did not hear that replicas leave their in-sync sets");
-                node.controller.forget().await;
+                replicas.cluster.controller.forget().await;
                 BACKOFF
             }
             Err(error) => {
@@ -179,7 +184,7 @@ pub(crate) async fn leave_in_sync_sets<H: Host>(node: Arc<Node<H>>) {
                 BACKOFF
             }
         };
-        node.host.sleep(backoff).await;
+        replicas.host.sleep(backoff).await;
     }
 }
 
@@ -189,39 +194,39 @@ fn is_unknown_word(response: &AlterPartitionResponse) -> bool {
     answers.any(|partition| partition.error_code == ErrorCode::InvalidRequest.code())
 }
 
-impl<H: Host> Node<H> {
+impl<H: Host> ReplicaManager<H> {
     /// The log of a replica in this directory does not give back what was written to it.
     pub(crate) fn found_damaged(&self, directory: usize, id: PartitionId, error: &StorageError) {
         tracing::error!(%id, %error, "a log is damaged: another replica is to restore it; the last one in sync goes on with the rest of it");
         let fetched_in = self.partition(id).map_or(LeaderEpoch::NONE, |partition| partition.fetch_no_more());
-        self.holdings.unfit.add(id, directory, Ailment::Damaged { fetched_in });
+        self.failed.add(id, directory, Cause::Damaged { fetched_in });
     }
 
     /// There was no room for what a replica in this directory was to write.
     pub(crate) fn found_full(&self, directory: usize, id: PartitionId) {
-        self.holdings.rooms[directory].refused();
+        self.free_space[directory].refused();
         let Some(partition) = self.partition(id) else { return };
         {
             // Whoever learns of room meanwhile must find it here, or it would rest for ever.
-            let mut known = self.holdings.unfit.known.lock();
+            let mut known = self.failed.known.lock();
             if known.contains_key(&id) {
                 return;
             }
             if !self.host.planted().has(Bug::FullDiskKeepsLeading) {
                 partition.fetch_no_more();
             }
-            known.insert(id, Ailing { directory, ailment: Ailment::Full { since: self.host.now() } });
+            known.insert(id, FailedReplica { directory, cause: Cause::Full { since: self.host.now() } });
         }
         self.host.witness(Event::NoRoom { partition: id });
-        self.holdings.unfit.news.send_replace(());
+        self.failed.news.send_replace(());
     }
 
     /// The disk of this directory was full, and has room again: its replicas follow, and may be in sync and lead.
     pub(crate) fn has_room(&self, directory: usize) {
         let back: Vec<PartitionId> = {
-            let mut known = self.holdings.unfit.known.lock();
-            let is_back = |ailing: &mut Ailing| ailing.directory == directory && !ailing.ailment.is_damage();
-            let back: Vec<PartitionId> = known.extract_if(.., |_, ailing| is_back(ailing)).map(|(id, _)| id).collect();
+            let mut known = self.failed.known.lock();
+            let is_back = |failed: &mut FailedReplica| failed.directory == directory && !failed.cause.is_damage();
+            let back: Vec<PartitionId> = known.extract_if(.., |_, failed| is_back(failed)).map(|(id, _)| id).collect();
             for partition in back.iter().filter_map(|id| self.partition(*id)) {
                 partition.fetch_again();
             }
@@ -232,9 +237,9 @@ impl<H: Host> Node<H> {
 
     /// Begins the damaged logs anew that nobody counts on any more: they fetch all from their leaders.
     pub(crate) async fn begin_damaged_anew(&self, image: &Image) {
-        for (id, directory) in self.holdings.unfit.given_up(self.config.node_id, image) {
+        for (id, directory) in self.failed.given_up(self.config.node_id, image) {
             // One before it may have shown that the whole directory is lost.
-            if !self.holdings.directories.is_online(directory) {
+            if !self.directories.is_online(directory) {
                 continue;
             }
             let Some((topic, state)) = image.topics.get(&id.topic).zip(image.partition(id)) else { continue };
@@ -243,7 +248,7 @@ impl<H: Host> Node<H> {
                 continue;
             }
             // Another word with the controller brings metadata, and the next attempt.
-            self.holdings.unfit.add(id, directory, Ailment::Damaged { fetched_in: state.leader_epoch });
+            self.failed.add(id, directory, Cause::Damaged { fetched_in: state.leader_epoch });
             if let Err(error) = &begun {
                 tracing::error!(%id, %error, "cannot begin a damaged log anew: tries again");
             }
@@ -268,22 +273,21 @@ impl<H: Host> Node<H> {
                 model::reached!("a damaged log was about to begin elsewhere when it was given up");
                 return Ok(false);
             }
-            self.holdings.take_out(id);
+            self.take_out(id);
             partition.remove().await;
         }
-        let path =
-            partition_directories::directory_of(self.holdings.directories.path(directory), &topic.name, id.index);
+        let path = partition_directories::directory_of(self.directories.path(directory), &topic.name, id.index);
         let to = storage::kept_start(self.host.disk(), &path);
         self.host.witness(Event::DamagedLogGivenUp { partition: id, leader_epoch: state.leader_epoch, to });
         storage::give_up(self.host.disk(), &path, to).await?;
         let settings = TopicSettings::of(image, topic, &self.config.topic_defaults);
         let partition = self.open(directory, id, &topic.name, settings).await?;
-        self.holdings.unfit.forget(id);
-        if !self.holdings.directories.is_online(directory) {
-            self.lose(id, self.holdings.directories.id(directory));
+        self.failed.forget(id);
+        if !self.directories.is_online(directory) {
+            self.lose(id, self.directories.id(directory));
             return Ok(true);
         }
-        let partition = self.holdings.put_in(partition);
+        let partition = self.put_in(partition);
         model::reached!("a damaged log began anew, and its replica follows");
         self.assign(&partition, state, true, settings).map(|()| true)
     }

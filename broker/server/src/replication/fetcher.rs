@@ -20,9 +20,10 @@ use roles::controller::Image;
 use roles::replica::{FetchPosition, Parting};
 use tokio::sync::watch;
 
+use super::ReplicaManager;
 use super::background;
-use super::partition::{Errand, Fetched, Partition, PartitionError, Syncing};
-use crate::node::Node;
+use super::partition::{BackgroundTask, Fetched, Partition, PartitionError, Syncing};
+use crate::cluster::dialer::Purpose;
 
 /// Fetch with the follower's broker epoch (KIP-903) and topic ids.
 const FETCH_VERSION: i16 = 15;
@@ -37,14 +38,14 @@ const LOOK_INTERVAL: Duration = Duration::from_millis(100);
 const RESPONSE_BYTES_MAX: i32 = 10 << 20;
 
 /// Starts and ends fetchers as leaders come and go.
-pub(crate) async fn run<H: Host>(node: Arc<Node<H>>) {
-    let mut applied = node.applied.subscribe();
+pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>) {
+    let mut applied = replicas.cluster.applied.subscribe();
     let mut fetchers: BTreeMap<BrokerId, Task> = BTreeMap::new();
     loop {
         let image = applied.borrow_and_update().clone();
-        let own = node.config.node_id;
+        let own = replicas.config.node_id;
         // A process that was replaced must not fetch: leaders would count its log as that of the registered one.
-        let is_registered = node.is_registered_in(&image);
+        let is_registered = replicas.cluster.is_registered_in(&image);
         let leaders: BTreeSet<BrokerId> = image
             .topics
             .values()
@@ -54,10 +55,10 @@ pub(crate) async fn run<H: Host>(node: Arc<Node<H>>) {
             .filter(|&leader| leader != own)
             .collect();
         // Who leads nothing any more has nothing to say: what it was asked dies with its fetcher.
-        let hears_anybody = node.host.planted().has(Bug::StaleFetchAnswer);
+        let hears_anybody = replicas.host.planted().has(Bug::StaleFetchAnswer);
         fetchers.retain(|leader, _| leaders.contains(leader) || hears_anybody);
         for leader in leaders {
-            fetchers.entry(leader).or_insert_with(|| host::spawn(&node.host, follow(node.clone(), leader)));
+            fetchers.entry(leader).or_insert_with(|| host::spawn(&replicas.host, follow(replicas.clone(), leader)));
         }
         if applied.changed().await.is_err() {
             return;
@@ -65,65 +66,67 @@ pub(crate) async fn run<H: Host>(node: Arc<Node<H>>) {
     }
 }
 
-async fn follow<H: Host>(node: Arc<Node<H>>, leader: BrokerId) {
+async fn follow<H: Host>(replicas: Arc<ReplicaManager<H>>, leader: BrokerId) {
     let mut channel = None;
     let mut session = FetchSession::default();
     // Partitions that had an error, and when each is asked for again.
     let mut delayed: BTreeMap<PartitionId, Time> = BTreeMap::new();
-    let mut all = Positions::new(&node, leader);
+    let mut all = Positions::new(&replicas, leader);
     loop {
-        if node.host.planted().has(Bug::MetadataChangeStopsFetching) && matches!(all.applied.has_changed(), Ok(true)) {
-            node.host.sleep(STOPPED).await;
+        if replicas.host.planted().has(Bug::MetadataChangeStopsFetching)
+            && matches!(all.applied.has_changed(), Ok(true))
+        {
+            replicas.host.sleep(STOPPED).await;
         }
-        all.look(&node);
+        all.look(&replicas);
         if all.known.is_empty() {
             channel = None;
             session = FetchSession::default();
-            all = Positions::new(&node, leader);
-            node.host.sleep(BACKOFF).await;
+            all = Positions::new(&replicas, leader);
+            replicas.host.sleep(BACKOFF).await;
             continue;
         }
-        let now = node.host.now();
+        let now = replicas.host.now();
         delayed.retain(|_, until| now < *until);
-        let held_back = held_back(&node, &all.known);
+        let held_back = held_back(&replicas, &all.known);
         let positions = all.without(|id| delayed.contains_key(id) || held_back.contains(id));
         if positions.is_empty() {
-            node.host.sleep(BACKOFF).await;
+            replicas.host.sleep(BACKOFF).await;
             continue;
         }
         // Who is left out is not to wait for the others.
         let wait_max =
-            if delayed.is_empty() && held_back.is_empty() { node.config.replica_fetch_wait_max } else { BACKOFF };
-        let request = request(&node, session.ask(&positions), wait_max.min(node.config.replica_fetch_wait_max));
-        match fetch(&node, leader, &mut channel, &request).await {
+            if delayed.is_empty() && held_back.is_empty() { replicas.config.replica_fetch_wait_max } else { BACKOFF };
+        let request = request(&replicas, session.ask(&positions), wait_max.min(replicas.config.replica_fetch_wait_max));
+        match fetch(&replicas, leader, &mut channel, &request).await {
             Ok(response) => {
-                if buggify!(node.host, "a fetcher gave up its connection", 0.05) {
+                if buggify!(replicas.host, "a fetcher gave up its connection", 0.05) {
                     channel = None;
                 }
-                if buggify!(node.host, "a fetcher paused before it took an answer", 0.05) {
-                    node.host.sleep(BACKOFF).await;
+                if buggify!(replicas.host, "a fetcher paused before it took an answer", 0.05) {
+                    replicas.host.sleep(BACKOFF).await;
                 }
                 let error = ErrorCode::try_from_code(response.error_code);
                 if !session.answered(error, response.session_id) {
                     continue;
                 }
                 if error.is_some() {
-                    node.host.sleep(BACKOFF).await;
+                    replicas.host.sleep(BACKOFF).await;
                     continue;
                 }
-                node.hear(leader);
+                replicas.hear(leader);
                 let answered = named(&response);
-                let failed = take(&node, &positions, response).await;
+                let failed = take(&replicas, &positions, response).await;
                 drop(positions);
-                all.look_at(&node, answered);
-                let is_tried_again = !node.host.planted().has(Bug::FailedFetchNeverRetried);
-                let until = node.host.now() + if is_tried_again { BACKOFF } else { NEVER };
+                all.look_at(&replicas, answered);
+                let is_tried_again = !replicas.host.planted().has(Bug::FailedFetchNeverRetried);
+                let until = replicas.host.now() + if is_tried_again { BACKOFF } else { NEVER };
                 delayed.extend(failed.into_iter().map(|id| (id, until)));
             }
             Err(error) => {
                 tracing::debug!(%leader, %error, "cannot fetch");
                 channel = None;
-                node.host.sleep(BACKOFF).await;
+                replicas.host.sleep(BACKOFF).await;
             }
         }
     }
@@ -140,27 +143,27 @@ struct Positions {
 }
 
 impl Positions {
-    fn new<H: Host>(node: &Node<H>, leader: BrokerId) -> Positions {
-        Positions { leader, known: BTreeMap::new(), looked_at: None, applied: node.applied.subscribe() }
+    fn new<H: Host>(replicas: &ReplicaManager<H>, leader: BrokerId) -> Positions {
+        Positions { leader, known: BTreeMap::new(), looked_at: None, applied: replicas.cluster.applied.subscribe() }
     }
 
     /// Looks at all, if it is time.
-    fn look<H: Host>(&mut self, node: &Node<H>) {
-        let now = node.host.now();
+    fn look<H: Host>(&mut self, replicas: &ReplicaManager<H>) {
+        let now = replicas.host.now();
         let is_new = self.looked_at.is_some_and(|at| now.since(at) < LOOK_INTERVAL);
         if is_new && matches!(self.applied.has_changed(), Ok(false)) {
             return;
         }
         self.applied.mark_unchanged();
         let position = |partition: &Partition<H>| Some((partition.id, partition.fetch_position_at(self.leader)?));
-        self.known = node.collect_partitions(position);
+        self.known = replicas.collect_partitions(position);
         self.looked_at = Some(now);
     }
 
     /// Looks at these.
-    fn look_at<H: Host>(&mut self, node: &Node<H>, answered: Vec<PartitionId>) {
+    fn look_at<H: Host>(&mut self, replicas: &ReplicaManager<H>, answered: Vec<PartitionId>) {
         for id in answered {
-            match node.find_in_partition(id, |partition| partition.fetch_position_at(self.leader)) {
+            match replicas.find_in_partition(id, |partition| partition.fetch_position_at(self.leader)) {
                 Some(position) => _ = self.known.insert(id, position),
                 None => _ = self.known.remove(&id),
             }
@@ -186,43 +189,50 @@ fn named(response: &FetchResponse) -> Vec<PartitionId> {
 }
 
 /// Those that a throttle does not let fetch now: they are not in sync, and have had their share.
-fn held_back<H: Host>(node: &Node<H>, positions: &BTreeMap<PartitionId, FetchPosition>) -> BTreeSet<PartitionId> {
-    if node.throttles.follower.room(node.host.now()) != Some(0) {
+fn held_back<H: Host>(
+    replicas: &ReplicaManager<H>,
+    positions: &BTreeMap<PartitionId, FetchPosition>,
+) -> BTreeSet<PartitionId> {
+    if replicas.throttles.follower.room(replicas.host.now()) != Some(0) {
         return BTreeSet::new();
     }
-    let held_back = positions.keys().copied().filter(|&id| node.partition(id).is_some_and(|one| goes_by(node, &one)));
+    let held_back =
+        positions.keys().copied().filter(|&id| replicas.partition(id).is_some_and(|one| goes_by(replicas, &one)));
     let held_back: BTreeSet<PartitionId> = held_back.collect();
     if !held_back.is_empty() {
         model::reached!("a follower that was out of sync held itself back");
     }
-    held_back.iter().for_each(|&id| node.held_back(id, node.config.node_id));
+    held_back.iter().for_each(|&id| replicas.held_back(id, replicas.config.node_id));
     held_back
 }
 
 /// Does this replica go by the throttle of what its node fetches?
-fn goes_by<H: Host>(node: &Node<H>, partition: &Partition<H>) -> bool {
-    partition.throttled().as_follower && node.may_hold_back(partition.id, node.config.node_id)
+fn goes_by<H: Host>(replicas: &ReplicaManager<H>, partition: &Partition<H>) -> bool {
+    partition.throttled().as_follower && replicas.may_hold_back(partition.id, replicas.config.node_id)
 }
 
 async fn fetch<H: Host>(
-    node: &Node<H>,
+    replicas: &ReplicaManager<H>,
     leader: BrokerId,
     channel: &mut Option<Channel<H>>,
     request: &FetchRequest,
 ) -> Result<FetchResponse, CallError> {
-    let timeout = node.config.request_timeout;
+    let timeout = replicas.config.request_timeout;
     let channel = match channel {
         Some(channel) => channel,
         None => {
-            let endpoint = node.endpoint(leader).ok_or(CallError::Closed)?;
-            let client_id = format!("broker-{}-fetcher", node.config.node_id);
-            channel.insert(Channel::connect(&node.host, &endpoint, &client_id, timeout).await?)
+            let endpoint = replicas.cluster.endpoint(leader).ok_or(CallError::Closed)?;
+            channel.insert(replicas.cluster.dialer.connect(Purpose::Fetcher, &endpoint, timeout).await?)
         }
     };
-    channel.call(FETCH_VERSION, request, node.config.replica_fetch_wait_max + timeout).await
+    channel.call(FETCH_VERSION, request, replicas.config.replica_fetch_wait_max + timeout).await
 }
 
-fn request<H: Host>(node: &Node<H>, ask: Ask<PartitionId, FetchPosition>, wait_max: Duration) -> FetchRequest {
+fn request<H: Host>(
+    replicas: &ReplicaManager<H>,
+    ask: Ask<PartitionId, FetchPosition>,
+    wait_max: Duration,
+) -> FetchRequest {
     let mut topics: Vec<FetchTopic> = Vec::new();
     for (id, position) in ask.named {
         let partition = FetchPartition::default()
@@ -231,7 +241,7 @@ fn request<H: Host>(node: &Node<H>, ask: Ask<PartitionId, FetchPosition>, wait_m
             .with_fetch_offset(position.offset.0)
             .with_last_fetched_epoch(position.last_epoch.0)
             .with_log_start_offset(position.log_start.0)
-            .with_partition_max_bytes(node.config.replica_fetch_max_bytes);
+            .with_partition_max_bytes(replicas.config.replica_fetch_max_bytes);
         match topics.last_mut().filter(|topic| topic.topic_id == uuid(id.topic)) {
             Some(topic) => topic.partitions.push(partition),
             None => topics.push(FetchTopic::default().with_topic_id(uuid(id.topic)).with_partitions(vec![partition])),
@@ -241,9 +251,10 @@ fn request<H: Host>(node: &Node<H>, ask: Ask<PartitionId, FetchPosition>, wait_m
         .forgotten
         .into_iter()
         .map(|id| ForgottenTopic::default().with_topic_id(uuid(id.topic)).with_partitions(vec![id.index]));
-    let broker_epoch = node.broker_epoch.lock().map_or(-1, |epoch| epoch.0);
-    let replica =
-        ReplicaState::default().with_replica_id(WireBrokerId(node.config.node_id.0)).with_replica_epoch(broker_epoch);
+    let broker_epoch = replicas.cluster.broker_epoch.lock().map_or(-1, |epoch| epoch.0);
+    let replica = ReplicaState::default()
+        .with_replica_id(WireBrokerId(replicas.config.node_id.0))
+        .with_replica_epoch(broker_epoch);
     let mut request = FetchRequest::default();
     request.replica_state = replica;
     request.max_wait_ms = i32::try_from(wait_max.as_millis()).unwrap_or(i32::MAX);
@@ -258,21 +269,21 @@ fn request<H: Host>(node: &Node<H>, ask: Ask<PartitionId, FetchPosition>, wait_m
 
 /// Takes what came and makes it safe. Partitions of which nothing came have nothing new. Gives those that had an error.
 async fn take<H: Host>(
-    node: &Arc<Node<H>>,
+    replicas: &Arc<ReplicaManager<H>>,
     positions: &BTreeMap<PartitionId, FetchPosition>,
     response: FetchResponse,
 ) -> Vec<PartitionId> {
-    let mut syncs = Syncs { node, running: Vec::new() };
+    let mut syncs = Syncs { replicas, running: Vec::new() };
     let mut failed = Vec::new();
     for topic in response.responses {
         for data in topic.partitions {
             let id = PartitionId { topic: topic_id(topic.topic_id), index: data.partition_index };
             let Some(position) = positions.get(&id) else { continue };
-            match take_one(node, id, position, data) {
+            match take_one(replicas, id, position, data) {
                 Ok(syncing) => syncs.running.extend(syncing.map(|syncing| (id, syncing))),
                 Err(error) => {
                     tracing::debug!(%id, %error, "cannot follow");
-                    node.note(id, &error);
+                    replicas.note(id, &error);
                     failed.push(id);
                 }
             }
@@ -285,7 +296,7 @@ async fn take<H: Host>(
 /// The syncs of what came in one answer. A fetcher ends the moment its leader is another; a sync that was begun must be seen to
 /// its end even so: it becomes an errand.
 struct Syncs<'a, H: Host> {
-    node: &'a Arc<Node<H>>,
+    replicas: &'a Arc<ReplicaManager<H>>,
     running: Vec<(PartitionId, Syncing)>,
 }
 
@@ -294,8 +305,8 @@ impl<H: Host> Syncs<'_, H> {
     fn poll(&mut self, context: &mut Context<'_>) -> Poll<()> {
         self.running.retain_mut(|(id, syncing)| {
             let Poll::Ready(result) = syncing.as_mut().poll(context) else { return true };
-            if let Some(next) = background::synced(self.node, *id, result) {
-                let _node_stops = self.node.errands.send(Errand::Sync(*id, next));
+            if let Some(next) = background::synced(self.replicas, *id, result) {
+                let _node_stops = self.replicas.background.send(BackgroundTask::Sync(*id, next));
             }
             false
         });
@@ -305,22 +316,22 @@ impl<H: Host> Syncs<'_, H> {
 
 impl<H: Host> Drop for Syncs<'_, H> {
     fn drop(&mut self) {
-        if !self.node.host.planted().has(Bug::AbandonedSync) {
+        if !self.replicas.host.planted().has(Bug::AbandonedSync) {
             for (id, syncing) in self.running.drain(..) {
                 model::reached!("a sync outlived the fetcher that began it");
-                let _node_stops = self.node.errands.send(Errand::Sync(id, syncing));
+                let _node_stops = self.replicas.background.send(BackgroundTask::Sync(id, syncing));
             }
         }
     }
 }
 
 fn take_one<H: Host>(
-    node: &Arc<Node<H>>,
+    replicas: &Arc<ReplicaManager<H>>,
     id: PartitionId,
     position: &FetchPosition,
     data: PartitionData,
 ) -> Result<Option<Syncing>, PartitionError> {
-    let Some(partition) = node.partition(id) else { return Ok(None) };
+    let Some(partition) = replicas.partition(id) else { return Ok(None) };
     if let Some(error) = ErrorCode::try_from_code(data.error_code) {
         if error == ErrorCode::OffsetOutOfRange && 0 <= data.log_start_offset {
             partition.out_of_range(position.leader_epoch, position.offset, Offset(data.log_start_offset))?;
@@ -332,16 +343,16 @@ fn take_one<H: Host>(
         let end = Offset(data.diverging_epoch.end_offset);
         let leader_start = (0 <= data.log_start_offset).then_some(Offset(data.log_start_offset));
         let parting = Parting { epoch: LeaderEpoch(data.diverging_epoch.epoch), end, leader_start };
-        if partition.save_before_truncation(node, position.leader, position.leader_epoch, parting) {
+        if partition.save_before_truncation(replicas, position.leader, position.leader_epoch, parting) {
             return Err(roles::replica::Refusal::OffsetNotAvailable.into());
         }
         let syncing = partition.diverging(position.leader_epoch, parting);
-        node.high_watermarks.update(&partition);
+        replicas.high_watermarks.update(&partition);
         return syncing;
     }
     let records = data.records.unwrap_or_default();
-    if goes_by(node, &partition) {
-        node.throttles.follower.passed(node.host.now(), records.len());
+    if goes_by(replicas, &partition) {
+        replicas.throttles.follower.passed(replicas.host.now(), records.len());
     }
     partition.take_fetched(&Fetched {
         leader_epoch: position.leader_epoch,

@@ -17,8 +17,8 @@ use parking_lot::Mutex;
 use storage::StorageError;
 use storage::checkpoint::{read_file, replace_file, seal, unseal};
 
+use super::ReplicaManager;
 use super::partition::Partition;
-use crate::node::Node;
 
 const FILE: &str = "high-watermark-checkpoint";
 const ENTRY_BYTES: usize = 28;
@@ -52,38 +52,38 @@ impl HighWatermarks {
 }
 
 /// Reads the checkpoints, and keeps them up to date for as long as the node runs.
-pub(crate) async fn run<H: Host>(node: Arc<Node<H>>) {
-    for directory in node.holdings.directories.online() {
-        let path = path(&node, directory);
-        let offsets = match read_file(node.host.disk(), &path) {
+pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>) {
+    for directory in replicas.directories.online() {
+        let path = path(&replicas, directory);
+        let offsets = match read_file(replicas.host.disk(), &path) {
             Ok(None) => continue,
             Ok(Some(bytes)) => decode(&bytes),
             Err(_) => None,
         };
         match offsets {
-            Some(offsets) => _ = node.high_watermarks.known.lock().insert(directory, offsets),
+            Some(offsets) => _ = replicas.high_watermarks.known.lock().insert(directory, offsets),
             None => tracing::warn!(path, "cannot read the file; it will be replaced"),
         }
     }
     loop {
-        node.host.sleep(INTERVAL).await;
-        write(&node).await;
+        replicas.host.sleep(INTERVAL).await;
+        write(&replicas).await;
     }
 }
 
 /// Replaces the checkpoints that have changed.
-pub(crate) async fn write<H: Host>(node: &Node<H>) {
-    let (image, checkpoints) = (node.image(), &node.high_watermarks);
-    if !node.is_registered_in(&image) {
+pub(crate) async fn write<H: Host>(replicas: &ReplicaManager<H>) {
+    let (image, checkpoints) = (replicas.cluster.image(), &replicas.high_watermarks);
+    if !replicas.cluster.is_registered_in(&image) {
         return;
     }
-    node.partitions().iter().for_each(|partition| checkpoints.update(partition));
+    replicas.partitions().iter().for_each(|partition| checkpoints.update(partition));
     let is_replicated = |id: PartitionId| {
         image
             .partition(id)
-            .is_some_and(|state| 1 < state.replicas.len() && state.replicas.contains(&node.config.node_id))
+            .is_some_and(|state| 1 < state.replicas.len() && state.replicas.contains(&replicas.config.node_id))
     };
-    for directory in node.holdings.directories.online() {
+    for directory in replicas.directories.online() {
         let offsets = {
             let mut known = checkpoints.known.lock();
             let offsets = known.entry(directory).or_default();
@@ -94,23 +94,24 @@ pub(crate) async fn write<H: Host>(node: &Node<H>) {
         if *written.entry(directory).or_default() == offsets {
             continue;
         }
-        let (disk, path, first) = (node.host.disk().clone(), path(node, directory), offsets.keys().next().copied());
+        let (disk, path, first) =
+            (replicas.host.disk().clone(), path(replicas, directory), offsets.keys().next().copied());
         let writing = async move {
             replace_file(&disk, &path, &encode(&offsets)).await.map_err(|error| StorageError::of(&path, &error))?;
             written.insert(directory, offsets);
             Ok::<(), StorageError>(())
         };
-        if let Err(error) = on_disk(&node.host, node.holdings.directories.path(directory), writing).await {
+        if let Err(error) = on_disk(&replicas.host, replicas.directories.path(directory), writing).await {
             match first.filter(|_| error.is_final()) {
-                Some(partition) => node.note_in(directory, partition, &error),
+                Some(partition) => replicas.note_in(directory, partition, &error),
                 None => tracing::debug!(%error, "cannot write the high watermarks; will retry"),
             }
         }
     }
 }
 
-fn path<H: Host>(node: &Node<H>, directory: usize) -> String {
-    format!("{}/{FILE}", node.holdings.directories.path(directory))
+fn path<H: Host>(replicas: &ReplicaManager<H>, directory: usize) -> String {
+    format!("{}/{FILE}", replicas.directories.path(directory))
 }
 
 fn encode(offsets: &Offsets) -> Vec<u8> {

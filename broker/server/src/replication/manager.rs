@@ -1,75 +1,102 @@
-//! What a node holds: its partitions, the log directories that they lie in, and what is wrong with either.
+//! The replica manager: the partitions on this broker, their log directories, and the failures of both.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use host::Host;
-use model::{PartitionId, Time};
+use model::{BrokerId, Bug, Event, PartitionId, Time};
 use parking_lot::{Mutex, RwLock};
 use protocol::ErrorCode;
 use roles::controller::Image;
 use storage::RecentBatches;
-use tokio::sync::{Mutex as Turn, RwLock as Gate};
+use tokio::sync::{Mutex as AsyncMutex, RwLock as AsyncRwLock, mpsc};
 
-use super::failed_replicas::Unfit;
-use super::partition::Partition;
+use super::failed_replicas::FailedReplicas;
+use super::high_watermarks::HighWatermarks;
+use super::partition::{BackgroundTask, Partition};
 use super::removing::Leftover;
-use crate::cluster::metadata::Metadata;
+use super::throttle::Throttles;
+use crate::cluster::Cluster;
 use crate::config::Config;
+use crate::counters::Counters;
 use crate::disks::data_directory::DataDirectories;
-use crate::disks::free_space::Room;
+use crate::disks::free_space::FreeSpace;
 use crate::disks::log_directories::LogDirectories;
-use crate::node::Node;
 
-/// What is kept in memory of what was appended last, of all partitions together: tens of milliseconds of a busy disk.
+/// The cache of recent appends, for all partitions together: tens of milliseconds of a busy disk.
 const RECENT_BYTES_MAX: usize = 4 << 20;
 
-pub(crate) struct Holdings<H: Host> {
+pub(crate) struct ReplicaManager<H: Host> {
+    pub(crate) config: Arc<Config>,
+    pub(crate) host: H,
+    pub(crate) cluster: Arc<Cluster<H>>,
+    pub(super) counters: Arc<Counters>,
+    /// The topics that coordinators write.
+    pub(super) internal_topics: Vec<&'static str>,
+    pub(super) background: mpsc::UnboundedSender<BackgroundTask>,
     partitions: RwLock<BTreeMap<PartitionId, Arc<Partition<H>>>>,
-    /// Those that are to be here and could not be opened, as for want of room or of open files. They are tried again.
+    /// Assigned partitions that could not be opened, for lack of space or file descriptors. They are retried.
     pub(super) unopened: Mutex<BTreeSet<PartitionId>>,
-    /// What is left on the disks of partitions that are gone. It is tried again, too.
+    /// Directories of removed partitions that could not be deleted. They are retried too.
     pub(super) leftovers: Mutex<Vec<Leftover>>,
     /// The log directories that have no stray partitions of unknown origin.
     pub(super) cleared: Mutex<BTreeSet<usize>>,
     pub(crate) directories: LogDirectories,
-    /// Replicas that cannot do their part.
-    pub(crate) unfit: Unfit,
-    /// The room of each log directory's disk, by its number; then that of the metadata's, if it lies in none of them.
-    pub(crate) rooms: Vec<Arc<Room<H::Disk>>>,
-    /// What the partitions were given last.
+    pub(crate) failed: FailedReplicas,
+    /// By the number of the log directory; then that of the metadata directory, if it is separate.
+    pub(crate) free_space: Vec<Arc<FreeSpace<H::Disk>>>,
+    pub(crate) throttles: Throttles,
+    pub(super) high_watermarks: HighWatermarks,
     pub(super) recent: Arc<RecentBatches>,
-    /// Whoever opens a log holds it open; an orderly stop shuts it.
-    pub(super) opening: Arc<Gate<()>>,
-    /// Whose turn it is to remove files, in each log directory.
-    pub(super) removing: Vec<Arc<Turn<()>>>,
-    /// When the operator was last told of a disk.
+    /// Shared while a log is being opened, exclusive during a clean shutdown.
+    pub(super) opening: Arc<AsyncRwLock<()>>,
+    /// One deletion at a time in each log directory.
+    pub(super) removing: Vec<Arc<AsyncMutex<()>>>,
+    /// When a disk error was last logged.
     pub(super) warned: Mutex<Option<Time>>,
+    /// When each leader that this broker follows last responded.
+    leaders_heard: Mutex<BTreeMap<BrokerId, Time>>,
 }
 
-impl<H: Host> Holdings<H> {
-    pub(crate) fn new(config: &Config, directories: &DataDirectories, host: &H, metadata: &Metadata<H>) -> Holdings<H> {
+impl<H: Host> ReplicaManager<H> {
+    pub(crate) fn new(
+        cluster: Arc<Cluster<H>>,
+        directories: &DataDirectories,
+        counters: Arc<Counters>,
+        internal_topics: Vec<&'static str>,
+        background: mpsc::UnboundedSender<BackgroundTask>,
+    ) -> ReplicaManager<H> {
+        let Cluster { config, host, metadata, .. } = &*cluster;
         let logs = directories.logs.iter().map(|directory| &directory.path);
         let is_metadata = |path: &String| path == config.metadata_directory();
-        let room_of = |path: &String| {
+        let free_space_of = |path: &String| {
             if is_metadata(path) {
-                return metadata.room();
+                return metadata.free_space();
             }
-            Arc::new(Room::new(host.disk(), path, config.reserve_bytes_max))
+            Arc::new(FreeSpace::new(host.disk(), path, config.reserve_bytes_max))
         };
-        let of_metadata_alone = (!logs.clone().any(is_metadata)).then(|| metadata.room());
-        Holdings {
-            rooms: logs.map(room_of).chain(of_metadata_alone).collect(),
+        let of_metadata_alone = (!logs.clone().any(is_metadata)).then(|| metadata.free_space());
+        ReplicaManager {
+            free_space: logs.map(free_space_of).chain(of_metadata_alone).collect(),
+            config: config.clone(),
+            host: host.clone(),
+            counters,
+            internal_topics,
+            background,
             partitions: RwLock::new(BTreeMap::new()),
             unopened: Mutex::default(),
             leftovers: Mutex::default(),
             cleared: Mutex::default(),
             directories: LogDirectories::new(directories.logs.clone()),
-            unfit: Unfit::default(),
+            failed: FailedReplicas::default(),
+            throttles: Throttles::default(),
+            high_watermarks: HighWatermarks::default(),
             recent: Arc::new(RecentBatches::new(RECENT_BYTES_MAX)),
             opening: Arc::default(),
             removing: directories.logs.iter().map(|_| Arc::default()).collect(),
             warned: Mutex::new(None),
+            leaders_heard: Mutex::default(),
+            cluster,
         }
     }
 
@@ -97,25 +124,23 @@ impl<H: Host> Holdings<H> {
     pub(super) fn take_out_of(&self, directory: usize) -> Vec<Arc<Partition<H>>> {
         self.partitions.write().extract_if(.., |_, one| one.directory == directory).map(|(_, one)| one).collect()
     }
-}
 
-impl<H: Host> Node<H> {
     pub(crate) fn partition(&self, id: PartitionId) -> Option<Arc<Partition<H>>> {
-        self.holdings.partitions.read().get(&id).cloned()
+        self.partitions.read().get(&id).cloned()
     }
 
     pub(crate) fn partitions(&self) -> Vec<Arc<Partition<H>>> {
-        self.holdings.partitions.read().values().cloned().collect()
+        self.partitions.read().values().cloned().collect()
     }
 
     /// What `find` finds of the partitions that this broker holds, by rising id. It may wait for nothing, and look up no other.
     pub(crate) fn collect_partitions<T, C: FromIterator<T>>(&self, find: impl Fn(&Partition<H>) -> Option<T>) -> C {
-        self.holdings.partitions.read().values().filter_map(|partition| find(partition)).collect()
+        self.partitions.read().values().filter_map(|partition| find(partition)).collect()
     }
 
     /// The same of this one.
     pub(crate) fn find_in_partition<T>(&self, id: PartitionId, find: impl Fn(&Partition<H>) -> Option<T>) -> Option<T> {
-        self.holdings.partitions.read().get(&id).and_then(|partition| find(partition))
+        self.partitions.read().get(&id).and_then(|partition| find(partition))
     }
 
     /// A partition that this broker holds.
@@ -123,25 +148,52 @@ impl<H: Host> Node<H> {
     /// # Errors
     /// What to tell whoever asks for it, if it is not here.
     pub(crate) fn held(&self, id: impl Into<Option<PartitionId>>) -> Result<Arc<Partition<H>>, ErrorCode> {
-        let image = self.applied.borrow();
+        let image = self.cluster.applied.borrow();
         match id.into() {
             Some(id) => self.held_by(&image, id),
-            None => Err(self.unknown(&image, ErrorCode::UnknownTopicOrPartition)),
+            None => Err(self.cluster.unknown(&image, ErrorCode::UnknownTopicOrPartition)),
         }
     }
 
     /// The same, by the metadata that is applied now.
     pub(crate) fn held_by(&self, image: &Image, id: PartitionId) -> Result<Arc<Partition<H>>, ErrorCode> {
         self.partition(id).ok_or_else(|| match image.partition(id) {
-            Some(_) if self.holdings.directories.lost(id).is_some() || self.holdings.unopened.lock().contains(&id) => {
+            Some(_) if self.directories.lost(id).is_some() || self.unopened.lock().contains(&id) => {
                 ErrorCode::KafkaStorageError
             }
             // It could not be opened.
-            Some(known) if known.leader == Some(self.config.node_id) && self.holdings.unfit.is_damaged(id) => {
+            Some(known) if known.leader == Some(self.config.node_id) && self.failed.is_damaged(id) => {
                 ErrorCode::KafkaStorageError
             }
             Some(_) => ErrorCode::NotLeaderOrFollower,
-            None => self.unknown(image, ErrorCode::UnknownTopicOrPartition),
+            None => self.cluster.unknown(image, ErrorCode::UnknownTopicOrPartition),
         })
+    }
+
+    /// True if a replica of a partition is to be held back where a throttle names it: it is not in sync.
+    pub(crate) fn may_hold_back(&self, partition: PartitionId, replica: BrokerId) -> bool {
+        if self.host.planted().has(Bug::ThrottleInSync) {
+            return true;
+        }
+        self.cluster.applied.borrow().partition(partition).is_some_and(|known| !known.in_sync.contains(&replica))
+    }
+
+    /// A throttle has nothing left for this replica now.
+    pub(crate) fn held_back(&self, partition: PartitionId, replica: BrokerId) {
+        let state = self.cluster.applied.borrow().partition(partition).map(|known| known.partition_epoch);
+        if let Some(partition_epoch) = state {
+            self.host.witness(Event::HeldBack { partition, partition_epoch, replica });
+        }
+    }
+
+    /// A leader answered what it was asked as a leader.
+    pub(crate) fn hear(&self, leader: BrokerId) {
+        self.leaders_heard.lock().insert(leader, self.host.now());
+    }
+
+    /// True if this leader answered so lately that it may count this node in sync.
+    pub(crate) fn has_heard(&self, leader: BrokerId) -> bool {
+        let heard = self.leaders_heard.lock().get(&leader).copied();
+        heard.is_some_and(|at| self.host.now().since(at) <= self.config.replica_lag_time_max)
     }
 }

@@ -1,16 +1,21 @@
-//! The replicas on this broker.
+//! The replicas on this broker: their logs, and the tasks that replicate, sync, compact and delete them.
 
-pub(crate) mod apply;
+mod apply;
 pub(crate) mod background;
 pub(crate) mod cleaner;
 pub(crate) mod directory_assignments;
-pub(crate) mod disk_errors;
+mod disk_errors;
+pub(crate) mod errors;
 pub(crate) mod failed_replicas;
 pub(crate) mod fetcher;
 pub(crate) mod high_watermarks;
-pub(crate) mod manager;
-pub(crate) mod opening;
+mod isr_updates;
+mod manager;
+mod opening;
 pub(crate) mod partition;
-pub(crate) mod removing;
-pub(crate) mod strays;
+mod removing;
+pub(crate) mod retention;
+mod strays;
 pub(crate) mod throttle;
+
+pub(crate) use self::manager::ReplicaManager;

@@ -12,13 +12,12 @@ use roles::controller::Image;
 use roles::replica::Replica;
 use storage::{Log, LogConfig, StorageError, clean_shutdown};
 
+use super::ReplicaManager;
 use super::apply::Changed;
-use super::partition::{OfNode, Partition};
+use super::partition::{Partition, Shared};
 use super::removing::Leftover;
 use super::strays::look_alikes;
-use crate::coordinator::decided_in;
 use crate::disks::partition_directories;
-use crate::node::Node;
 use crate::topic_settings::TopicSettings;
 
 /// Bytes of a segment where a trial wants many.
@@ -37,7 +36,7 @@ struct Opening<'a> {
     settings: TopicSettings,
 }
 
-impl<H: Host> Node<H> {
+impl<H: Host> ReplicaManager<H> {
     /// Opens the logs of all partitions that this broker is to hold and does not yet, some at once; `is_first` if they may have been here
     /// before this start. Those that are open now.
     pub(super) async fn open_new(
@@ -52,19 +51,15 @@ impl<H: Host> Node<H> {
                 let id = PartitionId { topic: topic.id, index };
                 let is_new = state.replicas.contains(&self.config.node_id)
                     && self.partition(id).is_none()
-                    && !self.holdings.unfit.is_damaged(id);
+                    && !self.failed.is_damaged(id);
                 if is_new && let Some(directory) = self.directory_of(id, &topic.name, state, is_first) {
                     // Whoever registers for the first time with an identity cannot be missed by another one.
                     let is_placed = state.directories.contains_key(&self.config.node_id);
-                    if is_first
-                        && !is_placed
-                        && self.holdings.directories.is_new(directory)
-                        && self.holdings.directories.have_ids()
-                    {
+                    if is_first && !is_placed && self.directories.is_new(directory) && self.directories.have_ids() {
                         model::reached!("a start found nothing where the metadata knew of no directory");
-                        self.holdings.directories.vanish(id);
+                        self.directories.vanish(id);
                     }
-                    self.holdings.directories.hold(directory);
+                    self.directories.hold(directory);
                     opening.push(Opening { directory, id, topic: &topic.name, settings: *settings });
                 }
             }
@@ -84,22 +79,20 @@ impl<H: Host> Node<H> {
                 self.note_in(directory, id, error);
             }
             match opened {
-                Ok(partition) if self.holdings.directories.is_online(directory) => {
-                    self.holdings.insert(partition);
-                    self.holdings.unopened.lock().remove(&id);
+                Ok(partition) if self.directories.is_online(directory) => {
+                    self.insert(partition);
+                    self.unopened.lock().remove(&id);
                     open.insert(id);
                     continue;
                 }
                 // Others of the directory may have failed meanwhile, and that is the end of all of it.
-                _ if !self.holdings.directories.is_online(directory) => {
-                    self.lose(id, self.holdings.directories.id(directory))
-                }
-                _ if self.holdings.unfit.is_damaged(id) => {}
+                _ if !self.directories.is_online(directory) => self.lose(id, self.directories.id(directory)),
+                _ if self.failed.is_damaged(id) => {}
                 _ => {
-                    self.holdings.unopened.lock().insert(id);
+                    self.unopened.lock().insert(id);
                 }
             }
-            self.holdings.directories.let_go(directory);
+            self.directories.let_go(directory);
         }
         open
     }
@@ -116,8 +109,8 @@ impl<H: Host> Node<H> {
             {
                 opening.push(one);
             } else {
-                self.holdings.directories.let_go(one.directory);
-                self.holdings.unopened.lock().insert(one.id);
+                self.directories.let_go(one.directory);
+                self.unopened.lock().insert(one.id);
             }
         }
     }
@@ -127,8 +120,7 @@ impl<H: Host> Node<H> {
         let Some(first) = opening.first() else { return };
         let disk = self.host.disk().clone();
         let count = async move { disk.open_files() };
-        let OpenFiles { limit, left } =
-            on_disk(&self.host, self.holdings.directories.path(first.directory), count).await;
+        let OpenFiles { limit, left } = on_disk(&self.host, self.directories.path(first.directory), count).await;
         if opening.len() <= left {
             return;
         }
@@ -138,14 +130,14 @@ impl<H: Host> Node<H> {
         let (partitions, why) = (refused.len(), TooManyFiles { limit });
         tracing::error!(topics, partitions, %why, "cannot open the logs of some partitions");
         for one in refused {
-            self.holdings.directories.let_go(one.directory);
-            self.holdings.unopened.lock().insert(one.id);
+            self.directories.let_go(one.directory);
+            self.unopened.lock().insert(one.id);
         }
     }
 
     /// Are there partitions that are to be opened or removed, and could not be?
     pub(crate) fn has_unfinished(&self) -> bool {
-        !self.holdings.unopened.lock().is_empty() || !self.holdings.leftovers.lock().is_empty()
+        !self.unopened.lock().is_empty() || !self.leftovers.lock().is_empty()
     }
 
     /// Opens a log where that holds up nobody who is served. It goes on even if this is given up, and an orderly stop waits for it.
@@ -156,21 +148,21 @@ impl<H: Host> Node<H> {
         topic: &str,
         settings: TopicSettings,
     ) -> (PartitionId, usize, Result<Partition<H>, StorageError>) {
-        let (node, topic) = (self.clone(), topic.to_owned());
-        let open = self.holdings.opening.clone().read_owned().await;
-        let opened = on_disk(&self.host, self.holdings.directories.path(directory), async move {
+        let (replicas, topic) = (self.clone(), topic.to_owned());
+        let open = self.opening.clone().read_owned().await;
+        let opened = on_disk(&self.host, self.directories.path(directory), async move {
             let _open = open;
-            if buggify!(node.host, "a log could not be opened at once", 0.02) {
-                let limit = node.host.disk().open_files().limit;
+            if buggify!(replicas.host, "a log could not be opened at once", 0.02) {
+                let limit = replicas.host.disk().open_files().limit;
                 return Err(StorageError::TooManyFiles {
                     file: format!("{topic}-{}", id.index),
                     reason: TooManyFiles { limit },
                 });
             }
-            match node.open(directory, id, &topic, settings).await {
+            match replicas.open(directory, id, &topic, settings).await {
                 Err(StorageError::Full { .. }) => {
-                    node.holdings.rooms[directory].refused();
-                    node.open(directory, id, &topic, settings).await
+                    replicas.free_space[directory].refused();
+                    replicas.open(directory, id, &topic, settings).await
                 }
                 opened => opened,
             }
@@ -194,7 +186,7 @@ impl<H: Host> Node<H> {
                 model::reached!("a topic that was made again found the directory of the one before");
                 let is_known =
                     |left: &Leftover| (left.directory, left.topic) == (log_directory, other) && left.name == name;
-                let was_deleted = self.holdings.leftovers.lock().iter().any(is_known);
+                let was_deleted = self.leftovers.lock().iter().any(is_known);
                 if was_deleted {
                     self.bury(log_directory, name, other, Duration::ZERO).await;
                 } else {
@@ -218,17 +210,17 @@ impl<H: Host> Node<H> {
         state: &roles::controller::Partition,
         is_old: bool,
     ) -> Option<usize> {
-        if self.holdings.directories.lost(id).is_some() {
+        if self.directories.lost(id).is_some() {
             return None;
         }
-        let online = self.holdings.directories.online();
+        let online = self.directories.online();
         if let [only] = online[..]
-            && self.holdings.directories.offline_count() == 0
+            && self.directories.offline_count() == 0
         {
             return Some(only);
         }
         for directory in online {
-            let path = partition_directories::directory_of(self.holdings.directories.path(directory), topic, id.index);
+            let path = partition_directories::directory_of(self.directories.path(directory), topic, id.index);
             let owner = || partition_directories::owner(self.host.disk(), &path).ok().flatten();
             match self.host.disk().list(&path).map(|_| owner()) {
                 // What a topic of this name left there that is gone has nothing to do with this one.
@@ -238,12 +230,12 @@ impl<H: Host> Node<H> {
                 Err(error) => self.note_in(directory, id, &StorageError::of(&path, &error)),
             }
         }
-        if let Some(lost) = self.holdings.directories.lost_with(state, self.config.node_id, is_old) {
+        if let Some(lost) = self.directories.lost_with(state, self.config.node_id, is_old) {
             model::reached!("a start found no log where a directory was missing");
-            self.holdings.directories.lose(id, lost);
+            self.directories.lose(id, lost);
             return None;
         }
-        self.holdings.directories.room_for(state.directories.get(&self.config.node_id).copied())
+        self.directories.room_for(state.directories.get(&self.config.node_id).copied())
     }
 
     pub(crate) async fn open(
@@ -253,8 +245,7 @@ impl<H: Host> Node<H> {
         topic: &str,
         settings: TopicSettings,
     ) -> Result<Partition<H>, StorageError> {
-        let directory =
-            partition_directories::directory_of(self.holdings.directories.path(directory_number), topic, id.index);
+        let directory = partition_directories::directory_of(self.directories.path(directory_number), topic, id.index);
         self.claim(directory_number, &directory, &format!("{topic}-{}", id.index), id.topic).await?;
         let planted = self.host.planted();
         // What a trial makes tiny stays so until somebody changes a setting.
@@ -266,7 +257,7 @@ impl<H: Host> Node<H> {
         let sent_bytes_min = if are_sent { 1 } else { settings.log.sent_bytes_min };
         let config = LogConfig { segment_bytes, checkpoint_bytes, sent_bytes_min, planted, ..settings.log };
         let (mut log, recovery) = Log::open(self.host.disk(), &directory, config).await?;
-        log.keep_in(self.holdings.recent.clone());
+        log.keep_in(self.recent.clone());
         if let Some(to) = recovery.begun_anew {
             self.host.witness(Event::LogBegunAnew { partition: id, to });
             let settled = log.begin_settling().run().await?;
@@ -284,21 +275,21 @@ impl<H: Host> Node<H> {
             self.host.witness(Event::IndexesCompared { partition: id, are_equal });
         }
         let replica = Replica::new(id, self.config.node_id, self.config.replica_lag_time_max, planted, log.start());
-        let of_node = OfNode {
+        let shared = Shared {
             host: self.host.clone(),
             flush_policy: self.config.flush_policy,
-            errands: self.errands.clone(),
-            metrics: self.metrics.clone(),
-            room: self.holdings.rooms[directory_number].clone(),
-            decides_over: decided_in(topic),
+            background: self.background.clone(),
+            counters: self.counters.clone(),
+            free_space: self.free_space[directory_number].clone(),
+            internal_topic: self.internal_topics.iter().copied().find(|internal| *internal == topic),
         };
-        Ok(Partition::new(id, directory_number, of_node, settings, replica, log))
+        Ok(Partition::new(id, directory_number, shared, settings, replica, log))
     }
 
     /// Syncs every log for the last time, and says so in each directory of which all are in order. No task runs any more but those of
     /// connections, to whom logs are closed.
     pub(crate) async fn close(&self, metadata_is_safe: bool) {
-        let _nobody_opens = self.holdings.opening.write().await;
+        let _nobody_opens = self.opening.write().await;
         let closing = self.partitions().into_iter().map(|partition| async move {
             let closed = partition.close().await;
             if let Err(error) = &closed {
@@ -308,9 +299,9 @@ impl<H: Host> Node<H> {
         });
         let closed: Vec<(usize, bool)> = stream::iter(closing).buffer_unordered(LOGS_CLOSED_AT_ONCE).collect().await;
         // Who never registered has opened no log: all is as the life before left it.
-        let Some(epoch) = self.broker_epoch.lock().or(self.left_in_order) else { return };
-        for directory in self.holdings.directories.online() {
-            let path = self.holdings.directories.path(directory);
+        let Some(epoch) = self.cluster.broker_epoch.lock().or(self.cluster.left_in_order) else { return };
+        for directory in self.directories.online() {
+            let path = self.directories.path(directory);
             let is_in_order = closed.iter().all(|&(of, is_safe)| of != directory || is_safe)
                 && (metadata_is_safe || path != self.config.metadata_directory());
             if is_in_order && let Err(error) = clean_shutdown::leave(self.host.disk(), path, epoch).await {

@@ -7,8 +7,8 @@ use host::{Host, on_disk};
 use model::{Bug, Event, PartitionId, TopicId};
 use roles::controller::Image;
 
+use super::ReplicaManager;
 use crate::disks::partition_directories;
-use crate::node::Node;
 
 /// Logs that are given up at once. Each may hold two files more open meanwhile.
 const LOGS_REMOVED_AT_ONCE: usize = 256;
@@ -21,7 +21,7 @@ pub(super) struct Leftover {
     pub(super) topic: TopicId,
 }
 
-impl<H: Host> Node<H> {
+impl<H: Host> ReplicaManager<H> {
     /// Gives up these replicas, some at once.
     pub(super) async fn remove_all(&self, replicas: impl Iterator<Item = (PartitionId, &str)>) {
         let removing: Vec<_> = replicas.map(|(id, topic)| self.remove(id, topic)).collect();
@@ -30,16 +30,16 @@ impl<H: Host> Node<H> {
 
     /// Gives up a replica that nobody wants any more, and its directory.
     async fn remove(&self, id: PartitionId, topic: &str) {
-        self.holdings.directories.forget(id);
-        let was_unopened = self.holdings.unopened.lock().remove(&id);
-        let damaged_in = self.holdings.unfit.forget(id);
-        let Some(partition) = self.holdings.take_out(id) else {
+        self.directories.forget(id);
+        let was_unopened = self.unopened.lock().remove(&id);
+        let damaged_in = self.failed.forget(id);
+        let Some(partition) = self.take_out(id) else {
             if was_unopened {
                 model::reached!("a replica was removed that had not been opened");
                 let name = format!("{topic}-{}", id.index);
-                let anywhere = self.holdings.directories.online().into_iter();
+                let anywhere = self.directories.online().into_iter();
                 let leftovers = anywhere.map(|directory| Leftover { directory, name: name.clone(), topic: id.topic });
-                self.holdings.leftovers.lock().extend(leftovers);
+                self.leftovers.lock().extend(leftovers);
                 self.host.witness(Event::ReplicaRemoved { partition: id });
             }
             if let Some(directory) = damaged_in {
@@ -60,14 +60,14 @@ impl<H: Host> Node<H> {
         if self.host.planted().has(Bug::RemovedLogsStay) {
             return;
         }
-        let log_directory = self.holdings.directories.path(directory);
+        let log_directory = self.directories.path(directory);
         let (disk, path, name) = (self.host.disk().clone(), log_directory.to_owned(), name.to_owned());
         let dooming = async move { (partition_directories::doom(&disk, &path, &name, topic).await, name) };
         match on_disk(&self.host, log_directory, dooming).await {
             (Ok(doomed), _) => self.remove_later(directory, doomed, delay),
             (Err(error), name) => {
                 if let storage::StorageError::Full { .. } = storage::StorageError::of(&name, &error) {
-                    self.holdings.rooms[directory].refused();
+                    self.free_space[directory].refused();
                 }
                 tracing::error!(name, %error, "cannot remove the directory of a partition that is gone: it is tried again");
                 self.leave_over(Leftover { directory, name, topic });
@@ -79,23 +79,23 @@ impl<H: Host> Node<H> {
         if let Some(index) = partition_directories::index_of(&leftover.name) {
             self.host.witness(Event::StorageFailed { partition: PartitionId { topic: leftover.topic, index } });
         }
-        self.holdings.leftovers.lock().push(leftover);
+        self.leftovers.lock().push(leftover);
     }
 
     /// Tries again what could not be given up, unless somebody has claimed it meanwhile.
     pub(super) async fn remove_leftovers(&self, image: &Image) {
-        let leftovers = std::mem::take(&mut *self.holdings.leftovers.lock());
+        let leftovers = std::mem::take(&mut *self.leftovers.lock());
         for Leftover { directory, name, topic } in leftovers {
-            if !self.holdings.directories.is_online(directory) || self.is_held_here(image, &name, topic) {
+            if !self.directories.is_online(directory) || self.is_held_here(image, &name, topic) {
                 continue;
             }
-            let log_directory = self.holdings.directories.path(directory);
+            let log_directory = self.directories.path(directory);
             let (disk, path) = (self.host.disk().clone(), format!("{log_directory}/{name}"));
             let looking = async move { partition_directories::is_left_of(&disk, &path, topic) };
             match on_disk(&self.host, log_directory, looking).await {
                 Ok(true) => self.bury(directory, &name, topic, Duration::ZERO).await,
                 Ok(false) => {}
-                Err(_) => self.holdings.leftovers.lock().push(Leftover { directory, name, topic }),
+                Err(_) => self.leftovers.lock().push(Leftover { directory, name, topic }),
             }
         }
     }
@@ -110,7 +110,7 @@ impl<H: Host> Node<H> {
     /// Removes a directory after `delay`, or as soon as its disk is full.
     pub(super) fn remove_later(&self, directory: usize, doomed: String, delay: Duration) {
         let (host, room, turn) =
-            (self.host.clone(), self.holdings.rooms[directory].clone(), self.holdings.removing[directory].clone());
+            (self.host.clone(), self.free_space[directory].clone(), self.removing[directory].clone());
         if self.host.planted().has(Bug::RenamedLogsStay) {
             return;
         }

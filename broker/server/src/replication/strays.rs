@@ -9,17 +9,17 @@ use host::{Host, buggify, on_disk};
 use model::{Bug, Event, PartitionId, TopicId};
 use roles::controller::Image;
 
+use super::ReplicaManager;
 use super::removing::Leftover;
 use crate::cluster::metadata::CommitMark;
 use crate::disks::{partition_directories, set_aside};
-use crate::node::Node;
 
 const NO_PROOF: &str = "the cluster's metadata does not assign these partitions to this broker, and nothing proves that they were deleted or moved";
 
-impl<H: Host> Node<H> {
+impl<H: Host> ReplicaManager<H> {
     /// Cleans up a log directory after a start: finishes deletions, and deals with partitions that are not this broker's.
     pub(super) async fn clear_strays(&self, directory: usize, image: &Image) {
-        let log_directory = self.holdings.directories.path(directory);
+        let log_directory = self.directories.path(directory);
         let (disk, path) = (self.host.disk().clone(), log_directory.to_owned());
         let looking = async move {
             io::Result::Ok((
@@ -44,7 +44,7 @@ impl<H: Host> Node<H> {
         });
         let is_proven = match mark {
             _ if planted.has(Bug::DeletedWithoutProof) || planted.has(Bug::StartsWithoutMetadata) => true,
-            Some(mark) => self.metadata.contains(mark).await,
+            Some(mark) => self.cluster.metadata.contains(mark).await,
             None => false,
         };
         if is_proven {
@@ -54,7 +54,7 @@ impl<H: Host> Node<H> {
         } else if !strays.is_empty() && self.set_aside(directory, strays).await.is_err() {
             return;
         }
-        self.holdings.cleared.lock().insert(directory);
+        self.cleared.lock().insert(directory);
     }
 
     async fn delete_stray(&self, directory: usize, name: String, topic: TopicId) {
@@ -71,7 +71,7 @@ impl<H: Host> Node<H> {
 
     pub(super) async fn set_aside(&self, directory: usize, partitions: Vec<(String, TopicId)>) -> io::Result<()> {
         model::reached!("partitions were set aside for lack of proof that they were deleted");
-        let log_directory = self.holdings.directories.path(directory);
+        let log_directory = self.directories.path(directory);
         let (host, path, count) = (self.host.clone(), log_directory.to_owned(), partitions.len());
         let moving = async move { set_aside::move_partitions(&host, &path, &partitions, NO_PROOF).await };
         let moved = on_disk(&self.host, log_directory, moving).await;
@@ -87,12 +87,12 @@ impl<H: Host> Node<H> {
     /// Writes the current mark to log directories in which partitions are about to be opened. A directory with strays of unknown origin
     /// gets none, since the next start would take it as proof against them.
     pub(super) async fn mark_directories(&self, directories: BTreeSet<usize>) {
-        let mark = self.metadata.mark();
+        let mark = self.cluster.metadata.mark();
         for directory in directories {
-            if !self.holdings.cleared.lock().contains(&directory) {
+            if !self.cleared.lock().contains(&directory) {
                 continue;
             }
-            let log_directory = self.holdings.directories.path(directory);
+            let log_directory = self.directories.path(directory);
             let (disk, path) = (self.host.disk().clone(), log_directory.to_owned());
             if let Err(error) = on_disk(&self.host, log_directory, async move { mark.write(&disk, &path).await }).await
             {
@@ -110,7 +110,7 @@ impl<H: Host> Node<H> {
         id: PartitionId,
         topic: &str,
     ) -> bool {
-        let log_directory = self.holdings.directories.path(directory);
+        let log_directory = self.directories.path(directory);
         let (disk, path) =
             (self.host.disk().clone(), partition_directories::directory_of(log_directory, topic, id.index));
         let claiming = async move {

@@ -12,7 +12,7 @@ use model::Time;
 use parking_lot::Mutex;
 use roles::controller::{Topic, is_throttled};
 
-use crate::metrics::Count;
+use crate::counters::Count;
 
 /// Both directions of one node.
 #[derive(Default)]

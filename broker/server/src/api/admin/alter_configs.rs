@@ -16,8 +16,8 @@ use roles::controller::{AlterConfigs, Command, ConfigChanges, ConfigOperation, C
 use super::config_resource::resource;
 use crate::api::dispatch::Answer;
 use crate::api::forward::decide;
-use crate::errors::controller_code;
-use crate::node::Node;
+use crate::cluster::Cluster;
+use crate::cluster::errors::controller_code;
 
 /// What forwarded requests are spoken in.
 const INCREMENTAL_VERSION: i16 = 1;
@@ -33,8 +33,11 @@ struct Asked {
 /// What became of one: type, name, error code, message.
 type Outcome = (i8, StrBytes, i16, Option<StrBytes>);
 
-pub(crate) fn handle_incremental<H: Host>(node: &Arc<Node<H>>, request: IncrementalAlterConfigsRequest) -> Answer {
-    let node = node.clone();
+pub(crate) fn handle_incremental<H: Host>(
+    cluster: &Arc<Cluster<H>>,
+    request: IncrementalAlterConfigsRequest,
+) -> Answer {
+    let cluster = cluster.clone();
     Answer::later(async move {
         let asked = request.resources.iter().map(|asked| Asked {
             kind: asked.resource_type,
@@ -44,7 +47,7 @@ pub(crate) fn handle_incremental<H: Host>(node: &Arc<Node<H>>, request: Incremen
         });
         let asked: Vec<Asked> = asked.collect();
         let command = command(&asked, request.validate_only);
-        let decided = decide(&node, INCREMENTAL_VERSION, &request, command, |reply| {
+        let decided = decide(&cluster, INCREMENTAL_VERSION, &request, command, |reply| {
             Some(incremental_response(outcomes(&asked, reply)?))
         });
         Response::IncrementalAlterConfigs(match decided.await {
@@ -54,8 +57,8 @@ pub(crate) fn handle_incremental<H: Host>(node: &Arc<Node<H>>, request: Incremen
     })
 }
 
-pub(crate) fn handle_whole<H: Host>(node: &Arc<Node<H>>, request: AlterConfigsRequest) -> Answer {
-    let node = node.clone();
+pub(crate) fn handle_whole<H: Host>(cluster: &Arc<Cluster<H>>, request: AlterConfigsRequest) -> Answer {
+    let cluster = cluster.clone();
     Answer::later(async move {
         let asked = request.resources.iter().map(|asked| {
             let configs = asked.configs.iter();
@@ -71,7 +74,7 @@ pub(crate) fn handle_whole<H: Host>(node: &Arc<Node<H>>, request: AlterConfigsRe
         let asked: Vec<Asked> = asked.collect();
         let command = command(&asked, request.validate_only);
         let decided =
-            decide(&node, WHOLE_VERSION, &request, command, |reply| Some(whole_response(outcomes(&asked, reply)?)));
+            decide(&cluster, WHOLE_VERSION, &request, command, |reply| Some(whole_response(outcomes(&asked, reply)?)));
         Response::AlterConfigs(match decided.await {
             Ok(response) => response,
             Err(undecided) => whole_response(refuse_all(&asked, undecided.code, &undecided.message)),

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use protocol::messages::{TopicName, topic_name};
 
 use super::create_topics::create_by_default;
-use crate::node::Node;
+use crate::api::Services;
 
 /// Topics of one decision: the controller does nothing else meanwhile.
 const TOGETHER_MAX: usize = 200;
@@ -19,7 +19,7 @@ const TOGETHER_MAX: usize = 200;
 const WAITING_MAX: usize = 10_000;
 
 #[derive(Default)]
-pub(crate) struct WantedTopics(Mutex<Wanted>);
+pub(crate) struct AutoCreate(Mutex<Wanted>);
 
 #[derive(Default)]
 struct Wanted {
@@ -46,20 +46,20 @@ impl Wanted {
 }
 
 /// Has these topics made.
-pub(crate) fn create<H: Host>(node: &Arc<Node<H>>, names: Vec<TopicName>) {
+pub(crate) fn create<H: Host>(services: &Arc<Services<H>>, names: Vec<TopicName>) {
     let mut next = {
-        let mut wanted = node.wanted_topics.0.lock();
+        let mut wanted = services.auto_create.0.lock();
         wanted.add(names);
         if wanted.waiting.is_empty() || !wanted.under_way.is_empty() {
             return;
         }
         wanted.go_on()
     };
-    let creator = node.clone();
-    node.host.spawn_detached(async move {
+    let creator = services.clone();
+    services.host.spawn_detached(async move {
         while !next.is_empty() {
             create_by_default(&creator, next.into_iter()).await;
-            next = creator.wanted_topics.0.lock().go_on();
+            next = creator.auto_create.0.lock().go_on();
         }
     });
 }

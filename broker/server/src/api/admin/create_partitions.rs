@@ -12,20 +12,20 @@ use roles::controller::{Command, CreatePartitions, MorePartitions, Reply};
 
 use crate::api::dispatch::Answer;
 use crate::api::forward::{decide, patience, wait_until_applied};
-use crate::errors::controller_code;
-use crate::node::Node;
+use crate::cluster::Cluster;
+use crate::cluster::errors::controller_code;
 
 /// What a forwarded request is spoken in.
 const VERSION: i16 = 3;
 
-pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, request: CreatePartitionsRequest) -> Answer {
-    let node = node.clone();
+pub(crate) fn handle<H: Host>(cluster: &Arc<Cluster<H>>, request: CreatePartitionsRequest) -> Answer {
+    let cluster = cluster.clone();
     Answer::later(async move {
         let command = Command::CreatePartitions(CreatePartitions {
             topics: request.topics.iter().map(more).collect(),
             validate_only: request.validate_only,
         });
-        let decided = decide(&node, VERSION, &request, command, |reply| {
+        let decided = decide(&cluster, VERSION, &request, command, |reply| {
             let Reply::PartitionsCreated(results) = reply else { return None };
             let outcomes = request.topics.iter().zip(results).map(|(topic, result)| {
                 let outcome = CreatePartitionsTopicResult::default().with_name(topic.name.clone());
@@ -54,7 +54,7 @@ pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, request: CreatePartitionsRequ
                 .zip(&request.topics)
                 .filter(|(result, _)| result.error_code == NO_ERROR)
                 .collect();
-            wait_until_applied(&node, patience(request.timeout_ms), |image| {
+            wait_until_applied(&cluster, patience(request.timeout_ms), |image| {
                 made.iter().all(|(_, topic)| {
                     let known = image.topic_by_name(&topic.name).map_or(0, |topic| topic.partitions.len());
                     usize::try_from(topic.count).is_ok_and(|count| count <= known)

@@ -15,60 +15,46 @@ use protocol::{ErrorCode, NO_ERROR, Response};
 use roles::controller::{Command, CreateTopics, CreatedTopic, NewTopic, Refusal, Reply};
 
 use super::describe_configs::describe_topic;
+use crate::api::Services;
 use crate::api::dispatch::Answer;
 use crate::api::forward::{Undecided, decide, patience, wait_until_applied};
-use crate::config::transactions::TransactionConfig;
-use crate::coordinator::decided_in;
-use crate::errors::controller_code;
-use crate::node::Node;
-use crate::replication::partition::Decided;
+use crate::cluster::errors::controller_code;
+use crate::coordinator::{InternalTopic, kind_of};
 
 /// What a forwarded request is spoken in.
 const VERSION: i16 = 7;
 
-pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: CreateTopicsRequest) -> Answer {
-    let node = node.clone();
+pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, version: i16, request: CreateTopicsRequest) -> Answer {
+    let services = services.clone();
     Answer::later(async move {
         let wait_max = patience(request.timeout_ms);
-        let response = create(&node, request).await;
-        wait_until_known(&node, &response, wait_max).await;
-        Response::CreateTopics(in_version(version, with_settings(&node, response)))
+        let response = create(&services, request).await;
+        wait_until_known(&services, &response, wait_max).await;
+        Response::CreateTopics(in_version(version, with_settings(&services, response)))
     })
 }
 
 /// Creates topics as the configuration has them, by one decision, and returns when this node knows them.
-pub(crate) async fn create_by_default<H: Host>(node: &Node<H>, names: impl Iterator<Item = TopicName>) {
+pub(crate) async fn create_by_default<H: Host>(services: &Services<H>, names: impl Iterator<Item = TopicName>) {
     let topic = |name: TopicName| {
-        let (groups, transactions) = (&node.config.groups, &node.config.transactions);
-        let topic = match decided_in(&name) {
-            Some(Decided::Groups) => {
-                internal_topic(groups.partitions, groups.replication_factor, groups.segment_bytes, None)
-            }
-            Some(Decided::Transactions) => {
-                let TransactionConfig { partitions, replication_factor, segment_bytes, in_sync_min, .. } =
-                    *transactions;
-                internal_topic(partitions, replication_factor, segment_bytes, in_sync_min)
-            }
+        let topic = match kind_of(&name) {
+            Some(kind) => internal_topic((kind.new_topic)(&services.config)),
             None => CreatableTopic::default().with_num_partitions(-1).with_replication_factor(-1),
         };
         topic.with_name(name)
     };
-    let wait_max = node.config.request_timeout;
+    let wait_max = services.config.request_timeout;
     let timeout_ms = i32::try_from(wait_max.as_millis()).unwrap_or(i32::MAX);
     let request = CreateTopicsRequest::default().with_topics(names.map(topic).collect()).with_timeout_ms(timeout_ms);
-    let response = create(node, request).await;
+    let response = create(services, request).await;
     for refused in response.topics.iter().filter(|topic| topic.error_code != NO_ERROR) {
         tracing::debug!(topic = refused.name.as_str(), code = refused.error_code, "cannot create the topic");
     }
-    wait_until_known(node, &response, wait_max).await;
+    wait_until_known(services, &response, wait_max).await;
 }
 
-/// A topic that coordinators write. The controller chooses what is not configured.
 fn internal_topic(
-    partitions: i32,
-    replicas: Option<i16>,
-    segment_bytes: i32,
-    in_sync_min: Option<i16>,
+    InternalTopic { partitions, replication_factor, segment_bytes, in_sync_min }: InternalTopic,
 ) -> CreatableTopic {
     let setting = |(name, value): (&str, String)| {
         CreatableTopicConfig::default().with_name(string(name)).with_value(Some(string(&value)))
@@ -81,17 +67,17 @@ fn internal_topic(
     let in_sync_min = in_sync_min.map(|min| ("min.insync.replicas", min.to_string()));
     CreatableTopic::default()
         .with_num_partitions(partitions)
-        .with_replication_factor(replicas.unwrap_or(-1))
+        .with_replication_factor(replication_factor.unwrap_or(-1))
         .with_configs(settings.into_iter().chain(in_sync_min).map(setting).collect())
 }
 
-async fn create<H: Host>(node: &Node<H>, mut request: CreateTopicsRequest) -> CreateTopicsResponse {
-    let refused = refuse_too_many_files(node, &mut request).await;
+async fn create<H: Host>(services: &Services<H>, mut request: CreateTopicsRequest) -> CreateTopicsResponse {
+    let refused = refuse_too_many_files(services, &mut request).await;
     let command = Command::CreateTopics(CreateTopics {
         topics: request.topics.iter().map(new_topic).collect(),
         validate_only: request.validate_only,
     });
-    let decided = decide(node, VERSION, &request, command, |reply| match reply {
+    let decided = decide(&services.cluster, VERSION, &request, command, |reply| match reply {
         Reply::TopicsCreated(created) => {
             let results = created.into_iter().map(|(name, result)| outcome(&name, result));
             Some(CreateTopicsResponse::default().with_topics(results.collect()))
@@ -105,22 +91,22 @@ async fn create<H: Host>(node: &Node<H>, mut request: CreateTopicsRequest) -> Cr
 
 /// Takes out the topics of which this broker could not open its share: the others are taken to be like it.
 async fn refuse_too_many_files<H: Host>(
-    node: &Node<H>,
+    services: &Services<H>,
     request: &mut CreateTopicsRequest,
 ) -> Vec<CreatableTopicResult> {
-    let own = node.config.node_id;
-    let brokers = node.image().brokers.len().max(1);
+    let own = services.config.node_id;
+    let brokers = services.cluster.image().brokers.len().max(1);
     let share = |topic: &CreatableTopic| {
         let here = topic.assignments.iter().filter(|one| one.broker_ids.iter().any(|id| id.0 == own.0)).count();
         let replicas = i64::from(topic.num_partitions.max(0)) * i64::from(topic.replication_factor.max(1));
         here + usize::try_from(replicas).unwrap_or(0).div_ceil(brokers)
     };
-    if !node.config.is_broker {
+    if !services.config.is_broker {
         return Vec::new();
     }
-    let disk = node.host.disk().clone();
+    let disk = services.host.disk().clone();
     let count = async move { disk.open_files() };
-    let OpenFiles { limit, mut left } = on_disk(&node.host, node.config.metadata_directory(), count).await;
+    let OpenFiles { limit, mut left } = on_disk(&services.host, services.config.metadata_directory(), count).await;
     let too_large = request.topics.extract_if(.., |topic| {
         let rest = left.checked_sub(share(topic));
         left = rest.unwrap_or(left);
@@ -181,9 +167,9 @@ fn refuse_all(request: &CreateTopicsRequest, undecided: &Undecided) -> CreateTop
 }
 
 /// The controller has the topics; whoever asks this node next should find them here too, each with its leaders.
-async fn wait_until_known<H: Host>(node: &Node<H>, response: &CreateTopicsResponse, wait_max: Duration) {
+async fn wait_until_known<H: Host>(services: &Services<H>, response: &CreateTopicsResponse, wait_max: Duration) {
     let ids: Vec<TopicId> = created(response).map(|topic| topic_id(topic.topic_id)).collect();
-    wait_until_applied(node, wait_max, |image| ids.iter().all(|id| image.topics.contains_key(id))).await;
+    wait_until_applied(&services.cluster, wait_max, |image| ids.iter().all(|id| image.topics.contains_key(id))).await;
 }
 
 fn created(response: &CreateTopicsResponse) -> impl Iterator<Item = &CreatableTopicResult> {
@@ -191,11 +177,11 @@ fn created(response: &CreateTopicsResponse) -> impl Iterator<Item = &CreatableTo
 }
 
 /// Tells of each topic that was made which settings it has (KIP-525).
-fn with_settings<H: Host>(node: &Node<H>, mut response: CreateTopicsResponse) -> CreateTopicsResponse {
-    let image = node.image();
+fn with_settings<H: Host>(services: &Services<H>, mut response: CreateTopicsResponse) -> CreateTopicsResponse {
+    let image = services.cluster.image();
     for topic in &mut response.topics {
         let Some(known) = image.topics.get(&topic_id(topic.topic_id)) else { continue };
-        let settings = describe_topic(&node.config, &image, known).into_iter().map(|setting| {
+        let settings = describe_topic(&services.config, &image, known).into_iter().map(|setting| {
             CreatableTopicConfigs::default()
                 .with_name(setting.name)
                 .with_value(setting.value)

@@ -13,8 +13,8 @@ use roles::controller::{Command, Refusal, Reply, TopicReference};
 
 use crate::api::dispatch::Answer;
 use crate::api::forward::{decide, patience, wait_until_applied};
-use crate::errors::controller_code;
-use crate::node::Node;
+use crate::cluster::Cluster;
+use crate::cluster::errors::controller_code;
 
 /// What a forwarded request is spoken in.
 const VERSION: i16 = 6;
@@ -22,8 +22,8 @@ const VERSION: i16 = 6;
 /// A topic as a request names it: by its name, or by its id.
 type Named = (Option<TopicName>, Uuid);
 
-pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: DeleteTopicsRequest) -> Answer {
-    let node = node.clone();
+pub(crate) fn handle<H: Host>(cluster: &Arc<Cluster<H>>, version: i16, request: DeleteTopicsRequest) -> Answer {
+    let cluster = cluster.clone();
     Answer::later(async move {
         let (topics, names) = (request.topics.into_iter(), request.topic_names.into_iter());
         let named: Vec<Named> = if version < 6 {
@@ -31,8 +31,8 @@ pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: Delete
         } else {
             topics.map(|topic| (topic.name, topic.topic_id)).collect()
         };
-        let known = node.image();
-        let response = delete(&node, &named, request.timeout_ms).await;
+        let known = cluster.image();
+        let response = delete(&cluster, &named, request.timeout_ms).await;
         let gone: Vec<TopicId> = response
             .responses
             .iter()
@@ -40,7 +40,7 @@ pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: Delete
             .map(|topic| topic_id(topic.topic_id))
             .filter(|id| known.topics.contains_key(id))
             .collect();
-        wait_until_applied(&node, patience(request.timeout_ms), |image| {
+        wait_until_applied(&cluster, patience(request.timeout_ms), |image| {
             gone.iter().all(|id| !image.topics.contains_key(id))
         })
         .await;
@@ -48,7 +48,7 @@ pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: Delete
     })
 }
 
-async fn delete<H: Host>(node: &Node<H>, named: &[Named], timeout_ms: i32) -> DeleteTopicsResponse {
+async fn delete<H: Host>(cluster: &Cluster<H>, named: &[Named], timeout_ms: i32) -> DeleteTopicsResponse {
     use protocol::messages::delete_topics_request::DeleteTopicState;
 
     let is_named_once = |(name, id): &Named| name.is_some() == id.is_nil();
@@ -60,7 +60,7 @@ async fn delete<H: Host>(node: &Node<H>, named: &[Named], timeout_ms: i32) -> De
     let state = |(name, id): &Named| DeleteTopicState::default().with_name(name.clone()).with_topic_id(*id);
     let request =
         DeleteTopicsRequest::default().with_topics(named.iter().map(state).collect()).with_timeout_ms(timeout_ms);
-    let decided = decide(node, VERSION, &request, command, |reply| {
+    let decided = decide(cluster, VERSION, &request, command, |reply| {
         let Reply::TopicsDeleted(results) = reply else { return None };
         let mut results = results.into_iter();
         let outcomes = named.iter().map(|each| {

@@ -16,9 +16,9 @@ use roles::controller::{
 };
 
 use super::config_resource::{name_in, resource, source_code};
+use crate::cluster::Cluster;
 use crate::config::keys::{Key, Shape, keys};
 use crate::config::{Config, VOID};
-use crate::node::Node;
 
 /// Types of values (KIP-569).
 mod types {
@@ -32,9 +32,9 @@ mod types {
 
 type Refused = (i16, String);
 
-pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, request: &DescribeConfigsRequest) -> Response {
-    let image = node.image();
-    let asked = Asked { config: &node.config, image: &image, request };
+pub(crate) fn handle<H: Host>(cluster: &Arc<Cluster<H>>, request: &DescribeConfigsRequest) -> Response {
+    let image = cluster.image();
+    let asked = Asked { config: &cluster.config, image: &image, request };
     let results = request.resources.iter().map(|resource| {
         let result = DescribeConfigsResult::default()
             .with_resource_type(resource.resource_type)

@@ -11,14 +11,14 @@ use protocol::messages::describe_log_dirs_response::{
 use protocol::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse, string, topic_name};
 use protocol::{ErrorCode, Response};
 
-use crate::node::Node;
+use crate::api::Services;
 
-pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, request: &DescribeLogDirsRequest) -> Response {
-    let directories = node.holdings.directories.each().map(|(directory, path, failure)| {
+pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, request: &DescribeLogDirsRequest) -> Response {
+    let directories = services.replicas.directories.each().map(|(directory, path, failure)| {
         let result = DescribeLogDirsResult::default().with_log_dir(string(path));
-        match node.host.disk().space(path) {
+        match services.host.disk().space(path) {
             Ok(space) if failure.is_none() => {
-                with_space(result, space).with_topics(topics(node, directory, request.topics.as_deref()))
+                with_space(result, space).with_topics(topics(services, directory, request.topics.as_deref()))
             }
             Ok(_) | Err(_) => result.with_error_code(ErrorCode::KafkaStorageError.code()),
         }
@@ -33,13 +33,13 @@ fn with_space(result: DescribeLogDirsResult, space: Space) -> DescribeLogDirsRes
 
 /// What is in one directory of what is asked for; no topics at all ask for everything.
 fn topics<H: Host>(
-    node: &Arc<Node<H>>,
+    services: &Arc<Services<H>>,
     directory: usize,
     asked: Option<&[DescribableLogDirTopic]>,
 ) -> Vec<DescribeLogDirsTopic> {
-    let image = node.image();
+    let image = services.cluster.image();
     let mut topics: BTreeMap<&str, Vec<DescribeLogDirsPartition>> = BTreeMap::new();
-    for partition in node.partitions().iter().filter(|partition| partition.directory == directory) {
+    for partition in services.replicas.partitions().iter().filter(|partition| partition.directory == directory) {
         let Some(topic) = image.topics.get(&partition.id.topic) else { continue };
         if is_asked_for(asked, &topic.name, partition.id.index) {
             let standing = partition.standing();

@@ -7,20 +7,20 @@ use protocol::messages::{DescribeQuorumRequest, DescribeQuorumResponse, director
 use protocol::{ErrorCode, Response};
 
 use crate::api::dispatch::Answer;
+use crate::cluster::Cluster;
 use crate::cluster::controller_channel::ControllerError;
-use crate::node::Node;
 
 /// What a forwarded request is spoken in.
 const VERSION: i16 = 2;
 /// From here on the answer says where the voters listen, and on which disk each replica is.
 const NODES_VERSION: i16 = 2;
 
-pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: DescribeQuorumRequest) -> Answer {
-    let node = node.clone();
+pub(crate) fn handle<H: Host>(cluster: &Arc<Cluster<H>>, version: i16, request: DescribeQuorumRequest) -> Answer {
+    let cluster = cluster.clone();
     Answer::later(async move {
-        let mut described = match node.metadata.describe(&request).await {
+        let mut described = match cluster.metadata.describe(&request).await {
             Some(response) => response,
-            None => node.controller.pass_on(VERSION, &request).await.unwrap_or_else(|error| unanswered(&error)),
+            None => cluster.controller.pass_on(VERSION, &request).await.unwrap_or_else(|error| unanswered(&error)),
         };
         if version < NODES_VERSION {
             described.nodes.clear();

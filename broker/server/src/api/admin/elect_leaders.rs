@@ -12,8 +12,8 @@ use roles::controller::{Command, ElectLeaders, Election, Image, Reply};
 
 use crate::api::dispatch::Answer;
 use crate::api::forward::{decide, patience, wait_until_applied};
-use crate::errors::controller_code;
-use crate::node::Node;
+use crate::cluster::Cluster;
+use crate::cluster::errors::controller_code;
 
 /// What a forwarded request is spoken in.
 const VERSION: i16 = 2;
@@ -21,16 +21,16 @@ const VERSION: i16 = 2;
 const PREFERRED: i8 = 0;
 const UNCLEAN: i8 = 1;
 
-pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: ElectLeadersRequest) -> Answer {
-    let node = node.clone();
+pub(crate) fn handle<H: Host>(cluster: &Arc<Cluster<H>>, version: i16, request: ElectLeadersRequest) -> Answer {
+    let cluster = cluster.clone();
     Answer::later(async move {
         let mut response = match election(request.election_type) {
-            Some(election) => elect(&node, &request, election).await,
+            Some(election) => elect(&cluster, &request, election).await,
             None => ElectLeadersResponse::default().with_error_code(ErrorCode::InvalidRequest.code()),
         };
         let elected: Vec<(String, i32)> = elected(&response).collect();
-        if !node.host.planted().has(Bug::UncleanElectionAnsweredOnly) {
-            wait_until_applied(&node, patience(request.timeout_ms), |image| {
+        if !cluster.host.planted().has(Bug::UncleanElectionAnsweredOnly) {
+            wait_until_applied(&cluster, patience(request.timeout_ms), |image| {
                 elected.iter().all(|(topic, index)| is_led(image, topic, *index))
             })
             .await;
@@ -51,14 +51,18 @@ fn election(kind: i8) -> Option<Election> {
     }
 }
 
-async fn elect<H: Host>(node: &Node<H>, request: &ElectLeadersRequest, election: Election) -> ElectLeadersResponse {
+async fn elect<H: Host>(
+    cluster: &Cluster<H>,
+    request: &ElectLeadersRequest,
+    election: Election,
+) -> ElectLeadersResponse {
     let named = request.topic_partitions.as_ref().map(|topics| {
         let partitions =
             topics.iter().flat_map(|asked| asked.partitions.iter().map(|&index| (asked.topic.to_string(), index)));
         partitions.collect()
     });
     let command = Command::ElectLeaders(ElectLeaders { election, partitions: named });
-    let decided = decide(node, VERSION, request, command, |reply| {
+    let decided = decide(cluster, VERSION, request, command, |reply| {
         let Reply::LeadersElected(results) = reply else { return None };
         let mut topics: BTreeMap<String, Vec<PartitionResult>> = BTreeMap::new();
         for ((topic, index), result) in results {

@@ -8,12 +8,16 @@ use protocol::messages::{ListConfigResourcesRequest, ListConfigResourcesResponse
 use protocol::{ErrorCode, Response};
 
 use super::config_resource::{BROKER, TOPIC};
-use crate::node::Node;
+use crate::cluster::Cluster;
 
 const CLIENT_METRICS: i8 = 16;
 
-pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: &ListConfigResourcesRequest) -> Response {
-    let image = node.image();
+pub(crate) fn handle<H: Host>(
+    cluster: &Arc<Cluster<H>>,
+    version: i16,
+    request: &ListConfigResourcesRequest,
+) -> Response {
+    let image = cluster.image();
     let answer = ListConfigResourcesResponse::default();
     let types: &[i8] = match (version, request.resource_types.as_slice()) {
         (0, _) => &[CLIENT_METRICS],

@@ -17,14 +17,14 @@ use crate::api::discovery::api_versions;
 use crate::api::dispatch::Answer;
 use crate::api::forward::{Undecided, pass_on};
 use crate::api::wire_id;
+use crate::cluster::Cluster;
 use crate::cluster::own_voter::KRAFT_VERSION;
-use crate::node::Node;
 
 /// What a forwarded request is spoken in.
 const VERSION: i16 = 0;
 
-pub(crate) fn handle_add<H: Host>(node: &Arc<Node<H>>, request: AddRaftVoterRequest) -> Answer {
-    let node = node.clone();
+pub(crate) fn handle_add<H: Host>(cluster: &Arc<Cluster<H>>, request: AddRaftVoterRequest) -> Answer {
+    let cluster = cluster.clone();
     Answer::later(async move {
         let added = match request.listeners.first() {
             Some(listener) => {
@@ -33,7 +33,7 @@ pub(crate) fn handle_add<H: Host>(node: &Arc<Node<H>>, request: AddRaftVoterRequ
                     directory: directory_id(request.voter_directory_id),
                     endpoint: Endpoint::new(listener.host.as_str(), listener.port),
                 };
-                add(&node, &request, voter).await
+                add(&cluster, &request, voter).await
             }
             None => Err(Undecided {
                 code: ErrorCode::InvalidRequest.code(),
@@ -49,12 +49,12 @@ pub(crate) fn handle_add<H: Host>(node: &Arc<Node<H>>, request: AddRaftVoterRequ
 
 /// The others will look for it where it is said to listen: somebody must.
 async fn add<H: Host>(
-    node: &Node<H>,
+    cluster: &Cluster<H>,
     request: &AddRaftVoterRequest,
     voter: Voter,
 ) -> Result<Option<AddRaftVoterResponse>, Undecided> {
-    if api_versions::leads(node)
-        && let Err(error) = api_versions::ask(node, &voter.endpoint).await
+    if cluster.is_active_controller()
+        && let Err(error) = api_versions::ask(cluster, &voter.endpoint).await
     {
         let Voter { id, endpoint, .. } = &voter;
         return Err(Undecided {
@@ -62,15 +62,15 @@ async fn add<H: Host>(
             message: format!("nobody answers at {endpoint} ({error}): start node {id}, or say where else it listens"),
         });
     }
-    change(node, request.cluster_id.as_ref(), request, VoterChange::Add(voter)).await
+    change(cluster, request.cluster_id.as_ref(), request, VoterChange::Add(voter)).await
 }
 
-pub(crate) fn handle_remove<H: Host>(node: &Arc<Node<H>>, request: RemoveRaftVoterRequest) -> Answer {
-    let node = node.clone();
+pub(crate) fn handle_remove<H: Host>(cluster: &Arc<Cluster<H>>, request: RemoveRaftVoterRequest) -> Answer {
+    let cluster = cluster.clone();
     Answer::later(async move {
         let (id, directory) = (BrokerId(request.voter_id), directory_id(request.voter_directory_id));
         let removal = VoterChange::Remove(Replica { id, directory });
-        let removed = change(&node, request.cluster_id.as_ref(), &request, removal).await;
+        let removed = change(&cluster, request.cluster_id.as_ref(), &request, removal).await;
         let answer = RemoveRaftVoterResponse::default().with_error_message(None);
         Response::RemoveRaftVoter(removed.map(|passed_on| passed_on.unwrap_or(answer.clone())).unwrap_or_else(
             |refused| answer.with_error_code(refused.code).with_error_message(Some(string(&refused.message))),
@@ -79,17 +79,17 @@ pub(crate) fn handle_remove<H: Host>(node: &Arc<Node<H>>, request: RemoveRaftVot
 }
 
 /// A voter that came back elsewhere says where, to whom it takes for the leader.
-pub(crate) fn handle_update<H: Host>(node: &Arc<Node<H>>, request: UpdateRaftVoterRequest) -> Answer {
-    let node = node.clone();
+pub(crate) fn handle_update<H: Host>(cluster: &Arc<Cluster<H>>, request: UpdateRaftVoterRequest) -> Answer {
+    let cluster = cluster.clone();
     Answer::later(async move {
-        let epoch = node.metadata.epoch();
-        let (leader, at) = node.metadata.leader().unzip();
+        let epoch = cluster.metadata.epoch();
+        let (leader, at) = cluster.metadata.leader().unzip();
         let current = CurrentLeader::default()
             .with_leader_id(wire_id(leader))
             .with_leader_epoch(epoch.0)
             .with_host(string(at.as_ref().map_or("", |at| at.host.as_str())))
             .with_port(at.as_ref().map_or(-1, |at| i32::from(at.port)));
-        let code = match updated(&node, &request, epoch).await {
+        let code = match updated(&cluster, &request, epoch).await {
             Ok(()) => NO_ERROR,
             Err(code) => code,
         };
@@ -98,8 +98,12 @@ pub(crate) fn handle_update<H: Host>(node: &Arc<Node<H>>, request: UpdateRaftVot
     })
 }
 
-async fn updated<H: Host>(node: &Node<H>, request: &UpdateRaftVoterRequest, epoch: LeaderEpoch) -> Result<(), i16> {
-    if request.cluster_id.as_ref().is_some_and(|asked| asked.as_str() != node.cluster_id.0) {
+async fn updated<H: Host>(
+    cluster: &Cluster<H>,
+    request: &UpdateRaftVoterRequest,
+    epoch: LeaderEpoch,
+) -> Result<(), i16> {
+    if request.cluster_id.as_ref().is_some_and(|asked| asked.as_str() != cluster.id.0) {
         return Err(ErrorCode::InconsistentClusterId.code());
     }
     if request.current_leader_epoch < epoch.0 {
@@ -118,7 +122,7 @@ async fn updated<H: Host>(node: &Node<H>, request: &UpdateRaftVoterRequest, epoc
         directory: directory_id(request.voter_directory_id),
         endpoint: Endpoint::new(listener.host.as_str(), listener.port),
     };
-    match node.metadata.change_voters(VoterChange::Update(voter)).await {
+    match cluster.metadata.change_voters(VoterChange::Update(voter)).await {
         Ok(()) => Ok(()),
         Err(ChangeRefusal::NotLeader) => Err(ErrorCode::NotLeaderOrFollower.code()),
         Err(refusal) => Err(refused(refusal).code),
@@ -127,21 +131,21 @@ async fn updated<H: Host>(node: &Node<H>, request: &UpdateRaftVoterRequest, epoc
 
 /// None once the change is committed; the answer of whoever leads, if that is another node.
 async fn change<H: Host, R: RequestMessage + Sync>(
-    node: &Node<H>,
+    cluster: &Cluster<H>,
     cluster_id: Option<&StrBytes>,
     request: &R,
     change: VoterChange,
 ) -> Result<Option<R::Response>, Undecided> {
-    if cluster_id.is_some_and(|asked| asked.as_str() != node.cluster_id.0) {
-        let message = format!("this is cluster {}", node.cluster_id);
+    if cluster_id.is_some_and(|asked| asked.as_str() != cluster.id.0) {
+        let message = format!("this is cluster {}", cluster.id);
         return Err(Undecided { code: ErrorCode::InconsistentClusterId.code(), message });
     }
-    if node.host.planted().has(Bug::VoterChangeAnsweredOnly) {
+    if cluster.host.planted().has(Bug::VoterChangeAnsweredOnly) {
         return Ok(None);
     }
-    match node.metadata.change_voters(change).await {
+    match cluster.metadata.change_voters(change).await {
         Ok(()) => Ok(None),
-        Err(ChangeRefusal::NotLeader) => pass_on(node, VERSION, request).await.map(Some),
+        Err(ChangeRefusal::NotLeader) => pass_on(cluster, VERSION, request).await.map(Some),
         Err(refusal) => Err(refused(refusal)),
     }
 }

@@ -22,18 +22,18 @@ use roles::controller::{Command, Image, Reassign, Reassignment, Refusal, Reply, 
 use crate::api::dispatch::Answer;
 use crate::api::forward::{decide, patience, wait_until_applied};
 use crate::api::wire_ids;
-use crate::errors::controller_code;
-use crate::node::Node;
+use crate::cluster::Cluster;
+use crate::cluster::errors::controller_code;
 
 /// What a forwarded request is spoken in.
 const VERSION: i16 = 1;
 
 pub(crate) fn handle_alter<H: Host>(
-    node: &Arc<Node<H>>,
+    cluster: &Arc<Cluster<H>>,
     version: i16,
     mut request: AlterPartitionReassignmentsRequest,
 ) -> Answer {
-    let node = node.clone();
+    let cluster = cluster.clone();
     Answer::later(async move {
         // Version 0 could not forbid it.
         request.allow_replication_factor_change |= version == 0;
@@ -43,7 +43,7 @@ pub(crate) fn handle_alter<H: Host>(
         let answer = AlterPartitionReassignmentsResponse::default()
             .with_allow_replication_factor_change(allows_other_factor)
             .with_error_message(None);
-        let decided = decide(&node, VERSION, &request, command, |reply| {
+        let decided = decide(&cluster, VERSION, &request, command, |reply| {
             let Reply::Reassigned(results) = reply else { return None };
             let mut results = results.into_iter();
             let topics = request.topics.iter().map(|topic| {
@@ -58,7 +58,7 @@ pub(crate) fn handle_alter<H: Host>(
             answer.clone().with_error_code(undecided.code).with_error_message(Some(error_message(&undecided.message)))
         });
         if response.error_code == NO_ERROR {
-            wait_until_applied(&node, patience(request.timeout_ms), |image| {
+            wait_until_applied(&cluster, patience(request.timeout_ms), |image| {
                 let asked = request.topics.iter().flat_map(reassignments);
                 asked.zip(accepted(&response)).all(|(asked, accepted)| !accepted || is_known(image, &asked))
             })
@@ -105,8 +105,8 @@ fn outcome(index: i32, result: Result<(), Refusal>) -> ReassignablePartitionResp
     }
 }
 
-pub(crate) fn handle_list<H: Host>(node: &Arc<Node<H>>, request: &ListPartitionReassignmentsRequest) -> Response {
-    let image = node.image();
+pub(crate) fn handle_list<H: Host>(cluster: &Arc<Cluster<H>>, request: &ListPartitionReassignmentsRequest) -> Response {
+    let image = cluster.image();
     let topics = match &request.topics {
         None => image.topics.values().filter_map(|topic| ongoing(topic, |_index| true)).collect(),
         Some(asked) => {

@@ -15,7 +15,7 @@ use crate::api::discovery::api_versions;
 use crate::api::discovery::kafka_levels;
 use crate::api::dispatch::Answer;
 use crate::api::forward::{Undecided, decide};
-use crate::node::Node;
+use crate::cluster::Cluster;
 
 /// What a forwarded request is spoken in.
 const VERSION: i16 = 1;
@@ -24,11 +24,11 @@ const RAISE: i8 = 1;
 const LOWER_WITHOUT_LOSS: i8 = 2;
 const LOWER_WITH_LOSS: i8 = 3;
 
-pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: UpdateFeaturesRequest) -> Answer {
-    let node = node.clone();
+pub(crate) fn handle<H: Host>(cluster: &Arc<Cluster<H>>, version: i16, request: UpdateFeaturesRequest) -> Answer {
+    let cluster = cluster.clone();
     Answer::later(async move {
         let features: Vec<_> = request.feature_updates.iter().map(|update| update.feature.clone()).collect();
-        let updated = update(&node, in_newer_words(version, request)).await;
+        let updated = update(&cluster, in_newer_words(version, request)).await;
         let answer = UpdateFeaturesResponse::default().with_error_message(None);
         Response::UpdateFeatures(match updated {
             Ok(answer) if version <= VERSION => answer,
@@ -73,15 +73,18 @@ fn in_newer_words(version: i16, mut request: UpdateFeaturesRequest) -> UpdateFea
     request
 }
 
-async fn update<H: Host>(node: &Node<H>, request: UpdateFeaturesRequest) -> Result<UpdateFeaturesResponse, Undecided> {
+async fn update<H: Host>(
+    cluster: &Cluster<H>,
+    request: UpdateFeaturesRequest,
+) -> Result<UpdateFeaturesResponse, Undecided> {
     let [update] = &request.feature_updates[..] else {
         return Err(invalid("one feature is updated at a time, and there is one: metadata.version".into()));
     };
     let (level, change) = asked(update)?;
-    let controllers = if api_versions::leads(node) { what_voters_know(node).await? } else { Vec::new() };
+    let controllers = if cluster.is_active_controller() { what_voters_know(cluster).await? } else { Vec::new() };
     let command =
         Command::UpdateLevel(UpdateLevel { level, change, controllers, validate_only: request.validate_only });
-    decide(node, VERSION, &request, command, |reply| match reply {
+    decide(cluster, VERSION, &request, command, |reply| match reply {
         Reply::LevelUpdated => {
             let updated = result(update.feature.clone(), NO_ERROR);
             Some(UpdateFeaturesResponse::default().with_error_message(None).with_results(vec![updated]))
@@ -112,11 +115,11 @@ fn invalid(message: String) -> Undecided {
 }
 
 /// What each voter but this one says of itself. Brokers said it when they registered; a controller that is none is asked.
-async fn what_voters_know<H: Host>(node: &Node<H>) -> Result<Vec<(BrokerId, MetadataVersions)>, Undecided> {
-    let voters = node.metadata.voters();
-    let others = voters.iter().filter(|voter| voter.id != node.config.node_id);
+async fn what_voters_know<H: Host>(cluster: &Cluster<H>) -> Result<Vec<(BrokerId, MetadataVersions)>, Undecided> {
+    let voters = cluster.metadata.voters();
+    let others = voters.iter().filter(|voter| voter.id != cluster.config.node_id);
     let asking = others.map(|voter| async move {
-        match api_versions::ask(node, &voter.endpoint).await {
+        match api_versions::ask(cluster, &voter.endpoint).await {
             Ok(answer) => Ok((voter.id, api_versions::versions_told(&answer))),
             Err(error) => Err(Undecided {
                 code: ErrorCode::RequestTimedOut.code(),

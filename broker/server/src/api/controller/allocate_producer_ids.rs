@@ -9,18 +9,18 @@ use protocol::{ErrorCode, Response};
 use roles::controller::{Command, Reply};
 
 use crate::api::dispatch::Answer;
-use crate::errors::submit_code;
-use crate::node::Node;
+use crate::cluster::Cluster;
+use crate::cluster::errors::submit_code;
 
-pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, request: AllocateProducerIdsRequest) -> Answer {
-    let node = node.clone();
+pub(crate) fn handle<H: Host>(cluster: &Arc<Cluster<H>>, request: AllocateProducerIdsRequest) -> Answer {
+    let cluster = cluster.clone();
     Answer::later(async move {
         let command = Command::AllocateProducerIds {
             broker: BrokerId(request.broker_id.0),
             broker_epoch: BrokerEpoch(request.broker_epoch),
         };
         let answer = AllocateProducerIdsResponse::default();
-        Response::AllocateProducerIds(match node.metadata.submit(command).await {
+        Response::AllocateProducerIds(match cluster.metadata.submit(command).await {
             Ok(Reply::ProducerIds { first, count }) => {
                 answer.with_producer_id_start(WireProducerId(first.0)).with_producer_id_len(count)
             }

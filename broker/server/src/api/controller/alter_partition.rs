@@ -12,11 +12,11 @@ use roles::controller::{AlterPartition, Command, InSyncChange, PartitionState, R
 
 use crate::api::dispatch::Answer;
 use crate::api::{wire_id, wire_ids};
-use crate::errors::{controller_code, submit_code};
-use crate::node::Node;
+use crate::cluster::Cluster;
+use crate::cluster::errors::{controller_code, submit_code};
 
-pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, request: AlterPartitionRequest) -> Answer {
-    let node = node.clone();
+pub(crate) fn handle<H: Host>(cluster: &Arc<Cluster<H>>, request: AlterPartitionRequest) -> Answer {
+    let cluster = cluster.clone();
     Answer::later(async move {
         let partitions = request.topics.iter().flat_map(|topic| {
             let id = topic_id(topic.topic_id);
@@ -31,7 +31,7 @@ pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, request: AlterPartitionReques
             partitions: partitions.collect(),
         });
         let answer = AlterPartitionResponse::default();
-        Response::AlterPartition(match node.metadata.submit(command).await {
+        Response::AlterPartition(match cluster.metadata.submit(command).await {
             Ok(Reply::PartitionsAltered(altered)) => answer.with_topics(topics(altered)),
             Ok(_) => answer.with_error_code(ErrorCode::UnknownServerError.code()),
             Err(error) => answer.with_error_code(submit_code(&error)),

@@ -10,11 +10,11 @@ use protocol::{ErrorCode, NO_ERROR, Response};
 use roles::controller::{AssignDirectories, Command, Refusal, Reply};
 
 use crate::api::dispatch::Answer;
-use crate::errors::{controller_code, submit_code};
-use crate::node::Node;
+use crate::cluster::Cluster;
+use crate::cluster::errors::{controller_code, submit_code};
 
-pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, request: AssignReplicasToDirsRequest) -> Answer {
-    let node = node.clone();
+pub(crate) fn handle<H: Host>(cluster: &Arc<Cluster<H>>, request: AssignReplicasToDirsRequest) -> Answer {
+    let cluster = cluster.clone();
     Answer::later(async move {
         let command = Command::AssignDirectories(AssignDirectories {
             broker: BrokerId(request.broker_id.0),
@@ -22,7 +22,7 @@ pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, request: AssignReplicasToDirs
             replicas: replicas(&request),
         });
         let answer = AssignReplicasToDirsResponse::default();
-        Response::AssignReplicasToDirs(match node.metadata.submit(command).await {
+        Response::AssignReplicasToDirs(match cluster.metadata.submit(command).await {
             Ok(Reply::DirectoriesAssigned(results)) => answer.with_directories(told(&request, &results)),
             Ok(_) => answer.with_error_code(ErrorCode::UnknownServerError.code()),
             Err(error) => answer.with_error_code(submit_code(&error)),

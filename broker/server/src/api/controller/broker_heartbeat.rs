@@ -9,12 +9,12 @@ use protocol::{ErrorCode, Response};
 use roles::controller::{Command, Heartbeat, Reply};
 
 use crate::api::dispatch::Answer;
+use crate::cluster::Cluster;
+use crate::cluster::errors::submit_code;
 use crate::disks::directory_epochs;
-use crate::errors::submit_code;
-use crate::node::Node;
 
-pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, request: BrokerHeartbeatRequest) -> Answer {
-    let node = node.clone();
+pub(crate) fn handle<H: Host>(cluster: &Arc<Cluster<H>>, request: BrokerHeartbeatRequest) -> Answer {
+    let cluster = cluster.clone();
     Answer::later(async move {
         let heartbeat = Heartbeat {
             broker: BrokerId(request.broker_id.0),
@@ -26,7 +26,7 @@ pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, request: BrokerHeartbeatReque
             directory_epochs: directory_epochs::from_tagged_fields(&request.unknown_tagged_fields),
         };
         let answer = BrokerHeartbeatResponse::default().with_is_fenced(true);
-        Response::BrokerHeartbeat(match node.metadata.submit(Command::Heartbeat(heartbeat)).await {
+        Response::BrokerHeartbeat(match cluster.metadata.submit(Command::Heartbeat(heartbeat)).await {
             Ok(Reply::Heartbeat(reply)) => answer
                 .with_is_caught_up(reply.is_caught_up)
                 .with_is_fenced(reply.is_fenced)

@@ -11,24 +11,24 @@ use roles::controller::{Command, NamedEndpoint, Refusal, Registrant, Reply};
 
 use crate::api::discovery::api_versions::versions;
 use crate::api::dispatch::Answer;
+use crate::cluster::Cluster;
+use crate::cluster::errors::submit_code;
 use crate::cluster::metadata::SubmitError;
 use crate::disks::directory_epochs;
-use crate::errors::submit_code;
-use crate::node::Node;
 
-pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, request: BrokerRegistrationRequest) -> Answer {
-    let node = node.clone();
+pub(crate) fn handle<H: Host>(cluster: &Arc<Cluster<H>>, request: BrokerRegistrationRequest) -> Answer {
+    let cluster = cluster.clone();
     Answer::later(async move {
         let answer = BrokerRegistrationResponse::default().with_broker_epoch(-1);
-        Response::BrokerRegistration(match register(&node, request).await {
+        Response::BrokerRegistration(match register(&cluster, request).await {
             Ok(epoch) => answer.with_broker_epoch(epoch),
             Err(code) => answer.with_error_code(code),
         })
     })
 }
 
-async fn register<H: Host>(node: &Node<H>, request: BrokerRegistrationRequest) -> Result<i64, i16> {
-    if request.cluster_id.as_str() != node.cluster_id.0 {
+async fn register<H: Host>(cluster: &Cluster<H>, request: BrokerRegistrationRequest) -> Result<i64, i16> {
+    if request.cluster_id.as_str() != cluster.id.0 {
         return Err(ErrorCode::InconsistentClusterId.code());
     }
     let endpoint = |listener: &Listener| Endpoint::new(listener.host.to_string(), listener.port);
@@ -51,9 +51,9 @@ async fn register<H: Host>(node: &Node<H>, request: BrokerRegistrationRequest) -
         previous_epoch: Some(BrokerEpoch(request.previous_broker_epoch)).filter(|epoch| 0 <= epoch.0),
         directories: request.log_dirs.into_iter().filter_map(directory_id).collect(),
         directory_epochs: directory_epochs::from_tagged_fields(&request.unknown_tagged_fields),
-        is_controller: node.process.lock().incarnation == Some(request.incarnation_id.as_u128()),
+        is_controller: cluster.process.lock().incarnation == Some(request.incarnation_id.as_u128()),
     };
-    match node.metadata.submit(Command::RegisterBroker(registrant)).await {
+    match cluster.metadata.submit(Command::RegisterBroker(registrant)).await {
         Ok(Reply::Registered { epoch }) => Ok(epoch.0),
         Ok(_) => Err(ErrorCode::UnknownServerError.code()),
         Err(error) => {

@@ -6,9 +6,9 @@ use host::Host;
 use protocol::Request;
 
 use crate::api::dispatch::{Answer, Reply};
-use crate::node::Node;
+use crate::cluster::Cluster;
 
-pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: Request) -> Answer {
-    let metadata = node.metadata.clone();
+pub(crate) fn handle<H: Host>(cluster: &Arc<Cluster<H>>, version: i16, request: Request) -> Answer {
+    let metadata = cluster.metadata.clone();
     Answer::Later(Box::pin(async move { metadata.handle(version, request).await.map(Reply::from) }))
 }

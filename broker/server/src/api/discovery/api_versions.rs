@@ -1,6 +1,6 @@
 //! ApiVersions: what we speak, and which features we know and the cluster has (KIP-584).
 
-use client::{CallError, Channel};
+use client::CallError;
 use host::Host;
 use model::{Endpoint, MetadataVersion, MetadataVersions};
 use protocol::messages::api_versions_response::{FinalizedFeatureKey, SupportedFeatureKey};
@@ -8,7 +8,8 @@ use protocol::messages::{ApiVersionsRequest, ApiVersionsResponse, string};
 use protocol::{ErrorCode, Response, api_versions_response};
 
 use super::kafka_levels;
-use crate::node::Node;
+use crate::cluster::Cluster;
+use crate::cluster::dialer::Purpose;
 
 /// From here on a request says who asks, and an answer tells features.
 const FEATURES_VERSION: i16 = 3;
@@ -18,8 +19,8 @@ const TRANSACTION_VERSION: &str = "transaction.version";
 /// A producer has a new epoch for each of them.
 const EPOCH_BY_TRANSACTION: i16 = 2;
 
-pub(crate) fn handle<H: Host>(node: &Node<H>, version: i16, request: &ApiVersionsRequest) -> Response {
-    let newest = node.config.metadata_version_max;
+pub(crate) fn handle<H: Host>(cluster: &Cluster<H>, version: i16, request: &ApiVersionsRequest) -> Response {
+    let newest = cluster.config.metadata_version_max;
     if version < FEATURES_VERSION {
         return Response::ApiVersions(api_versions_response(newest));
     }
@@ -39,7 +40,7 @@ pub(crate) fn handle<H: Host>(node: &Node<H>, version: i16, request: &ApiVersion
         .with_min_version(0)
         .with_max_version(EPOCH_BY_TRANSACTION);
     let answer = api_versions_response(newest).with_supported_features(vec![supported, transactions]);
-    let image = node.image();
+    let image = cluster.image();
     if image.end.0 == 0 {
         // Nobody has told this node what the cluster has.
         return Response::ApiVersions(answer);
@@ -63,18 +64,13 @@ pub(crate) fn versions_told(answer: &ApiVersionsResponse) -> MetadataVersions {
     told.and_then(|feature| versions(feature.min_version, feature.max_version)).unwrap_or_default()
 }
 
-/// Does this node lead the quorum?
-pub(crate) fn leads<H: Host>(node: &Node<H>) -> bool {
-    node.metadata.leader().is_some_and(|(leader, _)| leader == node.config.node_id)
-}
-
 /// Asks the node that listens at `endpoint` what it speaks and knows.
-pub(crate) async fn ask<H: Host>(node: &Node<H>, endpoint: &Endpoint) -> Result<ApiVersionsResponse, CallError> {
-    let (wait_max, client_id) = (node.config.request_timeout, format!("controller-{}", node.config.node_id));
+pub(crate) async fn ask<H: Host>(cluster: &Cluster<H>, endpoint: &Endpoint) -> Result<ApiVersionsResponse, CallError> {
+    let wait_max = cluster.config.request_timeout;
     let request = ApiVersionsRequest::default()
         .with_client_software_name(string("broker"))
         .with_client_software_version(string(env!("CARGO_PKG_VERSION")));
-    let mut channel = Channel::connect(&node.host, endpoint, &client_id, wait_max).await?;
+    let mut channel = cluster.dialer.connect(Purpose::Controller, endpoint, wait_max).await?;
     channel.call(FEATURES_VERSION, &request, wait_max).await
 }
 

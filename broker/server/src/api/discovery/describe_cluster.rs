@@ -9,23 +9,23 @@ use protocol::{ErrorCode, Response};
 
 use super::metadata::some_live_broker;
 use crate::api::wire_id;
-use crate::node::Node;
+use crate::cluster::Cluster;
 
 /// Endpoint types (KIP-919).
 const BROKERS: i8 = 1;
 const CONTROLLERS: i8 = 2;
 
 pub(crate) fn handle<H: Host>(
-    node: &Arc<Node<H>>,
+    cluster: &Arc<Cluster<H>>,
     version: i16,
     listener: &str,
     request: &DescribeClusterRequest,
 ) -> Response {
     let endpoint_type = if version < 1 { BROKERS } else { request.endpoint_type };
     let answer = DescribeClusterResponse::default()
-        .with_cluster_id(string(&node.cluster_id.0))
+        .with_cluster_id(string(&cluster.id.0))
         .with_cluster_authorized_operations(i32::MIN);
-    let image = node.image();
+    let image = cluster.image();
     Response::DescribeCluster(match endpoint_type {
         BROKERS => {
             let is_asked = |fenced: bool| !fenced || request.include_fenced_brokers;
@@ -42,7 +42,7 @@ pub(crate) fn handle<H: Host>(
             };
             answer
                 .with_endpoint_type(BROKERS)
-                .with_controller_id(wire_id(some_live_broker(node, &image)))
+                .with_controller_id(wire_id(some_live_broker(cluster, &image)))
                 .with_brokers(brokers.filter_map(describe).collect())
         }
         CONTROLLERS => {
@@ -54,8 +54,8 @@ pub(crate) fn handle<H: Host>(
             };
             answer
                 .with_endpoint_type(CONTROLLERS)
-                .with_controller_id(wire_id(node.metadata.leader().map(|(id, _)| id)))
-                .with_brokers(node.metadata.voters().iter().map(describe).collect())
+                .with_controller_id(wire_id(cluster.metadata.leader().map(|(id, _)| id)))
+                .with_brokers(cluster.metadata.voters().iter().map(describe).collect())
         }
         _ => answer
             .with_error_code(ErrorCode::UnsupportedEndpointType.code())

@@ -12,14 +12,14 @@ use roles::controller::{Image, Partition, check_topic_name};
 
 use super::metadata::offline_replicas;
 use crate::api::{wire_id, wire_ids};
+use crate::cluster::Cluster;
 use crate::coordinator::is_internal;
-use crate::node::Node;
 
 /// Partitions in one answer, whatever the request says (`max.request.partition.size.limit`).
 const PARTITIONS_MAX: usize = 2000;
 
-pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, request: &DescribeTopicPartitionsRequest) -> Response {
-    let image = node.image();
+pub(crate) fn handle<H: Host>(cluster: &Arc<Cluster<H>>, request: &DescribeTopicPartitionsRequest) -> Response {
+    let image = cluster.image();
     let mut room = usize::try_from(request.response_partition_limit).unwrap_or(0).clamp(1, PARTITIONS_MAX);
     let mut names: Vec<&str> = match request.topics.as_slice() {
         [] => image.topic_ids.keys().map(String::as_str).collect(),

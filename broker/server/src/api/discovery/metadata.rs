@@ -10,11 +10,12 @@ use protocol::messages::{MetadataRequest, MetadataResponse, TopicName, string, t
 use protocol::{ErrorCode, NO_ERROR, Response};
 use roles::controller::{Image, Partition, Topic, check_topic_name};
 
+use crate::api::Services;
 use crate::api::admin::auto_create;
 use crate::api::dispatch::Answer;
 use crate::api::{wire_id, wire_ids};
+use crate::cluster::Cluster;
 use crate::coordinator::is_internal;
-use crate::node::Node;
 
 /// How long a client is held that comes while the cluster starts, or this broker: told of no brokers, it would not ask again for long; told
 /// of what was when this broker went down, it would look for leaders and topics that are others by now.
@@ -23,21 +24,21 @@ const START_WAIT_MAX: Duration = Duration::from_secs(5);
 /// Told when the answer's turn to leave has come, not when the request is read: behind a produce request that waits for a replica it would
 /// name a leader that has fallen meanwhile, to clients that heard of the next one elsewhere.
 pub(crate) fn handle<H: Host>(
-    node: &Arc<Node<H>>,
+    services: &Arc<Services<H>>,
     version: i16,
     listener: Arc<str>,
     request: MetadataRequest,
 ) -> Answer {
-    let node = node.clone();
+    let services = services.clone();
     Answer::later(async move {
-        let is_ready = |image: &Image| has_live_broker(image) && node.knows_the_cluster(image);
-        if !is_ready(&node.image()) {
+        let is_ready = |image: &Image| has_live_broker(image) && services.cluster.is_caught_up(image);
+        if !is_ready(&services.cluster.image()) {
             model::reached!("a client asked a broker that did not know the cluster yet");
-            let mut applied = node.applied.subscribe();
+            let mut applied = services.cluster.applied.subscribe();
             let started = applied.wait_for(|image| is_ready(image));
-            let _in_time = host::timeout(&node.host, START_WAIT_MAX, started).await.is_ok();
+            let _in_time = host::timeout(&services.host, START_WAIT_MAX, started).await.is_ok();
         }
-        answer(&node, version, &listener, request)
+        answer(&services, version, &listener, request)
     })
 }
 
@@ -53,8 +54,8 @@ struct View<'a> {
     unreachable: ErrorCode,
 }
 
-fn answer<H: Host>(node: &Arc<Node<H>>, version: i16, listener: &str, request: MetadataRequest) -> Response {
-    let image = node.image();
+fn answer<H: Host>(services: &Arc<Services<H>>, version: i16, listener: &str, request: MetadataRequest) -> Response {
+    let image = services.cluster.image();
     let unreachable = if version < 6 { ErrorCode::LeaderNotAvailable } else { ErrorCode::ListenerNotFound };
     let view = View { image: &image, listener, unreachable };
     // Before version 1 there was no null: an empty list asked for everything (KIP-4).
@@ -63,12 +64,12 @@ fn answer<H: Host>(node: &Arc<Node<H>>, version: i16, listener: &str, request: M
         image.topics.values().map(|topic| view.topic(topic)).collect()
     } else {
         let asked = request.topics.unwrap_or_default();
-        let may_create = node.config.auto_create_topics && (version < 4 || request.allow_auto_topic_creation);
+        let may_create = services.config.auto_create_topics && (version < 4 || request.allow_auto_topic_creation);
         let mut wanted = Vec::new();
         let told = asked
             .into_iter()
             .map(|topic| match topic.name {
-                Some(name) => by_name(node, &view, name, may_create.then_some(&mut wanted)),
+                Some(name) => by_name(services, &view, name, may_create.then_some(&mut wanted)),
                 None => match image.topics.get(&topic_id(topic.topic_id)) {
                     Some(known) => view.topic(known),
                     None => MetadataResponseTopic::default()
@@ -77,7 +78,7 @@ fn answer<H: Host>(node: &Arc<Node<H>>, version: i16, listener: &str, request: M
                 },
             })
             .collect();
-        auto_create::create(node, wanted);
+        auto_create::create(services, wanted);
         told
     };
     let live = image.brokers.iter().filter(|(_, registration)| !registration.fenced);
@@ -93,22 +94,22 @@ fn answer<H: Host>(node: &Arc<Node<H>>, version: i16, listener: &str, request: M
     Response::Metadata(
         MetadataResponse::default()
             .with_brokers(brokers.collect())
-            .with_cluster_id(Some(string(&node.cluster_id.0)))
-            .with_controller_id(wire_id(some_live_broker(node, &image)))
+            .with_cluster_id(Some(string(&services.cluster.id.0)))
+            .with_controller_id(wire_id(some_live_broker(&services.cluster, &image)))
             .with_topics(topics),
     )
 }
 
 /// Whom clients should send administrative requests to: any live broker forwards them, this one with the fewest steps.
-pub(crate) fn some_live_broker<H: Host>(node: &Node<H>, image: &Image) -> Option<BrokerId> {
-    let controller = node.metadata.leader().map(|(id, _)| id);
+pub(crate) fn some_live_broker<H: Host>(cluster: &Cluster<H>, image: &Image) -> Option<BrokerId> {
+    let controller = cluster.metadata.leader().map(|(id, _)| id);
     let is_live = |id: &BrokerId| image.brokers.get(id).is_some_and(|registration| !registration.fenced);
     controller.filter(is_live).or_else(|| image.brokers.keys().copied().find(is_live))
 }
 
 /// `wanted` takes the name of a topic that is to be made; none: whoever asks wants none made.
 fn by_name<H: Host>(
-    node: &Node<H>,
+    services: &Services<H>,
     view: &View<'_>,
     name: TopicName,
     wanted: Option<&mut Vec<TopicName>>,
@@ -118,7 +119,7 @@ fn by_name<H: Host>(
     }
     let error = if check_topic_name(&name).is_err() {
         ErrorCode::InvalidTopicException
-    } else if !node.knows_the_cluster(view.image) {
+    } else if !services.cluster.is_caught_up(view.image) {
         ErrorCode::LeaderNotAvailable
     } else if let Some(wanted) = wanted {
         wanted.push(name.clone());

@@ -10,24 +10,28 @@ use protocol::messages::{
 };
 use protocol::{ErrorCode, Response};
 use roles::controller::Image;
-use roles::group::{Answer as Decided, Ask, ConsumerDescribed, Partitions};
+use roles::group::{Answer as Decided, Ask, ConsumerDescribed, Groups, Partitions};
 
 use super::list_groups::state;
 use super::{name, wire};
+use crate::api::Services;
 use crate::api::dispatch::Answer;
-use crate::coordinator::Refused;
-use crate::node::Node;
+use crate::coordinator::CoordinatorError;
 
 /// From here on an answer says by which protocol a member speaks.
 const MEMBER_TYPE: i16 = 1;
 const OF_CLASSIC_PROTOCOL: i8 = 0;
 const OF_CONSUMER_PROTOCOL: i8 = 1;
 
-pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: ConsumerGroupDescribeRequest) -> Answer {
-    let image = node.image();
+pub(crate) fn handle<H: Host>(
+    services: &Arc<Services<H>>,
+    version: i16,
+    request: ConsumerGroupDescribeRequest,
+) -> Answer {
+    let image = services.cluster.image();
     let describe = |group: GroupId| {
         let image = image.clone();
-        let answer = node.coordinators.ask(node, Ask::DescribeConsumers { group: name(&group) });
+        let answer = services.coordinators.send::<Groups>(Ask::DescribeConsumers { group: name(&group) });
         async move {
             let response = DescribedGroup::default().with_group_id(group);
             match answer.await {
@@ -40,8 +44,10 @@ pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: Consum
                 Ok(_) => response.with_error_code(ErrorCode::UnknownServerError.code()),
                 Err(why) => {
                     let message = match &why {
-                        Refused::Said(refusal) => Some(string(&refusal.to_string())),
-                        Refused::NotCoordinator | Refused::Loading | Refused::Unavailable => None,
+                        CoordinatorError::Refused(refusal) => Some(string(&refusal.to_string())),
+                        CoordinatorError::NotCoordinator
+                        | CoordinatorError::Loading
+                        | CoordinatorError::Unavailable => None,
                     };
                     response.with_error_code(why.code()).with_error_message(message)
                 }

@@ -9,22 +9,22 @@ use protocol::messages::consumer_group_heartbeat_response::{Assignment, TopicPar
 use protocol::messages::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, StrBytes, string, topic_id, uuid,
 };
-use roles::group::{Answer as Decided, Ask, ConsumerHeartbeat, Name, Partitions, Refusal};
+use roles::group::{Answer as Decided, Ask, ConsumerHeartbeat, Groups, Name, Partitions, Refusal};
 
 use super::{name, name_or_none, wire};
+use crate::api::Services;
 use crate::api::dispatch::{Answer, Client};
-use crate::coordinator::Refused;
-use crate::node::Node;
+use crate::coordinator::CoordinatorError;
 
 const ASSIGNORS: [&str; 2] = ["uniform", "range"];
 
 pub(crate) fn handle<H: Host>(
-    node: &Arc<Node<H>>,
+    services: &Arc<Services<H>>,
     client: Client<'_>,
     request: ConsumerGroupHeartbeatRequest,
 ) -> Answer {
     if let Err(refusal) = check(&request) {
-        return Answer::now(refused(&Refused::Said(refusal)));
+        return Answer::now(refused(&CoordinatorError::Refused(refusal)));
     }
     let owned = request.topic_partitions.map(|topics| {
         let mut owned = Partitions::new();
@@ -35,7 +35,7 @@ pub(crate) fn handle<H: Host>(
     });
     // Whoever does not choose its identity is given one (version 0).
     let member = match request.member_id.as_str() {
-        "" => format!("{:016x}{:016x}", node.host.entropy(), node.host.entropy()).into(),
+        "" => format!("{:016x}{:016x}", services.host.entropy(), services.host.entropy()).into(),
         member => Name::from(member),
     };
     let heartbeat = ConsumerHeartbeat {
@@ -52,8 +52,8 @@ pub(crate) fn handle<H: Host>(
         assignor: name_or_none(request.server_assignor.as_ref()),
         owned,
     };
-    let interval = node.config.groups.consumer_heartbeat_interval;
-    let answer = node.coordinators.ask(node, Ask::Guide(heartbeat));
+    let interval = services.config.groups.consumer_heartbeat_interval;
+    let answer = services.coordinators.send::<Groups>(Ask::Guide(heartbeat));
     Answer::later(async move {
         match answer.await {
             Ok(Decided::Guided(guided)) => Response::ConsumerGroupHeartbeat(
@@ -63,7 +63,7 @@ pub(crate) fn handle<H: Host>(
                     .with_heartbeat_interval_ms(i32::try_from(interval.as_millis()).unwrap_or(i32::MAX))
                     .with_assignment(guided.assigned.map(assignment)),
             ),
-            Ok(_) => refused(&Refused::Unavailable),
+            Ok(_) => refused(&CoordinatorError::Unavailable),
             Err(why) => refused(&why),
         }
     })
@@ -76,10 +76,10 @@ fn assignment(assigned: Partitions) -> Assignment {
     Assignment::default().with_topic_partitions(assigned.into_iter().map(topic).collect())
 }
 
-fn refused(why: &Refused) -> Response {
+fn refused(why: &CoordinatorError) -> Response {
     let message = match why {
-        Refused::Said(refusal) => Some(string(&refusal.to_string())),
-        Refused::NotCoordinator | Refused::Loading | Refused::Unavailable => None,
+        CoordinatorError::Refused(refusal) => Some(string(&refusal.to_string())),
+        CoordinatorError::NotCoordinator | CoordinatorError::Loading | CoordinatorError::Unavailable => None,
     };
     let response = ConsumerGroupHeartbeatResponse::default().with_error_code(why.code()).with_error_message(message);
     Response::ConsumerGroupHeartbeat(response)

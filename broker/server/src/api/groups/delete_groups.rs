@@ -7,15 +7,15 @@ use host::Host;
 use protocol::messages::delete_groups_response::DeletableGroupResult;
 use protocol::messages::{DeleteGroupsRequest, DeleteGroupsResponse, GroupId};
 use protocol::{NO_ERROR, Response};
-use roles::group::Ask;
+use roles::group::{Ask, Groups};
 
 use super::name;
+use crate::api::Services;
 use crate::api::dispatch::Answer;
-use crate::node::Node;
 
-pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, request: DeleteGroupsRequest) -> Answer {
+pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, request: DeleteGroupsRequest) -> Answer {
     let delete = |group: GroupId| {
-        let answer = node.coordinators.ask(node, Ask::Delete { group: name(&group) });
+        let answer = services.coordinators.send::<Groups>(Ask::Delete { group: name(&group) });
         async move {
             let code = answer.await.map_or_else(|why| why.code(), |_| NO_ERROR);
             DeletableGroupResult::default().with_group_id(group).with_error_code(code)

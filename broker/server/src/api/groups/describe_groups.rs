@@ -7,20 +7,20 @@ use host::Host;
 use protocol::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
 use protocol::messages::{DescribeGroupsRequest, DescribeGroupsResponse, GroupId, error_message, string};
 use protocol::{ErrorCode, Response};
-use roles::group::{Answer as Decided, Ask, DescribedMember, Refusal, State};
+use roles::group::{Answer as Decided, Ask, DescribedMember, Groups, Refusal, State};
 
 use super::list_groups::state;
 use super::{name, wire};
+use crate::api::Services;
 use crate::api::dispatch::Answer;
-use crate::coordinator::Refused;
-use crate::node::Node;
+use crate::coordinator::CoordinatorError;
 
 /// Before this a group that is not there is a dead one (KIP-1043).
 const KNOWS_MISSING_GROUPS: i16 = 6;
 
-pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: DescribeGroupsRequest) -> Answer {
+pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, version: i16, request: DescribeGroupsRequest) -> Answer {
     let describe = |group: GroupId| {
-        let answer = node.coordinators.ask(node, Ask::Describe { group: name(&group) });
+        let answer = services.coordinators.send::<Groups>(Ask::Describe { group: name(&group) });
         async move {
             let response = DescribedGroup::default().with_group_id(group).with_authorized_operations(i32::MIN);
             match answer.await {
@@ -30,7 +30,7 @@ pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: Descri
                     .with_protocol_data(wire(&group.protocol))
                     .with_members(group.members.into_iter().map(member).collect()),
                 Ok(_) => response.with_error_code(ErrorCode::UnknownServerError.code()),
-                Err(Refused::Said(Refusal::GroupIdNotFound)) => {
+                Err(CoordinatorError::Refused(Refusal::GroupIdNotFound)) => {
                     let dead = response.with_group_state(string(state(State::Dead)));
                     if version < KNOWS_MISSING_GROUPS {
                         return dead;

@@ -11,25 +11,23 @@ use protocol::messages::{
 use protocol::{ErrorCode, NO_ERROR, Response};
 use roles::controller::Image;
 
+use crate::api::Services;
 use crate::api::admin::auto_create;
-use crate::coordinator::{GROUPS_TOPIC, TRANSACTIONS_TOPIC, partition_of};
-use crate::node::Node;
+use crate::coordinator::{GROUPS_TOPIC, KINDS, partition_of};
 
-/// What kinds of coordinators there are (KIP-98, KIP-932).
-const GROUP: i8 = 0;
-const TRANSACTION: i8 = 1;
-const KINDS: std::ops::RangeInclusive<i8> = 0..=2;
+/// The key types that Kafka has: groups, transactions (KIP-98) and share groups (KIP-932).
+const KEY_TYPES: std::ops::RangeInclusive<i8> = 0..=2;
 /// From here on one request asks for many.
 const MANY: i16 = 4;
 
 pub(crate) fn handle<H: Host>(
-    node: &Arc<Node<H>>,
+    services: &Arc<Services<H>>,
     version: i16,
     listener: &str,
     request: FindCoordinatorRequest,
 ) -> Response {
-    let image = node.image();
-    let find = |key: StrBytes| one(node, &image, listener, request.key_type, key);
+    let image = services.cluster.image();
+    let find = |key: StrBytes| one(services, &image, listener, request.key_type, key);
     if MANY <= version {
         let found = request.coordinator_keys.into_iter().map(find).collect();
         return Response::FindCoordinator(FindCoordinatorResponse::default().with_coordinators(found));
@@ -39,25 +37,28 @@ pub(crate) fn handle<H: Host>(
     Response::FindCoordinator(answer.with_error_code(error_code).with_error_message(error_message))
 }
 
-fn one<H: Host>(node: &Arc<Node<H>>, image: &Image, listener: &str, kind: i8, key: StrBytes) -> Coordinator {
+fn one<H: Host>(
+    services: &Arc<Services<H>>,
+    image: &Image,
+    listener: &str,
+    key_type: i8,
+    key: StrBytes,
+) -> Coordinator {
     let answer = Coordinator::default().with_key(key.clone()).with_node_id(WireBrokerId(-1)).with_port(-1);
     let refused =
         |code: ErrorCode, why: &str| answer.clone().with_error_code(code.code()).with_error_message(Some(string(why)));
-    let topic = match kind {
-        GROUP if key.is_empty() => return refused(ErrorCode::InvalidGroupId, "a group needs a name"),
-        GROUP => GROUPS_TOPIC,
-        TRANSACTION if key.is_empty() => {
-            return refused(ErrorCode::InvalidRequest, "a transactional id has a letter at least");
+    let topic = match KINDS.iter().find(|kind| kind.key_type == key_type).map(|kind| kind.topic) {
+        Some(GROUPS_TOPIC) if key.is_empty() => return refused(ErrorCode::InvalidGroupId, "the group id is empty"),
+        Some(_) if key.is_empty() => return refused(ErrorCode::InvalidRequest, "the coordinator key is empty"),
+        Some(topic) => topic,
+        None if KEY_TYPES.contains(&key_type) => {
+            return refused(ErrorCode::CoordinatorNotAvailable, "share groups are not supported");
         }
-        TRANSACTION => TRANSACTIONS_TOPIC,
-        kind if KINDS.contains(&kind) => {
-            return refused(ErrorCode::CoordinatorNotAvailable, "there are no share groups here");
-        }
-        _ => return refused(ErrorCode::InvalidRequest, "there is no such kind of coordinator"),
+        None => return refused(ErrorCode::InvalidRequest, "unknown coordinator key type"),
     };
     let Some(partition) = partition_of(image, topic, &key) else {
-        if node.knows_the_cluster(image) {
-            auto_create::create(node, vec![topic_name(topic)]);
+        if services.cluster.is_caught_up(image) {
+            auto_create::create(services, vec![topic_name(topic)]);
         }
         return refused(ErrorCode::CoordinatorNotAvailable, "the topic of the coordinators is being made: ask again");
     };

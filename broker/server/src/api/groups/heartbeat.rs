@@ -5,21 +5,21 @@ use std::sync::Arc;
 use host::Host;
 use protocol::messages::{HeartbeatRequest, HeartbeatResponse};
 use protocol::{NO_ERROR, Response};
-use roles::group::{Ask, Heartbeat};
+use roles::group::{Ask, Groups, Heartbeat};
 
 use super::{name, name_or_none};
+use crate::api::Services;
 use crate::api::dispatch::Answer;
-use crate::coordinator::Refused;
-use crate::node::Node;
+use crate::coordinator::CoordinatorError;
 
-pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, request: &HeartbeatRequest) -> Answer {
+pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, request: &HeartbeatRequest) -> Answer {
     let heartbeat = Heartbeat {
         group: name(&request.group_id),
         member: name(&request.member_id),
         instance: name_or_none(request.group_instance_id.as_ref()),
         generation: request.generation_id,
     };
-    let answer = node.coordinators.ask(node, Ask::Heartbeat(heartbeat));
+    let answer = services.coordinators.send::<Groups>(Ask::Heartbeat(heartbeat));
     Answer::later(async move {
         let code = answer.await.map_or_else(|why| code(&why), |_| NO_ERROR);
         Response::Heartbeat(HeartbeatResponse::default().with_error_code(code))
@@ -28,8 +28,8 @@ pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, request: &HeartbeatRequest) -
 
 /// A coordinator that has not taken in its groups yet cannot tell who is a member, and keeps nobody waiting: it answers as Kafka's does. Some
 /// clients, such as kafka-python, know no other answer.
-fn code(why: &Refused) -> i16 {
-    if matches!(why, Refused::Loading) { NO_ERROR } else { why.code() }
+fn code(why: &CoordinatorError) -> i16 {
+    if matches!(why, CoordinatorError::Loading) { NO_ERROR } else { why.code() }
 }
 
 #[cfg(test)]
@@ -40,7 +40,7 @@ mod tests {
 
     #[test]
     fn who_asks_while_groups_are_taken_in_is_a_member_still() {
-        assert_eq!(code(&Refused::Loading), NO_ERROR);
-        assert_eq!(code(&Refused::NotCoordinator), ErrorCode::NotCoordinator.code());
+        assert_eq!(code(&CoordinatorError::Loading), NO_ERROR);
+        assert_eq!(code(&CoordinatorError::NotCoordinator), ErrorCode::NotCoordinator.code());
     }
 }

@@ -7,13 +7,13 @@ use host::Host;
 use protocol::messages::join_group_response::JoinGroupResponseMember;
 use protocol::messages::{JoinGroupRequest, JoinGroupResponse, StrBytes, string};
 use protocol::{ErrorCode, Response};
-use roles::group::{Answer as Decided, Ask, JoinGroup, Joined, JoinedMember, Name, Protocol, Refusal};
+use roles::group::{Answer as Decided, Ask, Groups, JoinGroup, Joined, JoinedMember, Name, Protocol, Refusal};
 
 use super::{name, name_or_none, wire};
+use crate::api::Services;
 use crate::api::dispatch::{Answer, Client};
-use crate::coordinator::Refused;
+use crate::coordinator::CoordinatorError;
 use crate::coordinator::group::records::subscription;
-use crate::node::Node;
 
 /// Who asks in an older version does not know that it must come again with an identity.
 const IDENTITY_FIRST: i16 = 4;
@@ -22,7 +22,7 @@ const SKIPS_ASSIGNMENT: i16 = 9;
 const MAY_HAVE_NO_PROTOCOL: i16 = 7;
 
 pub(crate) fn handle<H: Host>(
-    node: &Arc<Node<H>>,
+    services: &Arc<Services<H>>,
     version: i16,
     client: Client<'_>,
     request: JoinGroupRequest,
@@ -54,12 +54,12 @@ pub(crate) fn handle<H: Host>(
         takes_identity_first: IDENTITY_FIRST <= version,
         may_skip_assignment: SKIPS_ASSIGNMENT <= version,
     };
-    let answer = node.coordinators.ask(node, Ask::Join(join));
+    let answer = services.coordinators.send::<Groups>(Ask::Join(join));
     Answer::later(async move {
         Response::JoinGroup(match answer.await {
             Ok(Decided::Joined(joined)) => told(version, joined),
             Ok(_) => refused(version, member, ErrorCode::UnknownServerError.code()),
-            Err(Refused::Said(Refusal::MemberIdRequired(given))) => {
+            Err(CoordinatorError::Refused(Refusal::MemberIdRequired(given))) => {
                 refused(version, wire(&given), ErrorCode::MemberIdRequired.code())
             }
             Err(why) => refused(version, member, why.code()),

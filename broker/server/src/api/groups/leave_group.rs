@@ -7,17 +7,17 @@ use protocol::messages::leave_group_request::MemberIdentity;
 use protocol::messages::leave_group_response::MemberResponse;
 use protocol::messages::{LeaveGroupRequest, LeaveGroupResponse};
 use protocol::{ErrorCode, NO_ERROR, Response};
-use roles::group::{Answer as Decided, Ask, Identity};
+use roles::group::{Answer as Decided, Ask, Groups, Identity};
 
 use super::{name, name_or_none};
+use crate::api::Services;
 use crate::api::dispatch::Answer;
-use crate::errors::group_code;
-use crate::node::Node;
+use crate::coordinator::errors::group_code;
 
 /// From here on one request names many.
 const MANY: i16 = 3;
 
-pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: LeaveGroupRequest) -> Answer {
+pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, version: i16, request: LeaveGroupRequest) -> Answer {
     let members = if version < MANY {
         vec![MemberIdentity::default().with_member_id(request.member_id)]
     } else {
@@ -28,7 +28,7 @@ pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: LeaveG
         instance: name_or_none(member.group_instance_id.as_ref()),
     };
     let leave = Ask::Leave { group: name(&request.group_id), members: members.iter().map(identity).collect() };
-    let answer = node.coordinators.ask(node, leave);
+    let answer = services.coordinators.send::<Groups>(leave);
     Answer::later(async move {
         let response = LeaveGroupResponse::default();
         Response::LeaveGroup(match answer.await {

@@ -7,14 +7,14 @@ use host::Host;
 use protocol::Response;
 use protocol::messages::list_groups_response::ListedGroup;
 use protocol::messages::{ListGroupsRequest, ListGroupsResponse, StrBytes, group_id, string};
-use roles::group::{Answer as Decided, Ask, Kind, Listed, State};
+use roles::group::{Answer as Decided, Ask, Groups, Kind, Listed, State};
 
 use super::wire;
+use crate::api::Services;
 use crate::api::dispatch::Answer;
-use crate::node::Node;
 
-pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, request: ListGroupsRequest) -> Answer {
-    let answers = node.coordinators.ask_all(&Ask::List);
+pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, request: ListGroupsRequest) -> Answer {
+    let answers = services.coordinators.send_to_all::<Groups>(&Ask::List);
     Answer::later(async move {
         let ListGroupsRequest { states_filter, types_filter, .. } = request;
         let is_wanted = |filter: &[StrBytes], is: &str| {

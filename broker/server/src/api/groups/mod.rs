@@ -21,11 +21,11 @@ use protocol::messages::{StrBytes, string};
 use roles::controller::Image;
 use roles::group::{CommittedPartition, Name};
 
-use crate::node::Node;
+use crate::cluster::Cluster;
 
 /// What whoever commits offsets is told of a topic that the metadata does not have. A node that cannot know is no coordinator yet.
-pub(crate) fn unknown<H: Host>(node: &Node<H>, image: &Image, error: ErrorCode) -> i16 {
-    if node.knows_the_cluster(image) { error.code() } else { ErrorCode::NotCoordinator.code() }
+pub(crate) fn unknown<H: Host>(cluster: &Cluster<H>, image: &Image, error: ErrorCode) -> i16 {
+    if cluster.is_caught_up(image) { error.code() } else { ErrorCode::NotCoordinator.code() }
 }
 
 /// An offset of the wire as the coordinator has it.

@@ -8,21 +8,21 @@ use model::PartitionId;
 use protocol::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
 use protocol::messages::{OffsetCommitRequest, OffsetCommitResponse, topic_id};
 use protocol::{ErrorCode, NO_ERROR, Response};
-use roles::group::{Answer as Decided, Ask, Name, OffsetCommit, Refusal};
+use roles::group::{Answer as Decided, Ask, Groups, Name, OffsetCommit, Refusal};
 
 use super::{committed, name, name_or_none, unknown};
+use crate::api::Services;
 use crate::api::dispatch::Answer;
-use crate::coordinator::Refused;
-use crate::errors::group_code;
-use crate::node::Node;
+use crate::coordinator::CoordinatorError;
+use crate::coordinator::errors::group_code;
 
 /// Before this nobody knew that a group may not be there.
 const KNOWS_MISSING_GROUPS: i16 = 9;
 /// From here on topics have no names.
 const BY_ID: i16 = 10;
 
-pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: OffsetCommitRequest) -> Answer {
-    let image = node.image();
+pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, version: i16, request: OffsetCommitRequest) -> Answer {
+    let image = services.cluster.image();
     let (mut partitions, mut topics) = (Vec::new(), Vec::new());
     for topic in request.topics {
         let by_id = BY_ID <= version;
@@ -34,10 +34,10 @@ pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: Offset
             let index = asked.partition_index;
             let answer = OffsetCommitResponsePartition::default().with_partition_index(index);
             if known.is_none() {
-                return answer.with_error_code(unknown(node, &image, missing));
+                return answer.with_error_code(unknown(&services.cluster, &image, missing));
             }
             if id.and_then(|topic| image.partition(PartitionId { topic, index })).is_none() {
-                return answer.with_error_code(unknown(node, &image, ErrorCode::UnknownTopicOrPartition));
+                return answer.with_error_code(unknown(&services.cluster, &image, ErrorCode::UnknownTopicOrPartition));
             }
             let metadata = asked.committed_metadata.as_ref();
             let (offset, epoch) = (asked.committed_offset, asked.committed_leader_epoch);
@@ -56,14 +56,14 @@ pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: Offset
         retention: u64::try_from(request.retention_time_ms).ok().map(Duration::from_millis),
         partitions,
     };
-    let answer = node.coordinators.ask(node, Ask::Commit(commit));
+    let answer = services.coordinators.send::<Groups>(Ask::Commit(commit));
     Answer::later(async move {
         let mut codes: Box<dyn Iterator<Item = i16> + Send> = match answer.await {
             Ok(Decided::Committed(results)) => {
                 Box::new(results.into_iter().map(|one| one.map_or_else(|why| group_code(&why), |()| NO_ERROR)))
             }
             Ok(_) => Box::new(std::iter::repeat(ErrorCode::UnknownServerError.code())),
-            Err(Refused::Said(Refusal::GroupIdNotFound)) if version < KNOWS_MISSING_GROUPS => {
+            Err(CoordinatorError::Refused(Refusal::GroupIdNotFound)) if version < KNOWS_MISSING_GROUPS => {
                 Box::new(std::iter::repeat(ErrorCode::IllegalGeneration.code()))
             }
             Err(why) => Box::new(std::iter::repeat(why.code())),

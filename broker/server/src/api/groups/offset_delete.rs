@@ -6,20 +6,20 @@ use host::Host;
 use protocol::messages::offset_delete_response::{OffsetDeleteResponsePartition, OffsetDeleteResponseTopic};
 use protocol::messages::{OffsetDeleteRequest, OffsetDeleteResponse};
 use protocol::{ErrorCode, NO_ERROR, Response};
-use roles::group::{Answer as Decided, Ask};
+use roles::group::{Answer as Decided, Ask, Groups};
 
 use super::name;
+use crate::api::Services;
 use crate::api::dispatch::Answer;
-use crate::errors::group_code;
-use crate::node::Node;
+use crate::coordinator::errors::group_code;
 
-pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, request: OffsetDeleteRequest) -> Answer {
+pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, request: OffsetDeleteRequest) -> Answer {
     let partitions = request.topics.iter().flat_map(|topic| {
         let name = name(&topic.name);
         topic.partitions.iter().map(move |partition| (name.clone(), partition.partition_index))
     });
     let delete = Ask::DeleteOffsets { group: name(&request.group_id), partitions: partitions.collect() };
-    let answer = node.coordinators.ask(node, delete);
+    let answer = services.coordinators.send::<Groups>(delete);
     Answer::later(async move {
         let response = OffsetDeleteResponse::default();
         Response::OffsetDelete(match answer.await {

@@ -14,13 +14,13 @@ use protocol::messages::offset_fetch_response::{
 use protocol::messages::{OffsetFetchRequest, OffsetFetchResponse, string, topic_id, topic_name, uuid};
 use protocol::{ErrorCode, Response};
 use roles::controller::Image;
-use roles::group::{Answer as Decided, Ask, Committed, Name, OffsetFetch, Refusal};
+use roles::group::{Answer as Decided, Ask, Committed, Groups, Name, OffsetFetch, Refusal};
 
 use super::{name, wire};
+use crate::api::Services;
 use crate::api::dispatch::Answer;
-use crate::coordinator::{GROUPS_TOPIC, Refused, partition_of};
-use crate::errors::group_code;
-use crate::node::Node;
+use crate::coordinator::errors::group_code;
+use crate::coordinator::{CoordinatorError, GROUPS_TOPIC, partition_of};
 
 /// From here on one request asks for many groups.
 const MANY: i16 = 8;
@@ -30,19 +30,19 @@ const HAS_EPOCH: i16 = 5;
 /// From here on topics have no names.
 const BY_ID: i16 = 10;
 
-pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: OffsetFetchRequest) -> Answer {
+pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, version: i16, request: OffsetFetchRequest) -> Answer {
     let only_stable = request.require_stable;
     if BY_ID <= version {
-        let image = node.image();
+        let image = services.cluster.image();
         let groups: Vec<_> =
-            request.groups.into_iter().map(|group| one(node, only_stable, with_names(group, &image))).collect();
+            request.groups.into_iter().map(|group| one(services, only_stable, with_names(group, &image))).collect();
         return Answer::later(async move {
             let groups = join_all(groups).await.into_iter().map(|group| with_ids(group, &image)).collect();
             Response::OffsetFetch(OffsetFetchResponse::default().with_groups(groups))
         });
     }
     if MANY <= version {
-        let groups: Vec<_> = request.groups.into_iter().map(|group| one(node, only_stable, group)).collect();
+        let groups: Vec<_> = request.groups.into_iter().map(|group| one(services, only_stable, group)).collect();
         return Answer::later(async move {
             Response::OffsetFetch(OffsetFetchResponse::default().with_groups(join_all(groups).await))
         });
@@ -53,8 +53,11 @@ pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: Offset
         };
         topics.into_iter().map(topic).collect()
     });
-    let group =
-        one(node, only_stable, OffsetFetchRequestGroup::default().with_group_id(request.group_id).with_topics(topics));
+    let group = one(
+        services,
+        only_stable,
+        OffsetFetchRequestGroup::default().with_group_id(request.group_id).with_topics(topics),
+    );
     Answer::later(async move { Response::OffsetFetch(in_version(version, group.await)) })
 }
 
@@ -83,7 +86,7 @@ fn with_ids(mut group: OffsetFetchResponseGroup, image: &Image) -> OffsetFetchRe
 }
 
 fn one<H: Host>(
-    node: &Arc<Node<H>>,
+    services: &Arc<Services<H>>,
     only_stable: bool,
     mut group: OffsetFetchRequestGroup,
 ) -> impl Future<Output = OffsetFetchResponseGroup> + Send + use<H> {
@@ -99,9 +102,9 @@ fn one<H: Host>(
     let by =
         group.member_id.as_ref().filter(|_| 0 <= group.member_epoch).map(|member| (name(member), group.member_epoch));
     let fetch = OffsetFetch { group: name(&group.group_id), by, only_stable, partitions };
-    let partition_of_group = partition_of(&node.image(), GROUPS_TOPIC, &fetch.group);
-    let answer = node.coordinators.ask(node, Ask::Fetch(fetch));
-    let node = node.clone();
+    let partition_of_group = partition_of(&services.cluster.image(), GROUPS_TOPIC, &fetch.group);
+    let answer = services.coordinators.send::<Groups>(Ask::Fetch(fetch));
+    let services = services.clone();
     async move {
         let response = OffsetFetchResponseGroup::default().with_group_id(group.group_id);
         let refused = |topic: OffsetFetchRequestTopics, code: i16| {
@@ -113,8 +116,8 @@ fn one<H: Host>(
         };
         let mut answer = answer.await;
         // Members of a group go on from there.
-        if only_stable && answer.is_ok() && !coordinates(&node, partition_of_group).await {
-            answer = Err(Refused::NotCoordinator);
+        if only_stable && answer.is_ok() && !coordinates(&services, partition_of_group).await {
+            answer = Err(CoordinatorError::NotCoordinator);
         }
         match answer {
             Ok(Decided::Offsets(offsets)) => {
@@ -133,10 +136,10 @@ fn one<H: Host>(
 }
 
 /// Is it certain that nobody else had coordinated the group when this was asked?
-async fn coordinates<H: Host>(node: &Arc<Node<H>>, partition: Option<PartitionId>) -> bool {
-    let Ok(partition) = node.held(partition) else { return false };
+async fn coordinates<H: Host>(services: &Arc<Services<H>>, partition: Option<PartitionId>) -> bool {
+    let Ok(partition) = services.replicas.held(partition) else { return false };
     let Ok(certain) = partition.make_certain() else { return false };
-    matches!(timeout(&node.host, node.config.request_timeout, certain).await, Ok(Ok(Ok(_))))
+    matches!(timeout(&services.host, services.config.request_timeout, certain).await, Ok(Ok(Ok(_))))
 }
 
 fn by_topic(offsets: Vec<(Name, i32, Result<Option<Committed>, Refusal>)>) -> Vec<OffsetFetchResponseTopics> {

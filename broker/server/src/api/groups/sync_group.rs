@@ -5,13 +5,13 @@ use std::sync::Arc;
 use host::Host;
 use protocol::messages::{SyncGroupRequest, SyncGroupResponse};
 use protocol::{ErrorCode, Response};
-use roles::group::{Answer as Decided, Ask, SyncGroup};
+use roles::group::{Answer as Decided, Ask, Groups, SyncGroup};
 
 use super::{name, name_or_none, wire};
+use crate::api::Services;
 use crate::api::dispatch::Answer;
-use crate::node::Node;
 
-pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, request: SyncGroupRequest) -> Answer {
+pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, request: SyncGroupRequest) -> Answer {
     let sync = SyncGroup {
         group: name(&request.group_id),
         member: name(&request.member_id),
@@ -25,7 +25,7 @@ pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, request: SyncGroupRequest) ->
             .map(|one| (name(&one.member_id), one.assignment.to_vec().into()))
             .collect(),
     };
-    let answer = node.coordinators.ask(node, Ask::Sync(sync));
+    let answer = services.coordinators.send::<Groups>(Ask::Sync(sync));
     Answer::later(async move {
         let refused = |code| SyncGroupResponse::default().with_error_code(code);
         Response::SyncGroup(match answer.await {

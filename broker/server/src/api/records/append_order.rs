@@ -15,7 +15,7 @@ type Waiting = (u64, oneshot::Receiver<Infallible>);
 
 /// Of each producer that has somebody waiting, the last one.
 #[derive(Clone, Default)]
-pub(crate) struct Turns(Arc<Mutex<BTreeMap<Key, Waiting>>>);
+pub(crate) struct AppendOrder(Arc<Mutex<BTreeMap<Key, Waiting>>>);
 
 /// The right to go next, once whoever was before is done. Dropping it lets the next one go.
 pub(crate) struct Turn {
@@ -23,10 +23,10 @@ pub(crate) struct Turn {
     number: u64,
     before: Option<oneshot::Receiver<Infallible>>,
     _done: oneshot::Sender<Infallible>,
-    turns: Turns,
+    turns: AppendOrder,
 }
 
-impl Turns {
+impl AppendOrder {
     pub(crate) fn is_free(&self, key: Key) -> bool {
         !self.0.lock().contains_key(&key)
     }
@@ -72,7 +72,7 @@ mod tests {
 
     #[test]
     fn each_goes_when_the_one_before_is_done() {
-        let turns = Turns::default();
+        let turns = AppendOrder::default();
         let key = (PartitionId { topic: TopicId(1), index: 0 }, ProducerId(7));
         assert!(turns.is_free(key));
         let [mut first, mut second, mut third] = [(); 3].map(|()| turns.take(key));

@@ -12,9 +12,10 @@ use protocol::messages::{ApiKey, DeleteRecordsRequest, DeleteRecordsResponse};
 use protocol::{ErrorCode, Response};
 use tokio::sync::Notify;
 
+use crate::api::Services;
 use crate::api::dispatch::Answer;
-use crate::errors::{known_to, refusal_code};
-use crate::node::Node;
+use crate::api::older_codes::known_to;
+use crate::replication::errors::refusal_code;
 use crate::replication::partition::Partition;
 
 /// One partition of the request: set about, or refused.
@@ -23,15 +24,15 @@ struct Deletion<H: Host> {
     admitted: Result<(Arc<Partition<H>>, Offset), i16>,
 }
 
-pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: &DeleteRecordsRequest) -> Answer {
-    let deadline = node.host.now() + Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
+pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, version: i16, request: &DeleteRecordsRequest) -> Answer {
+    let deadline = services.host.now() + Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
     let begin_topic = |topic: &protocol::messages::delete_records_request::DeleteRecordsTopic| {
-        let id = node.applied.borrow().topic_ids.get(topic.name.as_str()).copied();
-        let deletions: Vec<_> = topic.partitions.iter().map(|asked| begin(node, id, asked)).collect();
+        let id = services.cluster.applied.borrow().topic_ids.get(topic.name.as_str()).copied();
+        let deletions: Vec<_> = topic.partitions.iter().map(|asked| begin(services, id, asked)).collect();
         (topic.name.clone(), deletions)
     };
     let topics: Vec<_> = request.topics.iter().map(begin_topic).collect();
-    let host = node.host.clone();
+    let host = services.host.clone();
     Answer::later(async move {
         let mut results = Vec::with_capacity(topics.len());
         for (name, deletions) in topics {
@@ -46,10 +47,10 @@ pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: &Delet
     })
 }
 
-fn begin<H: Host>(node: &Arc<Node<H>>, topic: Option<TopicId>, asked: &DeleteRecordsPartition) -> Deletion<H> {
+fn begin<H: Host>(services: &Arc<Services<H>>, topic: Option<TopicId>, asked: &DeleteRecordsPartition) -> Deletion<H> {
     let index = asked.partition_index;
     let id = topic.map(|topic| PartitionId { topic, index });
-    let admitted = match node.held(id) {
+    let admitted = match services.replicas.held(id) {
         // What is only compacted is for ever.
         Ok(partition) if !partition.settings().log.cleanup_policy.deletes() => Err(ErrorCode::PolicyViolation.code()),
         Ok(partition) => {

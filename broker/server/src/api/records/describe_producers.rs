@@ -8,26 +8,26 @@ use protocol::messages::describe_producers_response::{PartitionResponse, Produce
 use protocol::messages::{DescribeProducersRequest, DescribeProducersResponse, WireProducerId};
 use protocol::{ErrorCode, Response};
 
-use crate::node::Node;
+use crate::api::Services;
 
 const NONE: i32 = -1;
 
-pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, request: DescribeProducersRequest) -> Response {
+pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, request: DescribeProducersRequest) -> Response {
     let topics = request.topics.into_iter().map(|topic| {
-        let id = node.applied.borrow().topic_ids.get(topic.name.as_str()).copied();
-        let partitions = topic.partition_indexes.iter().map(|&index| one(node, id, index)).collect();
+        let id = services.cluster.applied.borrow().topic_ids.get(topic.name.as_str()).copied();
+        let partitions = topic.partition_indexes.iter().map(|&index| one(services, id, index)).collect();
         TopicResponse::default().with_name(topic.name).with_partitions(partitions)
     });
     Response::DescribeProducers(DescribeProducersResponse::default().with_topics(topics.collect()))
 }
 
-fn one<H: Host>(node: &Arc<Node<H>>, topic: Option<TopicId>, index: i32) -> PartitionResponse {
+fn one<H: Host>(services: &Arc<Services<H>>, topic: Option<TopicId>, index: i32) -> PartitionResponse {
     let answer = PartitionResponse::default().with_partition_index(index);
     let refused = |code: ErrorCode| answer.clone().with_error_code(code.code());
     let Some(id) = topic.map(|topic| PartitionId { topic, index }) else {
         return refused(ErrorCode::UnknownTopicOrPartition);
     };
-    match node.held(id) {
+    match services.replicas.held(id) {
         Ok(partition) => answer.with_active_producers(states(&partition.producers())),
         Err(code) => refused(code),
     }

@@ -9,8 +9,9 @@ use protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, Li
 use protocol::messages::{ApiKey, ListOffsetsRequest, ListOffsetsResponse};
 use protocol::{ErrorCode, Response};
 
-use crate::errors::{error_code, known_to};
-use crate::node::Node;
+use crate::api::Services;
+use crate::api::older_codes::known_to;
+use crate::replication::errors::error_code;
 use crate::replication::partition::{Isolation, PartitionError};
 
 const LATEST: i64 = -1;
@@ -22,18 +23,18 @@ const EARLIEST_LOCAL: i64 = -4;
 /// The latest on remote storage (KIP-1005), from version 9: there is none.
 const LATEST_TIERED: i64 = -5;
 
-pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: ListOffsetsRequest) -> Response {
+pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, version: i16, request: ListOffsetsRequest) -> Response {
     let isolation = Isolation::of_wire(request.isolation_level);
     let topics = request.topics.into_iter().map(|topic| {
-        let id = node.applied.borrow().topic_ids.get(topic.name.as_str()).copied();
-        let partitions = topic.partitions.iter().map(|asked| one(node, version, isolation, id, asked)).collect();
+        let id = services.cluster.applied.borrow().topic_ids.get(topic.name.as_str()).copied();
+        let partitions = topic.partitions.iter().map(|asked| one(services, version, isolation, id, asked)).collect();
         ListOffsetsTopicResponse::default().with_name(topic.name).with_partitions(partitions)
     });
     Response::ListOffsets(ListOffsetsResponse::default().with_topics(topics.collect()))
 }
 
 fn one<H: Host>(
-    node: &Arc<Node<H>>,
+    services: &Arc<Services<H>>,
     version: i16,
     isolation: Isolation,
     topic: Option<TopicId>,
@@ -42,11 +43,12 @@ fn one<H: Host>(
     let answer = ListOffsetsPartitionResponse::default().with_partition_index(asked.partition_index);
     let told = |code| known_to(ApiKey::ListOffsets, version, code);
     let refused = |code: i16| answer.clone().with_error_code(told(code)).with_timestamp(-1).with_offset(-1);
-    let partition = match node.held(topic.map(|topic| PartitionId { topic, index: asked.partition_index })) {
+    let partition = match services.replicas.held(topic.map(|topic| PartitionId { topic, index: asked.partition_index }))
+    {
         Ok(partition) => partition,
         Err(code) => return refused(code.code()),
     };
-    if buggify!(node.host, "a leader did not say yet where its partition ends") {
+    if buggify!(services.host, "a leader did not say yet where its partition ends") {
         return refused(ErrorCode::OffsetNotAvailable.code());
     }
     let epoch = LeaderEpoch(asked.current_leader_epoch);
@@ -71,7 +73,7 @@ fn one<H: Host>(
         }
         Ok(None) => answer.with_offset(-1).with_timestamp(-1),
         Err(error) => {
-            node.note(partition.id, &error);
+            services.replicas.note(partition.id, &error);
             refused(error_code(&error))
         }
     }

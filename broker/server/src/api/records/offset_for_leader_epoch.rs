@@ -10,22 +10,26 @@ use protocol::messages::offset_for_leader_epoch_request::OffsetForLeaderPartitio
 use protocol::messages::offset_for_leader_epoch_response::{EpochEndOffset, OffsetForLeaderTopicResult};
 use protocol::messages::{OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse};
 
-use crate::errors::refusal_code;
-use crate::node::Node;
+use crate::api::Services;
+use crate::replication::errors::refusal_code;
 
-pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, request: OffsetForLeaderEpochRequest) -> Response {
+pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, request: OffsetForLeaderEpochRequest) -> Response {
     let topics = request.topics.into_iter().map(|topic| {
-        let id = node.applied.borrow().topic_ids.get(topic.topic.as_str()).copied();
-        let partitions = topic.partitions.iter().map(|asked| one(node, id, asked)).collect();
+        let id = services.cluster.applied.borrow().topic_ids.get(topic.topic.as_str()).copied();
+        let partitions = topic.partitions.iter().map(|asked| one(services, id, asked)).collect();
         OffsetForLeaderTopicResult::default().with_topic(topic.topic).with_partitions(partitions)
     });
     Response::OffsetForLeaderEpoch(OffsetForLeaderEpochResponse::default().with_topics(topics.collect()))
 }
 
-fn one<H: Host>(node: &Arc<Node<H>>, topic: Option<TopicId>, asked: &OffsetForLeaderPartition) -> EpochEndOffset {
+fn one<H: Host>(
+    services: &Arc<Services<H>>,
+    topic: Option<TopicId>,
+    asked: &OffsetForLeaderPartition,
+) -> EpochEndOffset {
     let answer = EpochEndOffset::default().with_partition(asked.partition).with_leader_epoch(-1).with_end_offset(-1);
     let id = topic.map(|topic| PartitionId { topic, index: asked.partition });
-    let found = match node.held(id) {
+    let found = match services.replicas.held(id) {
         Ok(partition) => partition
             .end_of_epoch(LeaderEpoch(asked.current_leader_epoch), LeaderEpoch(asked.leader_epoch))
             .map_err(refusal_code),

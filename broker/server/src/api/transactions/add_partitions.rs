@@ -12,20 +12,20 @@ use protocol::messages::add_partitions_to_txn_response::{
 use protocol::messages::{AddPartitionsToTxnRequest, AddPartitionsToTxnResponse};
 use protocol::{ErrorCode, NO_ERROR, Response};
 use roles::group::Name;
-use roles::transaction::{Answer as Decided, Ask};
+use roles::transaction::{Answer as Decided, Ask, Transactions};
 
 use super::{KNOWS_FENCED, writer};
+use crate::api::Services;
 use crate::api::dispatch::Answer;
-use crate::node::Node;
 
 /// From here on a request may speak of many transactions.
 const MANY: i16 = 4;
 
-pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: AddPartitionsToTxnRequest) -> Answer {
+pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, version: i16, request: AddPartitionsToTxnRequest) -> Answer {
     let answer = AddPartitionsToTxnResponse::default();
     if MANY <= version {
         let transactions: Vec<_> =
-            request.transactions.into_iter().map(|transaction| one(node, version, transaction)).collect();
+            request.transactions.into_iter().map(|transaction| one(services, version, transaction)).collect();
         return Answer::later(async move {
             Response::AddPartitionsToTxn(answer.with_results_by_transaction(join_all(transactions).await))
         });
@@ -35,20 +35,20 @@ pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: AddPar
         .with_producer_id(request.v3_and_below_producer_id)
         .with_producer_epoch(request.v3_and_below_producer_epoch)
         .with_topics(request.v3_and_below_topics);
-    let result = one(node, version, transaction);
+    let result = one(services, version, transaction);
     Answer::later(async move {
         Response::AddPartitionsToTxn(answer.with_results_by_topic_v3_and_below(result.await.topic_results))
     })
 }
 
 fn one<H: Host>(
-    node: &Arc<Node<H>>,
+    services: &Arc<Services<H>>,
     version: i16,
     transaction: AddPartitionsToTxnTransaction,
 ) -> impl Future<Output = AddPartitionsToTxnResult> + Send + use<H> {
     let AddPartitionsToTxnTransaction { transactional_id, producer_id, producer_epoch, verify_only, topics, .. } =
         transaction;
-    let image = node.image();
+    let image = services.cluster.image();
     let is_there = |topic: &AddPartitionsToTxnTopic, index: i32| {
         let id = image.topic_ids.get(topic.name.as_str());
         id.is_some_and(|&topic| image.partition(PartitionId { topic, index }).is_some())
@@ -60,8 +60,8 @@ fn one<H: Host>(
     let writer = writer(&transactional_id, producer_id, producer_epoch);
     let ask = if verify_only { Ask::Verify { writer, partitions } } else { Ask::Add { writer, partitions } };
     let is_whole = !unknown.contains(&true);
-    let missing = node.unknown(&image, ErrorCode::UnknownTopicOrPartition).code();
-    let answer = is_whole.then(|| node.coordinators.ask_of_transactions(node, ask));
+    let missing = services.cluster.unknown(&image, ErrorCode::UnknownTopicOrPartition).code();
+    let answer = is_whole.then(|| services.coordinators.send::<Transactions>(ask));
     async move {
         let mut codes: Vec<i16> = match answer {
             // All of them or none.

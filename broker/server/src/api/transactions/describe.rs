@@ -11,14 +11,14 @@ use protocol::messages::{
 };
 use protocol::{ErrorCode, Response};
 use roles::group::Name;
-use roles::transaction::{Answer as Decided, Ask, Described};
+use roles::transaction::{Answer as Decided, Ask, Described, Transactions};
 
+use crate::api::Services;
 use crate::api::dispatch::Answer;
-use crate::node::Node;
 
-pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, request: DescribeTransactionsRequest) -> Answer {
+pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, request: DescribeTransactionsRequest) -> Answer {
     let one = |id: protocol::messages::TransactionalId| {
-        let answer = node.coordinators.ask_of_transactions(node, Ask::Describe { id: id.as_str().into() });
+        let answer = services.coordinators.send::<Transactions>(Ask::Describe { id: id.as_str().into() });
         async move {
             let state = TransactionState::default().with_transactional_id(id);
             match answer.await {

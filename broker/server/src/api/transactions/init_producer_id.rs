@@ -8,19 +8,19 @@ use host::Host;
 use model::ProducerId;
 use protocol::messages::{InitProducerIdRequest, InitProducerIdResponse, WireProducerId};
 use protocol::{ErrorCode, Response};
-use roles::transaction::{Answer as Decided, Ask};
+use roles::transaction::{Answer as Decided, Ask, Transactions};
 
+use crate::api::Services;
 use crate::api::dispatch::Answer;
-use crate::node::Node;
 
 /// Since KIP-588 clients know that they can be fenced.
 const KNOWS_FENCED: i16 = 4;
 
-pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: InitProducerIdRequest) -> Answer {
-    let node = node.clone();
+pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, version: i16, request: InitProducerIdRequest) -> Answer {
+    let services = services.clone();
     Answer::later(async move {
         let answer = InitProducerIdResponse::default();
-        Response::InitProducerId(match begin(&node, version, request).await {
+        Response::InitProducerId(match begin(&services, version, request).await {
             Ok((id, epoch)) => answer.with_producer_id(WireProducerId(id.0)).with_producer_epoch(epoch),
             Err(code) => answer.with_error_code(code).with_producer_id(WireProducerId(-1)).with_producer_epoch(-1),
         })
@@ -28,11 +28,11 @@ pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: InitPr
 }
 
 async fn begin<H: Host>(
-    node: &Arc<Node<H>>,
+    services: &Arc<Services<H>>,
     version: i16,
     request: InitProducerIdRequest,
 ) -> Result<(ProducerId, i16), i16> {
-    let spare = node.producer_ids.next(node).await?;
+    let spare = services.cluster.next_producer_id().await?;
     // What a producer of before was called does not matter without transactions: it gets another id.
     let Some(id) = request.transactional_id else { return Ok((spare, 0)) };
     if id.is_empty() {
@@ -45,7 +45,7 @@ async fn begin<H: Host>(
         known: Some(known).filter(|(id, epoch)| 0 <= id.0 && 0 <= *epoch),
         spare,
     };
-    match node.coordinators.ask_of_transactions(node, ask).await {
+    match services.coordinators.send::<Transactions>(ask).await {
         Ok(Decided::Producer(id, epoch)) => Ok((id, epoch)),
         Ok(_) => Err(ErrorCode::UnknownServerError.code()),
         Err(why) => Err(why.transaction_code(KNOWS_FENCED <= version)),

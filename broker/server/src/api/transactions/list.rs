@@ -8,14 +8,14 @@ use protocol::messages::list_transactions_response::TransactionState;
 use protocol::messages::{ListTransactionsRequest, ListTransactionsResponse, WireProducerId, string, transactional_id};
 use protocol::{ErrorCode, Response};
 use regex_lite::Regex;
-use roles::transaction::{Answer as Decided, Listed, Status};
+use roles::transaction::{Answer as Decided, Ask, Listed, Status, Transactions};
 
+use crate::api::Services;
 use crate::api::dispatch::Answer;
-use crate::coordinator::Refused;
-use crate::node::Node;
+use crate::coordinator::CoordinatorError;
 
-pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, request: ListTransactionsRequest) -> Answer {
-    let answers = node.coordinators.list_transactions();
+pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, request: ListTransactionsRequest) -> Answer {
+    let answers = services.coordinators.send_to_all::<Transactions>(&Ask::List);
     Answer::later(async move {
         let mut response = ListTransactionsResponse::default();
         let is_known = |word: &str| Status::ALL.iter().any(|status| status.name() == word);
@@ -48,7 +48,7 @@ pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, request: ListTransactionsRequ
                     };
                     response.transaction_states.extend(listed.into_iter().filter(is_wanted).map(told));
                 }
-                Ok(_) | Err(Refused::NotCoordinator) => {}
+                Ok(_) | Err(CoordinatorError::NotCoordinator) => {}
                 Err(why) => response.error_code = why.transaction_code(true),
             }
         }

@@ -7,29 +7,29 @@ use model::{PartitionId, ProducerId};
 use protocol::messages::txn_offset_commit_response::{TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic};
 use protocol::messages::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
 use protocol::{ErrorCode, NO_ERROR, Response};
-use roles::group::{Answer as Decided, Ask, CommittedPartition, Name, OffsetCommit, Refusal};
+use roles::group::{Answer as Decided, Ask, CommittedPartition, Groups, Name, OffsetCommit, Refusal};
 
 use super::{join, writer};
+use crate::api::Services;
 use crate::api::dispatch::Answer;
 use crate::api::groups::{committed, name, name_or_none, unknown};
-use crate::coordinator::{GROUPS_TOPIC, Refused, partition_of};
-use crate::errors::group_code;
-use crate::node::Node;
+use crate::coordinator::errors::group_code;
+use crate::coordinator::{CoordinatorError, GROUPS_TOPIC, partition_of};
 
 /// From here on nobody has said before that the group's partition belongs to the transaction (KIP-890).
 const ADDS: i16 = 5;
 
-pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: TxnOffsetCommitRequest) -> Answer {
-    let node = node.clone();
-    Answer::later(async move { Response::TxnOffsetCommit(commit(&node, version, request).await) })
+pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, version: i16, request: TxnOffsetCommitRequest) -> Answer {
+    let services = services.clone();
+    Answer::later(async move { Response::TxnOffsetCommit(commit(&services, version, request).await) })
 }
 
 async fn commit<H: Host>(
-    node: &Arc<Node<H>>,
+    services: &Arc<Services<H>>,
     version: i16,
     request: TxnOffsetCommitRequest,
 ) -> TxnOffsetCommitResponse {
-    let image = node.image();
+    let image = services.cluster.image();
     let (mut partitions, mut topics) = (Vec::new(), Vec::new());
     for topic in &request.topics {
         let id = image.topic_ids.get(topic.name.as_str()).copied();
@@ -38,7 +38,7 @@ async fn commit<H: Host>(
             let index = asked.partition_index;
             let answer = TxnOffsetCommitResponsePartition::default().with_partition_index(index);
             if id.and_then(|topic| image.partition(PartitionId { topic, index })).is_none() {
-                return answer.with_error_code(unknown(node, &image, ErrorCode::UnknownTopicOrPartition));
+                return answer.with_error_code(unknown(&services.cluster, &image, ErrorCode::UnknownTopicOrPartition));
             }
             let metadata = asked.committed_metadata.as_ref();
             let (offset, epoch) = (asked.committed_offset, asked.committed_leader_epoch);
@@ -48,7 +48,7 @@ async fn commit<H: Host>(
         let answers = answers.collect();
         topics.push(TxnOffsetCommitResponseTopic::default().with_name(topic.name.clone()).with_partitions(answers));
     }
-    let codes = match stage(node, version, &request, partitions).await {
+    let codes = match stage(services, version, &request, partitions).await {
         Ok(results) => results,
         Err(code) => vec![code; topics.iter().map(|topic| topic.partitions.len()).sum()],
     };
@@ -59,17 +59,19 @@ async fn commit<H: Host>(
 
 /// The code of each partition.
 async fn stage<H: Host>(
-    node: &Arc<Node<H>>,
+    services: &Arc<Services<H>>,
     version: i16,
     request: &TxnOffsetCommitRequest,
     partitions: Vec<CommittedPartition>,
 ) -> Result<Vec<i16>, i16> {
     let not_here = ErrorCode::NotCoordinator.code();
-    let of_group = partition_of(&node.image(), GROUPS_TOPIC, &request.group_id).ok_or(not_here)?;
+    let of_group = partition_of(&services.cluster.image(), GROUPS_TOPIC, &request.group_id).ok_or(not_here)?;
     let (producer, epoch) = (ProducerId(request.producer_id.0), request.producer_epoch);
     // Asked each time: an open transaction may be that of whoever has taken this producer's place.
     let writer = writer(&request.transactional_id, request.producer_id, epoch);
-    join(node, &writer, (GROUPS_TOPIC.into(), of_group.index), ADDS <= version).await.map_err(in_words_of_groups)?;
+    join(services, &writer, (GROUPS_TOPIC.into(), of_group.index), ADDS <= version)
+        .await
+        .map_err(in_words_of_groups)?;
     let commit = OffsetCommit {
         group: name(&request.group_id),
         member: name(&request.member_id),
@@ -78,13 +80,13 @@ async fn stage<H: Host>(
         retention: None,
         partitions,
     };
-    match node.coordinators.ask(node, Ask::Stage { commit, producer, epoch }).await {
+    match services.coordinators.send::<Groups>(Ask::Stage { commit, producer, epoch }).await {
         Ok(Decided::Committed(results)) => {
             Ok(results.into_iter().map(|one| one.map_or_else(|why| group_code(&why), |()| NO_ERROR)).collect())
         }
         Ok(_) => Err(ErrorCode::UnknownServerError.code()),
         // Producers do not know that a group may not be there.
-        Err(Refused::Said(Refusal::GroupIdNotFound)) => Err(ErrorCode::IllegalGeneration.code()),
+        Err(CoordinatorError::Refused(Refusal::GroupIdNotFound)) => Err(ErrorCode::IllegalGeneration.code()),
         Err(why) => Err(why.code()),
     }
 }

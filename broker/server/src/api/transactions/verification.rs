@@ -9,10 +9,10 @@ use protocol::messages::add_partitions_to_txn_request::{AddPartitionsToTxnTopic,
 use protocol::messages::{AddPartitionsToTxnRequest, WireProducerId, topic_name, transactional_id};
 use protocol::{ErrorCode, NO_ERROR};
 use roles::group::Name;
-use roles::transaction::{Answer, Ask, Writer};
+use roles::transaction::{Answer, Ask, Transactions, Writer};
 
+use crate::api::Services;
 use crate::coordinator::{TRANSACTIONS_TOPIC, partition_of};
-use crate::node::Node;
 
 const VERSION: i16 = 4;
 const PAUSE: Duration = Duration::from_millis(20);
@@ -25,14 +25,14 @@ const PATIENCE: Duration = Duration::from_secs(2);
 /// # Errors
 /// The code for the producer.
 pub(crate) async fn join<H: Host>(
-    node: &Arc<Node<H>>,
+    services: &Arc<Services<H>>,
     writer: &Writer,
     partition: (Name, i32),
     adds: bool,
 ) -> Result<(), i16> {
-    let deadline = node.host.now() + PATIENCE;
+    let deadline = services.host.now() + PATIENCE;
     loop {
-        let code = ask(node, writer, &partition, adds).await;
+        let code = ask(services, writer, &partition, adds).await;
         let is_for_later = [
             ErrorCode::ConcurrentTransactions,
             ErrorCode::CoordinatorLoadInProgress,
@@ -46,23 +46,23 @@ pub(crate) async fn join<H: Host>(
                 return Err(if is_fenced { ErrorCode::InvalidProducerEpoch.code() } else { code });
             }
             // All clients send again on this one.
-            _ if deadline <= node.host.now() => return Err(ErrorCode::NotEnoughReplicas.code()),
-            _ => node.host.sleep(PAUSE).await,
+            _ if deadline <= services.host.now() => return Err(ErrorCode::NotEnoughReplicas.code()),
+            _ => services.host.sleep(PAUSE).await,
         }
     }
 }
 
-async fn ask<H: Host>(node: &Arc<Node<H>>, writer: &Writer, partition: &(Name, i32), adds: bool) -> i16 {
+async fn ask<H: Host>(services: &Arc<Services<H>>, writer: &Writer, partition: &(Name, i32), adds: bool) -> i16 {
     let leader = {
-        let image = node.applied.borrow();
+        let image = services.cluster.applied.borrow();
         partition_of(&image, TRANSACTIONS_TOPIC, &writer.id).and_then(|id| image.partition(id)?.leader)
     };
     let not_now = ErrorCode::CoordinatorNotAvailable.code();
     let Some(leader) = leader else { return not_now };
     let (writer, partitions) = (writer.clone(), vec![partition.clone()]);
-    if leader == node.config.node_id {
+    if leader == services.config.node_id {
         let ask = if adds { Ask::Add { writer, partitions } } else { Ask::Verify { writer, partitions } };
-        return match node.coordinators.ask_of_transactions(node, ask).await {
+        return match services.coordinators.send::<Transactions>(ask).await {
             Ok(Answer::Verified(has)) if has != [true] => ErrorCode::InvalidTxnState.code(),
             Ok(_) => NO_ERROR,
             Err(why) => why.transaction_code(true),
@@ -77,7 +77,7 @@ async fn ask<H: Host>(node: &Arc<Node<H>>, writer: &Writer, partition: &(Name, i
         .with_verify_only(!adds)
         .with_topics(vec![topic]);
     let request = AddPartitionsToTxnRequest::default().with_transactions(vec![transaction]);
-    let Ok(answer) = node.peers.call(node, leader, VERSION, &request).await else { return not_now };
+    let Ok(answer) = services.cluster.call_broker(leader, VERSION, &request).await else { return not_now };
     let results = answer.results_by_transaction.iter().flat_map(|one| &one.topic_results);
     let codes = results.flat_map(|topic| &topic.results_by_partition).map(|one| one.partition_error_code);
     [answer.error_code].into_iter().chain(codes).find(|code| *code != NO_ERROR).unwrap_or(NO_ERROR)

@@ -18,7 +18,7 @@ use super::mark::CommitMark;
 use super::wire;
 use super::wire::VotersError;
 use crate::config::Config;
-use crate::disks::free_space::Room;
+use crate::disks::free_space::FreeSpace;
 
 /// The name of the log's directory.
 pub(crate) const NAME: &str = "__cluster_metadata-0";
@@ -45,7 +45,7 @@ pub(super) struct MetadataLog<H: Host> {
     log: Log<H::Disk>,
     /// What this program knows.
     newest: MetadataVersion,
-    room: Arc<Room<H::Disk>>,
+    room: Arc<FreeSpace<H::Disk>>,
 }
 
 /// The records of one batch.
@@ -63,7 +63,7 @@ impl<H: Host> MetadataLog<H> {
     pub(super) async fn open(
         host: &H,
         config: &Config,
-        room: Arc<Room<H::Disk>>,
+        room: Arc<FreeSpace<H::Disk>>,
     ) -> Result<(MetadataLog<H>, Recovery), StorageError> {
         let directory = format!("{}/{NAME}", config.metadata_directory());
         let newest = config.metadata_version_max;
@@ -186,7 +186,7 @@ impl<H: Host> MetadataLog<H> {
         }
     }
 
-    pub(super) fn room(&self) -> &Arc<Room<H::Disk>> {
+    pub(super) fn room(&self) -> &Arc<FreeSpace<H::Disk>> {
         &self.room
     }
 

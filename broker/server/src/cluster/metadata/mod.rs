@@ -44,10 +44,11 @@ use self::recovery::{Found, Stored};
 use self::task::{MetadataTask, Parts};
 use self::wire::Answered;
 pub(crate) use self::wire::LISTENER;
-use crate::Failure;
+use super::dialer::Dialer;
 use crate::config::{Config, FlushPolicy};
 use crate::disks::data_directory::DataDirectories;
-use crate::disks::free_space::Room;
+use crate::disks::free_space::FreeSpace;
+use crate::failure::Failure;
 
 /// Calls that wait for the task; more callers wait to be let in.
 const CALLS_MAX: usize = 1024;
@@ -74,7 +75,7 @@ pub(crate) struct Metadata<H: Host> {
     images: watch::Receiver<Arc<Image>>,
     leadership: watch::Receiver<Leadership>,
     failed: watch::Receiver<Option<Failure>>,
-    room: Arc<Room<H::Disk>>,
+    free_space: Arc<FreeSpace<H::Disk>>,
     /// Where this node's metadata log ended when the process opened it.
     pub(crate) end_at_start: Offset,
     _task: Arc<Task>,
@@ -93,7 +94,7 @@ impl<H: Host> Clone for Metadata<H> {
             images: self.images.clone(),
             leadership: self.leadership.clone(),
             failed: self.failed.clone(),
-            room: self.room.clone(),
+            free_space: self.free_space.clone(),
             end_at_start: self.end_at_start,
             _task: self._task.clone(),
         }
@@ -117,14 +118,14 @@ impl<H: Host> Metadata<H> {
         self.calls.send(Call::Contains { mark, answer }).await.is_ok() && answered.await.unwrap_or(false)
     }
 
-    /// Turns to a reason when this node's metadata cannot go on: its disk failed, or its log cannot be understood.
+    /// AppendOrder to a reason when this node's metadata cannot go on: its disk failed, or its log cannot be understood.
     pub(crate) fn failed(&self) -> watch::Receiver<Option<Failure>> {
         self.failed.clone()
     }
 
-    /// The room of the disk that the metadata is on.
-    pub(crate) fn room(&self) -> Arc<Room<H::Disk>> {
-        self.room.clone()
+    /// The free space of the disk that has the metadata.
+    pub(crate) fn free_space(&self) -> Arc<FreeSpace<H::Disk>> {
+        self.free_space.clone()
     }
 
     /// The active controller, as far as this node knows.
@@ -295,9 +296,10 @@ pub(crate) async fn open<H: Host>(
     config: &Config,
     directories: &DataDirectories,
     host: &H,
+    dialer: Dialer<H>,
 ) -> Result<Metadata<H>, OpenError> {
-    let room = Arc::new(Room::new(host.disk(), config.metadata_directory(), config.reserve_bytes_max));
-    let Found { stored, state, voters, checkpoint } = recovery::find(config, host, &room).await?;
+    let free_space = Arc::new(FreeSpace::new(host.disk(), config.metadata_directory(), config.reserve_bytes_max));
+    let Found { stored, state, voters, checkpoint } = recovery::find(config, host, &free_space).await?;
     let Stored { log, recovery, snapshots, snapshot, .. } = stored;
     log.witness_recovered(recovery);
     let mut image = Image::default();
@@ -333,7 +335,7 @@ pub(crate) async fn open<H: Host>(
     let patience = config.quorum_fetch_timeout.min(config.request_timeout);
     let newest = config.metadata_version_max;
     let (mut peers, answers) =
-        Peers::new(host, config.node_id, newest, cluster_id.clone(), configured.clone(), patience);
+        Peers::new(host, config.node_id, dialer, newest, cluster_id.clone(), configured.clone(), patience);
     peers.speak(image.metadata_version(), quorum.voters());
     for voter in configured.iter().chain(quorum.voters().iter()) {
         peers.reach(voter.id, &voter.endpoint);
@@ -393,7 +395,7 @@ pub(crate) async fn open<H: Host>(
         images: images_seen,
         leadership: leadership_seen,
         failed: failed_seen,
-        room,
+        free_space,
         end_at_start,
         _task: Arc::new(spawn(host, task.run(called, answers, failed))),
     })

@@ -19,6 +19,7 @@ use tokio::sync::{mpsc, watch};
 use super::mark::CommitMark;
 use super::wire;
 use super::wire::{Answered, PeerRequest, VotersError, WireError};
+use crate::cluster::dialer::{Dialer, Purpose};
 
 /// Requests that wait for a peer's task to look at them; it does so whenever it runs.
 const QUEUE_LENGTH_MAX: usize = 64;
@@ -46,6 +47,7 @@ pub(super) struct Peers<H: Host> {
     host: H,
     /// This node.
     id: BrokerId,
+    dialer: Dialer<H>,
     /// What this program knows.
     newest: MetadataVersion,
     /// What all of them know.
@@ -77,6 +79,7 @@ impl<H: Host> Peers<H> {
     pub(super) fn new(
         host: &H,
         id: BrokerId,
+        dialer: Dialer<H>,
         newest: MetadataVersion,
         cluster_id: StrBytes,
         configured: VoterSet,
@@ -87,6 +90,7 @@ impl<H: Host> Peers<H> {
         let peers = Peers {
             host: host.clone(),
             id,
+            dialer,
             newest,
             level,
             cluster_id,
@@ -124,7 +128,7 @@ impl<H: Host> Peers<H> {
             id,
             endpoints: std::iter::once(endpoint.clone()).chain(other).collect(),
             responded,
-            client_id: format!("quorum-{}", self.id),
+            dialer: self.dialer.clone(),
             newest: self.newest,
             timeout: self.timeout,
             channel: None,
@@ -169,7 +173,7 @@ struct Peer<H: Host> {
     /// The next connection goes to the first one.
     endpoints: Vec<Endpoint>,
     responded: watch::Sender<Endpoint>,
-    client_id: String,
+    dialer: Dialer<H>,
     newest: MetadataVersion,
     timeout: Duration,
     channel: Option<Channel<H>>,
@@ -209,7 +213,7 @@ impl<H: Host> Peer<H> {
         self.endpoints.rotate_left(1);
         let channel = match open {
             Some(channel) => Ok(channel),
-            None => Channel::connect(&self.host, &endpoint, &self.client_id, self.timeout).await,
+            None => self.dialer.connect(Purpose::Quorum, &endpoint, self.timeout).await,
         };
         let mut channel = match channel {
             Ok(channel) => channel,

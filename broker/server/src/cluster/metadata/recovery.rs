@@ -16,7 +16,7 @@ use super::snapshot::Content;
 use super::snapshots::Snapshots;
 use super::state_file;
 use crate::config::Config;
-use crate::disks::free_space::Room;
+use crate::disks::free_space::FreeSpace;
 use crate::disks::{partition_directories, set_aside};
 
 /// With fewer voters each of them has every committed record, so one that lost its log may go on voting.
@@ -106,7 +106,11 @@ pub(super) fn configured_voters(config: &Config) -> VoterSet {
 }
 
 /// Opens the metadata of a starting node. A damaged log is set aside if other voters have it.
-pub(super) async fn find<H: Host>(config: &Config, host: &H, room: &Arc<Room<H::Disk>>) -> Result<Found<H>, OpenError> {
+pub(super) async fn find<H: Host>(
+    config: &Config,
+    host: &H,
+    room: &Arc<FreeSpace<H::Disk>>,
+) -> Result<Found<H>, OpenError> {
     let disk = host.disk();
     let configured = configured_voters(config);
     let mut checkpoint = Checkpoint::read(disk, config);
@@ -160,7 +164,7 @@ pub(super) async fn find<H: Host>(config: &Config, host: &H, room: &Arc<Room<H::
 pub(super) async fn open_stored<H: Host>(
     config: &Config,
     host: &H,
-    room: &Arc<Room<H::Disk>>,
+    room: &Arc<FreeSpace<H::Disk>>,
     verifies_all: bool,
 ) -> Result<Stored<H>, OpenError> {
     let (mut log, recovery) = MetadataLog::open(host, config, room.clone()).await?;

@@ -14,7 +14,7 @@ use super::recovery;
 use super::recovery::{OpenError, Stored};
 use super::state_file;
 use crate::config::Config;
-use crate::disks::free_space::Room;
+use crate::disks::free_space::FreeSpace;
 
 /// A recovered quorum continues this many epochs later, so that a lost voter that returns cannot win an election against it.
 const RECOVERY_EPOCH_STEP: i32 = 1_000;
@@ -37,7 +37,7 @@ pub(crate) async fn become_only_voter<H: Host>(
     directory: Option<DirectoryId>,
 ) -> Result<(), OpenError> {
     let disk = host.disk();
-    let room = Arc::new(Room::new(disk, config.metadata_directory(), config.reserve_bytes_max));
+    let room = Arc::new(FreeSpace::new(disk, config.metadata_directory(), config.reserve_bytes_max));
     let Stored { mut log, recovery, snapshot, .. } = recovery::open_stored(config, host, &room, false).await?;
     log.witness_recovered(recovery);
     let mut image = snapshot.map(|content| content.image).unwrap_or_default();

@@ -33,7 +33,7 @@ use super::peers::{Answer, Peers, Told};
 use super::snapshots::{Done, Snapshots};
 use super::wire::Answered;
 use super::{SubmitError, applied, state_file};
-use crate::Failure;
+use crate::failure::Failure;
 
 /// However quiet it is, the task looks around so often.
 const IDLE_MAX: Duration = Duration::from_secs(3600);

@@ -14,21 +14,40 @@ use protocol::records::Record;
 use roles::group::{self, Answer, Ask, Groups, Input, Name, Output, Refusal};
 use roles::replica::Ticket;
 
-use super::role::{Decision, Moment, Role};
+use super::Coordinators;
+use super::GROUPS_TOPIC;
+use super::role::{Decision, InternalTopic, Kind, Moment, Role};
 use crate::config::Config;
-use crate::node::Node;
+use crate::config::groups::GroupConfig;
 
 impl Role for Groups {
-    type Ask = Ask;
-    type Answer = Answer;
-    type Refusal = Refusal;
+    const KIND: Kind = Kind {
+        topic: GROUPS_TOPIC,
+        key_type: 0,
+        new_topic: |config| {
+            let GroupConfig { partitions, replication_factor, segment_bytes, .. } = config.groups;
+            InternalTopic { partitions, replication_factor, segment_bytes, in_sync_min: None }
+        },
+    };
+
+    type Request = Ask;
+    type Response = Answer;
+    type Error = Refusal;
     /// Topics that are no more.
-    type News = Vec<Name>;
-    type Deed = Infallible;
-    type Reading = records::Names;
+    type Event = Vec<Name>;
+    type Effect = Infallible;
+    type ReplayState = records::Names;
 
     fn new(config: &Config, planted: Planted, now: Time) -> Groups {
         Groups::new(config.groups.settings(planted), now)
+    }
+
+    fn key(request: &Ask) -> Option<&str> {
+        request.group().map(|group| &**group)
+    }
+
+    fn topics_deleted(topics: &[Name]) -> Option<Vec<Name>> {
+        Some(topics.to_vec())
     }
 
     fn replay(&mut self, batch: &BatchHeader, record: &Record, names: &mut records::Names) -> Result<(), String> {
@@ -65,11 +84,11 @@ impl Role for Groups {
         ask.may_write()
     }
 
-    fn ask(&mut self, moment: Moment<'_>, ticket: Ticket, ask: Box<Ask>, out: &mut Vec<Decision<Groups>>) {
+    fn on_request(&mut self, moment: Moment<'_>, ticket: Ticket, ask: Box<Ask>, out: &mut Vec<Decision<Groups>>) {
         step(self, moment, Input::Asked { ticket, ask }, out);
     }
 
-    fn hear(&mut self, moment: Moment<'_>, topics: Vec<Name>, out: &mut Vec<Decision<Groups>>) {
+    fn on_event(&mut self, moment: Moment<'_>, topics: Vec<Name>, out: &mut Vec<Decision<Groups>>) {
         step(self, moment, Input::TopicsDeleted { topics }, out);
     }
 
@@ -77,16 +96,16 @@ impl Role for Groups {
         step(self, moment, Input::Tick, out);
     }
 
-    fn is_as_told(&self, told: &Groups) -> bool {
-        self.is_as_told(told)
+    fn matches_replay(&self, replayed: &Groups) -> bool {
+        self.is_as_told(replayed)
     }
 
-    fn act<H: Host>(
-        _: Arc<Node<H>>,
+    fn perform<H: Host>(
+        _: Arc<Coordinators<H>>,
         _: LeaderEpoch,
-        deed: Infallible,
+        effect: Infallible,
     ) -> Pin<Box<dyn Future<Output = Vec<Name>> + Send>> {
-        match deed {}
+        match effect {}
     }
 }
 
@@ -103,6 +122,6 @@ fn step(groups: &mut Groups, moment: Moment<'_>, input: Input, out: &mut Vec<Dec
             Decision::Append { of, record: records::encode(&record, clock), writer: Some((producer, epoch)) }
         }
         Output::End { marker, groups } => Decision::End { of: groups, marker },
-        Output::Reply { ticket, answer, of } => Decision::Reply { ticket, answer, of },
+        Output::Reply { ticket, answer, of } => Decision::Reply { ticket, response: answer, of },
     }));
 }

@@ -59,7 +59,7 @@ enum Unread {
 /// A role, as far as the log has been read.
 struct Replay<R: Role> {
     role: R,
-    reading: R::Reading,
+    reading: R::ReplayState,
     end: Offset,
     /// The first offset of each producer's open transaction.
     open: BTreeMap<ProducerId, Offset>,
@@ -71,7 +71,7 @@ impl<H: Host, R: Role> Coordinator<H, R> {
     pub(super) async fn load(&self, damage: &mut Damage) -> Result<R, Halt> {
         let (began, planted) = (self.host.now(), self.host.planted());
         if planted.has(Bug::CoordinatorBeginsEmpty) {
-            return Ok(R::new(&self.node.config, planted, began));
+            return Ok(R::new(&self.coordinators.config, planted, began));
         }
         let to_high_watermark = planted.has(Bug::LoadedToHighWatermark);
         let until = if to_high_watermark { self.partition.standing().high_watermark } else { EVERYTHING };
@@ -116,7 +116,7 @@ impl<H: Host, R: Role> Coordinator<H, R> {
 
     /// How long to wait before damage is skipped; none while another replica is in sync, and will take over.
     fn patience(&self) -> Option<Duration> {
-        let (cluster, own) = (self.cluster.borrow(), self.node.config.node_id);
+        let (cluster, own) = (self.cluster.borrow(), self.coordinators.config.node_id);
         let partition = cluster.partition(self.partition.id).filter(|partition| partition.in_sync == [own])?;
         let others = partition.replicas.iter().filter(|&&other| other != own && !partition.adding.contains(&other));
         let patience = |&other| if cluster.is_active(other) { PATIENCE_FOR_FOLLOWERS } else { PATIENCE_FOR_RESTART };
@@ -137,8 +137,8 @@ impl<H: Host, R: Role> Coordinator<H, R> {
     /// Replays the log up to its end or `until`, whichever comes first.
     async fn read_log(&self, until: Offset, on_damage: OnDamage) -> Result<Replay<R>, Unread> {
         let mut replay = Replay {
-            role: R::new(&self.node.config, self.host.planted(), self.host.now()),
-            reading: R::Reading::default(),
+            role: R::new(&self.coordinators.config, self.host.planted(), self.host.now()),
+            reading: R::ReplayState::default(),
             end: Offset::ZERO,
             open: BTreeMap::new(),
             skipped: Vec::new(),

@@ -5,49 +5,53 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use host::Host;
+use host::{Host, timeout};
 use model::{BrokerId, Bug, LeaderEpoch, Marker, PartitionId};
 use protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use protocol::messages::{WireProducerId, WriteTxnMarkersRequest, topic_name};
 use protocol::{ErrorCode, NO_ERROR};
-use roles::group::Name;
+use roles::group::{Ask, Groups, Name};
 use roles::transaction::Markers;
 
-use crate::api::transactions::write_markers;
-use crate::node::Node;
+use crate::coordinator::Coordinators;
+use crate::coordinator::GROUPS_TOPIC;
+use crate::replication::errors::{error_code, refusal_code};
 
 const VERSION: i16 = 1;
 /// How long to wait before the partitions are told again that were not reached, at first and at most.
 const PAUSE: [Duration; 2] = [Duration::from_millis(20), Duration::from_secs(1)];
 
 /// Returns once every partition has its marker, or is no more.
-pub(crate) async fn write<H: Host>(node: &Arc<Node<H>>, epoch: LeaderEpoch, markers: &Markers) {
+pub(crate) async fn write<H: Host>(coordinators: &Arc<Coordinators<H>>, epoch: LeaderEpoch, markers: &Markers) {
     let Markers { producer, epoch: producer_epoch, is_commit, partitions, .. } = markers;
     let marker =
         Marker { producer: *producer, epoch: *producer_epoch, is_commit: *is_commit, coordinator_epoch: epoch.0 };
     let mut left: BTreeSet<(Name, i32)> = partitions.clone();
     let [mut pause, pause_max] = PAUSE;
     while !left.is_empty() {
-        let by_leader = by_leader(node, &mut left);
-        let told = by_leader.into_iter().map(|(leader, partitions)| tell(node, leader, marker, partitions));
+        let by_leader = by_leader(coordinators, &mut left);
+        let told = by_leader.into_iter().map(|(leader, partitions)| tell(coordinators, leader, marker, partitions));
         for done in join_all(told).await.into_iter().flatten() {
             left.remove(&done);
         }
-        if node.host.planted().has(Bug::MarkerTriedOnce) {
+        if coordinators.host.planted().has(Bug::MarkerTriedOnce) {
             break;
         }
         if !left.is_empty() {
             model::reached!("a partition was told again what became of a transaction");
-            node.host.sleep(pause).await;
+            coordinators.host.sleep(pause).await;
             pause = pause_max.min(2 * pause);
         }
     }
 }
 
 /// The partitions that have a leader. Those that are no more need no marker.
-fn by_leader<H: Host>(node: &Node<H>, left: &mut BTreeSet<(Name, i32)>) -> BTreeMap<BrokerId, Vec<(Name, i32)>> {
-    let image = node.image();
-    let knows_all = node.knows_the_cluster(&image);
+fn by_leader<H: Host>(
+    coordinators: &Coordinators<H>,
+    left: &mut BTreeSet<(Name, i32)>,
+) -> BTreeMap<BrokerId, Vec<(Name, i32)>> {
+    let image = coordinators.cluster.image();
+    let knows_all = coordinators.cluster.is_caught_up(&image);
     let mut leaders: BTreeMap<BrokerId, Vec<(Name, i32)>> = BTreeMap::new();
     left.retain(|(name, index)| {
         let topic = image.topic_ids.get(&**name).copied();
@@ -62,13 +66,14 @@ fn by_leader<H: Host>(node: &Node<H>, left: &mut BTreeSet<(Name, i32)>) -> BTree
 
 /// Those that have the marker now.
 async fn tell<H: Host>(
-    node: &Arc<Node<H>>,
+    coordinators: &Arc<Coordinators<H>>,
     leader: BrokerId,
     marker: Marker,
     partitions: Vec<(Name, i32)>,
 ) -> Vec<(Name, i32)> {
-    if leader == node.config.node_id {
-        let answers = join_all(partitions.iter().map(|(name, index)| write_markers::write(node, marker, name, *index)));
+    if leader == coordinators.config.node_id {
+        let answers =
+            join_all(partitions.iter().map(|(name, index)| write_locally(coordinators, marker, name, *index)));
         return done(partitions.iter().cloned().zip(answers.await));
     }
     let mut topics: BTreeMap<&Name, Vec<i32>> = BTreeMap::new();
@@ -83,7 +88,7 @@ async fn tell<H: Host>(
         .with_coordinator_epoch(marker.coordinator_epoch)
         .with_topics(topics.into_iter().map(topic).collect());
     let request = WriteTxnMarkersRequest::default().with_markers(vec![wire]);
-    let Ok(answer) = node.peers.call(node, leader, VERSION, &request).await else { return Vec::new() };
+    let Ok(answer) = coordinators.cluster.call_broker(leader, VERSION, &request).await else { return Vec::new() };
     let topics = answer.markers.into_iter().flat_map(|marker| marker.topics);
     done(topics.flat_map(|topic| {
         let name: Name = topic.name.as_str().into();
@@ -99,4 +104,38 @@ fn done(answers: impl Iterator<Item = ((Name, i32), i16)>) -> Vec<(Name, i32)> {
             || code == ErrorCode::TransactionCoordinatorFenced.code()
     };
     answers.filter(|(_, code)| is_over(*code)).map(|(partition, _)| partition).collect()
+}
+
+/// Ends a producer's transaction in one partition; returns once that is committed, or cannot be now.
+pub(crate) async fn write_locally<H: Host>(
+    coordinators: &Arc<Coordinators<H>>,
+    marker: Marker,
+    topic: &str,
+    index: i32,
+) -> i16 {
+    let topic = coordinators.cluster.applied.borrow().topic_ids.get(topic).copied();
+    let partition = match coordinators.replicas.held(topic.map(|topic| PartitionId { topic, index })) {
+        Ok(partition) => partition,
+        Err(code) => return code.code(),
+    };
+    if partition.internal_topic == Some(GROUPS_TOPIC) {
+        if let Err(error) = partition.check_marker(&marker) {
+            return error_code(&error);
+        }
+        let told = coordinators.send_to::<Groups>(Some(partition.id), Ask::EndTransaction(marker));
+        return told.await.map_or_else(|why| why.code(), |_| NO_ERROR);
+    }
+    let waiting = match partition.mark(&marker) {
+        Ok(waiting) => waiting,
+        Err(error) => {
+            coordinators.replicas.note(partition.id, &error);
+            return error_code(&error);
+        }
+    };
+    match timeout(&coordinators.host, coordinators.config.request_timeout, waiting).await {
+        Ok(Ok(Ok(_))) => NO_ERROR,
+        Ok(Ok(Err(refusal))) => refusal_code(refusal),
+        Ok(Err(_)) => ErrorCode::NotLeaderOrFollower.code(),
+        Err(_) => ErrorCode::RequestTimedOut.code(),
+    }
 }

@@ -14,24 +14,43 @@ use roles::group::Name;
 use roles::replica::Ticket;
 use roles::transaction::{self, Answer, Ask, Input, Markers, Output, Refusal, Settings, State, Status, Transactions};
 
-use super::role::{Decision, Moment, Role};
+use super::Coordinators;
+use super::TRANSACTIONS_TOPIC;
+use super::role::{Decision, InternalTopic, Kind, Moment, Role};
 use crate::config::Config;
 use crate::config::transactions::TransactionConfig;
-use crate::node::Node;
 
 impl Role for Transactions {
-    type Ask = Ask;
-    type Answer = Answer;
-    type Refusal = Refusal;
+    const KIND: Kind = Kind {
+        topic: TRANSACTIONS_TOPIC,
+        key_type: 1,
+        new_topic: |config| {
+            let TransactionConfig { partitions, replication_factor, segment_bytes, in_sync_min, .. } =
+                config.transactions;
+            InternalTopic { partitions, replication_factor, segment_bytes, in_sync_min }
+        },
+    };
+
+    type Request = Ask;
+    type Response = Answer;
+    type Error = Refusal;
     /// Markers that are committed.
-    type News = Markers;
-    type Deed = Markers;
-    type Reading = ();
+    type Event = Markers;
+    type Effect = Markers;
+    type ReplayState = ();
 
     fn new(config: &Config, planted: Planted, now: Time) -> Transactions {
         let TransactionConfig { timeout_max, id_expiration: expiration, .. } = config.transactions;
         let settings = Settings { timeout_max, expiration, planted };
         Transactions::new(settings, now)
+    }
+
+    fn key(request: &Ask) -> Option<&str> {
+        request.id().map(|id| &**id)
+    }
+
+    fn topics_deleted(_: &[Name]) -> Option<Markers> {
+        None
     }
 
     fn replay(&mut self, _: &BatchHeader, record: &Record, (): &mut ()) -> Result<(), String> {
@@ -87,11 +106,11 @@ impl Role for Transactions {
         ask.may_write()
     }
 
-    fn ask(&mut self, moment: Moment<'_>, ticket: Ticket, ask: Box<Ask>, out: &mut Vec<Decision<Transactions>>) {
+    fn on_request(&mut self, moment: Moment<'_>, ticket: Ticket, ask: Box<Ask>, out: &mut Vec<Decision<Transactions>>) {
         step(self, moment, Input::Asked { ticket, ask }, out);
     }
 
-    fn hear(&mut self, moment: Moment<'_>, markers: Markers, out: &mut Vec<Decision<Transactions>>) {
+    fn on_event(&mut self, moment: Moment<'_>, markers: Markers, out: &mut Vec<Decision<Transactions>>) {
         step(self, moment, Input::Marked(markers), out);
     }
 
@@ -99,26 +118,26 @@ impl Role for Transactions {
         step(self, moment, Input::Tick, out);
     }
 
-    fn is_as_told(&self, told: &Transactions) -> bool {
-        self.is_as_told(told)
+    fn matches_replay(&self, replayed: &Transactions) -> bool {
+        self.is_as_told(replayed)
     }
 
-    fn act<H: Host>(
-        node: Arc<Node<H>>,
+    fn perform<H: Host>(
+        coordinators: Arc<Coordinators<H>>,
         epoch: LeaderEpoch,
         markers: Markers,
     ) -> Pin<Box<dyn Future<Output = Markers> + Send>> {
         Box::pin(async move {
             let Markers { producer, epoch: producer_epoch, bumps_epoch, is_commit, .. } = markers;
             let (coordinator_epoch, keeps_epoch) = (epoch.0, !bumps_epoch);
-            node.host.witness(Event::TransactionDecided {
+            coordinators.host.witness(Event::TransactionDecided {
                 producer,
                 producer_epoch,
                 coordinator_epoch,
                 keeps_epoch,
                 is_commit,
             });
-            markers::write(&node, epoch, &markers).await;
+            markers::write(&coordinators, epoch, &markers).await;
             markers
         })
     }
@@ -136,7 +155,7 @@ fn decide(moment: Moment<'_>, outputs: Vec<Output>, out: &mut Vec<Decision<Trans
             let of = record.id.clone();
             Decision::Append { of, record: records::encode(&record, moment.clock), writer: None }
         }
-        Output::Mark(markers) => Decision::Do { of: markers.id.clone(), deed: markers },
-        Output::Reply { ticket, answer, of } => Decision::Reply { ticket, answer, of },
+        Output::Mark(markers) => Decision::Perform { of: markers.id.clone(), effect: markers },
+        Output::Reply { ticket, answer, of } => Decision::Reply { ticket, response: answer, of },
     }));
 }

@@ -20,12 +20,12 @@ use thiserror::Error;
 
 use self::inbox::{Frame, Inbox};
 use self::outbox::{Encoded, KEPT_ENTRIES_MAX, Outbox};
-use super::limits::{InUse, is_of_a_node};
+use super::limits::{Connections, InUse, is_of_a_node};
 use crate::LATE;
+use crate::api::Services;
 use crate::api::dispatch;
 use crate::api::dispatch::{Answer, Client, Origin, Reply};
 use crate::memory::{Account, Charge, Need, UNCHARGED_BYTES};
-use crate::node::Node;
 
 /// Requests of one connection whose answers still wait; its next frames stay in the socket meanwhile.
 const REQUESTS_IN_FLIGHT_MAX: usize = 64;
@@ -71,7 +71,12 @@ struct Peer {
 }
 
 /// Accepts connections for as long as the node lives, by the listener of this name.
-pub(crate) async fn accept<H: Host>(node: Arc<Node<H>>, name: Arc<str>, listener: H::Listener) {
+pub(crate) async fn accept<H: Host>(
+    services: Arc<Services<H>>,
+    connections: Arc<Connections>,
+    name: Arc<str>,
+    listener: H::Listener,
+) {
     let mut warned = None;
     loop {
         let connection = match listener.accept().await {
@@ -79,17 +84,17 @@ pub(crate) async fn accept<H: Host>(node: Arc<Node<H>>, name: Arc<str>, listener
             Err(error) => {
                 // Out of file descriptors, or a peer that was gone before it was greeted.
                 tracing::warn!(%error, "cannot accept a connection");
-                node.host.sleep(Duration::from_millis(100)).await;
+                services.host.sleep(Duration::from_millis(100)).await;
                 continue;
             }
         };
-        let now = node.host.now();
-        let (place, is_full) = node.connections.enter(now);
+        let now = services.host.now();
+        let (place, is_full) = connections.enter(now);
         if is_full {
-            node.metrics.connections_refused.add(1);
+            services.counters.connections_refused.add(1);
             if warned.is_none_or(|last| WARNING_INTERVAL <= now.since(last)) {
                 warned = Some(now);
-                let (max, refused) = (node.config.connections_max, node.metrics.connections_refused.get());
+                let (max, refused) = (services.config.connections_max, services.counters.connections_refused.get());
                 tracing::warn!(
                     max,
                     refused,
@@ -98,8 +103,8 @@ pub(crate) async fn accept<H: Host>(node: Arc<Node<H>>, name: Arc<str>, listener
             }
         }
         let Some(mut place) = place else { continue };
-        let (of_task, listener) = (node.clone(), name.clone());
-        node.host.spawn_detached(async move {
+        let (of_task, listener) = (services.clone(), name.clone());
+        services.host.spawn_detached(async move {
             let address = connection.peer();
             let host = address.rsplit_once(':').map_or(&*address, |(host, _port)| host);
             let account = place.in_use.account.get_or_init(|| Account::new(&of_task.memory)).clone();
@@ -139,39 +144,43 @@ struct Ready {
     reply: Reply,
 }
 
-async fn serve<H: Host>(node: &Arc<Node<H>>, connection: H::Connection, peer: &Peer) -> Result<Infallible, Hangup> {
+async fn serve<H: Host>(
+    services: &Arc<Services<H>>,
+    connection: H::Connection,
+    peer: &Peer,
+) -> Result<Infallible, Hangup> {
     let in_use = &peer.in_use;
     let (mut reader, writer) = connection.split();
-    let mut inbox = Inbox::new(peer.account.clone(), node.config.request_bytes_max);
+    let mut inbox = Inbox::new(peer.account.clone(), services.config.request_bytes_max);
     let mut outbox = Outbox::new(writer, peer.account.clone());
     let mut due: VecDeque<Due> = VecDeque::new();
     let mut answered = None;
     loop {
         let mut needs_input = false;
-        while may_begin(node, &due, &inbox) {
+        while may_begin(services, &due, &inbox) {
             let Some(frame) = inbox.next()? else {
                 needs_input = true;
                 break;
             };
-            if node.memory.is_significant(frame.bytes.len())
-                && buggify!(node.host, "a large request arrived slowly", 0.5)
+            if services.memory.is_significant(frame.bytes.len())
+                && buggify!(services.host, "a large request arrived slowly", 0.5)
             {
-                node.host.sleep(LATE).await;
+                services.host.sleep(LATE).await;
             }
-            if node.host.planted().has(Bug::ReorderAppends)
+            if services.host.planted().has(Bug::ReorderAppends)
                 && let Some(second) = inbox.next()?
             {
-                begin(node, second, answered, &mut due, peer)?;
-                begin(node, frame, answered, &mut due, peer)?;
+                begin(services, second, answered, &mut due, peer)?;
+                begin(services, frame, answered, &mut due, peer)?;
                 let last = due.len() - 1;
                 due.swap(last - 1, last);
                 continue;
             }
-            begin(node, frame, answered, &mut due, peer)?;
+            begin(services, frame, answered, &mut due, peer)?;
         }
         if let Some(ready) = take_ready(&mut due) {
-            send(node, peer, ready, &mut due, &mut outbox).await?;
-            answered = Some(in_use.now(node.host.now()));
+            send(services, peer, ready, &mut due, &mut outbox).await?;
+            answered = Some(in_use.now(services.host.now()));
             continue;
         }
         match due.front() {
@@ -180,7 +189,7 @@ async fn serve<H: Host>(node: &Arc<Node<H>>, connection: H::Connection, peer: &P
             None => due.shrink_to(KEPT_ENTRIES_MAX),
         }
         // Requests without a response have made space for frames that are here already.
-        if !needs_input && may_begin(node, &due, &inbox) {
+        if !needs_input && may_begin(services, &due, &inbox) {
             continue;
         }
         in_use.waits(!due.is_empty() || inbox.waits_for_memory());
@@ -189,13 +198,13 @@ async fn serve<H: Host>(node: &Arc<Node<H>>, connection: H::Connection, peer: &P
             reply = front(&mut due) => {
                 // No reply: the node is stopping, and the connection with it.
                 if let (Some(Due { request, .. }), Some(reply)) = (due.pop_front(), reply) {
-                    send(node, peer, Ready { request, reply }, &mut due, &mut outbox).await?;
-                    answered = Some(in_use.now(node.host.now()));
+                    send(services, peer, Ready { request, reply }, &mut due, &mut outbox).await?;
+                    answered = Some(in_use.now(services.host.now()));
                 }
             }
             filled = inbox.fill(&mut reader), if needs_input => {
                 filled?;
-                in_use.now(node.host.now());
+                in_use.now(services.host.now());
             }
         }
     }
@@ -203,7 +212,7 @@ async fn serve<H: Host>(node: &Arc<Node<H>>, connection: H::Connection, peer: &P
 
 /// Sends an answer, and with it those behind it that became ready with it, as long as all of them are small.
 async fn send<H: Host>(
-    node: &Arc<Node<H>>,
+    services: &Arc<Services<H>>,
     peer: &Peer,
     first: Ready,
     due: &mut VecDeque<Due>,
@@ -222,31 +231,31 @@ async fn send<H: Host>(
                 Some((query, Err(mut waiting))) => {
                     // The response is built again later: to keep it would take the memory that it waits for.
                     drop(encoded);
-                    outbox.flush(node).await?;
+                    outbox.flush(services).await?;
                     waiting.blocks_connection();
                     // Boxed, or every connection would carry the space for this.
-                    encoded = Box::pin(repeat(node, peer, query, waiting.granted().await)).await?;
+                    encoded = Box::pin(repeat(services, peer, query, waiting.granted().await)).await?;
                 }
             }
         }
         joined += bytes;
-        outbox.push(node, header.api_key, since, encoded).await?;
+        outbox.push(services, header.api_key, since, encoded).await?;
         next = if joined < JOINED_BYTES_MAX { take_done(due) } else { None };
     }
-    outbox.flush(node).await?;
+    outbox.flush(services).await?;
     // A broker may close any connection at any time, as one that is idle or one too many.
-    if buggify!(node.host, "a connection was closed after an answer", 0.005) { Err(Hangup::Whim) } else { Ok(()) }
+    if buggify!(services.host, "a connection was closed after an answer", 0.005) { Err(Hangup::Whim) } else { Ok(()) }
 }
 
 /// Processes a query again, now that there is memory for its response.
 async fn repeat<H: Host>(
-    node: &Arc<Node<H>>,
+    services: &Arc<Services<H>>,
     peer: &Peer,
     query: Bytes,
     mut charge: Charge,
 ) -> Result<Encoded, Hangup> {
     let mut due = VecDeque::new();
-    begin(node, Frame { bytes: query, charge: None }, None, &mut due, peer)?;
+    begin(services, Frame { bytes: query, charge: None }, None, &mut due, peer)?;
     let Due { request, answer } = due.pop_front().ok_or(Hangup::Refused)?;
     let reply = match answer {
         Answer::Now(reply) => Some(reply),
@@ -261,25 +270,25 @@ async fn repeat<H: Host>(
 
 /// An answer that is there already may be large, so it leaves before the next request is begun. Nothing is begun behind a refusal that
 /// ends the connection. While the budget is used up, small requests are taken one at a time.
-fn may_begin<H: Host>(node: &Node<H>, due: &VecDeque<Due>, inbox: &Inbox) -> bool {
+fn may_begin<H: Host>(services: &Services<H>, due: &VecDeque<Due>, inbox: &Inbox) -> bool {
     let Some(last) = due.back() else { return true };
     let is_query = |due: &&Due| due.request.query.is_some();
     due.len() < REQUESTS_IN_FLIGHT_MAX
         && !matches!(last.answer, Answer::Now(_) | Answer::HangUp)
         && (!is_query(&last) || due.iter().filter(is_query).count() < QUERIES_IN_FLIGHT_MAX)
-        && (inbox.is_charged() || !node.memory.is_exhausted())
+        && (inbox.is_charged() || !services.memory.is_exhausted())
 }
 
 /// Does a request's work and queues its answer. The one before it left at `answered`.
 fn begin<H: Host>(
-    node: &Arc<Node<H>>,
+    services: &Arc<Services<H>>,
     Frame { bytes: frame, charge }: Frame,
     answered: Option<Time>,
     due: &mut VecDeque<Due>,
     peer: &Peer,
 ) -> Result<(), Hangup> {
-    let since = node.host.now();
-    let newest = node.config.metadata_version_max;
+    let since = services.host.now();
+    let newest = services.config.metadata_version_max;
     match decode_request_as(newest, frame.clone()) {
         Ok((mut header, request)) => {
             let (is_of_a_node, account) = (is_of_a_node(&request), &peer.account);
@@ -290,7 +299,7 @@ fn begin<H: Host>(
             let (stays, is_query) = (dispatch::stays_in_memory(&request), dispatch::is_query(&request));
             let client = Client { id: header.client_id.as_ref(), host: &peer.host };
             let origin = Origin { version: header.version, listener: &peer.listener, answered, client, account };
-            let answer = dispatch::route(node, origin, request);
+            let answer = dispatch::route(services, origin, request);
             // A slice of the request, which would stay in memory until the answer.
             header.client_id = None;
             // Only the first of a connection's small requests is outside the budget.

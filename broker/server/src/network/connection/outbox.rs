@@ -10,10 +10,10 @@ use protocol::{EncodeError, Header, Piece, encode_response_around};
 
 use super::Hangup;
 use super::inbox::PROGRESS_BYTES;
+use crate::api::Services;
 use crate::api::dispatch::Reply;
 use crate::api::records::fetch;
 use crate::memory::{Account, Charge};
-use crate::node::Node;
 
 /// Lists with more capacity than this are not kept between writes.
 pub(super) const KEPT_ENTRIES_MAX: usize = 8;
@@ -54,7 +54,13 @@ impl<H: Host> Outbox<H> {
     }
 
     /// Adds a response to the next write. Records in files are sent at once, after all that precedes them.
-    pub(super) async fn push(&mut self, node: &Node<H>, key: i16, since: Time, encoded: Encoded) -> Result<(), Hangup> {
+    pub(super) async fn push(
+        &mut self,
+        services: &Services<H>,
+        key: i16,
+        since: Time,
+        encoded: Encoded,
+    ) -> Result<(), Hangup> {
         let Encoded { pieces, reply, charge } = encoded;
         for piece in pieces {
             match piece {
@@ -62,7 +68,7 @@ impl<H: Host> Outbox<H> {
                 Piece::Apart(number) => {
                     self.write().await?;
                     if let Some(reply) = &reply {
-                        self.send_file(node, reply, number).await?;
+                        self.send_file(services, reply, number).await?;
                     }
                 }
             }
@@ -72,10 +78,10 @@ impl<H: Host> Outbox<H> {
     }
 
     /// Writes all responses, and releases their memory.
-    pub(super) async fn flush(&mut self, node: &Node<H>) -> Result<(), Hangup> {
+    pub(super) async fn flush(&mut self, services: &Services<H>) -> Result<(), Hangup> {
         self.write().await?;
         for (key, since, _charge) in self.responses.drain(..) {
-            node.metrics.answered(key, node.host.now().since(since));
+            services.counters.answered(key, services.host.now().since(since));
         }
         self.parts.shrink_to(KEPT_ENTRIES_MAX);
         self.responses.shrink_to(KEPT_ENTRIES_MAX);
@@ -100,12 +106,12 @@ impl<H: Host> Outbox<H> {
         Ok(())
     }
 
-    async fn send_file(&mut self, node: &Node<H>, reply: &Reply, number: usize) -> Result<(), Hangup> {
+    async fn send_file(&mut self, services: &Services<H>, reply: &Reply, number: usize) -> Result<(), Hangup> {
         let Some(range) = &reply.in_files[number] else { return Ok(()) };
         let Err(error) = self.writer.send_file(range).await else { return Ok(()) };
         // Most clients that go in the middle say so, and nothing is wrong with the disk.
         if !matches!(error.kind(), ConnectionReset | BrokenPipe | ConnectionAborted | TimedOut) {
-            fetch::look_why_unsent(node, &reply.response, number, range).await;
+            fetch::look_why_unsent(services, &reply.response, number, range).await;
         }
         Err(error.into())
     }

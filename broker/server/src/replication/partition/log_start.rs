@@ -13,7 +13,7 @@ use storage::{PendingRemoval, StartKept, StorageError};
 use tokio::sync::Notify;
 
 use super::watchers::{Change, wake, watch};
-use super::{Errand, Partition, PartitionError, State};
+use super::{BackgroundTask, Partition, PartitionError, State};
 use crate::disks::free_space::RETRY_INTERVAL;
 use crate::disks::partition_directories::remove_in_steps;
 
@@ -85,7 +85,7 @@ impl<H: Host> Partition<H> {
             let _turn = turn;
             on_disk(&host, &directory, step).await
         };
-        let _node_stops = self.errands.send(Errand::MoveStart(self.id, Box::pin(step)));
+        let _node_stops = self.background.send(BackgroundTask::MoveStart(self.id, Box::pin(step)));
     }
 
     /// A step is done, or could not be.

@@ -45,8 +45,8 @@ use self::watchers::{Change, Fetches};
 pub(crate) use self::watchers::{Changes, Watcher};
 use super::throttle::Throttled;
 use crate::config::FlushPolicy;
-use crate::disks::free_space::Room;
-use crate::metrics::{Metrics, Traffic};
+use crate::counters::{Counters, Traffic};
+use crate::disks::free_space::FreeSpace;
 use crate::topic_settings::TopicSettings;
 
 /// Why a partition did not do what it was asked.
@@ -82,7 +82,7 @@ pub(crate) struct Standing {
 pub(crate) type Syncing = Pin<Box<dyn Future<Output = Result<SyncedTo, StorageError>> + Send>>;
 
 /// What the shell must do once the lock is free.
-pub(crate) enum Errand {
+pub(crate) enum BackgroundTask {
     /// A sync that is to begin: it takes all that is appended until then.
     BeginSync(PartitionId),
     /// A sync that was begun.
@@ -90,25 +90,18 @@ pub(crate) enum Errand {
     MoveStart(PartitionId, StartStep),
     GiveUp(PartitionId, GivingUpStep),
     AlterInSync(PartitionId, InSyncProposal),
-    /// This broker began or ceased to lead a partition whose leader decides for others.
-    Coordinate(PartitionId),
-}
-
-/// What whoever leads a partition of an internal topic decides over.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Decided {
-    Groups,
-    Transactions,
+    /// Only for partitions of internal topics.
+    LeadershipChanged(PartitionId),
 }
 
 /// What a partition has from its node.
-pub(crate) struct OfNode<H: Host> {
+pub(crate) struct Shared<H: Host> {
     pub(crate) host: H,
     pub(crate) flush_policy: FlushPolicy,
-    pub(crate) errands: tokio::sync::mpsc::UnboundedSender<Errand>,
-    pub(crate) metrics: Arc<Metrics>,
-    pub(crate) room: Arc<Room<H::Disk>>,
-    pub(crate) decides_over: Option<Decided>,
+    pub(crate) background: tokio::sync::mpsc::UnboundedSender<BackgroundTask>,
+    pub(crate) counters: Arc<Counters>,
+    pub(crate) free_space: Arc<FreeSpace<H::Disk>>,
+    pub(crate) internal_topic: Option<&'static str>,
 }
 
 /// One partition that this broker holds.
@@ -118,10 +111,11 @@ pub(crate) struct Partition<H: Host> {
     pub(crate) directory: usize,
     host: H,
     flush_policy: FlushPolicy,
-    errands: tokio::sync::mpsc::UnboundedSender<Errand>,
-    metrics: Arc<Metrics>,
-    room: Arc<Room<H::Disk>>,
-    pub(crate) decides_over: Option<Decided>,
+    background: tokio::sync::mpsc::UnboundedSender<BackgroundTask>,
+    counters: Arc<Counters>,
+    free_space: Arc<FreeSpace<H::Disk>>,
+    /// The name of its topic, if a coordinator writes it.
+    pub(crate) internal_topic: Option<&'static str>,
     pub(crate) traffic: Traffic,
     settings: RwLock<TopicSettings>,
     throttled: RwLock<Throttled>,
@@ -190,13 +184,13 @@ impl<H: Host> Partition<H> {
     pub(crate) fn new(
         id: PartitionId,
         directory: usize,
-        of_node: OfNode<H>,
+        shared: Shared<H>,
         settings: TopicSettings,
         mut replica: Replica,
         log: Log<H::Disk>,
     ) -> Partition<H> {
         replica.distrust_log();
-        let OfNode { host, flush_policy, errands, metrics, room, decides_over } = of_node;
+        let Shared { host, flush_policy, background, counters, free_space, internal_topic } = shared;
         let state = State {
             replica,
             log,
@@ -221,10 +215,10 @@ impl<H: Host> Partition<H> {
             directory,
             host,
             flush_policy,
-            errands,
-            metrics,
-            room,
-            decides_over,
+            background,
+            counters,
+            free_space,
+            internal_topic,
             traffic: Traffic::default(),
             settings: RwLock::new(settings),
             throttled: RwLock::default(),
@@ -469,7 +463,7 @@ impl<H: Host> Partition<H> {
         let state = self.state.lock();
         let deletions = state.start_watchers.iter().filter(|watcher| watcher.strong_count() > 0);
         // Groups have something to decide for as long as anybody is in them.
-        let answers = if self.decides_over.is_some() { 0 } else { state.answers.len() };
+        let answers = if self.internal_topic.is_some() { 0 } else { state.answers.len() };
         (answers, state.fetches.count() + deletions.count())
     }
 
@@ -496,7 +490,7 @@ impl<H: Host> Partition<H> {
     }
 
     fn append(&self, state: &mut MutexGuard<'_, State<H>>, bytes: &Bytes) -> Result<(), PartitionError> {
-        self.room.check()?;
+        self.free_space.check()?;
         state.log.append_and_keep(bytes)?;
         for item in batches(bytes) {
             let (header, batch) = item?;
@@ -549,8 +543,8 @@ impl<H: Host> Partition<H> {
                     state.log.settle(to);
                     state.fetches.tell(Change::Commit);
                 }
-                Output::LeadershipChanged if self.decides_over.is_some() => {
-                    let _node_stops = self.errands.send(Errand::Coordinate(self.id));
+                Output::LeadershipChanged if self.internal_topic.is_some() => {
+                    let _node_stops = self.background.send(BackgroundTask::LeadershipChanged(self.id));
                 }
                 Output::LeadershipChanged => {}
                 Output::AlterInSync(proposal) => {
@@ -563,7 +557,7 @@ impl<H: Host> Partition<H> {
                             "a follower has records that this leader lacks since its restart; handing the partition over to it"
                         );
                     }
-                    let _node_stops = self.errands.send(Errand::AlterInSync(self.id, proposal));
+                    let _node_stops = self.background.send(BackgroundTask::AlterInSync(self.id, proposal));
                 }
                 Output::FetchRefused(refusal) => refused = Some(refusal),
                 Output::Witness(event) => {
@@ -591,7 +585,7 @@ impl<H: Host> Partition<H> {
     fn sync_if_needed(&self, state: &mut MutexGuard<'_, State<H>>) {
         if state.sync == SyncStage::Idle && self.is_sync_due(&state.log) {
             state.sync = SyncStage::Awaited;
-            let _node_stops = self.errands.send(Errand::BeginSync(self.id));
+            let _node_stops = self.background.send(BackgroundTask::BeginSync(self.id));
         }
     }
 
@@ -623,7 +617,7 @@ impl<H: Host> Partition<H> {
         let pending = state.log.begin_sync()?;
         state.sync = SyncStage::Running;
         let turn = self.syncing.clone().try_lock_owned();
-        let (host, metrics) = (self.host.clone(), self.metrics.clone());
+        let (host, metrics) = (self.host.clone(), self.counters.clone());
         Some(Box::pin(async move {
             let _turn = turn;
             let began = host.now();

@@ -12,7 +12,7 @@ use roles::replica::{Assignment, Input};
 use storage::{AnewKept, PendingSettling, Settled, StorageError};
 
 use super::watchers::{Change, wake};
-use super::{Errand, Partition, PartitionError, State};
+use super::{BackgroundTask, Partition, PartitionError, State};
 use crate::disks::free_space::RETRY_INTERVAL;
 
 /// What was said of the partition since it began.
@@ -105,7 +105,7 @@ impl<H: Host> Partition<H> {
             let _turn = turn;
             step.await
         };
-        let _node_stops = self.errands.send(Errand::GiveUp(self.id, Box::pin(step)));
+        let _node_stops = self.background.send(BackgroundTask::GiveUp(self.id, Box::pin(step)));
     }
 }
 

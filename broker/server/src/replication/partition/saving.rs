@@ -14,7 +14,7 @@ use storage::StorageError;
 
 use super::Partition;
 use crate::disks::set_aside;
-use crate::node::Node;
+use crate::replication::ReplicaManager;
 
 /// Read at a time, under the partition's lock.
 const CHUNK_BYTES: usize = 1 << 20;
@@ -40,13 +40,13 @@ impl<H: Host> Partition<H> {
     /// True if `parting` must not be applied yet, because it would remove committed records. Starts to save them.
     pub(crate) fn save_before_truncation(
         self: &Arc<Self>,
-        node: &Arc<Node<H>>,
+        replicas: &Arc<ReplicaManager<H>>,
         leader: BrokerId,
         leader_epoch: LeaderEpoch,
         parting: Parting,
     ) -> bool {
-        let committed = node.high_watermarks.committed(self);
-        let were_both_down = were_both_down(node, leader);
+        let committed = replicas.high_watermarks.committed(self);
+        let were_both_down = were_both_down(replicas, leader);
         let tail = {
             let mut state = self.state.lock();
             let from = state.replica.first_removed(state.view(self.flush_policy), leader_epoch, parting);
@@ -61,15 +61,15 @@ impl<H: Host> Partition<H> {
             }
             tail
         };
-        let (partition, owner) = (self.clone(), node.clone());
-        self.host.spawn_on_disk(node.holdings.directories.path(self.directory), async move {
+        let (partition, owner) = (self.clone(), replicas.clone());
+        self.host.spawn_on_disk(replicas.directories.path(self.directory), async move {
             let saving = partition.save(&owner, tail).await;
             partition.state.lock().saving = saving;
         });
         true
     }
 
-    async fn save(&self, node: &Node<H>, tail: Tail) -> Saving {
+    async fn save(&self, replicas: &ReplicaManager<H>, tail: Tail) -> Saving {
         let log = self.state.lock().log.directory().to_owned();
         let name = log.rsplit('/').next().unwrap_or_default();
         let Tail { leader_epoch, from, end } = tail;
@@ -77,7 +77,7 @@ impl<H: Host> Partition<H> {
             "offsets {from}..{end} of {name} were truncated and may have been committed: the leader of epoch {leader_epoch} lacks them, \
              as after an unclean election or a restore of its disk"
         );
-        let (disk, log_directory) = (self.host.disk(), node.holdings.directories.path(self.directory));
+        let (disk, log_directory) = (self.host.disk(), replicas.directories.path(self.directory));
         let error = match set_aside::create(disk, log_directory, name, self.id.topic, &reason).await {
             Ok(directory) => match self.copy(tail, &directory).await {
                 Ok(true) => {
@@ -99,7 +99,7 @@ impl<H: Host> Partition<H> {
             Err(error) => StorageError::of(log_directory, &error),
         };
         tracing::error!(log, %error, "cannot save committed records that the leader lacks; the replica stays out of sync and retries");
-        node.note_in(self.directory, self.id, &error);
+        replicas.note_in(self.directory, self.id, &error);
         self.host.sleep(BACKOFF).await;
         Saving::Idle
     }
@@ -143,10 +143,10 @@ impl<H: Host> Partition<H> {
 
 /// True if this node crashed and `leader` has restarted since. The checkpoint of the high watermarks is then seconds behind, and the
 /// leader's disk may have been restored from a snapshot meanwhile, so any record in the log may be committed.
-fn were_both_down<H: Host>(node: &Node<H>, leader: BrokerId) -> bool {
+fn were_both_down<H: Host>(replicas: &ReplicaManager<H>, leader: BrokerId) -> bool {
     // A broker epoch is the offset of its registration.
-    let registered_at = node.image().brokers.get(&leader).map(|registration| Offset(registration.epoch.0));
-    node.left_in_order.is_none()
-        && registered_at.is_some_and(|offset| node.metadata.end_at_start <= offset)
-        && !node.host.planted().has(Bug::StaleCheckpointTrusted)
+    let registered_at = replicas.cluster.image().brokers.get(&leader).map(|registration| Offset(registration.epoch.0));
+    replicas.cluster.left_in_order.is_none()
+        && registered_at.is_some_and(|offset| replicas.cluster.metadata.end_at_start <= offset)
+        && !replicas.host.planted().has(Bug::StaleCheckpointTrusted)
 }

@@ -17,12 +17,13 @@ use storage::{ReadLimits, StorageError};
 
 pub(crate) use self::partition_response::PartitionAnswer;
 use super::fetch_sessions::{Answered, Ask, Asked, Begun, Context, Key, Topic};
+use crate::api::Services;
 use crate::api::dispatch::{Answer, Reply};
+use crate::api::older_codes::known_to;
 use crate::config::{Config, ReplicaSelector};
-use crate::errors::{error_code, known_to};
+use crate::counters::Traffic;
 use crate::memory::{Account, Charge};
-use crate::metrics::Traffic;
-use crate::node::Node;
+use crate::replication::errors::error_code;
 use crate::replication::partition::{Changes, Isolation, Partition, PartitionError, Read, Watcher};
 
 /// Bytes of records in one answer, whatever the request says.
@@ -46,37 +47,37 @@ enum Fetcher {
 
 /// Whoever asks here has one fetch under way a connection: it has read the answer that left at `answered`.
 pub(crate) fn handle<H: Host>(
-    node: &Arc<Node<H>>,
+    services: &Arc<Services<H>>,
     version: i16,
     answered: Option<Time>,
     account: &Arc<Account>,
     request: FetchRequest,
 ) -> Answer {
-    if node.metadata.is_metadata_fetch(version, &request) {
-        return crate::api::controller::quorum::handle(node, version, protocol::Request::Fetch(request));
+    if services.cluster.metadata.is_metadata_fetch(version, &request) {
+        return crate::api::controller::quorum::handle(&services.cluster, version, protocol::Request::Fetch(request));
     }
-    let now = node.host.now();
+    let now = services.host.now();
     let fetcher = fetcher(version, &request);
-    if buggify!(node.host, "every fetch session was forgotten", 0.01) {
-        node.fetch_sessions.clear();
+    if buggify!(services.host, "every fetch session was forgotten", 0.01) {
+        services.fetch_sessions.clear();
     }
     let follower = match fetcher {
         Fetcher::Follower { replica, broker_epoch } => Some((replica, broker_epoch)),
         Fetcher::Consumer | Fetcher::Roamer => None,
     };
-    let Begun { context, asks, changes } = match node.fetch_sessions.begin(now, version, &request, follower) {
+    let Begun { context, asks, changes } = match services.fetch_sessions.begin(now, version, &request, follower) {
         Ok(begun) => begun,
         Err(error) => {
             return Answer::now(Response::Fetch(FetchResponse::default().with_error_code(error.code())));
         }
     };
     let fetch = Fetch {
-        wanted: resolve(node, asks),
-        node: node.clone(),
+        wanted: resolve(services, asks),
+        services: services.clone(),
         version,
         fetcher,
         isolation: Isolation::of_wire(request.isolation_level),
-        near: near(node, version, &request),
+        near: near(services, version, &request),
         sent_after: answered,
         context,
         bytes_min: usize::try_from(request.min_bytes).unwrap_or(0),
@@ -107,21 +108,21 @@ fn fetcher(version: i16, request: &FetchRequest) -> Fetcher {
 }
 
 /// The brokers that stand in the rack that a consumer names, if this node does not, and sends consumers to followers.
-fn near<H: Host>(node: &Node<H>, version: i16, request: &FetchRequest) -> Vec<BrokerId> {
-    let Config { replica_selector, rack, .. } = &node.config;
+fn near<H: Host>(services: &Services<H>, version: i16, request: &FetchRequest) -> Vec<BrokerId> {
+    let Config { replica_selector, rack, .. } = &*services.config;
     let wanted = request.rack_id.as_str();
     let stays = version < FOLLOWERS_SERVE_SINCE || wanted.is_empty() || rack.as_deref() == Some(wanted);
     if stays || *replica_selector == ReplicaSelector::Leader {
         return Vec::new();
     }
-    let image = node.applied.borrow();
+    let image = services.cluster.applied.borrow();
     let is_near = |known: &Registration| known.rack.as_deref() == Some(wanted) && !known.fenced;
     image.brokers.iter().filter(|(_, known)| is_near(known)).map(|(&id, _)| id).collect()
 }
 
 /// One fetch, from its request to its answer.
 struct Fetch<H: Host> {
-    node: Arc<Node<H>>,
+    services: Arc<Services<H>>,
     version: i16,
     fetcher: Fetcher,
     isolation: Isolation,
@@ -166,16 +167,16 @@ struct Found {
 }
 
 /// Finds the partitions.
-fn resolve<H: Host>(node: &Node<H>, asks: impl IntoIterator<Item = Ask>) -> Vec<Wanted<H>> {
-    let image = node.applied.borrow();
+fn resolve<H: Host>(services: &Services<H>, asks: impl IntoIterator<Item = Ask>) -> Vec<Wanted<H>> {
+    let image = services.cluster.applied.borrow();
     let find = |key: &Key| {
         let (topic, unknown) = match &key.topic {
             Topic::Id(id) => (Some(*id).filter(|id| image.topics.contains_key(id)), ErrorCode::UnknownTopicId),
             Topic::Name(name) => (image.topic_ids.get(name.as_str()).copied(), ErrorCode::UnknownTopicOrPartition),
         };
-        let topic = topic.ok_or_else(|| node.unknown(&image, unknown))?;
+        let topic = topic.ok_or_else(|| services.cluster.unknown(&image, unknown))?;
         let id = PartitionId { topic, index: key.index };
-        node.held_by(&image, id)
+        services.replicas.held_by(&image, id)
     };
     asks.into_iter().map(|Ask { number, key, asked }| Wanted { number, found: find(&key), key, asked }).collect()
 }
@@ -187,15 +188,15 @@ impl<H: Host> Fetch<H> {
         let places = (0..).zip(&self.wanted).map(|(place, wanted)| (wanted.number, place));
         let mut places: BTreeMap<usize, usize> = places.collect();
         loop {
-            if buggify!(self.node.host, "a fetch was answered before there was enough", 0.05) {
+            if buggify!(self.services.host, "a fetch was answered before there was enough", 0.05) {
                 return self.answer(found);
             }
-            let now = self.node.host.now();
-            if timeout(&self.node.host, self.deadline.since(now), changes.called()).await.is_err() {
+            let now = self.services.host.now();
+            if timeout(&self.services.host, self.deadline.since(now), changes.called()).await.is_err() {
                 model::reached!("a fetch waited until its time was up");
                 return self.answer(found);
             }
-            if self.look_again(&mut found, &mut places, changes.take()) || self.deadline <= self.node.host.now() {
+            if self.look_again(&mut found, &mut places, changes.take()) || self.deadline <= self.services.host.now() {
                 return self.answer(found);
             }
             model::reached!("a fetch was woken and found too little");
@@ -217,7 +218,9 @@ impl<H: Host> Fetch<H> {
     fn look_again(&mut self, found: &mut Found, places: &mut BTreeMap<usize, usize>, changed: BTreeSet<usize>) -> bool {
         let room_max = self.room_max();
         let unseen = changed.iter().filter(|number| !places.contains_key(number));
-        for wanted in resolve(&self.node, unseen.filter_map(|&number| self.context.ask(number)).collect::<Vec<Ask>>()) {
+        for wanted in
+            resolve(&self.services, unseen.filter_map(|&number| self.context.ask(number)).collect::<Vec<Ask>>())
+        {
             model::reached!("a partition changed on which nothing had happened since the fetch before");
             places.insert(wanted.number, self.wanted.len());
             self.wanted.push(wanted);
@@ -230,7 +233,7 @@ impl<H: Host> Fetch<H> {
     }
 
     fn room_max(&self) -> usize {
-        let is_tiny = buggify!(self.node.host, "a fetch was answered with one batch");
+        let is_tiny = buggify!(self.services.host, "a fetch was answered with one batch");
         if is_tiny { self.bytes_max.min(1) } else { self.bytes_max }
     }
 
@@ -256,8 +259,9 @@ impl<H: Host> Fetch<H> {
 
     /// How much a follower may have now that a throttle holds back; none: no throttle does.
     fn throttled_room(&self, partition: &Partition<H>, replica: BrokerId) -> Option<usize> {
-        let room = self.node.throttles.leader.room(self.node.host.now())?;
-        let is_held_back = partition.throttled().as_leader && self.node.may_hold_back(partition.id, replica);
+        let room = self.services.replicas.throttles.leader.room(self.services.host.now())?;
+        let is_held_back =
+            partition.throttled().as_leader && self.services.replicas.may_hold_back(partition.id, replica);
         if is_held_back && room == 0 {
             model::reached!("a leader held a follower back that was out of sync");
         }
@@ -268,7 +272,7 @@ impl<H: Host> Fetch<H> {
     fn count_throttled(&self, partition: &Partition<H>, bytes: usize) {
         let Fetcher::Follower { replica, .. } = self.fetcher else { return };
         if 0 < bytes && self.throttled_room(partition, replica).is_some() {
-            self.node.throttles.leader.passed(self.node.host.now(), bytes);
+            self.services.replicas.throttles.leader.passed(self.services.host.now(), bytes);
         }
     }
 
@@ -280,7 +284,7 @@ impl<H: Host> Fetch<H> {
 
     /// A follower that does not hear its leader has nothing new for anybody, and does not know it: its readers are better off elsewhere.
     fn is_cut_off(&self, partition: &Partition<H>) -> bool {
-        let is_cut_off = partition.follows().is_some_and(|leader| !self.node.has_heard(leader));
+        let is_cut_off = partition.follows().is_some_and(|leader| !self.services.replicas.has_heard(leader));
         if is_cut_off {
             model::reached!("a follower that did not hear its leader sent a consumer away");
         }
@@ -288,7 +292,7 @@ impl<H: Host> Fetch<H> {
     }
 
     fn is_follower_that_serves(&self) -> bool {
-        let serves = self.node.config.replica_selector == ReplicaSelector::RackAware;
+        let serves = self.services.config.replica_selector == ReplicaSelector::RackAware;
         serves && matches!(self.fetcher, Fetcher::Follower { .. })
     }
 
@@ -316,7 +320,7 @@ impl<H: Host> Fetch<H> {
             Fetcher::Follower { replica, broker_epoch } => {
                 let room = self.throttled_room(partition, replica);
                 if room == Some(0) && matches!(look, Look::First) {
-                    self.node.held_back(partition.id, replica);
+                    self.services.replicas.held_back(partition.id, replica);
                 }
                 let limits = ReadLimits { bytes_max: limits.bytes_max.min(room.unwrap_or(usize::MAX)), ..limits };
                 let sent_after = self.sent_after;
@@ -342,8 +346,8 @@ impl<H: Host> Fetch<H> {
     }
 
     fn refuse(&self, partition: &Partition<H>, error: &PartitionError) -> PartitionAnswer {
-        self.node.note(partition.id, error);
-        let image = self.node.applied.borrow();
+        self.services.replicas.note(partition.id, error);
+        let image = self.services.cluster.applied.borrow();
         let leader = image.partition(partition.id).map(|known| (known.leader, known.leader_epoch));
         // Whoever follows must know where to go on.
         let is_out_of_range = matches!(error, PartitionError::Refused(Refusal::OffsetOutOfRange));
@@ -360,7 +364,7 @@ impl<H: Host> Fetch<H> {
                 self.count_throttled(partition, answer.records.len());
             }
         }
-        let node = &self.node;
+        let services = &self.services;
         let answered = self.wanted.into_iter().zip(answers);
         let is_consumer = !matches!(self.fetcher, Fetcher::Follower { .. });
         let answered = answered.inspect(|(wanted, answer)| {
@@ -375,7 +379,8 @@ impl<H: Host> Fetch<H> {
             Answered { key: wanted.key, asked: wanted.asked, answer }
         });
         let mut answered: Vec<Answered> = answered.collect();
-        let ended = node.fetch_sessions.end(node.host.now(), &self.context, &mut answered, || node.host.entropy());
+        let ended =
+            services.fetch_sessions.end(services.host.now(), &self.context, &mut answered, || services.host.entropy());
         let response = FetchResponse::default();
         match ended {
             Ok(id) => {
@@ -390,7 +395,12 @@ impl<H: Host> Fetch<H> {
 
 /// The records of the partition at this place of a response could not be sent from their file. If it was the disk,
 /// its broker must know, or the client would ask for them for ever.
-pub(crate) async fn look_why_unsent<H: Host>(node: &Node<H>, response: &Response, place: usize, range: &FileRange) {
+pub(crate) async fn look_why_unsent<H: Host>(
+    services: &Services<H>,
+    response: &Response,
+    place: usize,
+    range: &FileRange,
+) {
     let Response::Fetch(response) = response else { return };
     let partitions = response
         .responses
@@ -399,17 +409,19 @@ pub(crate) async fn look_why_unsent<H: Host>(node: &Node<H>, response: &Response
     let Some((topic, index)) = partitions.into_iter().nth(place) else { return };
     let id = match topic.topic_id.is_nil() {
         false => Some(topic_id(topic.topic_id)),
-        true => node.applied.borrow().topic_by_name(&topic.topic).map(|topic| topic.id),
+        true => services.cluster.applied.borrow().topic_by_name(&topic.topic).map(|topic| topic.id),
     };
-    let Some(partition) = id.and_then(|topic| node.partition(PartitionId { topic, index })) else { return };
-    let (directory, own) = (node.holdings.directories.path(partition.directory), range.clone());
-    match on_disk(&node.host, directory, async move { own.read().map(|_| ()) }).await {
+    let Some(partition) = id.and_then(|topic| services.replicas.partition(PartitionId { topic, index })) else {
+        return;
+    };
+    let (directory, own) = (services.replicas.directories.path(partition.directory), range.clone());
+    match on_disk(&services.host, directory, async move { own.read().map(|_| ()) }).await {
         // What was cut off meanwhile is nobody's.
         Err(error) if error.kind() != std::io::ErrorKind::UnexpectedEof => {
             model::reached!("records could not be read while they were sent");
             let (file, position) = (format!("{directory}/{}", partition.id), range.position());
             let unreadable = StorageError::Unreadable { file, position, reason: error.to_string() };
-            node.note(partition.id, &unreadable.into());
+            services.replicas.note(partition.id, &unreadable.into());
         }
         Ok(()) | Err(_) => {}
     }

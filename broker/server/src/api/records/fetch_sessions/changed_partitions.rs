@@ -13,7 +13,7 @@ use super::{Follower, Key};
 use crate::replication::partition::Changes;
 
 #[derive(Debug)]
-pub(super) struct Vigil {
+pub(super) struct ChangedPartitions {
     follower: Follower,
     /// What partitions tell, by their numbers here.
     changes: Arc<Changes>,
@@ -25,9 +25,9 @@ pub(super) struct Vigil {
     is_fetching: bool,
 }
 
-impl Vigil {
-    pub(super) fn new(follower: Follower, keys: impl Iterator<Item = Key> + Clone) -> Vigil {
-        Vigil {
+impl ChangedPartitions {
+    pub(super) fn new(follower: Follower, keys: impl Iterator<Item = Key> + Clone) -> ChangedPartitions {
+        ChangedPartitions {
             follower,
             changes: Arc::default(),
             keys: keys.clone().enumerate().collect(),

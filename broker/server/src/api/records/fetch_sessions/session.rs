@@ -8,7 +8,7 @@ use std::time::Duration;
 use model::{Bug, LeaderEpoch, Planted, Time};
 use protocol::NO_ERROR;
 
-use super::changed_partitions::Vigil;
+use super::changed_partitions::ChangedPartitions;
 use super::{Answered, Ask, Asked, Follower, Key};
 use crate::api::records::fetch::PartitionAnswer;
 use crate::replication::partition::Changes;
@@ -25,7 +25,7 @@ pub(crate) struct Session {
     /// The last partition of which records were sent. Whoever comes behind it is first next time, so that none starves.
     served: Option<Key>,
     /// Which partitions must be looked at: a follower's alone. Others' fetches look at all.
-    vigil: Option<Vigil>,
+    changed_partitions: Option<ChangedPartitions>,
 }
 
 #[derive(Debug)]
@@ -40,7 +40,8 @@ struct Kept {
 impl Session {
     /// From what a request asked for and what is answered to it.
     pub(super) fn new(epoch: i32, has_topic_ids: bool, follower: Option<Follower>, answered: &[Answered]) -> Session {
-        let mut session = Session { epoch, has_topic_ids, partitions: BTreeMap::new(), served: None, vigil: None };
+        let mut session =
+            Session { epoch, has_topic_ids, partitions: BTreeMap::new(), served: None, changed_partitions: None };
         for Answered { key, asked, answer } in answered {
             let mut kept = Kept::untold(*asked);
             let _is_told_anyway = kept.is_news(answer);
@@ -50,7 +51,8 @@ impl Session {
             session.partitions.insert(key.clone(), kept);
         }
         (0..).zip(session.partitions.values_mut()).for_each(|(number, kept)| kept.number = number);
-        session.vigil = follower.map(|follower| Vigil::new(follower, session.partitions.keys().cloned()));
+        session.changed_partitions =
+            follower.map(|follower| ChangedPartitions::new(follower, session.partitions.keys().cloned()));
         session
     }
 
@@ -60,9 +62,9 @@ impl Session {
 
     /// A fetch begins, of this follower if it is one's. All partitions must be looked at if nobody did for so long as `look_interval`.
     pub(super) fn begin(&mut self, now: Time, follower: Option<Follower>, look_interval: Duration) {
-        match (&mut self.vigil, follower) {
-            (Some(vigil), Some(follower)) => vigil.begin(now, follower, look_interval),
-            (vigil, _) => *vigil = None,
+        match (&mut self.changed_partitions, follower) {
+            (Some(changed_partitions), Some(follower)) => changed_partitions.begin(now, follower, look_interval),
+            (changed_partitions, _) => *changed_partitions = None,
         }
     }
 
@@ -72,12 +74,15 @@ impl Session {
             match self.partitions.get_mut(&key) {
                 Some(kept) => kept.asked = asked,
                 None => {
-                    let number = self.vigil.as_mut().map_or(0, |vigil| vigil.number(&key));
+                    let number = self
+                        .changed_partitions
+                        .as_mut()
+                        .map_or(0, |changed_partitions| changed_partitions.number(&key));
                     self.partitions.insert(key.clone(), Kept { number, ..Kept::untold(asked) });
                 }
             }
-            if let Some(vigil) = &mut self.vigil {
-                vigil.unsettle(key);
+            if let Some(changed_partitions) = &mut self.changed_partitions {
+                changed_partitions.unsettle(key);
             }
         }
     }
@@ -85,8 +90,8 @@ impl Session {
     pub(super) fn forget(&mut self, forgotten: impl Iterator<Item = Key>) {
         for key in forgotten {
             let gone = self.partitions.remove(&key);
-            if let (Some(vigil), Some(kept)) = (&mut self.vigil, gone) {
-                vigil.forget(&key, kept.number);
+            if let (Some(changed_partitions), Some(kept)) = (&mut self.changed_partitions, gone) {
+                changed_partitions.forget(&key, kept.number);
             }
         }
     }
@@ -96,14 +101,14 @@ impl Session {
         let is_unfenced = planted.has(Bug::SessionWithoutEpoch);
         let ask = |(place, (key, kept)): (usize, (&Key, &Kept))| {
             let leader_epoch = if is_unfenced { LeaderEpoch::NONE } else { kept.asked.leader_epoch };
-            let number = if self.vigil.is_some() { kept.number } else { place };
+            let number = if self.changed_partitions.is_some() { kept.number } else { place };
             Ask { number, key: key.clone(), asked: Asked { leader_epoch, ..kept.asked } }
         };
         let behind = self.served.as_ref().map_or(Bound::Unbounded, Bound::Excluded);
         let until = self.served.as_ref().map(|served| (Bound::Unbounded, Bound::Included(served)));
-        match &self.vigil {
-            Some(vigil) => {
-                let restless = vigil.restless();
+        match &self.changed_partitions {
+            Some(changed_partitions) => {
+                let restless = changed_partitions.restless();
                 let behind = restless.range((behind, Bound::Unbounded));
                 let keys = behind.chain(until.into_iter().flat_map(|until| restless.range(until)));
                 keys.filter_map(|key| self.partitions.get_key_value(key)).enumerate().map(ask).collect()
@@ -121,13 +126,13 @@ impl Session {
 
     /// What is asked of the partition of this number, which had been left out.
     pub(crate) fn ask(&self, number: usize) -> Option<Ask> {
-        let key = self.vigil.as_ref()?.key(number)?;
+        let key = self.changed_partitions.as_ref()?.key(number)?;
         Some(Ask { number, key: key.clone(), asked: self.partitions.get(key)?.asked })
     }
 
     /// What partitions tell of what is asked of them, by these numbers.
     pub(super) fn changes(&self) -> Option<Arc<Changes>> {
-        self.vigil.as_ref().map(Vigil::changes)
+        self.changed_partitions.as_ref().map(ChangedPartitions::changes)
     }
 
     /// Has this partition's fetcher been told another high watermark than this?
@@ -137,16 +142,16 @@ impl Session {
 
     /// Leaves the answers that say something new, and remembers that they were told.
     pub(super) fn retain_news(&mut self, answered: &mut Vec<Answered>) {
-        if let Some(vigil) = &mut self.vigil {
-            vigil.end();
+        if let Some(changed_partitions) = &mut self.changed_partitions {
+            changed_partitions.end();
         }
         answered.retain(|Answered { key, answer, .. }| {
             if !answer.records.is_empty() {
                 self.served = Some(key.clone());
             }
-            match &mut self.vigil {
-                Some(vigil) if answer.is_settled => vigil.settle(key),
-                Some(vigil) => vigil.unsettle(key.clone()),
+            match &mut self.changed_partitions {
+                Some(changed_partitions) if answer.is_settled => changed_partitions.settle(key),
+                Some(changed_partitions) => changed_partitions.unsettle(key.clone()),
                 None => {}
             }
             self.partitions.get_mut(key).is_none_or(|kept| kept.is_news(answer))

@@ -25,10 +25,11 @@ use roles::group::Name;
 use roles::replica::{Acks, Refusal};
 use roles::transaction::Writer;
 
+use crate::api::Services;
 use crate::api::dispatch::Answer;
+use crate::api::older_codes::known_to;
 use crate::api::transactions::join;
-use crate::errors::{error_code, known_to, refusal_code};
-use crate::node::Node;
+use crate::replication::errors::{error_code, refusal_code};
 use crate::replication::partition::{Answer as Waiting, Partition, Transaction};
 use crate::topic_settings::TopicSettings;
 
@@ -79,7 +80,7 @@ impl Refused {
     }
 }
 
-pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: ProduceRequest) -> Answer {
+pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, version: i16, request: ProduceRequest) -> Answer {
     let acks = match request.acks {
         0 => Some(Acks::None),
         1 => Some(Acks::Leader),
@@ -92,7 +93,7 @@ pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: Produc
         adds_partitions: ADDS_PARTITIONS <= version,
     });
     let outcomes: Vec<(TopicName, Vec<Outcome>)> =
-        request.topic_data.into_iter().map(|topic| append_topic(node, topic, asked.as_ref())).collect();
+        request.topic_data.into_iter().map(|topic| append_topic(services, topic, asked.as_ref())).collect();
     if acks == Some(Acks::None) {
         let refused =
             outcomes.iter().flat_map(|(_, outcomes)| outcomes).find_map(|outcome| outcome.taken.as_ref().err());
@@ -104,10 +105,10 @@ pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: Produc
         return Answer::Never;
     }
     let mut wait_max = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
-    if buggify!(node.host, "a produce request was given hardly any time", 0.02) {
+    if buggify!(services.host, "a produce request was given hardly any time", 0.02) {
         wait_max = wait_max.min(Duration::from_millis(1));
     }
-    let host = node.host.clone();
+    let host = services.host.clone();
     Answer::later(async move {
         let deadline = host.now() + wait_max;
         let mut topics = Vec::with_capacity(outcomes.len());
@@ -127,15 +128,15 @@ pub(crate) fn handle<H: Host>(node: &Arc<Node<H>>, version: i16, request: Produc
 }
 
 fn append_topic<H: Host>(
-    node: &Arc<Node<H>>,
+    services: &Arc<Services<H>>,
     topic: TopicProduceData,
     asked: Option<&Asked>,
 ) -> (TopicName, Vec<Outcome>) {
-    let id = node.applied.borrow().topic_ids.get(topic.name.as_str()).copied();
+    let id = services.cluster.applied.borrow().topic_ids.get(topic.name.as_str()).copied();
     let append = |data: protocol::messages::produce_request::PartitionProduceData| {
         let taken = match (asked, id) {
             (None, _) => Err(Refused::new(ErrorCode::InvalidRequiredAcks, "acks must be 0, 1 or -1")),
-            (Some(asked), id) => append(node, &topic.name, id, data.index, data.records, asked),
+            (Some(asked), id) => append(services, &topic.name, id, data.index, data.records, asked),
         };
         Outcome { index: data.index, taken }
     };
@@ -145,7 +146,7 @@ fn append_topic<H: Host>(
 }
 
 fn append<H: Host>(
-    node: &Arc<Node<H>>,
+    services: &Arc<Services<H>>,
     name: &str,
     topic: Option<TopicId>,
     index: i32,
@@ -156,18 +157,18 @@ fn append<H: Host>(
         return Err(Refused::new(ErrorCode::InvalidTopicException, "only coordinators write to an internal topic"));
     }
     let id = topic.map(|topic| PartitionId { topic, index });
-    let partition = node.held(id).map_err(|code| Refused { code: code.code(), message: None })?;
-    if buggify!(node.host, "a leader denied that it leads", 0.02) {
+    let partition = services.replicas.held(id).map_err(|code| Refused { code: code.code(), message: None })?;
+    if buggify!(services.host, "a leader denied that it leads", 0.02) {
         return Err(Refused { code: ErrorCode::NotLeaderOrFollower.code(), message: None });
     }
     let records = records.unwrap_or_default();
     let mut settings = partition.settings();
-    if node.host.planted().has(Bug::CompressionSettingIgnored) {
+    if services.host.planted().has(Bug::CompressionSettingIgnored) {
         settings.recompression = None;
     }
     let stamp = validate(&records, settings.batch_bytes_max)?;
     if let Some(stamp) = &stamp
-        && node.memory.producers.refuses_unknown(stamp.first_sequence)
+        && services.memory.producers.refuses_unknown(stamp.first_sequence)
         && !partition.knows_producer(stamp.id)
     {
         // Clients retry after this error, and it tells them that nothing was written.
@@ -176,33 +177,34 @@ fn append<H: Host>(
         return Err(Refused::new(ErrorCode::NotEnoughReplicas, message));
     }
     let is_transactional = BatchHeader::parse(&records).is_ok_and(|header| header.is_transactional());
-    let now = node.host.wall_clock();
+    let now = services.host.wall_clock();
     let append_time = settings.stamps_append_time.then_some(now);
     let times = append_time.is_none().then(|| times::Limits::new(&settings, now));
     let records = pack(records, settings, times, |sent, crc| {
-        node.host.witness(Event::BatchRecompressed { partition: partition.id, sent, crc });
+        services.host.witness(Event::BatchRecompressed { partition: partition.id, sent, crc });
     })?;
     let keys = if settings.log.cleanup_policy.compacts() { keys_of(&records)? } else { Vec::new() };
-    let append = Append { node: node.clone(), partition, records, stamp, acks: asked.acks, append_time, keys };
+    let append = Append { services: services.clone(), partition, records, stamp, acks: asked.acks, append_time, keys };
     let (Some(stamp), true) = (stamp, is_transactional) else { return append.now(Transaction::None).map(Taken::Now) };
     if asked.acks != Acks::All {
         return Err(Refused::new(ErrorCode::InvalidRequiredAcks, "a transaction needs acks=all"));
     }
     let key = (append.partition.id, stamp.id);
     let transaction = append.partition.transaction_of(&stamp);
-    if transaction == Transaction::Open && node.turns.is_free(key) {
+    if transaction == Transaction::Open && services.append_order.is_free(key) {
         return append.now(transaction).map(Taken::Now);
     }
     let id = asked.transactional_id.clone().ok_or_else(|| {
         Refused::new(ErrorCode::InvalidRequest, "a batch of a transaction comes with its transactional id")
     })?;
     let writer = Writer { id, producer: stamp.id, epoch: stamp.epoch };
-    let (partition, adds, mut turn) = ((Name::from(name), index), asked.adds_partitions, node.turns.take(key));
+    let (partition, adds, mut turn) =
+        ((Name::from(name), index), asked.adds_partitions, services.append_order.take(key));
     Ok(Taken::Later(Box::pin(async move {
         turn.comes().await;
         let mut transaction = append.partition.transaction_of(&stamp);
-        if transaction != Transaction::Open && !append.node.host.planted().has(Bug::UnverifiedTransaction) {
-            let joined = join(&append.node, &writer, partition, adds).await;
+        if transaction != Transaction::Open && !append.services.host.planted().has(Bug::UnverifiedTransaction) {
+            let joined = join(&append.services, &writer, partition, adds).await;
             joined.map_err(|code| Refused {
                 code,
                 message: Some("the transaction does not have the partition".into()),
@@ -217,7 +219,7 @@ fn append<H: Host>(
 
 /// A batch that may be written.
 struct Append<H: Host> {
-    node: Arc<Node<H>>,
+    services: Arc<Services<H>>,
     partition: Arc<Partition<H>>,
     records: Bytes,
     stamp: Option<ProducerStamp>,
@@ -228,9 +230,9 @@ struct Append<H: Host> {
 
 impl<H: Host> Append<H> {
     fn now(self, transaction: Transaction) -> Result<Written, Refused> {
-        let Append { node, partition, records, stamp, acks, append_time, keys } = self;
+        let Append { services, partition, records, stamp, acks, append_time, keys } = self;
         let waiting = partition.produce(&records, stamp, transaction, acks, append_time, &keys).map_err(|error| {
-            node.note(partition.id, &error);
+            services.replicas.note(partition.id, &error);
             Refused { code: error_code(&error), message: Some(error.to_string()) }
         })?;
         Ok(Written { waiting, append_time, log_start: partition.log_start() })

@@ -27,9 +27,9 @@ use roles::replica::Ticket;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use self::loading::Damage;
-use super::Refused;
+use super::CoordinatorError;
+use super::Coordinators;
 use super::role::{Decision, Moment, Role};
-use crate::node::Node;
 use crate::replication::partition;
 use crate::replication::partition::{Partition, PartitionError};
 
@@ -40,12 +40,12 @@ const BATCH_BYTES_MAX: usize = 512 << 10;
 /// How soon something is tried again that cannot be done now.
 const PAUSE: Duration = Duration::from_millis(200);
 
-pub(super) type Answered<R> = Result<<R as Role>::Answer, Refused<<R as Role>::Refusal>>;
-type Reply<R> = oneshot::Sender<Answered<R>>;
+pub(crate) type Outcome<R> = Result<<R as Role>::Response, CoordinatorError<<R as Role>::Error>>;
+type Reply<R> = oneshot::Sender<Outcome<R>>;
 
 enum Call<R: Role> {
-    Ask(Box<R::Ask>, Reply<R>),
-    News(R::News),
+    Request(Box<R::Request>, Reply<R>),
+    Event(R::Event),
 }
 
 /// A coordinator as the rest of the node sees it. Dropping it ends its task.
@@ -57,16 +57,20 @@ pub(super) struct Shard<R: Role> {
 }
 
 impl<R: Role> Shard<R> {
-    pub(super) fn begin<H: Host>(node: &Arc<Node<H>>, partition: Arc<Partition<H>>, epoch: LeaderEpoch) -> Shard<R> {
-        let Node { host, config, .. } = &**node;
+    pub(super) fn start<H: Host>(
+        coordinators: &Arc<Coordinators<H>>,
+        partition: Arc<Partition<H>>,
+        epoch: LeaderEpoch,
+    ) -> Shard<R> {
+        let Coordinators { host, config, .. } = &**coordinators;
         let (calls, called) = mpsc::channel(CALLS_MAX);
         let is_ready = Arc::new(AtomicBool::new(false));
         let coordinator = Coordinator {
-            node: node.clone(),
+            coordinators: coordinators.clone(),
             host: host.clone(),
             directory: config.log_directories.get(partition.directory).cloned().unwrap_or_default(),
             partition,
-            cluster: node.applied.subscribe(),
+            cluster: coordinators.cluster.applied.subscribe(),
             epoch,
             role: PhantomData::<fn() -> R>,
             is_ready: is_ready.clone(),
@@ -79,23 +83,26 @@ impl<R: Role> Shard<R> {
     }
 
     /// Where the answer will come.
-    pub(super) fn ask(&self, ask: R::Ask) -> Result<oneshot::Receiver<Answered<R>>, Refused<R::Refusal>> {
+    pub(super) fn send(
+        &self,
+        request: R::Request,
+    ) -> Result<oneshot::Receiver<Outcome<R>>, CoordinatorError<R::Error>> {
         if !self.is_ready.load(Ordering::Acquire) {
-            return Err(Refused::Loading);
+            return Err(CoordinatorError::Loading);
         }
-        let (reply, answer) = oneshot::channel();
-        self.calls.try_send(Call::Ask(Box::new(ask), reply)).map_err(|_| Refused::Unavailable)?;
-        Ok(answer)
+        let (reply, response) = oneshot::channel();
+        self.calls.try_send(Call::Request(Box::new(request), reply)).map_err(|_| CoordinatorError::Unavailable)?;
+        Ok(response)
     }
 
     /// Tells it something that it need not hear of: whoever takes in its log will not know it either.
-    pub(super) fn tell(&self, news: R::News) {
-        let _is_full = self.calls.try_send(Call::News(news));
+    pub(super) fn notify(&self, event: R::Event) {
+        let _is_full = self.calls.try_send(Call::Event(event));
     }
 }
 
 struct Coordinator<H: Host, R> {
-    node: Arc<Node<H>>,
+    coordinators: Arc<Coordinators<H>>,
     host: H,
     /// The log directory that the partition lies in.
     directory: String,
@@ -135,8 +142,8 @@ impl<H: Host, R: Role> Coordinator<H, R> {
             }
             model::reached!("a coordinator began again with what its log has");
             while let Ok(call) = calls.try_recv() {
-                if let Call::Ask(_, reply) = call {
-                    let _nobody_waits = reply.send(Err(Refused::Unavailable));
+                if let Call::Request(_, reply) = call {
+                    let _client_gone = reply.send(Err(CoordinatorError::Unavailable));
                 }
             }
             self.host.sleep(PAUSE).await;
@@ -146,7 +153,7 @@ impl<H: Host, R: Role> Coordinator<H, R> {
     /// What an error of the log means for whoever decides. The node hears of it: no other would, if only groups write there.
     fn halt(&self, error: PartitionError) -> Halt {
         tracing::debug!(partition = %self.partition.id, %error, "a coordinator's decisions are not in its log");
-        self.node.note(self.partition.id, &error);
+        self.coordinators.replicas.note(self.partition.id, &error);
         match error {
             PartitionError::Refused(roles::replica::Refusal::NotEnoughReplicas) => Halt::BeginAgain,
             PartitionError::Refused(_) => Halt::Deposed,
@@ -172,10 +179,10 @@ struct Deciding<'a, H: Host, R: Role> {
     /// Of each name where its last record ends that is not committed yet.
     uncommitted: BTreeMap<Name, Offset>,
     /// Answers that rest on those, by where they end and in order.
-    waiting: BTreeMap<(Offset, Ticket), Result<R::Answer, R::Refusal>>,
+    waiting: BTreeMap<(Offset, Ticket), Result<R::Response, R::Error>>,
     /// Deeds that do.
-    to_do: BTreeMap<(Offset, u64), R::Deed>,
-    under_way: FuturesUnordered<Pin<Box<dyn Future<Output = R::News> + Send>>>,
+    to_do: BTreeMap<(Offset, u64), R::Effect>,
+    under_way: FuturesUnordered<Pin<Box<dyn Future<Output = R::Event> + Send>>>,
     end: Offset,
 }
 
@@ -223,7 +230,7 @@ impl<'a, H: Host, R: Role> Deciding<'a, H, R> {
             let took = tokio::select! {
                 biased;
                 committed = next_commit(&mut self.appended) => self.committed(committed),
-                Some(news) = self.under_way.next() => self.hear(news),
+                Some(event) = self.under_way.next() => self.on_event(event),
                 call = calls.recv() => match call {
                     Some(call) => self.take(call, calls),
                     None => return Halt::Deposed,
@@ -270,15 +277,15 @@ impl<'a, H: Host, R: Role> Deciding<'a, H, R> {
         if self.has_gaps {
             return Ok(());
         }
-        let told = self.of.read_intact_log().await?;
-        let (partition, are_equal) = (self.of.partition.id, self.role.is_as_told(&told));
+        let replayed = self.of.read_intact_log().await?;
+        let (partition, are_equal) = (self.of.partition.id, self.role.matches_replay(&replayed));
         self.of.host.witness(Event::DecisionsCompared { partition, are_equal });
         Ok(())
     }
 
     /// A deed is done.
-    fn hear(&mut self, news: R::News) -> Result<(), Halt> {
-        self.step(|role, moment, out| role.hear(moment, news, out));
+    fn on_event(&mut self, event: R::Event) -> Result<(), Halt> {
+        self.step(|role, moment, out| role.on_event(moment, event, out));
         self.append()
     }
 
@@ -287,20 +294,20 @@ impl<'a, H: Host, R: Role> Deciding<'a, H, R> {
         let mut next = Some(first);
         while let Some(call) = next {
             match call {
-                Call::Ask(ask, reply) => {
-                    if R::may_write(&ask)
+                Call::Request(request, reply) => {
+                    if R::may_write(&request)
                         && let Err(refusal) = self.of.partition.may_decide(self.of.epoch)
                     {
                         tracing::debug!(%refusal, "a coordinator cannot decide");
-                        let _nobody_waits = reply.send(Err(Refused::Unavailable));
+                        let _client_gone = reply.send(Err(CoordinatorError::Unavailable));
                     } else {
                         let ticket = Ticket(self.next_ticket);
                         self.next_ticket += 1;
                         self.replies.insert(ticket, reply);
-                        self.step(|role, moment, out| role.ask(moment, ticket, ask, out));
+                        self.step(|role, moment, out| role.on_request(moment, ticket, request, out));
                     }
                 }
-                Call::News(news) => self.step(|role, moment, out| role.hear(moment, news, out)),
+                Call::Event(event) => self.step(|role, moment, out| role.on_event(moment, event, out)),
             }
             next = calls.try_recv().ok();
         }
@@ -318,7 +325,7 @@ impl<'a, H: Host, R: Role> Deciding<'a, H, R> {
     /// Appends what was decided, in as few batches as may be, and then answers and does what rests on nothing else.
     fn append(&mut self) -> Result<(), Halt> {
         let mut draft = Draft::default();
-        let (mut answers, mut deeds) = (Vec::new(), Vec::new());
+        let (mut responses, mut effects) = (Vec::new(), Vec::new());
         for decision in std::mem::take(&mut self.decisions) {
             match decision {
                 Decision::Append { of, record, writer } => {
@@ -336,28 +343,28 @@ impl<'a, H: Host, R: Role> Deciding<'a, H, R> {
                     of.push(Name::default());
                     self.write_batch(marker.encode(self.of.host.wall_clock()).into(), &[], of)?;
                 }
-                Decision::Do { of, deed } => deeds.push((of, deed)),
-                Decision::Reply { ticket, answer, of } => answers.push((ticket, answer, of)),
+                Decision::Perform { of, effect } => effects.push((of, effect)),
+                Decision::Reply { ticket, response, of } => responses.push((ticket, response, of)),
             }
         }
         self.write(draft)?;
         let tells_early = self.of.host.planted().has(Bug::DecisionToldEarly);
-        for (ticket, answer, of) in answers {
+        for (ticket, response, of) in responses {
             match of.and_then(|name| self.uncommitted.get(&name)).copied() {
                 Some(end) if !tells_early => {
-                    self.waiting.insert((end, ticket), answer);
+                    self.waiting.insert((end, ticket), response);
                 }
-                end => self.answer(ticket, end, answer),
+                end => self.respond(ticket, end, response),
             }
         }
         let acts_early = self.of.host.planted().has(Bug::MarkersBeforeDecision);
-        for (of, deed) in deeds {
+        for (of, effect) in effects {
             let end = self.uncommitted.get(&of).copied().filter(|_| !acts_early).unwrap_or(Offset::ZERO);
             let number = self.next_ticket;
             self.next_ticket += 1;
-            self.to_do.insert((end, number), deed);
+            self.to_do.insert((end, number), effect);
         }
-        self.act(Offset::ZERO);
+        self.perform(Offset::ZERO);
         Ok(())
     }
 
@@ -384,12 +391,12 @@ impl<'a, H: Host, R: Role> Deciding<'a, H, R> {
         if let Ok(header) = BatchHeader::parse(&bytes) {
             host.witness(Event::BatchSent { partition: partition.id, crc: header.crc });
         }
-        let answer = partition.decide(*epoch, &bytes, keys).map_err(|error| self.of.halt(error))?;
+        let response = partition.decide(*epoch, &bytes, keys).map_err(|error| self.of.halt(error))?;
         self.end = partition.standing().end;
         for name in names {
             self.uncommitted.insert(name, self.end);
         }
-        self.appended.push_back((self.end, answer));
+        self.appended.push_back((self.end, response));
         Ok(())
     }
 
@@ -398,39 +405,39 @@ impl<'a, H: Host, R: Role> Deciding<'a, H, R> {
         let end = end.ok_or(Halt::Deposed)?;
         self.uncommitted.retain(|_, last| end < *last);
         while let Some(waiting) = self.waiting.first_entry().filter(|first| first.key().0 <= end) {
-            let ((end, ticket), answer) = waiting.remove_entry();
-            self.answer(ticket, Some(end), answer);
+            let ((end, ticket), response) = waiting.remove_entry();
+            self.respond(ticket, Some(end), response);
         }
-        self.act(end);
+        self.perform(end);
         Ok(())
     }
 
     /// Begins the deeds that rest on nothing above `end`.
-    fn act(&mut self, end: Offset) {
-        while let Some(deed) = self.to_do.first_entry().filter(|first| first.key().0 <= end) {
-            self.under_way.push(R::act(self.of.node.clone(), self.of.epoch, deed.remove()));
+    fn perform(&mut self, end: Offset) {
+        while let Some(effect) = self.to_do.first_entry().filter(|first| first.key().0 <= end) {
+            self.under_way.push(R::perform(self.of.coordinators.clone(), self.of.epoch, effect.remove()));
         }
     }
 
     /// Answers what rests on the log below `end`; none: on nothing that is still on its way.
-    fn answer(&mut self, ticket: Ticket, end: Option<Offset>, answer: Result<R::Answer, R::Refusal>) {
+    fn respond(&mut self, ticket: Ticket, end: Option<Offset>, response: Result<R::Response, R::Error>) {
         let Coordinator { host, partition, epoch, .. } = self.of;
         if let Some(end) = end {
             host.witness(Event::CoordinatorAnswered { partition: partition.id, epoch: *epoch, end });
         }
         if let Some(reply) = self.replies.remove(&ticket) {
-            let _nobody_waits = reply.send(answer.map_err(Refused::Said));
+            let _client_gone = reply.send(response.map_err(CoordinatorError::Refused));
         }
     }
 }
 
 /// Up to where decisions are committed, once more of them are; never, while there are none on their way.
 async fn next_commit(appended: &mut VecDeque<(Offset, partition::Answer)>) -> Option<Offset> {
-    let Some((end, answer)) = appended.front_mut() else { return std::future::pending().await };
-    let (mut committed, mut is_known) = (*end, matches!(answer.await, Ok(Ok(_))));
+    let Some((end, response)) = appended.front_mut() else { return std::future::pending().await };
+    let (mut committed, mut is_known) = (*end, matches!(response.await, Ok(Ok(_))));
     appended.pop_front();
-    while is_known && let Some((end, answer)) = appended.front_mut() {
-        let Some(next) = answer.now_or_never() else { break };
+    while is_known && let Some((end, response)) = appended.front_mut() {
+        let Some(next) = response.now_or_never() else { break };
         (committed, is_known) = (*end, matches!(next, Ok(Ok(_))));
         appended.pop_front();
     }

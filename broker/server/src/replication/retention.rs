@@ -1,0 +1,43 @@
+//! Runs retention: periodically, and at once on a disk that is full.
+
+use std::sync::Arc;
+
+use host::{Host, on_disk};
+use model::Bug;
+
+use super::ReplicaManager;
+use crate::disks::free_space::LOOK_INTERVAL;
+
+/// Applies retention to every partition, once per `log.retention.check.interval.ms`.
+pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>) {
+    loop {
+        replicas.host.sleep(replicas.config.retention_check_interval).await;
+        for partition in replicas.partitions() {
+            partition.retain(replicas.host.wall_clock());
+        }
+    }
+}
+
+/// Measures the free space of every log directory, and applies retention in those that are full.
+pub(crate) async fn watch_free_space<H: Host>(replicas: Arc<ReplicaManager<H>>) {
+    let mut was_full = vec![false; replicas.free_space.len()];
+    loop {
+        for (directory, space) in replicas.free_space.iter().enumerate() {
+            // The test for space fills the disk for a moment, so retention has an interval to itself first.
+            let is_newly_full = space.is_full() && !was_full[directory];
+            let (looking, planted) = (space.clone(), replicas.host.planted());
+            if (!is_newly_full || planted.has(Bug::FreeSpaceTrusted))
+                && on_disk(&replicas.host, space.directory(), async move { looking.look(planted).await }).await
+            {
+                replicas.has_room(directory);
+            }
+            was_full[directory] = space.is_full();
+            if was_full[directory] {
+                let now = replicas.host.wall_clock();
+                let partitions = replicas.partitions().into_iter().filter(|partition| partition.directory == directory);
+                partitions.for_each(|partition| partition.retain(now));
+            }
+        }
+        replicas.host.sleep(LOOK_INTERVAL).await;
+    }
+}
