@@ -11,6 +11,7 @@ mod lost_directory;
 mod metrics;
 mod not_ready;
 mod operating;
+mod requests;
 mod single;
 mod start_and_stop;
 mod support;

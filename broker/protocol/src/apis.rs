@@ -1,18 +1,89 @@
-//! What we speak: each API with its versions, and the answer to ApiVersions.
-//!
-//! Ranges are Kafka 4.2's as far as we can serve them. Two oddities are needed by clients that people have:
-//! Produce is advertised from version 0 though 0 to 2 are refused, since librdkafka reads from an overlap with them that
-//! record batches are understood (KAFKA-18659); and an ApiVersions request of a version that is too new is answered with
-//! version 0 and error 35, from which the client learns what to ask instead (KIP-511).
+//! The table of APIs, from which the enums of requests and responses, ApiVersions, the server's dispatcher and the table
+//! in docs/clients.md are generated. To add an API, add its row and implement the server's `Handler` for its request.
 
 use model::MetadataVersion;
 
-use crate::errors::{ErrorCode, NO_ERROR};
-use crate::messages::{ApiKey, ApiVersionsResponse, api_versions_response::ApiVersion};
-use crate::request::Header;
-use crate::response::Response;
+use crate::messages::ApiKey;
 
-/// One API that we speak.
+/// Calls a macro with the table of APIs. A row is
+/// `Name(RequestType) oldest..=newest, Listeners, Processing, [Operation Resource, ...];`, in the order of the keys.
+///
+/// Versions are those of Kafka 4.2, except where a comment says otherwise.
+#[macro_export]
+macro_rules! for_each_api {
+    ($callback:ident) => {
+        $callback! {
+            // 13 names topics by id only.
+            Produce(ProduceRequest) 3..=12, Broker, Overlapping, [Write Topic, Write TransactionalId];
+            // 18 carries the high watermarks of the quorum's followers (KIP-1166).
+            Fetch(FetchRequest) 4..=17, All, Exclusive, [Read Topic];
+            // 10 is for remote storage (KIP-1075).
+            ListOffsets(ListOffsetsRequest) 1..=9, Broker, Exclusive, [Describe Topic];
+            Metadata(MetadataRequest) 0..=13, All, Query, [Describe Topic];
+            OffsetCommit(OffsetCommitRequest) 2..=10, Broker, Overlapping, [Read Group, Read Topic];
+            OffsetFetch(OffsetFetchRequest) 1..=10, Broker, Query, [Describe Group, Describe Topic];
+            FindCoordinator(FindCoordinatorRequest) 0..=6, All, Exclusive, [Describe Group, Describe TransactionalId];
+            JoinGroup(JoinGroupRequest) 0..=9, Broker, Exclusive, [Read Group];
+            Heartbeat(HeartbeatRequest) 0..=4, Broker, Exclusive, [Read Group];
+            LeaveGroup(LeaveGroupRequest) 0..=5, Broker, Exclusive, [Read Group];
+            SyncGroup(SyncGroupRequest) 0..=5, Broker, Exclusive, [Read Group];
+            DescribeGroups(DescribeGroupsRequest) 0..=6, Broker, Query, [Describe Group];
+            ListGroups(ListGroupsRequest) 0..=5, All, Query, [Describe Group];
+            ApiVersions(ApiVersionsRequest) 0..=4, All, Exclusive, [];
+            CreateTopics(CreateTopicsRequest) 2..=7, All, Exclusive, [Create Topic];
+            DeleteTopics(DeleteTopicsRequest) 1..=6, All, Exclusive, [Delete Topic];
+            DeleteRecords(DeleteRecordsRequest) 0..=2, Broker, Exclusive, [Delete Topic];
+            // 6 is not stable in Kafka (KIP-939).
+            InitProducerId(InitProducerIdRequest) 0..=5, All, Exclusive, [Write Topic, Write TransactionalId];
+            OffsetForLeaderEpoch(OffsetForLeaderEpochRequest) 2..=4, Broker, Exclusive, [Describe Topic];
+            AddPartitionsToTxn(AddPartitionsToTxnRequest) 0..=5, Broker, Exclusive,
+                [Write TransactionalId, Write Topic];
+            AddOffsetsToTxn(AddOffsetsToTxnRequest) 0..=4, Broker, Exclusive, [Write TransactionalId, Read Group];
+            EndTxn(EndTxnRequest) 0..=5, Broker, Exclusive, [Write TransactionalId];
+            WriteTxnMarkers(WriteTxnMarkersRequest) 1..=1, Broker, Exclusive, [Alter Cluster];
+            TxnOffsetCommit(TxnOffsetCommitRequest) 0..=5, Broker, Exclusive,
+                [Write TransactionalId, Read Group, Read Topic];
+            DescribeConfigs(DescribeConfigsRequest) 1..=4, All, Query,
+                [DescribeConfigs Topic, DescribeConfigs Cluster];
+            AlterConfigs(AlterConfigsRequest) 0..=2, All, Exclusive, [AlterConfigs Topic, AlterConfigs Cluster];
+            DescribeLogDirs(DescribeLogDirsRequest) 1..=4, All, Query, [Describe Cluster];
+            CreatePartitions(CreatePartitionsRequest) 0..=3, All, Exclusive, [Alter Topic];
+            DeleteGroups(DeleteGroupsRequest) 0..=2, Broker, Exclusive, [Delete Group];
+            ElectLeaders(ElectLeadersRequest) 0..=2, All, Exclusive, [Alter Cluster];
+            IncrementalAlterConfigs(IncrementalAlterConfigsRequest) 0..=1, All, Exclusive,
+                [AlterConfigs Topic, AlterConfigs Cluster];
+            AlterPartitionReassignments(AlterPartitionReassignmentsRequest) 0..=1, All, Exclusive, [Alter Cluster];
+            ListPartitionReassignments(ListPartitionReassignmentsRequest) 0..=0, All, Query, [Describe Cluster];
+            OffsetDelete(OffsetDeleteRequest) 0..=0, Broker, Exclusive, [Delete Group, Read Topic];
+            Vote(VoteRequest) 0..=2, Controller, Exclusive, [ClusterAction Cluster];
+            BeginQuorumEpoch(BeginQuorumEpochRequest) 0..=1, Controller, Exclusive, [ClusterAction Cluster];
+            EndQuorumEpoch(EndQuorumEpochRequest) 0..=1, Controller, Exclusive, [ClusterAction Cluster];
+            DescribeQuorum(DescribeQuorumRequest) 0..=2, All, Exclusive, [Describe Cluster];
+            AlterPartition(AlterPartitionRequest) 2..=3, Controller, Exclusive, [ClusterAction Cluster];
+            UpdateFeatures(UpdateFeaturesRequest) 0..=2, All, Exclusive, [Alter Cluster];
+            FetchSnapshot(FetchSnapshotRequest) 0..=1, Controller, Exclusive, [ClusterAction Cluster];
+            DescribeCluster(DescribeClusterRequest) 0..=2, All, Exclusive, [];
+            DescribeProducers(DescribeProducersRequest) 0..=0, Broker, Query, [Read Topic];
+            BrokerRegistration(BrokerRegistrationRequest) 0..=4, Controller, Exclusive, [ClusterAction Cluster];
+            BrokerHeartbeat(BrokerHeartbeatRequest) 0..=1, Controller, Exclusive, [ClusterAction Cluster];
+            UnregisterBroker(UnregisterBrokerRequest) 0..=0, All, Exclusive, [Alter Cluster];
+            DescribeTransactions(DescribeTransactionsRequest) 0..=0, Broker, Query, [Describe TransactionalId];
+            ListTransactions(ListTransactionsRequest) 0..=2, All, Query, [Describe TransactionalId];
+            AllocateProducerIds(AllocateProducerIdsRequest) 0..=0, Controller, Exclusive, [ClusterAction Cluster];
+            ConsumerGroupHeartbeat(ConsumerGroupHeartbeatRequest) 0..=1, Broker, Exclusive,
+                [Read Group, Describe Topic];
+            ConsumerGroupDescribe(ConsumerGroupDescribeRequest) 0..=1, Broker, Query, [Describe Group, Describe Topic];
+            AssignReplicasToDirs(AssignReplicasToDirsRequest) 0..=0, Controller, Exclusive, [ClusterAction Cluster];
+            ListConfigResources(ListConfigResourcesRequest) 0..=1, All, Query, [DescribeConfigs Cluster];
+            DescribeTopicPartitions(DescribeTopicPartitionsRequest) 0..=0, All, Query, [Describe Topic];
+            AddRaftVoter(AddRaftVoterRequest) 0..=0, All, Exclusive, [Alter Cluster];
+            RemoveRaftVoter(RemoveRaftVoterRequest) 0..=0, All, Exclusive, [Alter Cluster];
+            UpdateRaftVoter(UpdateRaftVoterRequest) 0..=0, Controller, Exclusive, [ClusterAction Cluster];
+        }
+    };
+}
+
+/// One row of the table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Api {
     pub key: ApiKey,
@@ -20,18 +91,88 @@ pub struct Api {
     pub min: i16,
     /// The newest version that is served.
     pub max: i16,
-    /// The oldest version that clients are told of; none if the API is between nodes and not told of at all.
-    advertised_min: Option<i16>,
+    pub listeners: Listeners,
+    pub processing: Processing,
+    /// What Kafka's authorizer requires of a client for each resource of these types that the request names. Not
+    /// enforced: the broker has no authorizer.
+    pub permissions: &'static [(Operation, Resource)],
+}
+
+/// The listeners that serve an API.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Listeners {
+    All,
+    /// All but those that are only for controllers.
+    Broker,
+    /// Those at which other nodes reach this one as a controller. ApiVersions does not advertise these APIs.
+    Controller,
+}
+
+/// How a request shares its connection with the requests around it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Processing {
+    /// It starts when the previous response has been sent, and the next request waits for its response, as in Kafka.
+    Exclusive,
+    /// Exclusive and read-only. Its response can be far larger than the request, so if the memory budget has no space
+    /// for the response, that is dropped and the request is processed again later.
+    Query,
+    /// The next request of the same API may start while this one waits for its commit, so that they share a sync.
+    Overlapping,
+}
+
+/// The operations of Kafka's ACLs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Operation {
+    Read,
+    Write,
+    Create,
+    Delete,
+    Alter,
+    Describe,
+    ClusterAction,
+    DescribeConfigs,
+    AlterConfigs,
+}
+
+/// The resource types of Kafka's ACLs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Resource {
+    Topic,
+    Group,
+    Cluster,
+    TransactionalId,
+}
+
+macro_rules! supported {
+    ($($name:ident($request:ident) $min:literal..=$max:literal, $listeners:ident, $processing:ident,
+        [$($operation:ident $resource:ident),*];)+) => {
+        /// Every API that is served, in the order of the keys.
+        pub const SUPPORTED: &[Api] = &[$(Api {
+            key: ApiKey::$name,
+            min: $min,
+            max: $max,
+            listeners: Listeners::$listeners,
+            processing: Processing::$processing,
+            permissions: &[$((Operation::$operation, Resource::$resource)),*],
+        }),+];
+    };
+}
+
+for_each_api!(supported);
+
+/// The row of `key`, if that API is served.
+pub fn api(key: i16) -> Option<&'static Api> {
+    SUPPORTED.iter().find(|api| api.key as i16 == key)
 }
 
 impl Api {
-    /// The newest version that a program serves which knows metadata up to `newest`; none if it does not have the API.
+    /// The newest version that a release with `metadata.version` up to `newest` serves; none if it lacks the API.
     pub fn newest(&self, newest: MetadataVersion) -> Option<i16> {
         match self.key {
             ApiKey::AddRaftVoter | ApiKey::RemoveRaftVoter | ApiKey::UpdateRaftVoter => {
                 newest.has_voters().then_some(self.max)
             }
-            // What follows tells voters apart by their disks, and where a leader listens that was not configured (KIP-853).
+            // Later versions carry the directory ids of voters and the endpoints of leaders (KIP-853).
             ApiKey::Fetch if !newest.has_voters() => Some(16),
             ApiKey::FetchSnapshot | ApiKey::BeginQuorumEpoch | ApiKey::EndQuorumEpoch if !newest.has_voters() => {
                 Some(0)
@@ -40,103 +181,6 @@ impl Api {
             _ => Some(self.max),
         }
     }
-}
-
-const fn for_clients(key: ApiKey, min: i16, max: i16) -> Api {
-    Api { key, min, max, advertised_min: Some(min) }
-}
-
-const fn between_nodes(key: ApiKey, min: i16, max: i16) -> Api {
-    Api { key, min, max, advertised_min: None }
-}
-
-/// Every API that we speak, by rising key.
-pub const SUPPORTED: &[Api] = &[
-    // 13 names topics by id alone; 12 says the same.
-    Api { key: ApiKey::Produce, min: 3, max: 12, advertised_min: Some(0) },
-    // 18 carries the high watermarks of followers of the quorum (KIP-1166).
-    for_clients(ApiKey::Fetch, 4, 17),
-    // 10 is about remote storage (KIP-1075).
-    for_clients(ApiKey::ListOffsets, 1, 9),
-    for_clients(ApiKey::Metadata, 0, 13),
-    for_clients(ApiKey::OffsetCommit, 2, 10),
-    for_clients(ApiKey::OffsetFetch, 1, 10),
-    for_clients(ApiKey::FindCoordinator, 0, 6),
-    for_clients(ApiKey::JoinGroup, 0, 9),
-    for_clients(ApiKey::Heartbeat, 0, 4),
-    for_clients(ApiKey::LeaveGroup, 0, 5),
-    for_clients(ApiKey::SyncGroup, 0, 5),
-    for_clients(ApiKey::DescribeGroups, 0, 6),
-    for_clients(ApiKey::ListGroups, 0, 5),
-    for_clients(ApiKey::ApiVersions, 0, 4),
-    for_clients(ApiKey::CreateTopics, 2, 7),
-    for_clients(ApiKey::DeleteTopics, 1, 6),
-    for_clients(ApiKey::DeleteRecords, 0, 2),
-    // 6 is not stable in Kafka (KIP-939).
-    for_clients(ApiKey::InitProducerId, 0, 5),
-    for_clients(ApiKey::OffsetForLeaderEpoch, 2, 4),
-    for_clients(ApiKey::AddPartitionsToTxn, 0, 5),
-    for_clients(ApiKey::AddOffsetsToTxn, 0, 4),
-    for_clients(ApiKey::EndTxn, 0, 5),
-    for_clients(ApiKey::WriteTxnMarkers, 1, 1),
-    for_clients(ApiKey::TxnOffsetCommit, 0, 5),
-    for_clients(ApiKey::DescribeConfigs, 1, 4),
-    for_clients(ApiKey::AlterConfigs, 0, 2),
-    for_clients(ApiKey::DescribeLogDirs, 1, 4),
-    for_clients(ApiKey::CreatePartitions, 0, 3),
-    for_clients(ApiKey::DeleteGroups, 0, 2),
-    for_clients(ApiKey::ElectLeaders, 0, 2),
-    for_clients(ApiKey::IncrementalAlterConfigs, 0, 1),
-    for_clients(ApiKey::AlterPartitionReassignments, 0, 1),
-    for_clients(ApiKey::ListPartitionReassignments, 0, 0),
-    for_clients(ApiKey::OffsetDelete, 0, 0),
-    between_nodes(ApiKey::Vote, 0, 2),
-    between_nodes(ApiKey::BeginQuorumEpoch, 0, 1),
-    between_nodes(ApiKey::EndQuorumEpoch, 0, 1),
-    for_clients(ApiKey::DescribeQuorum, 0, 2),
-    between_nodes(ApiKey::AlterPartition, 2, 3),
-    for_clients(ApiKey::UpdateFeatures, 0, 2),
-    between_nodes(ApiKey::FetchSnapshot, 0, 1),
-    for_clients(ApiKey::DescribeCluster, 0, 2),
-    for_clients(ApiKey::DescribeProducers, 0, 0),
-    between_nodes(ApiKey::BrokerRegistration, 0, 4),
-    between_nodes(ApiKey::BrokerHeartbeat, 0, 1),
-    for_clients(ApiKey::UnregisterBroker, 0, 0),
-    for_clients(ApiKey::DescribeTransactions, 0, 0),
-    for_clients(ApiKey::ListTransactions, 0, 2),
-    between_nodes(ApiKey::AllocateProducerIds, 0, 0),
-    for_clients(ApiKey::ConsumerGroupHeartbeat, 0, 1),
-    for_clients(ApiKey::ConsumerGroupDescribe, 0, 1),
-    between_nodes(ApiKey::AssignReplicasToDirs, 0, 0),
-    for_clients(ApiKey::ListConfigResources, 0, 1),
-    for_clients(ApiKey::DescribeTopicPartitions, 0, 0),
-    for_clients(ApiKey::AddRaftVoter, 0, 0),
-    for_clients(ApiKey::RemoveRaftVoter, 0, 0),
-    between_nodes(ApiKey::UpdateRaftVoter, 0, 0),
-];
-
-/// The entry of `key`, if we speak it.
-pub fn api(key: i16) -> Option<&'static Api> {
-    SUPPORTED.iter().find(|api| api.key as i16 == key)
-}
-
-/// The answer to an ApiVersions request that we understand, of a program that knows metadata up to `newest`. It names no features.
-pub fn api_versions_response(newest: MetadataVersion) -> ApiVersionsResponse {
-    answer(newest, NO_ERROR)
-}
-
-/// The answer to an ApiVersions request of a version that we do not speak: error 35, written as version 0 (KIP-511).
-pub fn refuse_api_versions(newest: MetadataVersion, header: &Header) -> (Header, Response) {
-    let header = Header { version: 0, ..header.clone() };
-    (header, Response::ApiVersions(answer(newest, ErrorCode::UnsupportedVersion.code())))
-}
-
-fn answer(newest: MetadataVersion, error_code: i16) -> ApiVersionsResponse {
-    let advertised = SUPPORTED.iter().filter_map(|api| {
-        let (min, max) = (api.advertised_min?, api.newest(newest)?);
-        Some(ApiVersion::default().with_api_key(api.key as i16).with_min_version(min).with_max_version(max))
-    });
-    ApiVersionsResponse::default().with_error_code(error_code).with_api_keys(advertised.collect())
 }
 
 #[cfg(test)]
@@ -150,24 +194,5 @@ mod tests {
             let valid = api.key.valid_versions();
             assert!(valid.min <= api.min && api.min <= api.max && api.max <= valid.max, "{:?}", api.key);
         }
-    }
-
-    #[test]
-    fn produce_is_advertised_from_zero_and_nothing_between_nodes_is() {
-        let answer = api_versions_response(MetadataVersion::NEWEST);
-        let find = |key: ApiKey| answer.api_keys.iter().find(|entry| entry.api_key == key as i16);
-        assert_eq!(find(ApiKey::Produce).map(|entry| (entry.min_version, entry.max_version)), Some((0, 12)));
-        assert_eq!(find(ApiKey::Vote), None);
-        assert_eq!(find(ApiKey::AlterPartition), None);
-    }
-
-    #[test]
-    fn a_program_of_an_older_level_does_not_have_what_came_later() {
-        let answer = api_versions_response(MetadataVersion(1));
-        let newest = |key: ApiKey| {
-            answer.api_keys.iter().find(|entry| entry.api_key == key as i16).map(|entry| entry.max_version)
-        };
-        assert_eq!((newest(ApiKey::Fetch), newest(ApiKey::AddRaftVoter)), (Some(16), None));
-        assert_eq!(newest(ApiKey::Metadata), Some(13));
     }
 }

@@ -10,6 +10,7 @@
 //! Whatever comes from the wire is refused with a named error and never costs more memory than [`limits`] say.
 //! Absent from here: sockets, waiting, and any decision about a request.
 
+mod api_versions;
 mod apis;
 mod bounded;
 mod call;
@@ -26,7 +27,8 @@ mod request;
 mod request_message;
 mod response;
 
-pub use apis::{Api, SUPPORTED, api, api_versions_response, refuse_api_versions};
+pub use api_versions::{api_versions_response, refuse_api_versions};
+pub use apis::{Api, Listeners, Operation, Processing, Resource, SUPPORTED, api};
 pub use call::{CallFormatError, correlation_id, decode_response, encode_request};
 pub use errors::{ErrorCode, NO_ERROR};
 pub use fetch_parts::Piece;

@@ -4,65 +4,12 @@
 //! its default where Kafka's schema does not call it ignorable, or encoding refuses.
 
 use model::{DirectoryId, TopicId};
-pub use proto_kafka::messages::{
-    AddOffsetsToTxnRequest, AddOffsetsToTxnResponse, AddPartitionsToTxnRequest, AddPartitionsToTxnResponse,
-    AddRaftVoterRequest, AddRaftVoterResponse, AllocateProducerIdsRequest, AllocateProducerIdsResponse,
-    AlterConfigsRequest, AlterConfigsResponse, AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse,
-    AlterPartitionRequest, AlterPartitionResponse, ApiKey, ApiVersionsRequest, ApiVersionsResponse,
-    AssignReplicasToDirsRequest, AssignReplicasToDirsResponse, BeginQuorumEpochRequest, BeginQuorumEpochResponse,
-    BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerId, BrokerRegistrationRequest, BrokerRegistrationResponse,
-    ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, ConsumerGroupHeartbeatRequest,
-    ConsumerGroupHeartbeatResponse, CreatePartitionsRequest, CreatePartitionsResponse, CreateTopicsRequest,
-    CreateTopicsResponse, DeleteGroupsRequest, DeleteGroupsResponse, DeleteRecordsRequest, DeleteRecordsResponse,
-    DeleteTopicsRequest, DeleteTopicsResponse, DescribeClusterRequest, DescribeClusterResponse, DescribeConfigsRequest,
-    DescribeConfigsResponse, DescribeGroupsRequest, DescribeGroupsResponse, DescribeLogDirsRequest,
-    DescribeLogDirsResponse, DescribeProducersRequest, DescribeProducersResponse, DescribeQuorumRequest,
-    DescribeQuorumResponse, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse,
-    DescribeTransactionsRequest, DescribeTransactionsResponse, ElectLeadersRequest, ElectLeadersResponse,
-    EndQuorumEpochRequest, EndQuorumEpochResponse, EndTxnRequest, EndTxnResponse, FetchRequest, FetchResponse,
-    FetchSnapshotRequest, FetchSnapshotResponse, FindCoordinatorRequest, FindCoordinatorResponse, GroupId,
-    HeartbeatRequest, HeartbeatResponse, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
-    InitProducerIdRequest, InitProducerIdResponse, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest,
-    LeaveGroupResponse, ListConfigResourcesRequest, ListConfigResourcesResponse, ListGroupsRequest, ListGroupsResponse,
-    ListOffsetsRequest, ListOffsetsResponse, ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse,
-    ListTransactionsRequest, ListTransactionsResponse, MetadataRequest, MetadataResponse, OffsetCommitRequest,
-    OffsetCommitResponse, OffsetDeleteRequest, OffsetDeleteResponse, OffsetFetchRequest, OffsetFetchResponse,
-    OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse, ProduceRequest, ProduceResponse,
-    ProducerId as WireProducerId, RemoveRaftVoterRequest, RemoveRaftVoterResponse, SyncGroupRequest, SyncGroupResponse,
-    TopicName, TransactionalId, TxnOffsetCommitRequest, TxnOffsetCommitResponse, UnregisterBrokerRequest,
-    UnregisterBrokerResponse, UpdateFeaturesRequest, UpdateFeaturesResponse, UpdateRaftVoterRequest,
-    UpdateRaftVoterResponse, VoteRequest, VoteResponse, WriteTxnMarkersRequest, WriteTxnMarkersResponse,
-};
-/// The parts of each message, by the message's name: `fetch_response::PartitionData`.
-pub use proto_kafka::messages::{
-    add_offsets_to_txn_request, add_offsets_to_txn_response, add_partitions_to_txn_request,
-    add_partitions_to_txn_response, add_raft_voter_request, alter_configs_request, alter_configs_response,
-    alter_partition_reassignments_request, alter_partition_reassignments_response, alter_partition_request,
-    alter_partition_response, api_versions_request, api_versions_response, assign_replicas_to_dirs_request,
-    assign_replicas_to_dirs_response, begin_quorum_epoch_request, begin_quorum_epoch_response,
-    broker_heartbeat_request, broker_heartbeat_response, broker_registration_request, broker_registration_response,
-    consumer_group_describe_request, consumer_group_describe_response, consumer_group_heartbeat_request,
-    consumer_group_heartbeat_response, create_partitions_request, create_partitions_response, create_topics_request,
-    create_topics_response, delete_groups_request, delete_groups_response, delete_records_request,
-    delete_records_response, delete_topics_request, delete_topics_response, describe_cluster_request,
-    describe_cluster_response, describe_configs_request, describe_configs_response, describe_groups_request,
-    describe_groups_response, describe_log_dirs_request, describe_log_dirs_response, describe_producers_request,
-    describe_producers_response, describe_quorum_request, describe_quorum_response, describe_topic_partitions_request,
-    describe_topic_partitions_response, describe_transactions_request, describe_transactions_response,
-    elect_leaders_request, elect_leaders_response, end_quorum_epoch_request, end_quorum_epoch_response,
-    end_txn_request, end_txn_response, fetch_request, fetch_response, fetch_snapshot_request, fetch_snapshot_response,
-    find_coordinator_request, find_coordinator_response, heartbeat_request, heartbeat_response,
-    incremental_alter_configs_request, incremental_alter_configs_response, join_group_request, join_group_response,
-    leave_group_request, leave_group_response, list_config_resources_request, list_config_resources_response,
-    list_groups_request, list_groups_response, list_offsets_request, list_offsets_response,
-    list_partition_reassignments_request, list_partition_reassignments_response, list_transactions_request,
-    list_transactions_response, metadata_request, metadata_response, offset_commit_request, offset_commit_response,
-    offset_delete_request, offset_delete_response, offset_fetch_request, offset_fetch_response,
-    offset_for_leader_epoch_request, offset_for_leader_epoch_response, produce_request, produce_response,
-    sync_group_request, sync_group_response, txn_offset_commit_request, txn_offset_commit_response,
-    update_features_request, update_features_response, update_raft_voter_request, update_raft_voter_response,
-    vote_request, vote_response, write_txn_markers_request, write_txn_markers_response,
-};
+// Hides the wire's type of this name, which would clash with `model::ProducerId`.
+#[allow(hidden_glob_reexports, unused_imports, reason = "it is exported as `WireProducerId`")]
+use proto_kafka::messages::ProducerId;
+pub use proto_kafka::messages::ProducerId as WireProducerId;
+/// Every message, and a module with the parts of each: `fetch_response::PartitionData`.
+pub use proto_kafka::messages::*;
 pub use proto_kafka::protocol::{Encodable, StrBytes};
 pub use uuid::Uuid;
 

@@ -38,90 +38,32 @@ pub enum RequestError {
 }
 
 macro_rules! requests {
-    ($($name:ident($message:ident)),* $(,)?) => {
+    ($($name:ident($request:ident) $min:literal..=$max:literal, $listeners:ident, $processing:ident, $acls:tt;)+) => {
         /// One request.
         #[derive(Clone, Debug, PartialEq)]
         #[allow(clippy::large_enum_variant, reason = "moved a few times at most; a box would cost each request more")]
         pub enum Request {
-            $($name($message),)*
+            $($name($request),)*
         }
 
         /// Version of the request header (KIP-482): 2 has tagged fields.
         fn header_version(key: ApiKey, version: i16) -> i16 {
             match key {
-                $(ApiKey::$name => $message::header_version(version),)*
+                $(ApiKey::$name => $request::header_version(version),)*
                 _ => 1,
             }
         }
 
         fn decode_body(key: ApiKey, version: i16, body: &mut Bounded) -> Result<Request, RequestError> {
             match key {
-                $(ApiKey::$name => $message::decode(body, version).map(Request::$name).map_err(malformed),)*
+                $(ApiKey::$name => $request::decode(body, version).map(Request::$name).map_err(malformed),)*
                 _ => Err(RequestError::Malformed(format!("API key {} has no decoder", key as i16))),
             }
         }
     };
 }
 
-requests! {
-    Produce(ProduceRequest),
-    Fetch(FetchRequest),
-    ListOffsets(ListOffsetsRequest),
-    Metadata(MetadataRequest),
-    ApiVersions(ApiVersionsRequest),
-    CreateTopics(CreateTopicsRequest),
-    DeleteTopics(DeleteTopicsRequest),
-    DeleteRecords(DeleteRecordsRequest),
-    InitProducerId(InitProducerIdRequest),
-    OffsetForLeaderEpoch(OffsetForLeaderEpochRequest),
-    DescribeProducers(DescribeProducersRequest),
-    DescribeConfigs(DescribeConfigsRequest),
-    DescribeLogDirs(DescribeLogDirsRequest),
-    AlterConfigs(AlterConfigsRequest),
-    CreatePartitions(CreatePartitionsRequest),
-    ElectLeaders(ElectLeadersRequest),
-    IncrementalAlterConfigs(IncrementalAlterConfigsRequest),
-    AlterPartitionReassignments(AlterPartitionReassignmentsRequest),
-    ListPartitionReassignments(ListPartitionReassignmentsRequest),
-    Vote(VoteRequest),
-    BeginQuorumEpoch(BeginQuorumEpochRequest),
-    EndQuorumEpoch(EndQuorumEpochRequest),
-    DescribeQuorum(DescribeQuorumRequest),
-    FetchSnapshot(FetchSnapshotRequest),
-    AlterPartition(AlterPartitionRequest),
-    DescribeCluster(DescribeClusterRequest),
-    BrokerRegistration(BrokerRegistrationRequest),
-    BrokerHeartbeat(BrokerHeartbeatRequest),
-    UpdateFeatures(UpdateFeaturesRequest),
-    UnregisterBroker(UnregisterBrokerRequest),
-    AddRaftVoter(AddRaftVoterRequest),
-    RemoveRaftVoter(RemoveRaftVoterRequest),
-    UpdateRaftVoter(UpdateRaftVoterRequest),
-    AllocateProducerIds(AllocateProducerIdsRequest),
-    AssignReplicasToDirs(AssignReplicasToDirsRequest),
-    ListConfigResources(ListConfigResourcesRequest),
-    DescribeTopicPartitions(DescribeTopicPartitionsRequest),
-    FindCoordinator(FindCoordinatorRequest),
-    JoinGroup(JoinGroupRequest),
-    SyncGroup(SyncGroupRequest),
-    Heartbeat(HeartbeatRequest),
-    LeaveGroup(LeaveGroupRequest),
-    OffsetCommit(OffsetCommitRequest),
-    OffsetFetch(OffsetFetchRequest),
-    OffsetDelete(OffsetDeleteRequest),
-    ListGroups(ListGroupsRequest),
-    DescribeGroups(DescribeGroupsRequest),
-    DeleteGroups(DeleteGroupsRequest),
-    ConsumerGroupHeartbeat(ConsumerGroupHeartbeatRequest),
-    ConsumerGroupDescribe(ConsumerGroupDescribeRequest),
-    AddPartitionsToTxn(AddPartitionsToTxnRequest),
-    AddOffsetsToTxn(AddOffsetsToTxnRequest),
-    EndTxn(EndTxnRequest),
-    WriteTxnMarkers(WriteTxnMarkersRequest),
-    TxnOffsetCommit(TxnOffsetCommitRequest),
-    DescribeTransactions(DescribeTransactionsRequest),
-    ListTransactions(ListTransactionsRequest),
-}
+crate::for_each_api!(requests);
 
 /// Reads one frame. Strings and records are slices of it.
 ///

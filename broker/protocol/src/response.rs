@@ -2,7 +2,7 @@
 
 use bytes::{BufMut, Bytes};
 use proto_kafka::ProtoError;
-use proto_kafka::protocol::{Encodable, HeaderVersion};
+use proto_kafka::protocol::{Encodable, HeaderVersion, Request};
 use thiserror::Error;
 
 use crate::fetch_parts::{self, Piece};
@@ -21,13 +21,15 @@ pub enum EncodeError {
     TooLarge(usize),
 }
 
+type ResponseTo<R> = <R as Request>::Response;
+
 macro_rules! responses {
-    ($($name:ident($message:ident)),* $(,)?) => {
+    ($($name:ident($request:ident) $min:literal..=$max:literal, $listeners:ident, $processing:ident, $acls:tt;)+) => {
         /// One response.
         #[derive(Clone, Debug, PartialEq)]
         #[allow(clippy::large_enum_variant, reason = "moved a few times at most; a box would cost each response more")]
         pub enum Response {
-            $($name($message),)*
+            $($name(ResponseTo<$request>),)*
         }
 
         fn key(response: &Response) -> ApiKey {
@@ -39,7 +41,7 @@ macro_rules! responses {
         /// Version of the response header (KIP-482): 1 has tagged fields. That of ApiVersions is always 0 (KIP-511).
         fn header_version(response: &Response, version: i16) -> i16 {
             match response {
-                $(Response::$name(_) => $message::header_version(version),)*
+                $(Response::$name(_) => ResponseTo::<$request>::header_version(version),)*
             }
         }
 
@@ -51,65 +53,7 @@ macro_rules! responses {
     };
 }
 
-responses! {
-    Produce(ProduceResponse),
-    Fetch(FetchResponse),
-    ListOffsets(ListOffsetsResponse),
-    Metadata(MetadataResponse),
-    ApiVersions(ApiVersionsResponse),
-    CreateTopics(CreateTopicsResponse),
-    DeleteTopics(DeleteTopicsResponse),
-    DeleteRecords(DeleteRecordsResponse),
-    InitProducerId(InitProducerIdResponse),
-    OffsetForLeaderEpoch(OffsetForLeaderEpochResponse),
-    DescribeProducers(DescribeProducersResponse),
-    DescribeConfigs(DescribeConfigsResponse),
-    DescribeLogDirs(DescribeLogDirsResponse),
-    AlterConfigs(AlterConfigsResponse),
-    CreatePartitions(CreatePartitionsResponse),
-    ElectLeaders(ElectLeadersResponse),
-    IncrementalAlterConfigs(IncrementalAlterConfigsResponse),
-    AlterPartitionReassignments(AlterPartitionReassignmentsResponse),
-    ListPartitionReassignments(ListPartitionReassignmentsResponse),
-    Vote(VoteResponse),
-    BeginQuorumEpoch(BeginQuorumEpochResponse),
-    EndQuorumEpoch(EndQuorumEpochResponse),
-    DescribeQuorum(DescribeQuorumResponse),
-    FetchSnapshot(FetchSnapshotResponse),
-    AlterPartition(AlterPartitionResponse),
-    DescribeCluster(DescribeClusterResponse),
-    BrokerRegistration(BrokerRegistrationResponse),
-    BrokerHeartbeat(BrokerHeartbeatResponse),
-    UpdateFeatures(UpdateFeaturesResponse),
-    UnregisterBroker(UnregisterBrokerResponse),
-    AddRaftVoter(AddRaftVoterResponse),
-    RemoveRaftVoter(RemoveRaftVoterResponse),
-    UpdateRaftVoter(UpdateRaftVoterResponse),
-    AllocateProducerIds(AllocateProducerIdsResponse),
-    AssignReplicasToDirs(AssignReplicasToDirsResponse),
-    ListConfigResources(ListConfigResourcesResponse),
-    DescribeTopicPartitions(DescribeTopicPartitionsResponse),
-    FindCoordinator(FindCoordinatorResponse),
-    JoinGroup(JoinGroupResponse),
-    SyncGroup(SyncGroupResponse),
-    Heartbeat(HeartbeatResponse),
-    LeaveGroup(LeaveGroupResponse),
-    OffsetCommit(OffsetCommitResponse),
-    OffsetFetch(OffsetFetchResponse),
-    OffsetDelete(OffsetDeleteResponse),
-    ListGroups(ListGroupsResponse),
-    DescribeGroups(DescribeGroupsResponse),
-    DeleteGroups(DeleteGroupsResponse),
-    ConsumerGroupHeartbeat(ConsumerGroupHeartbeatResponse),
-    ConsumerGroupDescribe(ConsumerGroupDescribeResponse),
-    AddPartitionsToTxn(AddPartitionsToTxnResponse),
-    AddOffsetsToTxn(AddOffsetsToTxnResponse),
-    EndTxn(EndTxnResponse),
-    WriteTxnMarkers(WriteTxnMarkersResponse),
-    TxnOffsetCommit(TxnOffsetCommitResponse),
-    DescribeTransactions(DescribeTransactionsResponse),
-    ListTransactions(ListTransactionsResponse),
-}
+crate::for_each_api!(responses);
 
 /// Writes the answer to the request of `header`, length included, as parts to send one after the other. Large records of a
 /// Fetch response are parts of their own and are not copied; any other response is one part.

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking")]
 
 mod bounded_memory;
+mod docs;
 mod records;
 mod requests;
 mod responses;

@@ -342,9 +342,23 @@ fn sample(key: ApiKey, version: i16) -> Bytes {
         ApiKey::ConsumerGroupDescribe => {
             frame(version, &ConsumerGroupDescribeRequest::default().with_group_ids(vec![group_id("g")]))
         }
-        other => panic!("{other:?} is served and has no sample"),
+        other => with_defaults(other, version),
     }
 }
+
+macro_rules! with_defaults {
+    ($($name:ident($request:ident) $min:literal..=$max:literal, $listeners:ident, $processing:ident, $acls:tt;)+) => {
+        /// The sample of an API that has no entry above.
+        fn with_defaults(key: ApiKey, version: i16) -> Bytes {
+            match key {
+                $(ApiKey::$name => frame(version, &$request::default()),)+
+                other => panic!("{other:?} is not served"),
+            }
+        }
+    };
+}
+
+protocol::for_each_api!(with_defaults);
 
 fn frame<R: RequestMessage>(version: i16, request: &R) -> Bytes {
     let mut bytes = encode_request(version, 77, &string("sample"), request).unwrap();

@@ -1,189 +1,156 @@
-//! Which request goes where: one match.
+//! The dispatcher: every request passes through it, from its frame to its handler.
+//!
+//! It refuses what the listener does not serve, and decides whether a request may start before the one before it is done.
 
-use std::pin::Pin;
 use std::sync::Arc;
 
-use futures_util::FutureExt;
-use host::{FileRange, Host};
+use bytes::Bytes;
+use host::Host;
 use model::Time;
-use protocol::messages::StrBytes;
-use protocol::{Request, Response};
+use protocol::messages::ApiKey;
+use protocol::{Header, Listeners, Processing, Request, RequestError, decode_request_as, refuse_api_versions};
+use thiserror::Error;
 
-use super::Services;
-use super::admin::{
-    alter_configs, create_partitions, create_topics, delete_topics, describe_configs, describe_log_dirs,
-    describe_quorum, elect_leaders, list_config_resources, raft_voters, reassignments, unregister_broker,
-    update_features,
-};
-use super::asked;
-use super::controller::{
-    allocate_producer_ids, alter_partition, assign_replicas_to_dirs, broker_heartbeat, broker_registration, quorum,
-};
-use super::discovery::{api_versions, describe_cluster, describe_topic_partitions, metadata};
-use super::groups::{
-    consumer_group_describe, consumer_group_heartbeat, delete_groups, describe_groups, find_coordinator, heartbeat,
-    join_group, leave_group, list_groups, offset_commit, offset_delete, offset_fetch, sync_group,
-};
-use super::records::{delete_records, describe_producers, fetch, list_offsets, offset_for_leader_epoch, produce};
-use super::transactions::init_producer_id;
-use super::transactions::{
-    add_offsets, add_partitions, describe, end, list, offset_commit as offsets_of_transaction, write_markers,
-};
-use crate::memory::{Account, Charge};
+use super::{EagerHandler, Outcome, RequestContext, Services, Session};
 
-/// An answer, and what is sent with it.
-pub(crate) struct Reply {
-    pub(crate) response: Response,
-    /// Of each partition of a fetch: records that go from their file to the client, in the place of those in the response.
-    pub(crate) in_files: Vec<Option<FileRange>>,
-    /// The memory of a fetch response, which is charged while it is put together.
-    pub(crate) charge: Option<Charge>,
+/// Why a request gets no response. As in Kafka, the connection is closed.
+#[derive(Debug, Error)]
+pub(crate) enum Rejection {
+    #[error("the request is malformed: {0}")]
+    Malformed(String),
+    #[error("API {0} is not supported")]
+    UnknownApi(String),
+    #[error("version {version} of {api} is not supported; docs/clients.md lists the versions that are")]
+    UnsupportedVersion { api: String, version: i16 },
+    #[error("listener {listener} does not serve {api:?}; check controller.listener.names and controller.quorum.voters")]
+    WrongListener { api: ApiKey, listener: Arc<str> },
 }
 
-impl From<Response> for Reply {
-    fn from(response: Response) -> Reply {
-        Reply { response, in_files: Vec::new(), charge: None }
+/// Requests may overlap if they have the same key.
+#[derive(PartialEq, Eq)]
+pub(crate) struct OverlapKey {
+    api: ApiKey,
+    /// The first batch of a transaction is appended only after its coordinator has agreed. The later batches of that
+    /// producer wait for it (`records::append_order`); those of another producer would overtake it.
+    transactional_id: Option<Box<str>>,
+}
+
+/// A request that has been decoded and may be served.
+pub(crate) struct Accepted {
+    header: Header,
+    /// None for an ApiVersions request of a version that is too new.
+    request: Option<Request>,
+    pub(crate) traits: Traits,
+}
+
+/// What the connection needs to know about a request.
+#[derive(Default)]
+pub(crate) struct Traits {
+    /// None if it overlaps with no other.
+    pub(crate) overlap: Option<OverlapKey>,
+    /// See [`Processing::Query`].
+    pub(crate) is_query: bool,
+    /// Only nodes of the cluster send it.
+    pub(crate) is_from_node: bool,
+    /// Its frame is not needed while its response waits: its records are in the log by then.
+    pub(crate) releases_frame: bool,
+}
+
+impl Traits {
+    pub(crate) fn may_overlap(&self, earlier: &Traits) -> bool {
+        self.overlap.is_some() && self.overlap == earlier.overlap
     }
 }
 
-/// How a request is answered.
-#[allow(clippy::large_enum_variant, reason = "a box would cost every immediate response an allocation")]
-pub(crate) enum Answer {
-    Now(Reply),
-    /// Its work has begun; none says that no answer is due after all.
-    Later(Pin<Box<dyn Future<Output = Option<Reply>> + Send>>),
-    /// The client asked for none (acks=0).
-    Never,
-    /// The same, and it did not get what it wanted: the end of its connection is all that can tell it.
-    HangUp,
+/// A request whose handler has been called.
+pub(crate) struct Started {
+    /// The header to encode the response for.
+    pub(crate) header: Header,
+    pub(crate) traits: Traits,
+    pub(crate) outcome: Outcome,
 }
 
-impl Answer {
-    pub(crate) fn now(reply: impl Into<Reply>) -> Answer {
-        Answer::Now(reply.into())
+/// The dispatcher of one connection.
+pub(crate) struct Dispatcher<H: Host> {
+    pub(crate) services: Arc<Services<H>>,
+    pub(crate) session: Arc<Session>,
+}
+
+impl<H: Host> Dispatcher<H> {
+    /// Decodes and checks a request, without any effect on the node.
+    pub(crate) fn accept(&self, frame: Bytes) -> Result<Accepted, Rejection> {
+        let (header, request) = match decode_request_as(self.services.config.metadata_version_max, frame) {
+            Ok(decoded) => decoded,
+            Err(RequestError::UnsupportedVersion { header }) if header.api_key == ApiKey::ApiVersions as i16 => {
+                return Ok(Accepted { header, request: None, traits: Traits::default() });
+            }
+            Err(RequestError::UnsupportedVersion { header }) => {
+                return Err(Rejection::UnsupportedVersion { api: name(header.api_key), version: header.version });
+            }
+            Err(RequestError::UnknownApi { header }) => return Err(Rejection::UnknownApi(name(header.api_key))),
+            Err(RequestError::Malformed(why)) => return Err(Rejection::Malformed(why)),
+        };
+        let api = protocol::api(header.api_key).ok_or_else(|| Rejection::UnknownApi(name(header.api_key)))?;
+        if !self.session.listener.serves(api.listeners) {
+            return Err(Rejection::WrongListener { api: api.key, listener: self.session.listener.name.clone() });
+        }
+        let transactional_id = match &request {
+            Request::Produce(produce) => produce.transactional_id.as_ref().map(|id| id.as_str().into()),
+            _ => None,
+        };
+        let traits = Traits {
+            is_query: api.processing == Processing::Query,
+            is_from_node: api.listeners == Listeners::Controller || is_between_brokers(&request),
+            releases_frame: api.key == ApiKey::Produce && transactional_id.is_none(),
+            overlap: (api.processing == Processing::Overlapping)
+                .then_some(OverlapKey { api: api.key, transactional_id }),
+        };
+        Ok(Accepted { header, request: Some(request), traits })
     }
 
-    pub(crate) fn later(reply: impl Future<Output: Into<Reply>> + Send + 'static) -> Answer {
-        Answer::Later(Box::pin(reply.map(|reply| Some(reply.into()))))
+    /// Calls the request's handler.
+    pub(crate) fn start(&self, accepted: Accepted, previous_response_at: Option<Time>) -> Started {
+        let Accepted { mut header, request, traits } = accepted;
+        let Some(request) = request else {
+            let (header, response) = refuse_api_versions(self.services.config.metadata_version_max, &header);
+            return Started { header, traits, outcome: Outcome::Ready(response.into()) };
+        };
+        let context = RequestContext {
+            services: self.services.clone(),
+            session: self.session.clone(),
+            version: header.version,
+            // Taken, or the header would keep the frame in memory until the response is sent.
+            client_id: header.client_id.take(),
+            previous_response_at,
+        };
+        Started { header, traits, outcome: call_handler(context, request) }
     }
 }
 
-/// What a request's header and its connection tell of it.
-pub(crate) struct Origin<'a> {
-    pub(crate) version: i16,
-    /// The name of the listener by which it came.
-    pub(crate) listener: &'a Arc<str>,
-    /// When the answer before its own left.
-    pub(crate) answered: Option<Time>,
-    pub(crate) client: Client<'a>,
-    pub(crate) account: &'a Arc<Account>,
+macro_rules! call_handler {
+    ($($name:ident($request:ident) $min:literal..=$max:literal, $listeners:ident, $processing:ident, $acls:tt;)+) => {
+        fn call_handler<H: Host>(context: RequestContext<H>, request: Request) -> Outcome {
+            match request {
+                $(Request::$name(request) => {
+                    // Shows which APIs a simulated run never uses.
+                    model::reached!(concat!("a node was asked by ", stringify!($name)));
+                    EagerHandler::start(context, request).into_outcome()
+                })+
+            }
+        }
+    };
 }
 
-/// What a client says of itself, and where it is.
-#[derive(Clone, Copy)]
-pub(crate) struct Client<'a> {
-    pub(crate) id: Option<&'a StrBytes>,
-    pub(crate) host: &'a Arc<str>,
-}
+protocol::for_each_api!(call_handler);
 
-/// True if the response can be far larger than the request, and the request can be processed twice without harm.
-pub(crate) fn is_query(request: &Request) -> bool {
-    matches!(
-        request,
-        Request::Metadata(_)
-            | Request::DescribeTopicPartitions(_)
-            | Request::DescribeConfigs(_)
-            | Request::DescribeLogDirs(_)
-            | Request::DescribeProducers(_)
-            | Request::DescribeGroups(_)
-            | Request::DescribeTransactions(_)
-            | Request::ConsumerGroupDescribe(_)
-            | Request::OffsetFetch(_)
-            | Request::ListGroups(_)
-            | Request::ListTransactions(_)
-            | Request::ListConfigResources(_)
-            | Request::ListPartitionReassignments(_)
-    )
-}
-
-/// False if little of the request stays in memory while its response waits. Records are in the log by then, unless the coordinator of
-/// their transaction must be asked first.
-pub(crate) fn stays_in_memory(request: &Request) -> bool {
-    !matches!(request, Request::Produce(produce) if produce.transactional_id.is_none())
-}
-
-/// Begins a request's work.
-pub(crate) fn route<H: Host>(services: &Arc<Services<H>>, origin: Origin<'_>, request: Request) -> Answer {
-    let Origin { version, listener, answered, client, account } = origin;
-    asked::note(&request);
+fn is_between_brokers(request: &Request) -> bool {
     match request {
-        Request::ApiVersions(request) => Answer::now(api_versions::handle(&services.cluster, version, &request)),
-        Request::Metadata(request) => metadata::handle(services, version, listener.clone(), request),
-        Request::Produce(request) => produce::handle(services, version, request),
-        Request::Fetch(request) => fetch::handle(services, version, answered, account, request),
-        Request::ListOffsets(request) => Answer::now(list_offsets::handle(services, version, request)),
-        Request::OffsetForLeaderEpoch(request) => Answer::now(offset_for_leader_epoch::handle(services, request)),
-        Request::DescribeLogDirs(request) => Answer::now(describe_log_dirs::handle(services, &request)),
-        Request::CreateTopics(request) => create_topics::handle(services, version, request),
-        Request::DeleteRecords(request) => delete_records::handle(services, version, &request),
-        Request::InitProducerId(request) => init_producer_id::handle(services, version, request),
-        Request::AllocateProducerIds(request) => allocate_producer_ids::handle(&services.cluster, request),
-        Request::AssignReplicasToDirs(request) => assign_replicas_to_dirs::handle(&services.cluster, request),
-        Request::DescribeProducers(request) => Answer::now(describe_producers::handle(services, request)),
-        Request::DescribeCluster(request) => {
-            Answer::now(describe_cluster::handle(&services.cluster, version, listener, &request))
-        }
-        Request::DeleteTopics(request) => delete_topics::handle(&services.cluster, version, request),
-        Request::CreatePartitions(request) => create_partitions::handle(&services.cluster, request),
-        Request::DescribeTopicPartitions(request) => {
-            Answer::now(describe_topic_partitions::handle(&services.cluster, &request))
-        }
-        Request::DescribeConfigs(request) => Answer::now(describe_configs::handle(&services.cluster, &request)),
-        Request::IncrementalAlterConfigs(request) => alter_configs::handle_incremental(&services.cluster, request),
-        Request::AlterConfigs(request) => alter_configs::handle_whole(&services.cluster, request),
-        Request::ListConfigResources(request) => {
-            Answer::now(list_config_resources::handle(&services.cluster, version, &request))
-        }
-        Request::ElectLeaders(request) => elect_leaders::handle(&services.cluster, version, request),
-        Request::AlterPartitionReassignments(request) => {
-            reassignments::handle_alter(&services.cluster, version, request)
-        }
-        Request::ListPartitionReassignments(request) => {
-            Answer::now(reassignments::handle_list(&services.cluster, &request))
-        }
-        Request::UnregisterBroker(request) => unregister_broker::handle(&services.cluster, request),
-        Request::UpdateFeatures(request) => update_features::handle(&services.cluster, version, request),
-        Request::FindCoordinator(request) => {
-            Answer::now(find_coordinator::handle(services, version, listener, request))
-        }
-        Request::JoinGroup(request) => join_group::handle(services, version, client, request),
-        Request::SyncGroup(request) => sync_group::handle(services, request),
-        Request::Heartbeat(request) => heartbeat::handle(services, &request),
-        Request::LeaveGroup(request) => leave_group::handle(services, version, request),
-        Request::OffsetCommit(request) => offset_commit::handle(services, version, request),
-        Request::OffsetFetch(request) => offset_fetch::handle(services, version, request),
-        Request::OffsetDelete(request) => offset_delete::handle(services, request),
-        Request::ListGroups(request) => list_groups::handle(services, request),
-        Request::DescribeGroups(request) => describe_groups::handle(services, version, request),
-        Request::DeleteGroups(request) => delete_groups::handle(services, request),
-        Request::ConsumerGroupHeartbeat(request) => consumer_group_heartbeat::handle(services, client, request),
-        Request::ConsumerGroupDescribe(request) => consumer_group_describe::handle(services, version, request),
-        Request::AddPartitionsToTxn(request) => add_partitions::handle(services, version, request),
-        Request::AddOffsetsToTxn(request) => add_offsets::handle(services, version, request),
-        Request::EndTxn(request) => end::handle(services, version, request),
-        Request::TxnOffsetCommit(request) => offsets_of_transaction::handle(services, version, request),
-        Request::WriteTxnMarkers(request) => write_markers::handle(services, request),
-        Request::DescribeTransactions(request) => describe::handle(services, request),
-        Request::ListTransactions(request) => list::handle(services, request),
-        Request::AddRaftVoter(request) => raft_voters::handle_add(&services.cluster, request),
-        Request::RemoveRaftVoter(request) => raft_voters::handle_remove(&services.cluster, request),
-        Request::UpdateRaftVoter(request) => raft_voters::handle_update(&services.cluster, request),
-        Request::AlterPartition(request) => alter_partition::handle(&services.cluster, request),
-        Request::BrokerRegistration(request) => broker_registration::handle(&services.cluster, request),
-        Request::BrokerHeartbeat(request) => broker_heartbeat::handle(&services.cluster, request),
-        Request::DescribeQuorum(request) => describe_quorum::handle(&services.cluster, version, request),
-        Request::Vote(_) | Request::BeginQuorumEpoch(_) | Request::EndQuorumEpoch(_) | Request::FetchSnapshot(_) => {
-            quorum::handle(&services.cluster, version, request)
-        }
+        Request::Fetch(fetch) => 0 <= fetch.replica_id.0.max(fetch.replica_state.replica_id.0),
+        Request::WriteTxnMarkers(_) => true,
+        _ => false,
     }
+}
+
+fn name(api_key: i16) -> String {
+    ApiKey::try_from(api_key).map_or_else(|_| format!("key {api_key}"), |key| format!("{key:?}"))
 }

@@ -1,15 +1,16 @@
-//! One file an API: a request of the wire in, a response of the wire out.
+//! Requests: the dispatcher, and a handler for each API of the table in `protocol`.
 
-pub(crate) mod admin;
-pub(crate) mod asked;
-pub(crate) mod controller;
+mod admin;
+mod context;
+mod controller;
 pub(crate) mod discovery;
-pub(crate) mod dispatch;
-pub(crate) mod forward;
-pub(crate) mod groups;
+mod dispatch;
+mod forward;
+mod groups;
+mod handler;
 mod older_codes;
 pub(crate) mod records;
-pub(crate) mod transactions;
+mod transactions;
 
 use std::sync::Arc;
 
@@ -18,6 +19,11 @@ use model::BrokerId;
 use protocol::messages;
 
 use self::admin::auto_create::AutoCreate;
+use self::context::RequestContext;
+pub(crate) use self::context::{ListenerScope, Session};
+pub(crate) use self::dispatch::{Accepted, Dispatcher, Rejection, Started, Traits};
+use self::handler::{EagerHandler, Handled, Handler};
+pub(crate) use self::handler::{Outcome, Reply};
 use self::records::append_order::AppendOrder;
 use self::records::fetch_sessions::FetchSessions;
 use crate::cluster::Cluster;

@@ -14,7 +14,6 @@ use std::time::Duration;
 use host::Host;
 use model::Time;
 use parking_lot::Mutex;
-use protocol::Request;
 use protocol::messages::ApiKey;
 use tokio::sync::oneshot;
 
@@ -212,24 +211,6 @@ pub(crate) fn begins_as_of_a_node(request: &[u8]) -> bool {
     let node_id = client_id.strip_prefix(b"broker-").or_else(|| client_id.strip_prefix(b"quorum-"));
     let is_produce = i16::from_be_bytes([header[0], header[1]]) == ApiKey::Produce as i16;
     !is_produce && node_id.and_then(<[u8]>::first).is_some_and(u8::is_ascii_digit)
-}
-
-/// True of what only nodes of the cluster ask each other.
-pub(crate) fn is_of_a_node(request: &Request) -> bool {
-    match request {
-        Request::Fetch(request) => 0 <= request.replica_id.0.max(request.replica_state.replica_id.0),
-        Request::Vote(_)
-        | Request::BeginQuorumEpoch(_)
-        | Request::EndQuorumEpoch(_)
-        | Request::FetchSnapshot(_)
-        | Request::BrokerRegistration(_)
-        | Request::BrokerHeartbeat(_)
-        | Request::AlterPartition(_)
-        | Request::AssignReplicasToDirs(_)
-        | Request::AllocateProducerIds(_)
-        | Request::WriteTxnMarkers(_) => true,
-        _ => false,
-    }
 }
 
 #[cfg(test)]

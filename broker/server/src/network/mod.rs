@@ -1,4 +1,5 @@
-//! Incoming connections.
+//! Incoming connections: listeners, limits, and the loop that reads requests and writes responses.
 
-pub(crate) mod connection;
+mod connection;
 pub(crate) mod limits;
+pub(crate) mod listener;

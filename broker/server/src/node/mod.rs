@@ -15,7 +15,7 @@ use thiserror::Error;
 use tokio::sync::{mpsc, watch};
 
 use self::lifecycle::Standing;
-use crate::api::Services;
+use crate::api::{ListenerScope, Services};
 use crate::cluster::dialer::Dialer;
 use crate::cluster::metadata::{self, Metadata};
 use crate::cluster::{Cluster, failure_detection, own_voter};
@@ -25,8 +25,8 @@ use crate::counters::Counters;
 use crate::disks::data_directory::{self, DataDirectories, DataDirectoryError};
 use crate::failure::Failure;
 use crate::memory::Memory;
-use crate::network::connection;
 use crate::network::limits::{self, Connections};
+use crate::network::listener;
 use crate::replication::{
     ReplicaManager, background, cleaner, directory_assignments, failed_replicas, fetcher, high_watermarks, retention,
 };
@@ -65,8 +65,8 @@ fn explain(error: &std::io::Error) -> String {
 /// What a node has taken before it does anything.
 struct Opened<H: Host> {
     directories: DataDirectories,
-    /// Each with the name of the places that are told to those who come there.
-    listeners: Vec<(Arc<str>, H::Listener)>,
+    /// In the order of [`Config::listeners`].
+    listeners: Vec<H::Listener>,
     metrics_listener: Option<H::Listener>,
     metadata: Metadata<H>,
 }
@@ -108,8 +108,9 @@ pub async fn run<H: Host>(
         host.witness(Event::LogDirectoryFailed { directory: directory.into(), replicas: Vec::new() });
     }
     let mut tasks: Vec<Task> = Vec::new();
-    for (name, listener) in listeners {
-        tasks.push(spawn(&host, connection::accept(services.clone(), connections.clone(), name, listener)));
+    for (configured, bound) in config.listeners().zip(listeners) {
+        let scope = ListenerScope::new(&config, &configured);
+        tasks.push(spawn(&host, listener::accept(services.clone(), connections.clone(), scope, bound)));
     }
     tasks.push(spawn(&host, limits::close_inactive(host.clone(), connections.clone(), memory.clone())));
     if let Some(listener) = metrics_listener {
@@ -201,7 +202,6 @@ pub async fn run<H: Host>(
 async fn open<H: Host>(config: &mut Config, host: &H, dialer: Dialer<H>) -> Result<Opened<H>, StartError> {
     let directories = data_directory::open(config, host).await?;
     let listener = listen(host, &config.listener).await?;
-    let own_name: Arc<str> = config.listener_name.as_str().into();
     let mut others = Vec::new();
     for listener in &mut config.more_listeners {
         let bound = listen(host, &listener.endpoint).await?;
@@ -209,8 +209,7 @@ async fn open<H: Host>(config: &mut Config, host: &H, dialer: Dialer<H>) -> Resu
         for endpoint in std::iter::once(&mut listener.endpoint).chain(&mut listener.advertised) {
             endpoint.port = if endpoint.port == 0 { port } else { endpoint.port };
         }
-        let is_of_controllers = config.controller_listener_names.contains(&listener.name);
-        others.push((if is_of_controllers { own_name.clone() } else { listener.name.as_str().into() }, bound));
+        others.push(bound);
     }
     let metrics_listener = match &config.metrics_listener {
         Some(endpoint) => Some(listen(host, endpoint).await?),
@@ -224,7 +223,7 @@ async fn open<H: Host>(config: &mut Config, host: &H, dialer: Dialer<H>) -> Resu
             StartError::Metadata(error.to_string())
         }
     })?;
-    let listeners = std::iter::once((own_name, listener)).chain(others).collect();
+    let listeners = std::iter::once(listener).chain(others).collect();
     Ok(Opened { directories, listeners, metrics_listener, metadata })
 }
 

@@ -1,7 +1,5 @@
 //! IncrementalAlterConfigs and AlterConfigs: settings of topics and of the whole cluster, changed while everything runs.
 
-use std::sync::Arc;
-
 use host::Host;
 use protocol::messages::alter_configs_response::AlterConfigsResourceResponse;
 use protocol::messages::incremental_alter_configs_request::AlterableConfig;
@@ -10,13 +8,12 @@ use protocol::messages::{
     AlterConfigsRequest, AlterConfigsResponse, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
     StrBytes, error_message,
 };
-use protocol::{ErrorCode, NO_ERROR, Response};
+use protocol::{ErrorCode, NO_ERROR};
 use roles::controller::{AlterConfigs, Command, ConfigChanges, ConfigOperation, ConfigResource, Refusal, Reply};
 
 use super::config_resource::resource;
-use crate::api::dispatch::Answer;
 use crate::api::forward::decide;
-use crate::cluster::Cluster;
+use crate::api::{Handler, RequestContext};
 use crate::cluster::errors::controller_code;
 
 /// What forwarded requests are spoken in.
@@ -33,12 +30,9 @@ struct Asked {
 /// What became of one: type, name, error code, message.
 type Outcome = (i8, StrBytes, i16, Option<StrBytes>);
 
-pub(crate) fn handle_incremental<H: Host>(
-    cluster: &Arc<Cluster<H>>,
-    request: IncrementalAlterConfigsRequest,
-) -> Answer {
-    let cluster = cluster.clone();
-    Answer::later(async move {
+impl Handler for IncrementalAlterConfigsRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> IncrementalAlterConfigsResponse {
+        let cluster = &context.services.cluster;
         let asked = request.resources.iter().map(|asked| Asked {
             kind: asked.resource_type,
             name: asked.resource_name.clone(),
@@ -47,19 +41,19 @@ pub(crate) fn handle_incremental<H: Host>(
         });
         let asked: Vec<Asked> = asked.collect();
         let command = command(&asked, request.validate_only);
-        let decided = decide(&cluster, INCREMENTAL_VERSION, &request, command, |reply| {
+        let decided = decide(cluster, INCREMENTAL_VERSION, &request, command, |reply| {
             Some(incremental_response(outcomes(&asked, reply)?))
         });
-        Response::IncrementalAlterConfigs(match decided.await {
+        match decided.await {
             Ok(response) => response,
             Err(undecided) => incremental_response(refuse_all(&asked, undecided.code, &undecided.message)),
-        })
-    })
+        }
+    }
 }
 
-pub(crate) fn handle_whole<H: Host>(cluster: &Arc<Cluster<H>>, request: AlterConfigsRequest) -> Answer {
-    let cluster = cluster.clone();
-    Answer::later(async move {
+impl Handler for AlterConfigsRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> AlterConfigsResponse {
+        let cluster = &context.services.cluster;
         let asked = request.resources.iter().map(|asked| {
             let configs = asked.configs.iter();
             let settings =
@@ -74,12 +68,12 @@ pub(crate) fn handle_whole<H: Host>(cluster: &Arc<Cluster<H>>, request: AlterCon
         let asked: Vec<Asked> = asked.collect();
         let command = command(&asked, request.validate_only);
         let decided =
-            decide(&cluster, WHOLE_VERSION, &request, command, |reply| Some(whole_response(outcomes(&asked, reply)?)));
-        Response::AlterConfigs(match decided.await {
+            decide(cluster, WHOLE_VERSION, &request, command, |reply| Some(whole_response(outcomes(&asked, reply)?)));
+        match decided.await {
             Ok(response) => response,
             Err(undecided) => whole_response(refuse_all(&asked, undecided.code, &undecided.message)),
-        })
-    })
+        }
+    }
 }
 
 fn operations(configs: &[AlterableConfig]) -> Result<Vec<(String, ConfigOperation)>, (i16, String)> {

@@ -1,31 +1,28 @@
 //! CreatePartitions: decided by the active controller; any other node passes the request on, and answers once it knows them itself.
 
-use std::sync::Arc;
-
 use host::Host;
 use model::BrokerId;
+use protocol::NO_ERROR;
 use protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
 use protocol::messages::{CreatePartitionsRequest, CreatePartitionsResponse, error_message};
-use protocol::{NO_ERROR, Response};
 use roles::controller::{Command, CreatePartitions, MorePartitions, Reply};
 
-use crate::api::dispatch::Answer;
 use crate::api::forward::{decide, patience, wait_until_applied};
-use crate::cluster::Cluster;
+use crate::api::{Handler, RequestContext};
 use crate::cluster::errors::controller_code;
 
 /// What a forwarded request is spoken in.
 const VERSION: i16 = 3;
 
-pub(crate) fn handle<H: Host>(cluster: &Arc<Cluster<H>>, request: CreatePartitionsRequest) -> Answer {
-    let cluster = cluster.clone();
-    Answer::later(async move {
+impl Handler for CreatePartitionsRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> CreatePartitionsResponse {
+        let cluster = &context.services.cluster;
         let command = Command::CreatePartitions(CreatePartitions {
             topics: request.topics.iter().map(more).collect(),
             validate_only: request.validate_only,
         });
-        let decided = decide(&cluster, VERSION, &request, command, |reply| {
+        let decided = decide(cluster, VERSION, &request, command, |reply| {
             let Reply::PartitionsCreated(results) = reply else { return None };
             let outcomes = request.topics.iter().zip(results).map(|(topic, result)| {
                 let outcome = CreatePartitionsTopicResult::default().with_name(topic.name.clone());
@@ -54,7 +51,7 @@ pub(crate) fn handle<H: Host>(cluster: &Arc<Cluster<H>>, request: CreatePartitio
                 .zip(&request.topics)
                 .filter(|(result, _)| result.error_code == NO_ERROR)
                 .collect();
-            wait_until_applied(&cluster, patience(request.timeout_ms), |image| {
+            wait_until_applied(cluster, patience(request.timeout_ms), |image| {
                 made.iter().all(|(_, topic)| {
                     let known = image.topic_by_name(&topic.name).map_or(0, |topic| topic.partitions.len());
                     usize::try_from(topic.count).is_ok_and(|count| count <= known)
@@ -62,8 +59,8 @@ pub(crate) fn handle<H: Host>(cluster: &Arc<Cluster<H>>, request: CreatePartitio
             })
             .await;
         }
-        Response::CreatePartitions(response)
-    })
+        response
+    }
 }
 
 fn more(topic: &CreatePartitionsTopic) -> MorePartitions {

@@ -1,7 +1,6 @@
 //! CreateTopics: decided by the active controller; any other node passes the request on, and answers once it knows the topics itself.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use host::{Disk, Host, OpenFiles, TooManyFiles, on_disk};
@@ -11,27 +10,26 @@ use protocol::messages::create_topics_response::{CreatableTopicConfigs, Creatabl
 use protocol::messages::{
     CreateTopicsRequest, CreateTopicsResponse, TopicName, error_message, string, topic_id, topic_name, uuid,
 };
-use protocol::{ErrorCode, NO_ERROR, Response};
+use protocol::{ErrorCode, NO_ERROR};
 use roles::controller::{Command, CreateTopics, CreatedTopic, NewTopic, Refusal, Reply};
 
 use super::describe_configs::describe_topic;
-use crate::api::Services;
-use crate::api::dispatch::Answer;
 use crate::api::forward::{Undecided, decide, patience, wait_until_applied};
+use crate::api::{Handler, RequestContext, Services};
 use crate::cluster::errors::controller_code;
 use crate::coordinator::{InternalTopic, kind_of};
 
 /// What a forwarded request is spoken in.
 const VERSION: i16 = 7;
 
-pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, version: i16, request: CreateTopicsRequest) -> Answer {
-    let services = services.clone();
-    Answer::later(async move {
+impl Handler for CreateTopicsRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> CreateTopicsResponse {
+        let (services, version) = (&context.services, context.version);
         let wait_max = patience(request.timeout_ms);
-        let response = create(&services, request).await;
-        wait_until_known(&services, &response, wait_max).await;
-        Response::CreateTopics(in_version(version, with_settings(&services, response)))
-    })
+        let response = create(services, request).await;
+        wait_until_known(services, &response, wait_max).await;
+        in_version(version, with_settings(services, response))
+    }
 }
 
 /// Creates topics as the configuration has them, by one decision, and returns when this node knows them.

@@ -1,18 +1,16 @@
 //! DeleteTopics: decided by the active controller; any other node passes the request on, and answers once it has given them up itself.
 
-use std::sync::Arc;
-
 use host::Host;
 use model::TopicId;
 use protocol::messages::delete_topics_response::DeletableTopicResult;
 use protocol::messages::{
     DeleteTopicsRequest, DeleteTopicsResponse, TopicName, Uuid, error_message, topic_id, topic_name, uuid,
 };
-use protocol::{ErrorCode, NO_ERROR, Response};
+use protocol::{ErrorCode, NO_ERROR};
 use roles::controller::{Command, Refusal, Reply, TopicReference};
 
-use crate::api::dispatch::Answer;
 use crate::api::forward::{decide, patience, wait_until_applied};
+use crate::api::{Handler, RequestContext};
 use crate::cluster::Cluster;
 use crate::cluster::errors::controller_code;
 
@@ -22,9 +20,9 @@ const VERSION: i16 = 6;
 /// A topic as a request names it: by its name, or by its id.
 type Named = (Option<TopicName>, Uuid);
 
-pub(crate) fn handle<H: Host>(cluster: &Arc<Cluster<H>>, version: i16, request: DeleteTopicsRequest) -> Answer {
-    let cluster = cluster.clone();
-    Answer::later(async move {
+impl Handler for DeleteTopicsRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> DeleteTopicsResponse {
+        let (cluster, version) = (&context.services.cluster, context.version);
         let (topics, names) = (request.topics.into_iter(), request.topic_names.into_iter());
         let named: Vec<Named> = if version < 6 {
             names.map(|name| (Some(name), Uuid::nil())).collect()
@@ -32,7 +30,7 @@ pub(crate) fn handle<H: Host>(cluster: &Arc<Cluster<H>>, version: i16, request: 
             topics.map(|topic| (topic.name, topic.topic_id)).collect()
         };
         let known = cluster.image();
-        let response = delete(&cluster, &named, request.timeout_ms).await;
+        let response = delete(cluster, &named, request.timeout_ms).await;
         let gone: Vec<TopicId> = response
             .responses
             .iter()
@@ -40,12 +38,12 @@ pub(crate) fn handle<H: Host>(cluster: &Arc<Cluster<H>>, version: i16, request: 
             .map(|topic| topic_id(topic.topic_id))
             .filter(|id| known.topics.contains_key(id))
             .collect();
-        wait_until_applied(&cluster, patience(request.timeout_ms), |image| {
+        wait_until_applied(cluster, patience(request.timeout_ms), |image| {
             gone.iter().all(|id| !image.topics.contains_key(id))
         })
         .await;
-        Response::DeleteTopics(in_version(version, response))
-    })
+        in_version(version, response)
+    }
 }
 
 async fn delete<H: Host>(cluster: &Cluster<H>, named: &[Named], timeout_ms: i32) -> DeleteTopicsResponse {

@@ -1,7 +1,5 @@
 //! DescribeConfigs: what holds for a topic or a broker, and who says so (KIP-133, KIP-226, KIP-569).
 
-use std::sync::Arc;
-
 use host::Host;
 use model::BrokerId;
 use protocol::messages::describe_configs_request::DescribeConfigsResource;
@@ -9,14 +7,14 @@ use protocol::messages::describe_configs_response::{
     DescribeConfigsResourceResult, DescribeConfigsResult, DescribeConfigsSynonym,
 };
 use protocol::messages::{DescribeConfigsRequest, DescribeConfigsResponse, error_message, string};
-use protocol::{ErrorCode, NO_ERROR, Response};
+use protocol::{ErrorCode, NO_ERROR};
 use roles::controller::{
     BROKER_SETTINGS, BrokerSetting, ConfigResource, Image, Kind, Source, TOPIC_SETTINGS, Topic, TopicSetting,
     check_topic_name,
 };
 
 use super::config_resource::{name_in, resource, source_code};
-use crate::cluster::Cluster;
+use crate::api::{Handler, RequestContext};
 use crate::config::keys::{Key, Shape, keys};
 use crate::config::{Config, VOID};
 
@@ -32,19 +30,22 @@ mod types {
 
 type Refused = (i16, String);
 
-pub(crate) fn handle<H: Host>(cluster: &Arc<Cluster<H>>, request: &DescribeConfigsRequest) -> Response {
-    let image = cluster.image();
-    let asked = Asked { config: &cluster.config, image: &image, request };
-    let results = request.resources.iter().map(|resource| {
-        let result = DescribeConfigsResult::default()
-            .with_resource_type(resource.resource_type)
-            .with_resource_name(resource.resource_name.clone());
-        match asked.describe(resource) {
-            Ok(configs) => result.with_error_code(NO_ERROR).with_configs(configs),
-            Err((code, message)) => result.with_error_code(code).with_error_message(Some(error_message(&message))),
-        }
-    });
-    Response::DescribeConfigs(DescribeConfigsResponse::default().with_results(results.collect()))
+impl Handler for DescribeConfigsRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> DescribeConfigsResponse {
+        let cluster = &context.services.cluster;
+        let image = cluster.image();
+        let asked = Asked { config: &cluster.config, image: &image, request: &request };
+        let results = request.resources.iter().map(|resource| {
+            let result = DescribeConfigsResult::default()
+                .with_resource_type(resource.resource_type)
+                .with_resource_name(resource.resource_name.clone());
+            match asked.describe(resource) {
+                Ok(configs) => result.with_error_code(NO_ERROR).with_configs(configs),
+                Err((code, message)) => result.with_error_code(code).with_error_message(Some(error_message(&message))),
+            }
+        });
+        DescribeConfigsResponse::default().with_results(results.collect())
+    }
 }
 
 /// What CreateTopics answers of the settings of a topic that was just made.

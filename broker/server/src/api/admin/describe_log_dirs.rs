@@ -4,26 +4,29 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use host::{Disk, Host, Space};
+use protocol::ErrorCode;
 use protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use protocol::messages::describe_log_dirs_response::{
     DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,
 };
 use protocol::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse, string, topic_name};
-use protocol::{ErrorCode, Response};
 
-use crate::api::Services;
+use crate::api::{Handler, RequestContext, Services};
 
-pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, request: &DescribeLogDirsRequest) -> Response {
-    let directories = services.replicas.directories.each().map(|(directory, path, failure)| {
-        let result = DescribeLogDirsResult::default().with_log_dir(string(path));
-        match services.host.disk().space(path) {
-            Ok(space) if failure.is_none() => {
-                with_space(result, space).with_topics(topics(services, directory, request.topics.as_deref()))
+impl Handler for DescribeLogDirsRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> DescribeLogDirsResponse {
+        let services = &context.services;
+        let directories = services.replicas.directories.each().map(|(directory, path, failure)| {
+            let result = DescribeLogDirsResult::default().with_log_dir(string(path));
+            match services.host.disk().space(path) {
+                Ok(space) if failure.is_none() => {
+                    with_space(result, space).with_topics(topics(services, directory, request.topics.as_deref()))
+                }
+                Ok(_) | Err(_) => result.with_error_code(ErrorCode::KafkaStorageError.code()),
             }
-            Ok(_) | Err(_) => result.with_error_code(ErrorCode::KafkaStorageError.code()),
-        }
-    });
-    Response::DescribeLogDirs(DescribeLogDirsResponse::default().with_results(directories.collect()))
+        });
+        DescribeLogDirsResponse::default().with_results(directories.collect())
+    }
 }
 
 fn with_space(result: DescribeLogDirsResult, space: Space) -> DescribeLogDirsResult {

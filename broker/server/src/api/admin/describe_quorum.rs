@@ -1,13 +1,10 @@
 //! DescribeQuorum: answered by the leader of the metadata quorum; any other node passes the request on.
 
-use std::sync::Arc;
-
 use host::Host;
+use protocol::ErrorCode;
 use protocol::messages::{DescribeQuorumRequest, DescribeQuorumResponse, directory_uuid, string};
-use protocol::{ErrorCode, Response};
 
-use crate::api::dispatch::Answer;
-use crate::cluster::Cluster;
+use crate::api::{Handler, RequestContext};
 use crate::cluster::controller_channel::ControllerError;
 
 /// What a forwarded request is spoken in.
@@ -15,9 +12,9 @@ const VERSION: i16 = 2;
 /// From here on the answer says where the voters listen, and on which disk each replica is.
 const NODES_VERSION: i16 = 2;
 
-pub(crate) fn handle<H: Host>(cluster: &Arc<Cluster<H>>, version: i16, request: DescribeQuorumRequest) -> Answer {
-    let cluster = cluster.clone();
-    Answer::later(async move {
+impl Handler for DescribeQuorumRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> DescribeQuorumResponse {
+        let (cluster, version) = (&context.services.cluster, context.version);
         let mut described = match cluster.metadata.describe(&request).await {
             Some(response) => response,
             None => cluster.controller.pass_on(VERSION, &request).await.unwrap_or_else(|error| unanswered(&error)),
@@ -29,8 +26,8 @@ pub(crate) fn handle<H: Host>(cluster: &Arc<Cluster<H>>, version: i16, request: 
                 replica.replica_directory_id = directory_uuid(None);
             }
         }
-        Response::DescribeQuorum(described)
-    })
+        described
+    }
 }
 
 fn unanswered(error: &ControllerError) -> DescribeQuorumResponse {

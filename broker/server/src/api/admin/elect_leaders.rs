@@ -1,17 +1,16 @@
 //! ElectLeaders: decided by the active controller; any other node passes the request on, and answers once it knows the leaders itself.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use host::Host;
 use model::Bug;
 use protocol::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
 use protocol::messages::{ElectLeadersRequest, ElectLeadersResponse, error_message, topic_name};
-use protocol::{ErrorCode, NO_ERROR, Response};
+use protocol::{ErrorCode, NO_ERROR};
 use roles::controller::{Command, ElectLeaders, Election, Image, Reply};
 
-use crate::api::dispatch::Answer;
 use crate::api::forward::{decide, patience, wait_until_applied};
+use crate::api::{Handler, RequestContext};
 use crate::cluster::Cluster;
 use crate::cluster::errors::controller_code;
 
@@ -21,16 +20,16 @@ const VERSION: i16 = 2;
 const PREFERRED: i8 = 0;
 const UNCLEAN: i8 = 1;
 
-pub(crate) fn handle<H: Host>(cluster: &Arc<Cluster<H>>, version: i16, request: ElectLeadersRequest) -> Answer {
-    let cluster = cluster.clone();
-    Answer::later(async move {
+impl Handler for ElectLeadersRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> ElectLeadersResponse {
+        let (cluster, version) = (&context.services.cluster, context.version);
         let mut response = match election(request.election_type) {
-            Some(election) => elect(&cluster, &request, election).await,
+            Some(election) => elect(cluster, &request, election).await,
             None => ElectLeadersResponse::default().with_error_code(ErrorCode::InvalidRequest.code()),
         };
         let elected: Vec<(String, i32)> = elected(&response).collect();
         if !cluster.host.planted().has(Bug::UncleanElectionAnsweredOnly) {
-            wait_until_applied(&cluster, patience(request.timeout_ms), |image| {
+            wait_until_applied(cluster, patience(request.timeout_ms), |image| {
                 elected.iter().all(|(topic, index)| is_led(image, topic, *index))
             })
             .await;
@@ -39,8 +38,8 @@ pub(crate) fn handle<H: Host>(cluster: &Arc<Cluster<H>>, version: i16, request: 
             // It has no code of its own.
             response.error_code = NO_ERROR;
         }
-        Response::ElectLeaders(response)
-    })
+        response
+    }
 }
 
 fn election(kind: i8) -> Option<Election> {

@@ -1,8 +1,6 @@
 //! AddRaftVoter, RemoveRaftVoter and UpdateRaftVoter (KIP-853): who votes on the metadata changes, one at a time, or where a voter listens. Done by
 //! the leader of the quorum, which is the active controller; any other node passes the request on, but for what a voter says of itself.
 
-use std::sync::Arc;
-
 use host::Host;
 use model::{BrokerId, Bug, Endpoint, LeaderEpoch};
 use protocol::messages::update_raft_voter_response::CurrentLeader;
@@ -10,22 +8,22 @@ use protocol::messages::{
     AddRaftVoterRequest, AddRaftVoterResponse, RemoveRaftVoterRequest, RemoveRaftVoterResponse, RequestMessage,
     StrBytes, UpdateRaftVoterRequest, UpdateRaftVoterResponse, directory_id, string,
 };
-use protocol::{ErrorCode, NO_ERROR, Response};
+use protocol::{ErrorCode, NO_ERROR};
 use roles::quorum::{ChangeRefusal, Replica, Voter, VoterChange};
 
 use crate::api::discovery::api_versions;
-use crate::api::dispatch::Answer;
 use crate::api::forward::{Undecided, pass_on};
 use crate::api::wire_id;
+use crate::api::{Handler, RequestContext};
 use crate::cluster::Cluster;
 use crate::cluster::own_voter::KRAFT_VERSION;
 
 /// What a forwarded request is spoken in.
 const VERSION: i16 = 0;
 
-pub(crate) fn handle_add<H: Host>(cluster: &Arc<Cluster<H>>, request: AddRaftVoterRequest) -> Answer {
-    let cluster = cluster.clone();
-    Answer::later(async move {
+impl Handler for AddRaftVoterRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> AddRaftVoterResponse {
+        let cluster = &context.services.cluster;
         let added = match request.listeners.first() {
             Some(listener) => {
                 let voter = Voter {
@@ -33,7 +31,7 @@ pub(crate) fn handle_add<H: Host>(cluster: &Arc<Cluster<H>>, request: AddRaftVot
                     directory: directory_id(request.voter_directory_id),
                     endpoint: Endpoint::new(listener.host.as_str(), listener.port),
                 };
-                add(&cluster, &request, voter).await
+                add(cluster, &request, voter).await
             }
             None => Err(Undecided {
                 code: ErrorCode::InvalidRequest.code(),
@@ -41,10 +39,10 @@ pub(crate) fn handle_add<H: Host>(cluster: &Arc<Cluster<H>>, request: AddRaftVot
             }),
         };
         let answer = AddRaftVoterResponse::default().with_error_message(None);
-        Response::AddRaftVoter(added.map(|passed_on| passed_on.unwrap_or(answer.clone())).unwrap_or_else(|refused| {
+        added.map(|passed_on| passed_on.unwrap_or(answer.clone())).unwrap_or_else(|refused| {
             answer.with_error_code(refused.code).with_error_message(Some(string(&refused.message)))
-        }))
-    })
+        })
+    }
 }
 
 /// The others will look for it where it is said to listen: somebody must.
@@ -65,23 +63,23 @@ async fn add<H: Host>(
     change(cluster, request.cluster_id.as_ref(), request, VoterChange::Add(voter)).await
 }
 
-pub(crate) fn handle_remove<H: Host>(cluster: &Arc<Cluster<H>>, request: RemoveRaftVoterRequest) -> Answer {
-    let cluster = cluster.clone();
-    Answer::later(async move {
+impl Handler for RemoveRaftVoterRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> RemoveRaftVoterResponse {
+        let cluster = &context.services.cluster;
         let (id, directory) = (BrokerId(request.voter_id), directory_id(request.voter_directory_id));
         let removal = VoterChange::Remove(Replica { id, directory });
-        let removed = change(&cluster, request.cluster_id.as_ref(), &request, removal).await;
+        let removed = change(cluster, request.cluster_id.as_ref(), &request, removal).await;
         let answer = RemoveRaftVoterResponse::default().with_error_message(None);
-        Response::RemoveRaftVoter(removed.map(|passed_on| passed_on.unwrap_or(answer.clone())).unwrap_or_else(
-            |refused| answer.with_error_code(refused.code).with_error_message(Some(string(&refused.message))),
-        ))
-    })
+        removed.map(|passed_on| passed_on.unwrap_or(answer.clone())).unwrap_or_else(|refused| {
+            answer.with_error_code(refused.code).with_error_message(Some(string(&refused.message)))
+        })
+    }
 }
 
-/// A voter that came back elsewhere says where, to whom it takes for the leader.
-pub(crate) fn handle_update<H: Host>(cluster: &Arc<Cluster<H>>, request: UpdateRaftVoterRequest) -> Answer {
-    let cluster = cluster.clone();
-    Answer::later(async move {
+impl Handler for UpdateRaftVoterRequest {
+    /// A voter that came back elsewhere says where, to whom it takes for the leader.
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> UpdateRaftVoterResponse {
+        let cluster = &context.services.cluster;
         let epoch = cluster.metadata.epoch();
         let (leader, at) = cluster.metadata.leader().unzip();
         let current = CurrentLeader::default()
@@ -89,13 +87,13 @@ pub(crate) fn handle_update<H: Host>(cluster: &Arc<Cluster<H>>, request: UpdateR
             .with_leader_epoch(epoch.0)
             .with_host(string(at.as_ref().map_or("", |at| at.host.as_str())))
             .with_port(at.as_ref().map_or(-1, |at| i32::from(at.port)));
-        let code = match updated(&cluster, &request, epoch).await {
+        let code = match updated(cluster, &request, epoch).await {
             Ok(()) => NO_ERROR,
             Err(code) => code,
         };
         let answer = UpdateRaftVoterResponse::default().with_error_code(code).with_current_leader(current);
-        Response::UpdateRaftVoter(answer)
-    })
+        answer
+    }
 }
 
 async fn updated<H: Host>(

@@ -1,10 +1,9 @@
 //! AlterPartitionReassignments and ListPartitionReassignments: partitions move to other brokers (KIP-455). Moves are decided by the
 //! active controller; any node lists those that it knows of.
 
-use std::sync::Arc;
-
 use host::Host;
 use model::BrokerId;
+use protocol::NO_ERROR;
 use protocol::messages::alter_partition_reassignments_request::ReassignableTopic;
 use protocol::messages::alter_partition_reassignments_response::{
     ReassignablePartitionResponse, ReassignableTopicResponse,
@@ -16,25 +15,19 @@ use protocol::messages::{
     AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, ListPartitionReassignmentsRequest,
     ListPartitionReassignmentsResponse, error_message, topic_name,
 };
-use protocol::{NO_ERROR, Response};
 use roles::controller::{Command, Image, Reassign, Reassignment, Refusal, Reply, Topic};
 
-use crate::api::dispatch::Answer;
 use crate::api::forward::{decide, patience, wait_until_applied};
 use crate::api::wire_ids;
-use crate::cluster::Cluster;
+use crate::api::{Handler, RequestContext};
 use crate::cluster::errors::controller_code;
 
 /// What a forwarded request is spoken in.
 const VERSION: i16 = 1;
 
-pub(crate) fn handle_alter<H: Host>(
-    cluster: &Arc<Cluster<H>>,
-    version: i16,
-    mut request: AlterPartitionReassignmentsRequest,
-) -> Answer {
-    let cluster = cluster.clone();
-    Answer::later(async move {
+impl Handler for AlterPartitionReassignmentsRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, mut request: Self) -> AlterPartitionReassignmentsResponse {
+        let (cluster, version) = (&context.services.cluster, context.version);
         // Version 0 could not forbid it.
         request.allow_replication_factor_change |= version == 0;
         let partitions = request.topics.iter().flat_map(reassignments).collect();
@@ -43,7 +36,7 @@ pub(crate) fn handle_alter<H: Host>(
         let answer = AlterPartitionReassignmentsResponse::default()
             .with_allow_replication_factor_change(allows_other_factor)
             .with_error_message(None);
-        let decided = decide(&cluster, VERSION, &request, command, |reply| {
+        let decided = decide(cluster, VERSION, &request, command, |reply| {
             let Reply::Reassigned(results) = reply else { return None };
             let mut results = results.into_iter();
             let topics = request.topics.iter().map(|topic| {
@@ -58,7 +51,7 @@ pub(crate) fn handle_alter<H: Host>(
             answer.clone().with_error_code(undecided.code).with_error_message(Some(error_message(&undecided.message)))
         });
         if response.error_code == NO_ERROR {
-            wait_until_applied(&cluster, patience(request.timeout_ms), |image| {
+            wait_until_applied(cluster, patience(request.timeout_ms), |image| {
                 let asked = request.topics.iter().flat_map(reassignments);
                 asked.zip(accepted(&response)).all(|(asked, accepted)| !accepted || is_known(image, &asked))
             })
@@ -68,8 +61,8 @@ pub(crate) fn handle_alter<H: Host>(
             // It has no such field.
             response.allow_replication_factor_change = true;
         }
-        Response::AlterPartitionReassignments(response)
-    })
+        response
+    }
 }
 
 fn reassignments(topic: &ReassignableTopic) -> impl Iterator<Item = Reassignment> {
@@ -105,20 +98,23 @@ fn outcome(index: i32, result: Result<(), Refusal>) -> ReassignablePartitionResp
     }
 }
 
-pub(crate) fn handle_list<H: Host>(cluster: &Arc<Cluster<H>>, request: &ListPartitionReassignmentsRequest) -> Response {
-    let image = cluster.image();
-    let topics = match &request.topics {
-        None => image.topics.values().filter_map(|topic| ongoing(topic, |_index| true)).collect(),
-        Some(asked) => {
-            let ongoing = asked.iter().filter_map(|asked| {
-                let topic = image.topic_by_name(&asked.name)?;
-                ongoing(topic, |index| asked.partition_indexes.contains(&index))
-            });
-            ongoing.collect()
-        }
-    };
-    let response = ListPartitionReassignmentsResponse::default().with_error_message(None).with_topics(topics);
-    Response::ListPartitionReassignments(response)
+impl Handler for ListPartitionReassignmentsRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> ListPartitionReassignmentsResponse {
+        let cluster = &context.services.cluster;
+        let image = cluster.image();
+        let topics = match &request.topics {
+            None => image.topics.values().filter_map(|topic| ongoing(topic, |_index| true)).collect(),
+            Some(asked) => {
+                let ongoing = asked.iter().filter_map(|asked| {
+                    let topic = image.topic_by_name(&asked.name)?;
+                    ongoing(topic, |index| asked.partition_indexes.contains(&index))
+                });
+                ongoing.collect()
+            }
+        };
+        let response = ListPartitionReassignmentsResponse::default().with_error_message(None).with_topics(topics);
+        response
+    }
 }
 
 /// The partitions of a topic that move, of those that were asked about; none if none does.

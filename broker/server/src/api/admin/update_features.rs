@@ -1,20 +1,18 @@
 //! UpdateFeatures (KIP-584, KIP-778): the level of the metadata is raised or lowered. Done by the active controller, which first asks the
 //! other voters what they know; any other node passes the request on.
 
-use std::sync::Arc;
-
 use host::Host;
 use model::{BrokerId, MetadataVersion, MetadataVersions};
 use protocol::messages::update_features_request::FeatureUpdateKey;
 use protocol::messages::update_features_response::UpdatableFeatureResult;
 use protocol::messages::{UpdateFeaturesRequest, UpdateFeaturesResponse, error_message};
-use protocol::{ErrorCode, NO_ERROR, Response};
+use protocol::{ErrorCode, NO_ERROR};
 use roles::controller::{Command, LevelChange, Reply, UpdateLevel};
 
 use crate::api::discovery::api_versions;
 use crate::api::discovery::kafka_levels;
-use crate::api::dispatch::Answer;
 use crate::api::forward::{Undecided, decide};
+use crate::api::{Handler, RequestContext};
 use crate::cluster::Cluster;
 
 /// What a forwarded request is spoken in.
@@ -24,13 +22,13 @@ const RAISE: i8 = 1;
 const LOWER_WITHOUT_LOSS: i8 = 2;
 const LOWER_WITH_LOSS: i8 = 3;
 
-pub(crate) fn handle<H: Host>(cluster: &Arc<Cluster<H>>, version: i16, request: UpdateFeaturesRequest) -> Answer {
-    let cluster = cluster.clone();
-    Answer::later(async move {
+impl Handler for UpdateFeaturesRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> UpdateFeaturesResponse {
+        let (cluster, version) = (&context.services.cluster, context.version);
         let features: Vec<_> = request.feature_updates.iter().map(|update| update.feature.clone()).collect();
-        let updated = update(&cluster, in_newer_words(version, request)).await;
+        let updated = update(cluster, in_newer_words(version, request)).await;
         let answer = UpdateFeaturesResponse::default().with_error_message(None);
-        Response::UpdateFeatures(match updated {
+        match updated {
             Ok(answer) if version <= VERSION => answer,
             // Since version 2 the answer has no word for each feature.
             Ok(answer) => match answer.results.iter().find(|result| result.error_code != NO_ERROR).cloned() {
@@ -48,8 +46,8 @@ pub(crate) fn handle<H: Host>(cluster: &Arc<Cluster<H>>, version: i16, request: 
                     .map(|feature| result(feature, code).with_error_message(Some(error_message(&message))))
                     .collect(),
             ),
-        })
-    })
+        }
+    }
 }
 
 /// True of what says nothing of a feature: ask again, or elsewhere.

@@ -1,23 +1,20 @@
 //! AlterPartition: a leader proposes in-sync sets to the active controller (KIP-497, KIP-903).
 
-use std::sync::Arc;
-
 use host::Host;
 use model::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, PartitionId};
+use protocol::ErrorCode;
 use protocol::messages::alter_partition_request::PartitionData as Asked;
 use protocol::messages::alter_partition_response::{PartitionData, TopicData};
 use protocol::messages::{AlterPartitionRequest, AlterPartitionResponse, topic_id, uuid};
-use protocol::{ErrorCode, Response};
 use roles::controller::{AlterPartition, Command, InSyncChange, PartitionState, Refusal, Reply};
 
-use crate::api::dispatch::Answer;
+use crate::api::{Handler, RequestContext};
 use crate::api::{wire_id, wire_ids};
-use crate::cluster::Cluster;
 use crate::cluster::errors::{controller_code, submit_code};
 
-pub(crate) fn handle<H: Host>(cluster: &Arc<Cluster<H>>, request: AlterPartitionRequest) -> Answer {
-    let cluster = cluster.clone();
-    Answer::later(async move {
+impl Handler for AlterPartitionRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> AlterPartitionResponse {
+        let cluster = &context.services.cluster;
         let partitions = request.topics.iter().flat_map(|topic| {
             let id = topic_id(topic.topic_id);
             topic
@@ -31,12 +28,12 @@ pub(crate) fn handle<H: Host>(cluster: &Arc<Cluster<H>>, request: AlterPartition
             partitions: partitions.collect(),
         });
         let answer = AlterPartitionResponse::default();
-        Response::AlterPartition(match cluster.metadata.submit(command).await {
+        match cluster.metadata.submit(command).await {
             Ok(Reply::PartitionsAltered(altered)) => answer.with_topics(topics(altered)),
             Ok(_) => answer.with_error_code(ErrorCode::UnknownServerError.code()),
             Err(error) => answer.with_error_code(submit_code(&error)),
-        })
-    })
+        }
+    }
 }
 
 fn change(partition: PartitionId, asked: &Asked) -> InSyncChange {

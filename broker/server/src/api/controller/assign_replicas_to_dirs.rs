@@ -1,33 +1,30 @@
 //! AssignReplicasToDirs: a broker says in which of its log directories its replicas lie (KIP-858).
 
-use std::sync::Arc;
-
 use host::Host;
 use model::{BrokerEpoch, BrokerId, DirectoryId, PartitionId};
 use protocol::messages::assign_replicas_to_dirs_response::{DirectoryData, PartitionData, TopicData};
 use protocol::messages::{AssignReplicasToDirsRequest, AssignReplicasToDirsResponse, topic_id};
-use protocol::{ErrorCode, NO_ERROR, Response};
+use protocol::{ErrorCode, NO_ERROR};
 use roles::controller::{AssignDirectories, Command, Refusal, Reply};
 
-use crate::api::dispatch::Answer;
-use crate::cluster::Cluster;
+use crate::api::{Handler, RequestContext};
 use crate::cluster::errors::{controller_code, submit_code};
 
-pub(crate) fn handle<H: Host>(cluster: &Arc<Cluster<H>>, request: AssignReplicasToDirsRequest) -> Answer {
-    let cluster = cluster.clone();
-    Answer::later(async move {
+impl Handler for AssignReplicasToDirsRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> AssignReplicasToDirsResponse {
+        let cluster = &context.services.cluster;
         let command = Command::AssignDirectories(AssignDirectories {
             broker: BrokerId(request.broker_id.0),
             broker_epoch: BrokerEpoch(request.broker_epoch),
             replicas: replicas(&request),
         });
         let answer = AssignReplicasToDirsResponse::default();
-        Response::AssignReplicasToDirs(match cluster.metadata.submit(command).await {
+        match cluster.metadata.submit(command).await {
             Ok(Reply::DirectoriesAssigned(results)) => answer.with_directories(told(&request, &results)),
             Ok(_) => answer.with_error_code(ErrorCode::UnknownServerError.code()),
             Err(error) => answer.with_error_code(submit_code(&error)),
-        })
-    })
+        }
+    }
 }
 
 fn replicas(request: &AssignReplicasToDirsRequest) -> Vec<(PartitionId, DirectoryId)> {

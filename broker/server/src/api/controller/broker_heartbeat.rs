@@ -1,21 +1,18 @@
 //! BrokerHeartbeat: a broker keeps its session, asks to be unfenced, or to stop in order (KIP-631).
 
-use std::sync::Arc;
-
 use host::Host;
 use model::{BrokerEpoch, BrokerId, Offset};
+use protocol::ErrorCode;
 use protocol::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse, directory_id};
-use protocol::{ErrorCode, Response};
 use roles::controller::{Command, Heartbeat, Reply};
 
-use crate::api::dispatch::Answer;
-use crate::cluster::Cluster;
+use crate::api::{Handler, RequestContext};
 use crate::cluster::errors::submit_code;
 use crate::disks::directory_epochs;
 
-pub(crate) fn handle<H: Host>(cluster: &Arc<Cluster<H>>, request: BrokerHeartbeatRequest) -> Answer {
-    let cluster = cluster.clone();
-    Answer::later(async move {
+impl Handler for BrokerHeartbeatRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> BrokerHeartbeatResponse {
+        let cluster = &context.services.cluster;
         let heartbeat = Heartbeat {
             broker: BrokerId(request.broker_id.0),
             epoch: BrokerEpoch(request.broker_epoch),
@@ -26,13 +23,13 @@ pub(crate) fn handle<H: Host>(cluster: &Arc<Cluster<H>>, request: BrokerHeartbea
             directory_epochs: directory_epochs::from_tagged_fields(&request.unknown_tagged_fields),
         };
         let answer = BrokerHeartbeatResponse::default().with_is_fenced(true);
-        Response::BrokerHeartbeat(match cluster.metadata.submit(Command::Heartbeat(heartbeat)).await {
+        match cluster.metadata.submit(Command::Heartbeat(heartbeat)).await {
             Ok(Reply::Heartbeat(reply)) => answer
                 .with_is_caught_up(reply.is_caught_up)
                 .with_is_fenced(reply.is_fenced)
                 .with_should_shut_down(reply.should_shut_down),
             Ok(_) => answer.with_error_code(ErrorCode::UnknownServerError.code()),
             Err(error) => answer.with_error_code(submit_code(&error)),
-        })
-    })
+        }
+    }
 }

@@ -1,30 +1,28 @@
 //! BrokerRegistration: a broker's process makes itself known to the active controller (KIP-631).
 
-use std::sync::Arc;
-
 use host::Host;
 use model::{BrokerEpoch, BrokerId, Endpoint, MetadataVersion, MetadataVersions};
+use protocol::ErrorCode;
 use protocol::messages::broker_registration_request::Listener;
 use protocol::messages::{BrokerRegistrationRequest, BrokerRegistrationResponse, directory_id};
-use protocol::{ErrorCode, Response};
 use roles::controller::{Command, NamedEndpoint, Refusal, Registrant, Reply};
 
 use crate::api::discovery::api_versions::versions;
-use crate::api::dispatch::Answer;
+use crate::api::{Handler, RequestContext};
 use crate::cluster::Cluster;
 use crate::cluster::errors::submit_code;
 use crate::cluster::metadata::SubmitError;
 use crate::disks::directory_epochs;
 
-pub(crate) fn handle<H: Host>(cluster: &Arc<Cluster<H>>, request: BrokerRegistrationRequest) -> Answer {
-    let cluster = cluster.clone();
-    Answer::later(async move {
+impl Handler for BrokerRegistrationRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> BrokerRegistrationResponse {
+        let cluster = &context.services.cluster;
         let answer = BrokerRegistrationResponse::default().with_broker_epoch(-1);
-        Response::BrokerRegistration(match register(&cluster, request).await {
+        match register(cluster, request).await {
             Ok(epoch) => answer.with_broker_epoch(epoch),
             Err(code) => answer.with_error_code(code),
-        })
-    })
+        }
+    }
 }
 
 async fn register<H: Host>(cluster: &Cluster<H>, request: BrokerRegistrationRequest) -> Result<i64, i16> {

@@ -5,9 +5,10 @@ use host::Host;
 use model::{Endpoint, MetadataVersion, MetadataVersions};
 use protocol::messages::api_versions_response::{FinalizedFeatureKey, SupportedFeatureKey};
 use protocol::messages::{ApiVersionsRequest, ApiVersionsResponse, string};
-use protocol::{ErrorCode, Response, api_versions_response};
+use protocol::{ErrorCode, api, api_versions_response};
 
 use super::kafka_levels;
+use crate::api::{Handler, RequestContext};
 use crate::cluster::Cluster;
 use crate::cluster::dialer::Purpose;
 
@@ -19,43 +20,50 @@ const TRANSACTION_VERSION: &str = "transaction.version";
 /// A producer has a new epoch for each of them.
 const EPOCH_BY_TRANSACTION: i16 = 2;
 
-pub(crate) fn handle<H: Host>(cluster: &Cluster<H>, version: i16, request: &ApiVersionsRequest) -> Response {
-    let newest = cluster.config.metadata_version_max;
-    if version < FEATURES_VERSION {
-        return Response::ApiVersions(api_versions_response(newest));
+impl Handler for ApiVersionsRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> ApiVersionsResponse {
+        let (cluster, version) = (&context.services.cluster, context.version);
+        let newest = cluster.config.metadata_version_max;
+        let mut served = api_versions_response(newest);
+        served
+            .api_keys
+            .retain(|entry| api(entry.api_key).is_some_and(|api| context.session.listener.serves(api.listeners)));
+        if version < FEATURES_VERSION {
+            return served;
+        }
+        // KIP-511: a client says who it is in words that fit into metrics.
+        if !(is_word(&request.client_software_name) && is_word(&request.client_software_version)) {
+            let refused = ApiVersionsResponse::default().with_error_code(ErrorCode::InvalidRequest.code());
+            return refused;
+        }
+        let told = |level| kafka_levels::told_to(&request.client_software_name, on_the_wire(level));
+        let known = MetadataVersions::up_to(newest);
+        let supported = SupportedFeatureKey::default()
+            .with_name(string(MetadataVersion::FEATURE))
+            .with_min_version(told(known.oldest))
+            .with_max_version(told(known.newest));
+        let transactions = SupportedFeatureKey::default()
+            .with_name(string(TRANSACTION_VERSION))
+            .with_min_version(0)
+            .with_max_version(EPOCH_BY_TRANSACTION);
+        let answer = served.with_supported_features(vec![supported, transactions]);
+        let image = cluster.image();
+        if image.end.0 == 0 {
+            // Nobody has told this node what the cluster has.
+            return answer;
+        }
+        let level = told(image.metadata_version());
+        let finalized = FinalizedFeatureKey::default()
+            .with_name(string(MetadataVersion::FEATURE))
+            .with_min_version_level(level)
+            .with_max_version_level(level);
+        let transactions = FinalizedFeatureKey::default()
+            .with_name(string(TRANSACTION_VERSION))
+            .with_min_version_level(EPOCH_BY_TRANSACTION)
+            .with_max_version_level(EPOCH_BY_TRANSACTION);
+        let finalized = vec![finalized, transactions];
+        answer.with_finalized_features_epoch(image.end.0).with_finalized_features(finalized)
     }
-    // KIP-511: a client says who it is in words that fit into metrics.
-    if !(is_word(&request.client_software_name) && is_word(&request.client_software_version)) {
-        let refused = ApiVersionsResponse::default().with_error_code(ErrorCode::InvalidRequest.code());
-        return Response::ApiVersions(refused);
-    }
-    let told = |level| kafka_levels::told_to(&request.client_software_name, on_the_wire(level));
-    let known = MetadataVersions::up_to(newest);
-    let supported = SupportedFeatureKey::default()
-        .with_name(string(MetadataVersion::FEATURE))
-        .with_min_version(told(known.oldest))
-        .with_max_version(told(known.newest));
-    let transactions = SupportedFeatureKey::default()
-        .with_name(string(TRANSACTION_VERSION))
-        .with_min_version(0)
-        .with_max_version(EPOCH_BY_TRANSACTION);
-    let answer = api_versions_response(newest).with_supported_features(vec![supported, transactions]);
-    let image = cluster.image();
-    if image.end.0 == 0 {
-        // Nobody has told this node what the cluster has.
-        return Response::ApiVersions(answer);
-    }
-    let level = told(image.metadata_version());
-    let finalized = FinalizedFeatureKey::default()
-        .with_name(string(MetadataVersion::FEATURE))
-        .with_min_version_level(level)
-        .with_max_version_level(level);
-    let transactions = FinalizedFeatureKey::default()
-        .with_name(string(TRANSACTION_VERSION))
-        .with_min_version_level(EPOCH_BY_TRANSACTION)
-        .with_max_version_level(EPOCH_BY_TRANSACTION);
-    let finalized = vec![finalized, transactions];
-    Response::ApiVersions(answer.with_finalized_features_epoch(image.end.0).with_finalized_features(finalized))
 }
 
 /// The metadata that a node says it knows.

@@ -7,12 +7,11 @@ use host::Host;
 use model::BrokerId;
 use protocol::messages::metadata_response::{MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic};
 use protocol::messages::{MetadataRequest, MetadataResponse, TopicName, string, topic_id, topic_name, uuid};
-use protocol::{ErrorCode, NO_ERROR, Response};
+use protocol::{ErrorCode, NO_ERROR};
 use roles::controller::{Image, Partition, Topic, check_topic_name};
 
-use crate::api::Services;
 use crate::api::admin::auto_create;
-use crate::api::dispatch::Answer;
+use crate::api::{Handler, RequestContext, Services};
 use crate::api::{wire_id, wire_ids};
 use crate::cluster::Cluster;
 use crate::coordinator::is_internal;
@@ -21,16 +20,10 @@ use crate::coordinator::is_internal;
 /// of what was when this broker went down, it would look for leaders and topics that are others by now.
 const START_WAIT_MAX: Duration = Duration::from_secs(5);
 
-/// Told when the answer's turn to leave has come, not when the request is read: behind a produce request that waits for a replica it would
-/// name a leader that has fallen meanwhile, to clients that heard of the next one elsewhere.
-pub(crate) fn handle<H: Host>(
-    services: &Arc<Services<H>>,
-    version: i16,
-    listener: Arc<str>,
-    request: MetadataRequest,
-) -> Answer {
-    let services = services.clone();
-    Answer::later(async move {
+impl Handler for MetadataRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> MetadataResponse {
+        let (services, version, listener) =
+            (&context.services, context.version, &*context.session.listener.advertised_name);
         let is_ready = |image: &Image| has_live_broker(image) && services.cluster.is_caught_up(image);
         if !is_ready(&services.cluster.image()) {
             model::reached!("a client asked a broker that did not know the cluster yet");
@@ -38,8 +31,8 @@ pub(crate) fn handle<H: Host>(
             let started = applied.wait_for(|image| is_ready(image));
             let _in_time = host::timeout(&services.host, START_WAIT_MAX, started).await.is_ok();
         }
-        answer(&services, version, &listener, request)
-    })
+        answer(services, version, listener, request)
+    }
 }
 
 fn has_live_broker(image: &Image) -> bool {
@@ -54,7 +47,12 @@ struct View<'a> {
     unreachable: ErrorCode,
 }
 
-fn answer<H: Host>(services: &Arc<Services<H>>, version: i16, listener: &str, request: MetadataRequest) -> Response {
+fn answer<H: Host>(
+    services: &Arc<Services<H>>,
+    version: i16,
+    listener: &str,
+    request: MetadataRequest,
+) -> MetadataResponse {
     let image = services.cluster.image();
     let unreachable = if version < 6 { ErrorCode::LeaderNotAvailable } else { ErrorCode::ListenerNotFound };
     let view = View { image: &image, listener, unreachable };
@@ -91,13 +89,11 @@ fn answer<H: Host>(services: &Arc<Services<H>>, version: i16, listener: &str, re
             .with_rack(registration.rack.as_deref().map(string));
         Some(broker)
     });
-    Response::Metadata(
-        MetadataResponse::default()
-            .with_brokers(brokers.collect())
-            .with_cluster_id(Some(string(&services.cluster.id.0)))
-            .with_controller_id(wire_id(some_live_broker(&services.cluster, &image)))
-            .with_topics(topics),
-    )
+    MetadataResponse::default()
+        .with_brokers(brokers.collect())
+        .with_cluster_id(Some(string(&services.cluster.id.0)))
+        .with_controller_id(wire_id(some_live_broker(&services.cluster, &image)))
+        .with_topics(topics)
 }
 
 /// Whom clients should send administrative requests to: any live broker forwards them, this one with the fewest steps.

@@ -1,21 +1,18 @@
 //! ConsumerGroupDescribe: consumer groups with their members, what these have and what they are to have.
 
-use std::sync::Arc;
-
 use futures_util::future::join_all;
 use host::Host;
+use protocol::ErrorCode;
 use protocol::messages::consumer_group_describe_response::{Assignment, DescribedGroup, Member, TopicPartitions};
 use protocol::messages::{
     ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, GroupId, string, topic_name, uuid,
 };
-use protocol::{ErrorCode, Response};
 use roles::controller::Image;
-use roles::group::{Answer as Decided, Ask, ConsumerDescribed, Groups, Partitions};
+use roles::group::{Answer, Ask, ConsumerDescribed, Groups, Partitions};
 
 use super::list_groups::state;
 use super::{name, wire};
-use crate::api::Services;
-use crate::api::dispatch::Answer;
+use crate::api::{Handler, RequestContext};
 use crate::coordinator::CoordinatorError;
 
 /// From here on an answer says by which protocol a member speaks.
@@ -23,42 +20,39 @@ const MEMBER_TYPE: i16 = 1;
 const OF_CLASSIC_PROTOCOL: i8 = 0;
 const OF_CONSUMER_PROTOCOL: i8 = 1;
 
-pub(crate) fn handle<H: Host>(
-    services: &Arc<Services<H>>,
-    version: i16,
-    request: ConsumerGroupDescribeRequest,
-) -> Answer {
-    let image = services.cluster.image();
-    let describe = |group: GroupId| {
-        let image = image.clone();
-        let answer = services.coordinators.send::<Groups>(Ask::DescribeConsumers { group: name(&group) });
-        async move {
-            let response = DescribedGroup::default().with_group_id(group);
-            match answer.await {
-                Ok(Decided::DescribedConsumers(group)) => response
-                    .with_group_state(string(state(group.state)))
-                    .with_group_epoch(group.epoch)
-                    .with_assignment_epoch(group.target_epoch)
-                    .with_assignor_name(string(group.assignor))
-                    .with_members(group.members.into_iter().map(|one| member(&image, version, one)).collect()),
-                Ok(_) => response.with_error_code(ErrorCode::UnknownServerError.code()),
-                Err(why) => {
-                    let message = match &why {
-                        CoordinatorError::Refused(refusal) => Some(string(&refusal.to_string())),
-                        CoordinatorError::NotCoordinator
-                        | CoordinatorError::Loading
-                        | CoordinatorError::Unavailable => None,
-                    };
-                    response.with_error_code(why.code()).with_error_message(message)
+impl Handler for ConsumerGroupDescribeRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> ConsumerGroupDescribeResponse {
+        let (services, version) = (&context.services, context.version);
+        let image = services.cluster.image();
+        let describe = |group: GroupId| {
+            let image = image.clone();
+            let answer = services.coordinators.send::<Groups>(Ask::DescribeConsumers { group: name(&group) });
+            async move {
+                let response = DescribedGroup::default().with_group_id(group);
+                match answer.await {
+                    Ok(Answer::DescribedConsumers(group)) => response
+                        .with_group_state(string(state(group.state)))
+                        .with_group_epoch(group.epoch)
+                        .with_assignment_epoch(group.target_epoch)
+                        .with_assignor_name(string(group.assignor))
+                        .with_members(group.members.into_iter().map(|one| member(&image, version, one)).collect()),
+                    Ok(_) => response.with_error_code(ErrorCode::UnknownServerError.code()),
+                    Err(why) => {
+                        let message = match &why {
+                            CoordinatorError::Refused(refusal) => Some(string(&refusal.to_string())),
+                            CoordinatorError::NotCoordinator
+                            | CoordinatorError::Loading
+                            | CoordinatorError::Unavailable => None,
+                        };
+                        response.with_error_code(why.code()).with_error_message(message)
+                    }
                 }
             }
-        }
-    };
-    let groups: Vec<_> = request.group_ids.into_iter().map(describe).collect();
-    Answer::later(async move {
+        };
+        let groups: Vec<_> = request.group_ids.into_iter().map(describe).collect();
         let groups = join_all(groups).await;
-        Response::ConsumerGroupDescribe(ConsumerGroupDescribeResponse::default().with_groups(groups))
-    })
+        ConsumerGroupDescribeResponse::default().with_groups(groups)
+    }
 }
 
 fn member(image: &Image, version: i16, member: ConsumerDescribed) -> Member {

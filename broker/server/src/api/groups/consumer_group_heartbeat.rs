@@ -1,72 +1,64 @@
 //! ConsumerGroupHeartbeat: a member of a consumer group lives, says what it has, and is told what it is to have next (KIP-848).
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use host::Host;
-use protocol::Response;
 use protocol::messages::consumer_group_heartbeat_response::{Assignment, TopicPartitions};
 use protocol::messages::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, StrBytes, string, topic_id, uuid,
 };
-use roles::group::{Answer as Decided, Ask, ConsumerHeartbeat, Groups, Name, Partitions, Refusal};
+use roles::group::{Answer, Ask, ConsumerHeartbeat, Groups, Name, Partitions, Refusal};
 
 use super::{name, name_or_none, wire};
-use crate::api::Services;
-use crate::api::dispatch::{Answer, Client};
+use crate::api::{Handler, RequestContext};
 use crate::coordinator::CoordinatorError;
 
 const ASSIGNORS: [&str; 2] = ["uniform", "range"];
 
-pub(crate) fn handle<H: Host>(
-    services: &Arc<Services<H>>,
-    client: Client<'_>,
-    request: ConsumerGroupHeartbeatRequest,
-) -> Answer {
-    if let Err(refusal) = check(&request) {
-        return Answer::now(refused(&CoordinatorError::Refused(refusal)));
-    }
-    let owned = request.topic_partitions.map(|topics| {
-        let mut owned = Partitions::new();
-        for topic in topics {
-            owned.entry(topic_id(topic.topic_id)).or_default().extend(topic.partitions);
+impl Handler for ConsumerGroupHeartbeatRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> ConsumerGroupHeartbeatResponse {
+        let services = &context.services;
+        if let Err(refusal) = check(&request) {
+            return refused(&CoordinatorError::Refused(refusal));
         }
-        owned
-    });
-    // Whoever does not choose its identity is given one (version 0).
-    let member = match request.member_id.as_str() {
-        "" => format!("{:016x}{:016x}", services.host.entropy(), services.host.entropy()).into(),
-        member => Name::from(member),
-    };
-    let heartbeat = ConsumerHeartbeat {
-        group: name(&request.group_id),
-        member,
-        epoch: request.member_epoch,
-        instance: name_or_none(request.instance_id.as_ref()),
-        rack: name_or_none(request.rack_id.as_ref()),
-        client_id: client.id.map_or("", StrBytes::as_str).into(),
-        client_host: client.host.clone(),
-        rebalance_timeout: u64::try_from(request.rebalance_timeout_ms).ok().map(Duration::from_millis),
-        topics: request.subscribed_topic_names.map(|topics| topics.iter().map(|topic| name(topic)).collect()),
-        pattern: name_or_none(request.subscribed_topic_regex.as_ref()),
-        assignor: name_or_none(request.server_assignor.as_ref()),
-        owned,
-    };
-    let interval = services.config.groups.consumer_heartbeat_interval;
-    let answer = services.coordinators.send::<Groups>(Ask::Guide(heartbeat));
-    Answer::later(async move {
+        let owned = request.topic_partitions.map(|topics| {
+            let mut owned = Partitions::new();
+            for topic in topics {
+                owned.entry(topic_id(topic.topic_id)).or_default().extend(topic.partitions);
+            }
+            owned
+        });
+        // Whoever does not choose its identity is given one (version 0).
+        let member = match request.member_id.as_str() {
+            "" => format!("{:016x}{:016x}", services.host.entropy(), services.host.entropy()).into(),
+            member => Name::from(member),
+        };
+        let heartbeat = ConsumerHeartbeat {
+            group: name(&request.group_id),
+            member,
+            epoch: request.member_epoch,
+            instance: name_or_none(request.instance_id.as_ref()),
+            rack: name_or_none(request.rack_id.as_ref()),
+            client_id: context.client_id.as_ref().map_or("", StrBytes::as_str).into(),
+            client_host: context.session.client_host.clone(),
+            rebalance_timeout: u64::try_from(request.rebalance_timeout_ms).ok().map(Duration::from_millis),
+            topics: request.subscribed_topic_names.map(|topics| topics.iter().map(|topic| name(topic)).collect()),
+            pattern: name_or_none(request.subscribed_topic_regex.as_ref()),
+            assignor: name_or_none(request.server_assignor.as_ref()),
+            owned,
+        };
+        let interval = services.config.groups.consumer_heartbeat_interval;
+        let answer = services.coordinators.send::<Groups>(Ask::Guide(heartbeat));
         match answer.await {
-            Ok(Decided::Guided(guided)) => Response::ConsumerGroupHeartbeat(
-                ConsumerGroupHeartbeatResponse::default()
-                    .with_member_id(Some(wire(&guided.member)))
-                    .with_member_epoch(guided.epoch)
-                    .with_heartbeat_interval_ms(i32::try_from(interval.as_millis()).unwrap_or(i32::MAX))
-                    .with_assignment(guided.assigned.map(assignment)),
-            ),
+            Ok(Answer::Guided(guided)) => ConsumerGroupHeartbeatResponse::default()
+                .with_member_id(Some(wire(&guided.member)))
+                .with_member_epoch(guided.epoch)
+                .with_heartbeat_interval_ms(i32::try_from(interval.as_millis()).unwrap_or(i32::MAX))
+                .with_assignment(guided.assigned.map(assignment)),
             Ok(_) => refused(&CoordinatorError::Unavailable),
             Err(why) => refused(&why),
         }
-    })
+    }
 }
 
 fn assignment(assigned: Partitions) -> Assignment {
@@ -76,13 +68,13 @@ fn assignment(assigned: Partitions) -> Assignment {
     Assignment::default().with_topic_partitions(assigned.into_iter().map(topic).collect())
 }
 
-fn refused(why: &CoordinatorError) -> Response {
+fn refused(why: &CoordinatorError) -> ConsumerGroupHeartbeatResponse {
     let message = match why {
         CoordinatorError::Refused(refusal) => Some(string(&refusal.to_string())),
         CoordinatorError::NotCoordinator | CoordinatorError::Loading | CoordinatorError::Unavailable => None,
     };
     let response = ConsumerGroupHeartbeatResponse::default().with_error_code(why.code()).with_error_message(message);
-    Response::ConsumerGroupHeartbeat(response)
+    response
 }
 
 /// What Kafka refuses before it looks for the group.

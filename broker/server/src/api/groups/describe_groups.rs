@@ -1,51 +1,49 @@
 //! DescribeGroups: classic groups with their members.
 
-use std::sync::Arc;
-
 use futures_util::future::join_all;
 use host::Host;
+use protocol::ErrorCode;
 use protocol::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
 use protocol::messages::{DescribeGroupsRequest, DescribeGroupsResponse, GroupId, error_message, string};
-use protocol::{ErrorCode, Response};
-use roles::group::{Answer as Decided, Ask, DescribedMember, Groups, Refusal, State};
+use roles::group::{Answer, Ask, DescribedMember, Groups, Refusal, State};
 
 use super::list_groups::state;
 use super::{name, wire};
-use crate::api::Services;
-use crate::api::dispatch::Answer;
+use crate::api::{Handler, RequestContext};
 use crate::coordinator::CoordinatorError;
 
 /// Before this a group that is not there is a dead one (KIP-1043).
 const KNOWS_MISSING_GROUPS: i16 = 6;
 
-pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, version: i16, request: DescribeGroupsRequest) -> Answer {
-    let describe = |group: GroupId| {
-        let answer = services.coordinators.send::<Groups>(Ask::Describe { group: name(&group) });
-        async move {
-            let response = DescribedGroup::default().with_group_id(group).with_authorized_operations(i32::MIN);
-            match answer.await {
-                Ok(Decided::Described(group)) => response
-                    .with_group_state(string(state(group.state)))
-                    .with_protocol_type(wire(&group.protocol_type))
-                    .with_protocol_data(wire(&group.protocol))
-                    .with_members(group.members.into_iter().map(member).collect()),
-                Ok(_) => response.with_error_code(ErrorCode::UnknownServerError.code()),
-                Err(CoordinatorError::Refused(Refusal::GroupIdNotFound)) => {
-                    let dead = response.with_group_state(string(state(State::Dead)));
-                    if version < KNOWS_MISSING_GROUPS {
-                        return dead;
+impl Handler for DescribeGroupsRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> DescribeGroupsResponse {
+        let (services, version) = (&context.services, context.version);
+        let describe = |group: GroupId| {
+            let answer = services.coordinators.send::<Groups>(Ask::Describe { group: name(&group) });
+            async move {
+                let response = DescribedGroup::default().with_group_id(group).with_authorized_operations(i32::MIN);
+                match answer.await {
+                    Ok(Answer::Described(group)) => response
+                        .with_group_state(string(state(group.state)))
+                        .with_protocol_type(wire(&group.protocol_type))
+                        .with_protocol_data(wire(&group.protocol))
+                        .with_members(group.members.into_iter().map(member).collect()),
+                    Ok(_) => response.with_error_code(ErrorCode::UnknownServerError.code()),
+                    Err(CoordinatorError::Refused(Refusal::GroupIdNotFound)) => {
+                        let dead = response.with_group_state(string(state(State::Dead)));
+                        if version < KNOWS_MISSING_GROUPS {
+                            return dead;
+                        }
+                        dead.with_error_code(ErrorCode::GroupIdNotFound.code())
+                            .with_error_message(Some(error_message(&Refusal::GroupIdNotFound.to_string())))
                     }
-                    dead.with_error_code(ErrorCode::GroupIdNotFound.code())
-                        .with_error_message(Some(error_message(&Refusal::GroupIdNotFound.to_string())))
+                    Err(why) => response.with_error_code(why.code()),
                 }
-                Err(why) => response.with_error_code(why.code()),
             }
-        }
-    };
-    let groups: Vec<_> = request.groups.into_iter().map(describe).collect();
-    Answer::later(async move {
-        Response::DescribeGroups(DescribeGroupsResponse::default().with_groups(join_all(groups).await))
-    })
+        };
+        let groups: Vec<_> = request.groups.into_iter().map(describe).collect();
+        DescribeGroupsResponse::default().with_groups(join_all(groups).await)
+    }
 }
 
 fn member(member: DescribedMember) -> DescribedGroupMember {

@@ -8,11 +8,11 @@ use protocol::messages::find_coordinator_response::Coordinator;
 use protocol::messages::{
     BrokerId as WireBrokerId, FindCoordinatorRequest, FindCoordinatorResponse, StrBytes, string, topic_name,
 };
-use protocol::{ErrorCode, NO_ERROR, Response};
+use protocol::{ErrorCode, NO_ERROR};
 use roles::controller::Image;
 
-use crate::api::Services;
 use crate::api::admin::auto_create;
+use crate::api::{Handler, RequestContext, Services};
 use crate::coordinator::{GROUPS_TOPIC, KINDS, partition_of};
 
 /// The key types that Kafka has: groups, transactions (KIP-98) and share groups (KIP-932).
@@ -20,21 +20,20 @@ const KEY_TYPES: std::ops::RangeInclusive<i8> = 0..=2;
 /// From here on one request asks for many.
 const MANY: i16 = 4;
 
-pub(crate) fn handle<H: Host>(
-    services: &Arc<Services<H>>,
-    version: i16,
-    listener: &str,
-    request: FindCoordinatorRequest,
-) -> Response {
-    let image = services.cluster.image();
-    let find = |key: StrBytes| one(services, &image, listener, request.key_type, key);
-    if MANY <= version {
-        let found = request.coordinator_keys.into_iter().map(find).collect();
-        return Response::FindCoordinator(FindCoordinatorResponse::default().with_coordinators(found));
+impl Handler for FindCoordinatorRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> FindCoordinatorResponse {
+        let (services, version, listener) =
+            (&context.services, context.version, &*context.session.listener.advertised_name);
+        let image = services.cluster.image();
+        let find = |key: StrBytes| one(services, &image, listener, request.key_type, key);
+        if MANY <= version {
+            let found = request.coordinator_keys.into_iter().map(find).collect();
+            return FindCoordinatorResponse::default().with_coordinators(found);
+        }
+        let Coordinator { node_id, host, port, error_code, error_message, .. } = find(request.key);
+        let answer = FindCoordinatorResponse::default().with_node_id(node_id).with_host(host).with_port(port);
+        answer.with_error_code(error_code).with_error_message(error_message)
     }
-    let Coordinator { node_id, host, port, error_code, error_message, .. } = find(request.key);
-    let answer = FindCoordinatorResponse::default().with_node_id(node_id).with_host(host).with_port(port);
-    Response::FindCoordinator(answer.with_error_code(error_code).with_error_message(error_message))
 }
 
 fn one<H: Host>(

@@ -1,29 +1,27 @@
 //! Heartbeat: a member of a classic group lives, and hears whether the group meets anew.
 
-use std::sync::Arc;
-
 use host::Host;
+use protocol::NO_ERROR;
 use protocol::messages::{HeartbeatRequest, HeartbeatResponse};
-use protocol::{NO_ERROR, Response};
 use roles::group::{Ask, Groups, Heartbeat};
 
 use super::{name, name_or_none};
-use crate::api::Services;
-use crate::api::dispatch::Answer;
+use crate::api::{Handler, RequestContext};
 use crate::coordinator::CoordinatorError;
 
-pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, request: &HeartbeatRequest) -> Answer {
-    let heartbeat = Heartbeat {
-        group: name(&request.group_id),
-        member: name(&request.member_id),
-        instance: name_or_none(request.group_instance_id.as_ref()),
-        generation: request.generation_id,
-    };
-    let answer = services.coordinators.send::<Groups>(Ask::Heartbeat(heartbeat));
-    Answer::later(async move {
+impl Handler for HeartbeatRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> HeartbeatResponse {
+        let services = &context.services;
+        let heartbeat = Heartbeat {
+            group: name(&request.group_id),
+            member: name(&request.member_id),
+            instance: name_or_none(request.group_instance_id.as_ref()),
+            generation: request.generation_id,
+        };
+        let answer = services.coordinators.send::<Groups>(Ask::Heartbeat(heartbeat));
         let code = answer.await.map_or_else(|why| code(&why), |_| NO_ERROR);
-        Response::Heartbeat(HeartbeatResponse::default().with_error_code(code))
-    })
+        HeartbeatResponse::default().with_error_code(code)
+    }
 }
 
 /// A coordinator that has not taken in its groups yet cannot tell who is a member, and keeps nobody waiting: it answers as Kafka's does. Some

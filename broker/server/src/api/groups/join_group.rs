@@ -1,17 +1,15 @@
 //! JoinGroup: answered once the group's members have met.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use host::Host;
+use protocol::ErrorCode;
 use protocol::messages::join_group_response::JoinGroupResponseMember;
 use protocol::messages::{JoinGroupRequest, JoinGroupResponse, StrBytes, string};
-use protocol::{ErrorCode, Response};
-use roles::group::{Answer as Decided, Ask, Groups, JoinGroup, Joined, JoinedMember, Name, Protocol, Refusal};
+use roles::group::{Answer, Ask, Groups, JoinGroup, Joined, JoinedMember, Name, Protocol, Refusal};
 
 use super::{name, name_or_none, wire};
-use crate::api::Services;
-use crate::api::dispatch::{Answer, Client};
+use crate::api::{Handler, RequestContext};
 use crate::coordinator::CoordinatorError;
 use crate::coordinator::group::records::subscription;
 
@@ -21,50 +19,46 @@ const SKIPS_ASSIGNMENT: i16 = 9;
 /// An older answer needs a protocol, also beside an error.
 const MAY_HAVE_NO_PROTOCOL: i16 = 7;
 
-pub(crate) fn handle<H: Host>(
-    services: &Arc<Services<H>>,
-    version: i16,
-    client: Client<'_>,
-    request: JoinGroupRequest,
-) -> Answer {
-    let member = request.member_id.clone();
-    let session_timeout = duration(request.session_timeout_ms);
-    let protocol_type = name(&request.protocol_type);
-    let protocols = request.protocols.iter().map(|protocol| {
-        let said = subscription(&protocol_type, &protocol.metadata);
-        let (topics, owned) = said.map(|said| (said.topics, said.owned)).unzip();
-        Protocol {
-            name: name(&protocol.name),
-            // A copy: it stays when the request is gone.
-            metadata: protocol.metadata.to_vec().into(),
-            topics: topics.map(|topics| topics.into_iter().map(Name::from).collect()),
-            owned: owned.unwrap_or_default(),
-        }
-    });
-    let join = JoinGroup {
-        group: name(&request.group_id),
-        member: name(&member),
-        instance: name_or_none(request.group_instance_id.as_ref()),
-        client_id: client.id.map_or("", StrBytes::as_str).into(),
-        client_host: client.host.clone(),
-        session_timeout,
-        rebalance_timeout: if version == 0 { session_timeout } else { duration(request.rebalance_timeout_ms) },
-        protocols: protocols.collect(),
-        protocol_type,
-        takes_identity_first: IDENTITY_FIRST <= version,
-        may_skip_assignment: SKIPS_ASSIGNMENT <= version,
-    };
-    let answer = services.coordinators.send::<Groups>(Ask::Join(join));
-    Answer::later(async move {
-        Response::JoinGroup(match answer.await {
-            Ok(Decided::Joined(joined)) => told(version, joined),
+impl Handler for JoinGroupRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> JoinGroupResponse {
+        let (services, version) = (&context.services, context.version);
+        let member = request.member_id.clone();
+        let session_timeout = duration(request.session_timeout_ms);
+        let protocol_type = name(&request.protocol_type);
+        let protocols = request.protocols.iter().map(|protocol| {
+            let said = subscription(&protocol_type, &protocol.metadata);
+            let (topics, owned) = said.map(|said| (said.topics, said.owned)).unzip();
+            Protocol {
+                name: name(&protocol.name),
+                // A copy: it stays when the request is gone.
+                metadata: protocol.metadata.to_vec().into(),
+                topics: topics.map(|topics| topics.into_iter().map(Name::from).collect()),
+                owned: owned.unwrap_or_default(),
+            }
+        });
+        let join = JoinGroup {
+            group: name(&request.group_id),
+            member: name(&member),
+            instance: name_or_none(request.group_instance_id.as_ref()),
+            client_id: context.client_id.as_ref().map_or("", StrBytes::as_str).into(),
+            client_host: context.session.client_host.clone(),
+            session_timeout,
+            rebalance_timeout: if version == 0 { session_timeout } else { duration(request.rebalance_timeout_ms) },
+            protocols: protocols.collect(),
+            protocol_type,
+            takes_identity_first: IDENTITY_FIRST <= version,
+            may_skip_assignment: SKIPS_ASSIGNMENT <= version,
+        };
+        let answer = services.coordinators.send::<Groups>(Ask::Join(join));
+        match answer.await {
+            Ok(Answer::Joined(joined)) => told(version, joined),
             Ok(_) => refused(version, member, ErrorCode::UnknownServerError.code()),
             Err(CoordinatorError::Refused(Refusal::MemberIdRequired(given))) => {
                 refused(version, wire(&given), ErrorCode::MemberIdRequired.code())
             }
             Err(why) => refused(version, member, why.code()),
-        })
-    })
+        }
+    }
 }
 
 fn told(version: i16, joined: Joined) -> JoinGroupResponse {

@@ -1,38 +1,36 @@
 //! LeaveGroup: members go, or are sent away by an operator.
 
-use std::sync::Arc;
-
 use host::Host;
 use protocol::messages::leave_group_request::MemberIdentity;
 use protocol::messages::leave_group_response::MemberResponse;
 use protocol::messages::{LeaveGroupRequest, LeaveGroupResponse};
-use protocol::{ErrorCode, NO_ERROR, Response};
-use roles::group::{Answer as Decided, Ask, Groups, Identity};
+use protocol::{ErrorCode, NO_ERROR};
+use roles::group::{Answer, Ask, Groups, Identity};
 
 use super::{name, name_or_none};
-use crate::api::Services;
-use crate::api::dispatch::Answer;
+use crate::api::{Handler, RequestContext};
 use crate::coordinator::errors::group_code;
 
 /// From here on one request names many.
 const MANY: i16 = 3;
 
-pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, version: i16, request: LeaveGroupRequest) -> Answer {
-    let members = if version < MANY {
-        vec![MemberIdentity::default().with_member_id(request.member_id)]
-    } else {
-        request.members
-    };
-    let identity = |member: &MemberIdentity| Identity {
-        member: name(&member.member_id),
-        instance: name_or_none(member.group_instance_id.as_ref()),
-    };
-    let leave = Ask::Leave { group: name(&request.group_id), members: members.iter().map(identity).collect() };
-    let answer = services.coordinators.send::<Groups>(leave);
-    Answer::later(async move {
+impl Handler for LeaveGroupRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> LeaveGroupResponse {
+        let (services, version) = (&context.services, context.version);
+        let members = if version < MANY {
+            vec![MemberIdentity::default().with_member_id(request.member_id)]
+        } else {
+            request.members
+        };
+        let identity = |member: &MemberIdentity| Identity {
+            member: name(&member.member_id),
+            instance: name_or_none(member.group_instance_id.as_ref()),
+        };
+        let leave = Ask::Leave { group: name(&request.group_id), members: members.iter().map(identity).collect() };
+        let answer = services.coordinators.send::<Groups>(leave);
         let response = LeaveGroupResponse::default();
-        Response::LeaveGroup(match answer.await {
-            Ok(Decided::Left(left)) => {
+        match answer.await {
+            Ok(Answer::Left(left)) => {
                 let codes = left.iter().map(|one| one.as_ref().map_or_else(group_code, |()| NO_ERROR));
                 if version < MANY {
                     response.with_error_code(codes.sum())
@@ -48,6 +46,6 @@ pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, version: i16, request
             }
             Ok(_) => response.with_error_code(ErrorCode::UnknownServerError.code()),
             Err(why) => response.with_error_code(why.code()),
-        })
-    })
+        }
+    }
 }

@@ -1,21 +1,18 @@
 //! ListGroups: the groups that this broker coordinates. Whoever wants all asks every broker.
 
-use std::sync::Arc;
-
 use futures_util::future::join_all;
 use host::Host;
-use protocol::Response;
 use protocol::messages::list_groups_response::ListedGroup;
 use protocol::messages::{ListGroupsRequest, ListGroupsResponse, StrBytes, group_id, string};
-use roles::group::{Answer as Decided, Ask, Groups, Kind, Listed, State};
+use roles::group::{Answer, Ask, Groups, Kind, Listed, State};
 
 use super::wire;
-use crate::api::Services;
-use crate::api::dispatch::Answer;
+use crate::api::{Handler, RequestContext};
 
-pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, request: ListGroupsRequest) -> Answer {
-    let answers = services.coordinators.send_to_all::<Groups>(&Ask::List);
-    Answer::later(async move {
+impl Handler for ListGroupsRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> ListGroupsResponse {
+        let services = &context.services;
+        let answers = services.coordinators.send_to_all::<Groups>(&Ask::List);
         let ListGroupsRequest { states_filter, types_filter, .. } = request;
         let is_wanted = |filter: &[StrBytes], is: &str| {
             filter.is_empty() || filter.iter().any(|wanted| wanted.eq_ignore_ascii_case(is))
@@ -23,7 +20,7 @@ pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, request: ListGroupsRe
         let (mut groups, mut error_code) = (Vec::new(), protocol::NO_ERROR);
         for answer in join_all(answers).await {
             match answer {
-                Ok(Decided::Listed(listed)) => groups.extend(listed),
+                Ok(Answer::Listed(listed)) => groups.extend(listed),
                 Ok(_) => {}
                 // Some groups are missing, which whoever asked must know.
                 Err(why) => error_code = why.code(),
@@ -42,8 +39,8 @@ pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, request: ListGroupsRe
         };
         let groups = if error_code == protocol::NO_ERROR { groups } else { Vec::new() };
         let response = ListGroupsResponse::default().with_error_code(error_code);
-        Response::ListGroups(response.with_groups(groups.into_iter().map(listed).collect()))
-    })
+        response.with_groups(groups.into_iter().map(listed).collect())
+    }
 }
 
 /// Kafka's names.

@@ -6,19 +6,18 @@ use std::sync::Arc;
 use futures_util::future::join_all;
 use host::{Host, timeout};
 use model::PartitionId;
+use protocol::ErrorCode;
 use protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 use protocol::messages::offset_fetch_response::{
     OffsetFetchResponseGroup, OffsetFetchResponsePartition, OffsetFetchResponsePartitions, OffsetFetchResponseTopic,
     OffsetFetchResponseTopics,
 };
 use protocol::messages::{OffsetFetchRequest, OffsetFetchResponse, string, topic_id, topic_name, uuid};
-use protocol::{ErrorCode, Response};
 use roles::controller::Image;
-use roles::group::{Answer as Decided, Ask, Committed, Groups, Name, OffsetFetch, Refusal};
+use roles::group::{Answer, Ask, Committed, Groups, Name, OffsetFetch, Refusal};
 
 use super::{name, wire};
-use crate::api::Services;
-use crate::api::dispatch::Answer;
+use crate::api::{Handler, RequestContext, Services};
 use crate::coordinator::errors::group_code;
 use crate::coordinator::{CoordinatorError, GROUPS_TOPIC, partition_of};
 
@@ -30,35 +29,36 @@ const HAS_EPOCH: i16 = 5;
 /// From here on topics have no names.
 const BY_ID: i16 = 10;
 
-pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, version: i16, request: OffsetFetchRequest) -> Answer {
-    let only_stable = request.require_stable;
-    if BY_ID <= version {
-        let image = services.cluster.image();
-        let groups: Vec<_> =
-            request.groups.into_iter().map(|group| one(services, only_stable, with_names(group, &image))).collect();
-        return Answer::later(async move {
+impl Handler for OffsetFetchRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> OffsetFetchResponse {
+        let (services, version) = (&context.services, context.version);
+        let only_stable = request.require_stable;
+        if BY_ID <= version {
+            let image = services.cluster.image();
+            let groups: Vec<_> =
+                request.groups.into_iter().map(|group| one(services, only_stable, with_names(group, &image))).collect();
             let groups = join_all(groups).await.into_iter().map(|group| with_ids(group, &image)).collect();
-            Response::OffsetFetch(OffsetFetchResponse::default().with_groups(groups))
+            return OffsetFetchResponse::default().with_groups(groups);
+        }
+        if MANY <= version {
+            let groups: Vec<_> = request.groups.into_iter().map(|group| one(services, only_stable, group)).collect();
+            return OffsetFetchResponse::default().with_groups(join_all(groups).await);
+        }
+        let topics = request.topics.map(|topics| {
+            let topic = |topic: protocol::messages::offset_fetch_request::OffsetFetchRequestTopic| {
+                OffsetFetchRequestTopics::default()
+                    .with_name(topic.name)
+                    .with_partition_indexes(topic.partition_indexes)
+            };
+            topics.into_iter().map(topic).collect()
         });
+        let group = one(
+            services,
+            only_stable,
+            OffsetFetchRequestGroup::default().with_group_id(request.group_id).with_topics(topics),
+        );
+        in_version(version, group.await)
     }
-    if MANY <= version {
-        let groups: Vec<_> = request.groups.into_iter().map(|group| one(services, only_stable, group)).collect();
-        return Answer::later(async move {
-            Response::OffsetFetch(OffsetFetchResponse::default().with_groups(join_all(groups).await))
-        });
-    }
-    let topics = request.topics.map(|topics| {
-        let topic = |topic: protocol::messages::offset_fetch_request::OffsetFetchRequestTopic| {
-            OffsetFetchRequestTopics::default().with_name(topic.name).with_partition_indexes(topic.partition_indexes)
-        };
-        topics.into_iter().map(topic).collect()
-    });
-    let group = one(
-        services,
-        only_stable,
-        OffsetFetchRequestGroup::default().with_group_id(request.group_id).with_topics(topics),
-    );
-    Answer::later(async move { Response::OffsetFetch(in_version(version, group.await)) })
 }
 
 /// A topic that is not there keeps its id alone.
@@ -120,7 +120,7 @@ fn one<H: Host>(
             answer = Err(CoordinatorError::NotCoordinator);
         }
         match answer {
-            Ok(Decided::Offsets(offsets)) => {
+            Ok(Answer::Offsets(offsets)) => {
                 let gone = gone.into_iter().map(|topic| refused(topic, ErrorCode::UnknownTopicId.code()));
                 response.with_topics(by_topic(offsets).into_iter().chain(gone).collect())
             }

@@ -1,40 +1,38 @@
 //! SyncGroup: what a member is to read, once the group's leader has said it.
 
-use std::sync::Arc;
-
 use host::Host;
+use protocol::ErrorCode;
 use protocol::messages::{SyncGroupRequest, SyncGroupResponse};
-use protocol::{ErrorCode, Response};
-use roles::group::{Answer as Decided, Ask, Groups, SyncGroup};
+use roles::group::{Answer, Ask, Groups, SyncGroup};
 
 use super::{name, name_or_none, wire};
-use crate::api::Services;
-use crate::api::dispatch::Answer;
+use crate::api::{Handler, RequestContext};
 
-pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, request: SyncGroupRequest) -> Answer {
-    let sync = SyncGroup {
-        group: name(&request.group_id),
-        member: name(&request.member_id),
-        instance: name_or_none(request.group_instance_id.as_ref()),
-        generation: request.generation_id,
-        protocol_type: name_or_none(request.protocol_type.as_ref()),
-        protocol: name_or_none(request.protocol_name.as_ref()),
-        assignments: request
-            .assignments
-            .iter()
-            .map(|one| (name(&one.member_id), one.assignment.to_vec().into()))
-            .collect(),
-    };
-    let answer = services.coordinators.send::<Groups>(Ask::Sync(sync));
-    Answer::later(async move {
+impl Handler for SyncGroupRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> SyncGroupResponse {
+        let services = &context.services;
+        let sync = SyncGroup {
+            group: name(&request.group_id),
+            member: name(&request.member_id),
+            instance: name_or_none(request.group_instance_id.as_ref()),
+            generation: request.generation_id,
+            protocol_type: name_or_none(request.protocol_type.as_ref()),
+            protocol: name_or_none(request.protocol_name.as_ref()),
+            assignments: request
+                .assignments
+                .iter()
+                .map(|one| (name(&one.member_id), one.assignment.to_vec().into()))
+                .collect(),
+        };
+        let answer = services.coordinators.send::<Groups>(Ask::Sync(sync));
         let refused = |code| SyncGroupResponse::default().with_error_code(code);
-        Response::SyncGroup(match answer.await {
-            Ok(Decided::Synced(synced)) => SyncGroupResponse::default()
+        match answer.await {
+            Ok(Answer::Synced(synced)) => SyncGroupResponse::default()
                 .with_protocol_type(Some(wire(&synced.protocol_type)))
                 .with_protocol_name(Some(wire(&synced.protocol)))
                 .with_assignment(synced.assignment),
             Ok(_) => refused(ErrorCode::UnknownServerError.code()),
             Err(why) => refused(why.code()),
-        })
-    })
+        }
+    }
 }

@@ -6,15 +6,14 @@ use std::time::Duration;
 use futures_util::future;
 use host::{Host, timeout};
 use model::{Offset, PartitionId, Time, TopicId};
+use protocol::ErrorCode;
 use protocol::messages::delete_records_request::DeleteRecordsPartition;
 use protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
 use protocol::messages::{ApiKey, DeleteRecordsRequest, DeleteRecordsResponse};
-use protocol::{ErrorCode, Response};
 use tokio::sync::Notify;
 
-use crate::api::Services;
-use crate::api::dispatch::Answer;
 use crate::api::older_codes::known_to;
+use crate::api::{Handler, RequestContext, Services};
 use crate::replication::errors::refusal_code;
 use crate::replication::partition::Partition;
 
@@ -24,16 +23,17 @@ struct Deletion<H: Host> {
     admitted: Result<(Arc<Partition<H>>, Offset), i16>,
 }
 
-pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, version: i16, request: &DeleteRecordsRequest) -> Answer {
-    let deadline = services.host.now() + Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
-    let begin_topic = |topic: &protocol::messages::delete_records_request::DeleteRecordsTopic| {
-        let id = services.cluster.applied.borrow().topic_ids.get(topic.name.as_str()).copied();
-        let deletions: Vec<_> = topic.partitions.iter().map(|asked| begin(services, id, asked)).collect();
-        (topic.name.clone(), deletions)
-    };
-    let topics: Vec<_> = request.topics.iter().map(begin_topic).collect();
-    let host = services.host.clone();
-    Answer::later(async move {
+impl Handler for DeleteRecordsRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> DeleteRecordsResponse {
+        let (services, version) = (&context.services, context.version);
+        let deadline = services.host.now() + Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
+        let begin_topic = |topic: &protocol::messages::delete_records_request::DeleteRecordsTopic| {
+            let id = services.cluster.applied.borrow().topic_ids.get(topic.name.as_str()).copied();
+            let deletions: Vec<_> = topic.partitions.iter().map(|asked| begin(services, id, asked)).collect();
+            (topic.name.clone(), deletions)
+        };
+        let topics: Vec<_> = request.topics.iter().map(begin_topic).collect();
+        let host = services.host.clone();
         let mut results = Vec::with_capacity(topics.len());
         for (name, deletions) in topics {
             let waits = deletions.into_iter().map(|deletion| finish(&host, deletion, deadline));
@@ -43,8 +43,8 @@ pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, version: i16, request
             }
             results.push(DeleteRecordsTopicResult::default().with_name(name).with_partitions(partitions));
         }
-        Response::DeleteRecords(DeleteRecordsResponse::default().with_topics(results))
-    })
+        DeleteRecordsResponse::default().with_topics(results)
+    }
 }
 
 fn begin<H: Host>(services: &Arc<Services<H>>, topic: Option<TopicId>, asked: &DeleteRecordsPartition) -> Deletion<H> {

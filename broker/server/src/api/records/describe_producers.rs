@@ -4,21 +4,24 @@ use std::sync::Arc;
 
 use host::Host;
 use model::{PartitionId, Producers, TopicId};
+use protocol::ErrorCode;
 use protocol::messages::describe_producers_response::{PartitionResponse, ProducerState, TopicResponse};
 use protocol::messages::{DescribeProducersRequest, DescribeProducersResponse, WireProducerId};
-use protocol::{ErrorCode, Response};
 
-use crate::api::Services;
+use crate::api::{Handler, RequestContext, Services};
 
 const NONE: i32 = -1;
 
-pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, request: DescribeProducersRequest) -> Response {
-    let topics = request.topics.into_iter().map(|topic| {
-        let id = services.cluster.applied.borrow().topic_ids.get(topic.name.as_str()).copied();
-        let partitions = topic.partition_indexes.iter().map(|&index| one(services, id, index)).collect();
-        TopicResponse::default().with_name(topic.name).with_partitions(partitions)
-    });
-    Response::DescribeProducers(DescribeProducersResponse::default().with_topics(topics.collect()))
+impl Handler for DescribeProducersRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> DescribeProducersResponse {
+        let services = &context.services;
+        let topics = request.topics.into_iter().map(|topic| {
+            let id = services.cluster.applied.borrow().topic_ids.get(topic.name.as_str()).copied();
+            let partitions = topic.partition_indexes.iter().map(|&index| one(services, id, index)).collect();
+            TopicResponse::default().with_name(topic.name).with_partitions(partitions)
+        });
+        DescribeProducersResponse::default().with_topics(topics.collect())
+    }
 }
 
 fn one<H: Host>(services: &Arc<Services<H>>, topic: Option<TopicId>, index: i32) -> PartitionResponse {

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use host::{Host, buggify};
 use model::{LeaderEpoch, Offset, PartitionId, Timestamp, TopicId};
+use protocol::ErrorCode;
 use protocol::messages::list_offsets_request::ListOffsetsPartition;
 use protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
 use protocol::messages::{ApiKey, ListOffsetsRequest, ListOffsetsResponse};
-use protocol::{ErrorCode, Response};
 
-use crate::api::Services;
 use crate::api::older_codes::known_to;
+use crate::api::{Handler, RequestContext, Services};
 use crate::replication::errors::error_code;
 use crate::replication::partition::{Isolation, PartitionError};
 
@@ -23,14 +23,18 @@ const EARLIEST_LOCAL: i64 = -4;
 /// The latest on remote storage (KIP-1005), from version 9: there is none.
 const LATEST_TIERED: i64 = -5;
 
-pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, version: i16, request: ListOffsetsRequest) -> Response {
-    let isolation = Isolation::of_wire(request.isolation_level);
-    let topics = request.topics.into_iter().map(|topic| {
-        let id = services.cluster.applied.borrow().topic_ids.get(topic.name.as_str()).copied();
-        let partitions = topic.partitions.iter().map(|asked| one(services, version, isolation, id, asked)).collect();
-        ListOffsetsTopicResponse::default().with_name(topic.name).with_partitions(partitions)
-    });
-    Response::ListOffsets(ListOffsetsResponse::default().with_topics(topics.collect()))
+impl Handler for ListOffsetsRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> ListOffsetsResponse {
+        let (services, version) = (&context.services, context.version);
+        let isolation = Isolation::of_wire(request.isolation_level);
+        let topics = request.topics.into_iter().map(|topic| {
+            let id = services.cluster.applied.borrow().topic_ids.get(topic.name.as_str()).copied();
+            let partitions =
+                topic.partitions.iter().map(|asked| one(services, version, isolation, id, asked)).collect();
+            ListOffsetsTopicResponse::default().with_name(topic.name).with_partitions(partitions)
+        });
+        ListOffsetsResponse::default().with_topics(topics.collect())
+    }
 }
 
 fn one<H: Host>(

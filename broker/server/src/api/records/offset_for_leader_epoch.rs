@@ -5,21 +5,23 @@ use std::sync::Arc;
 
 use host::Host;
 use model::{LeaderEpoch, PartitionId, TopicId};
-use protocol::Response;
 use protocol::messages::offset_for_leader_epoch_request::OffsetForLeaderPartition;
 use protocol::messages::offset_for_leader_epoch_response::{EpochEndOffset, OffsetForLeaderTopicResult};
 use protocol::messages::{OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse};
 
-use crate::api::Services;
+use crate::api::{Handler, RequestContext, Services};
 use crate::replication::errors::refusal_code;
 
-pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, request: OffsetForLeaderEpochRequest) -> Response {
-    let topics = request.topics.into_iter().map(|topic| {
-        let id = services.cluster.applied.borrow().topic_ids.get(topic.topic.as_str()).copied();
-        let partitions = topic.partitions.iter().map(|asked| one(services, id, asked)).collect();
-        OffsetForLeaderTopicResult::default().with_topic(topic.topic).with_partitions(partitions)
-    });
-    Response::OffsetForLeaderEpoch(OffsetForLeaderEpochResponse::default().with_topics(topics.collect()))
+impl Handler for OffsetForLeaderEpochRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> OffsetForLeaderEpochResponse {
+        let services = &context.services;
+        let topics = request.topics.into_iter().map(|topic| {
+            let id = services.cluster.applied.borrow().topic_ids.get(topic.topic.as_str()).copied();
+            let partitions = topic.partitions.iter().map(|asked| one(services, id, asked)).collect();
+            OffsetForLeaderTopicResult::default().with_topic(topic.topic).with_partitions(partitions)
+        });
+        OffsetForLeaderEpochResponse::default().with_topics(topics.collect())
+    }
 }
 
 fn one<H: Host>(

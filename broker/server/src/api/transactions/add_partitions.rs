@@ -10,35 +10,33 @@ use protocol::messages::add_partitions_to_txn_response::{
     AddPartitionsToTxnPartitionResult, AddPartitionsToTxnResult, AddPartitionsToTxnTopicResult,
 };
 use protocol::messages::{AddPartitionsToTxnRequest, AddPartitionsToTxnResponse};
-use protocol::{ErrorCode, NO_ERROR, Response};
+use protocol::{ErrorCode, NO_ERROR};
 use roles::group::Name;
-use roles::transaction::{Answer as Decided, Ask, Transactions};
+use roles::transaction::{Answer, Ask, Transactions};
 
 use super::{KNOWS_FENCED, writer};
-use crate::api::Services;
-use crate::api::dispatch::Answer;
+use crate::api::{Handler, RequestContext, Services};
 
 /// From here on a request may speak of many transactions.
 const MANY: i16 = 4;
 
-pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, version: i16, request: AddPartitionsToTxnRequest) -> Answer {
-    let answer = AddPartitionsToTxnResponse::default();
-    if MANY <= version {
-        let transactions: Vec<_> =
-            request.transactions.into_iter().map(|transaction| one(services, version, transaction)).collect();
-        return Answer::later(async move {
-            Response::AddPartitionsToTxn(answer.with_results_by_transaction(join_all(transactions).await))
-        });
+impl Handler for AddPartitionsToTxnRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> AddPartitionsToTxnResponse {
+        let (services, version) = (&context.services, context.version);
+        let answer = AddPartitionsToTxnResponse::default();
+        if MANY <= version {
+            let transactions: Vec<_> =
+                request.transactions.into_iter().map(|transaction| one(services, version, transaction)).collect();
+            return answer.with_results_by_transaction(join_all(transactions).await);
+        }
+        let transaction = AddPartitionsToTxnTransaction::default()
+            .with_transactional_id(request.v3_and_below_transactional_id)
+            .with_producer_id(request.v3_and_below_producer_id)
+            .with_producer_epoch(request.v3_and_below_producer_epoch)
+            .with_topics(request.v3_and_below_topics);
+        let result = one(services, version, transaction);
+        answer.with_results_by_topic_v3_and_below(result.await.topic_results)
     }
-    let transaction = AddPartitionsToTxnTransaction::default()
-        .with_transactional_id(request.v3_and_below_transactional_id)
-        .with_producer_id(request.v3_and_below_producer_id)
-        .with_producer_epoch(request.v3_and_below_producer_epoch)
-        .with_topics(request.v3_and_below_topics);
-    let result = one(services, version, transaction);
-    Answer::later(async move {
-        Response::AddPartitionsToTxn(answer.with_results_by_topic_v3_and_below(result.await.topic_results))
-    })
 }
 
 fn one<H: Host>(
@@ -70,7 +68,7 @@ fn one<H: Host>(
                 unknown.into_iter().map(code).collect()
             }
             Some(answer) => match answer.await {
-                Ok(Decided::Verified(has)) => {
+                Ok(Answer::Verified(has)) => {
                     has.into_iter().map(|has| if has { NO_ERROR } else { ErrorCode::InvalidTxnState.code() }).collect()
                 }
                 Ok(_) => vec![NO_ERROR; count],

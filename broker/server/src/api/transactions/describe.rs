@@ -1,38 +1,36 @@
 //! DescribeTransactions: all that is known of transactional ids (KIP-664).
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
+use crate::api::{Handler, RequestContext};
 use futures_util::future::join_all;
 use host::Host;
+use protocol::ErrorCode;
 use protocol::messages::describe_transactions_response::{TopicData, TransactionState};
 use protocol::messages::{
     DescribeTransactionsRequest, DescribeTransactionsResponse, WireProducerId, string, topic_name,
 };
-use protocol::{ErrorCode, Response};
 use roles::group::Name;
-use roles::transaction::{Answer as Decided, Ask, Described, Transactions};
+use roles::transaction::{Answer, Ask, Described, Transactions};
 
-use crate::api::Services;
-use crate::api::dispatch::Answer;
-
-pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, request: DescribeTransactionsRequest) -> Answer {
-    let one = |id: protocol::messages::TransactionalId| {
-        let answer = services.coordinators.send::<Transactions>(Ask::Describe { id: id.as_str().into() });
-        async move {
-            let state = TransactionState::default().with_transactional_id(id);
-            match answer.await {
-                Ok(Decided::Described(described)) => told(state, &described),
-                Ok(_) => state.with_error_code(ErrorCode::UnknownServerError.code()),
-                Err(why) => state.with_error_code(why.transaction_code(true)),
+impl Handler for DescribeTransactionsRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> DescribeTransactionsResponse {
+        let services = &context.services;
+        let one = |id: protocol::messages::TransactionalId| {
+            let answer = services.coordinators.send::<Transactions>(Ask::Describe { id: id.as_str().into() });
+            async move {
+                let state = TransactionState::default().with_transactional_id(id);
+                match answer.await {
+                    Ok(Answer::Described(described)) => told(state, &described),
+                    Ok(_) => state.with_error_code(ErrorCode::UnknownServerError.code()),
+                    Err(why) => state.with_error_code(why.transaction_code(true)),
+                }
             }
-        }
-    };
-    let all: Vec<_> = request.transactional_ids.into_iter().map(one).collect();
-    Answer::later(async move {
+        };
+        let all: Vec<_> = request.transactional_ids.into_iter().map(one).collect();
         let states = join_all(all).await;
-        Response::DescribeTransactions(DescribeTransactionsResponse::default().with_transaction_states(states))
-    })
+        DescribeTransactionsResponse::default().with_transaction_states(states)
+    }
 }
 
 fn told(answer: TransactionState, Described(state): &Described) -> TransactionState {

@@ -6,25 +6,24 @@ use std::time::Duration;
 
 use host::Host;
 use model::ProducerId;
+use protocol::ErrorCode;
 use protocol::messages::{InitProducerIdRequest, InitProducerIdResponse, WireProducerId};
-use protocol::{ErrorCode, Response};
-use roles::transaction::{Answer as Decided, Ask, Transactions};
+use roles::transaction::{Answer, Ask, Transactions};
 
-use crate::api::Services;
-use crate::api::dispatch::Answer;
+use crate::api::{Handler, RequestContext, Services};
 
 /// Since KIP-588 clients know that they can be fenced.
 const KNOWS_FENCED: i16 = 4;
 
-pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, version: i16, request: InitProducerIdRequest) -> Answer {
-    let services = services.clone();
-    Answer::later(async move {
+impl Handler for InitProducerIdRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> InitProducerIdResponse {
+        let (services, version) = (&context.services, context.version);
         let answer = InitProducerIdResponse::default();
-        Response::InitProducerId(match begin(&services, version, request).await {
+        match begin(services, version, request).await {
             Ok((id, epoch)) => answer.with_producer_id(WireProducerId(id.0)).with_producer_epoch(epoch),
             Err(code) => answer.with_error_code(code).with_producer_id(WireProducerId(-1)).with_producer_epoch(-1),
-        })
-    })
+        }
+    }
 }
 
 async fn begin<H: Host>(
@@ -46,7 +45,7 @@ async fn begin<H: Host>(
         spare,
     };
     match services.coordinators.send::<Transactions>(ask).await {
-        Ok(Decided::Producer(id, epoch)) => Ok((id, epoch)),
+        Ok(Answer::Producer(id, epoch)) => Ok((id, epoch)),
         Ok(_) => Err(ErrorCode::UnknownServerError.code()),
         Err(why) => Err(why.transaction_code(KNOWS_FENCED <= version)),
     }

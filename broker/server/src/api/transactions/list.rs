@@ -1,22 +1,20 @@
 //! ListTransactions: the transactional ids that this broker coordinates (KIP-664).
 
-use std::sync::Arc;
-
 use futures_util::future::join_all;
 use host::Host;
+use protocol::ErrorCode;
 use protocol::messages::list_transactions_response::TransactionState;
 use protocol::messages::{ListTransactionsRequest, ListTransactionsResponse, WireProducerId, string, transactional_id};
-use protocol::{ErrorCode, Response};
 use regex_lite::Regex;
-use roles::transaction::{Answer as Decided, Ask, Listed, Status, Transactions};
+use roles::transaction::{Answer, Ask, Listed, Status, Transactions};
 
-use crate::api::Services;
-use crate::api::dispatch::Answer;
+use crate::api::{Handler, RequestContext};
 use crate::coordinator::CoordinatorError;
 
-pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, request: ListTransactionsRequest) -> Answer {
-    let answers = services.coordinators.send_to_all::<Transactions>(&Ask::List);
-    Answer::later(async move {
+impl Handler for ListTransactionsRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> ListTransactionsResponse {
+        let services = &context.services;
+        let answers = services.coordinators.send_to_all::<Transactions>(&Ask::List);
         let mut response = ListTransactionsResponse::default();
         let is_known = |word: &str| Status::ALL.iter().any(|status| status.name() == word);
         let unknown = request.state_filters.iter().filter(|word| !is_known(word)).cloned();
@@ -26,7 +24,7 @@ pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, request: ListTransact
             Ok(pattern) => pattern,
             Err(_) => {
                 let code = ErrorCode::InvalidRegularExpression.code();
-                return Response::ListTransactions(response.with_error_code(code));
+                return response.with_error_code(code);
             }
         };
         let is_wanted = |one: &Listed| {
@@ -39,7 +37,7 @@ pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, request: ListTransact
         };
         for answer in join_all(answers).await {
             match answer {
-                Ok(Decided::Listed(listed)) => {
+                Ok(Answer::Listed(listed)) => {
                     let told = |one: Listed| {
                         TransactionState::default()
                             .with_transactional_id(transactional_id(&one.id))
@@ -52,6 +50,6 @@ pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, request: ListTransact
                 Err(why) => response.error_code = why.transaction_code(true),
             }
         }
-        Response::ListTransactions(response)
-    })
+        response
+    }
 }

@@ -6,22 +6,23 @@ use host::Host;
 use model::{PartitionId, ProducerId};
 use protocol::messages::txn_offset_commit_response::{TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic};
 use protocol::messages::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
-use protocol::{ErrorCode, NO_ERROR, Response};
-use roles::group::{Answer as Decided, Ask, CommittedPartition, Groups, Name, OffsetCommit, Refusal};
+use protocol::{ErrorCode, NO_ERROR};
+use roles::group::{Answer, Ask, CommittedPartition, Groups, Name, OffsetCommit, Refusal};
 
 use super::{join, writer};
-use crate::api::Services;
-use crate::api::dispatch::Answer;
 use crate::api::groups::{committed, name, name_or_none, unknown};
+use crate::api::{Handler, RequestContext, Services};
 use crate::coordinator::errors::group_code;
 use crate::coordinator::{CoordinatorError, GROUPS_TOPIC, partition_of};
 
 /// From here on nobody has said before that the group's partition belongs to the transaction (KIP-890).
 const ADDS: i16 = 5;
 
-pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, version: i16, request: TxnOffsetCommitRequest) -> Answer {
-    let services = services.clone();
-    Answer::later(async move { Response::TxnOffsetCommit(commit(&services, version, request).await) })
+impl Handler for TxnOffsetCommitRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> TxnOffsetCommitResponse {
+        let (services, version) = (&context.services, context.version);
+        commit(services, version, request).await
+    }
 }
 
 async fn commit<H: Host>(
@@ -81,7 +82,7 @@ async fn stage<H: Host>(
         partitions,
     };
     match services.coordinators.send::<Groups>(Ask::Stage { commit, producer, epoch }).await {
-        Ok(Decided::Committed(results)) => {
+        Ok(Answer::Committed(results)) => {
             Ok(results.into_iter().map(|one| one.map_or_else(|why| group_code(&why), |()| NO_ERROR)).collect())
         }
         Ok(_) => Err(ErrorCode::UnknownServerError.code()),

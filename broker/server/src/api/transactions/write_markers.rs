@@ -5,23 +5,21 @@ use std::sync::Arc;
 use futures_util::future::join_all;
 use host::Host;
 use model::{Marker, ProducerId};
-use protocol::Response;
 use protocol::messages::write_txn_markers_request::WritableTxnMarker;
 use protocol::messages::write_txn_markers_response::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
 };
 use protocol::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
 
-use crate::api::Services;
-use crate::api::dispatch::Answer;
+use crate::api::{Handler, RequestContext, Services};
 use crate::coordinator::transaction::markers;
 
-pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, request: WriteTxnMarkersRequest) -> Answer {
-    let services = services.clone();
-    Answer::later(async move {
-        let markers = join_all(request.markers.into_iter().map(|marker| one(&services, marker))).await;
-        Response::WriteTxnMarkers(WriteTxnMarkersResponse::default().with_markers(markers))
-    })
+impl Handler for WriteTxnMarkersRequest {
+    async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> WriteTxnMarkersResponse {
+        let services = &context.services;
+        let markers = join_all(request.markers.into_iter().map(|marker| one(services, marker))).await;
+        WriteTxnMarkersResponse::default().with_markers(markers)
+    }
 }
 
 async fn one<H: Host>(services: &Arc<Services<H>>, wire: WritableTxnMarker) -> WritableTxnMarkerResult {

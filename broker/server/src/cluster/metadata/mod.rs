@@ -13,6 +13,7 @@ mod mark;
 mod peers;
 mod recovery;
 pub(crate) mod repair;
+mod requests;
 mod snapshot;
 mod snapshots;
 mod state_file;
@@ -25,11 +26,7 @@ use std::time::Duration;
 
 use host::{Host, Task, spawn, timeout};
 use model::{BrokerId, Endpoint, Event, LeaderEpoch, Offset};
-use protocol::messages::{
-    BeginQuorumEpochResponse, DescribeQuorumRequest, DescribeQuorumResponse, EndQuorumEpochResponse, FetchRequest,
-    FetchResponse, FetchSnapshotResponse, StrBytes, VoteResponse, string,
-};
-use protocol::{ErrorCode, Request, Response};
+use protocol::messages::{DescribeQuorumRequest, DescribeQuorumResponse, StrBytes, string};
 use roles::controller::{Command, Image, LeaderImbalance, Refusal, Reply, Settings};
 use roles::quorum::{self, ChangeRefusal, Positions, Quorum, Recovered, VoterChange, VoterSet};
 use tokio::sync::{mpsc, oneshot, watch};
@@ -42,7 +39,6 @@ use self::peers::Peers;
 pub(crate) use self::recovery::OpenError;
 use self::recovery::{Found, Stored};
 use self::task::{MetadataTask, Parts};
-use self::wire::Answered;
 pub(crate) use self::wire::LISTENER;
 use super::dialer::Dialer;
 use crate::config::{Config, FlushPolicy};
@@ -162,11 +158,6 @@ impl<H: Host> Metadata<H> {
         }
     }
 
-    /// Does this Fetch ask for the metadata log?
-    pub(crate) fn is_metadata_fetch(&self, version: i16, request: &FetchRequest) -> bool {
-        wire::is_metadata_fetch(version, request)
-    }
-
     /// Has the active controller, if it is this node, decide about `command`; answers once the decision is committed.
     pub(crate) async fn submit(&self, command: Command) -> Result<Reply, SubmitError> {
         let (submitter, answer) = oneshot::channel();
@@ -178,58 +169,6 @@ impl<H: Host> Metadata<H> {
             Ok(Ok(result)) => result,
             Ok(Err(_)) | Err(_) => Err(SubmitError::InDoubt),
         }
-    }
-
-    /// Answers Vote, BeginQuorumEpoch, EndQuorumEpoch, FetchSnapshot and Fetch of the metadata log (a long poll). None if this node is ending,
-    /// or the request is another.
-    pub(crate) async fn handle(&self, version: i16, request: Request) -> Option<Response> {
-        // After a change of addresses, a request may reach another node than its sender meant. It must not get that voter's vote.
-        let is_for_another = |voter: i32| 0 <= voter && voter != self.node_id.0;
-        let wrong_node = ErrorCode::InvalidVoterKey.code();
-        let (cluster_id, asked, leader_at, mark) = match &request {
-            Request::Vote(vote) if is_for_another(vote.voter_id.0) => {
-                return Some(Response::Vote(VoteResponse::default().with_error_code(wrong_node)));
-            }
-            Request::BeginQuorumEpoch(begin) if is_for_another(begin.voter_id.0) => {
-                return Some(Response::BeginQuorumEpoch(
-                    BeginQuorumEpochResponse::default().with_error_code(wrong_node),
-                ));
-            }
-            Request::Vote(vote) => (&vote.cluster_id, wire::vote_asked(vote), None, None),
-            Request::BeginQuorumEpoch(begin) => {
-                (&begin.cluster_id, wire::begin_asked(begin), wire::begins_at(begin), None)
-            }
-            Request::EndQuorumEpoch(end) => (&end.cluster_id, wire::end_asked(end), None, None),
-            Request::Fetch(fetch) => {
-                (&fetch.cluster_id, wire::fetch_asked(version, fetch), None, Some(CommitMark::attached_to(fetch)))
-            }
-            Request::FetchSnapshot(fetch) => (&fetch.cluster_id, wire::fetch_snapshot_asked(fetch), None, None),
-            _ => return None,
-        };
-        let answered = self.ask(cluster_id.as_ref(), asked, leader_at, mark.unwrap_or_default()).await?;
-        Some(match request {
-            Request::Vote(_) => Response::Vote(match answered {
-                Ok(answered) => wire::vote_response(&answered, version),
-                Err(code) => VoteResponse::default().with_error_code(code),
-            }),
-            Request::BeginQuorumEpoch(_) => Response::BeginQuorumEpoch(match answered {
-                Ok(answered) => wire::begin_response(&answered),
-                Err(code) => BeginQuorumEpochResponse::default().with_error_code(code),
-            }),
-            Request::EndQuorumEpoch(_) => Response::EndQuorumEpoch(match answered {
-                Ok(answered) => wire::end_response(&answered),
-                Err(code) => EndQuorumEpochResponse::default().with_error_code(code),
-            }),
-            Request::Fetch(_) => Response::Fetch(match answered {
-                Ok(answered) => wire::fetch_response(answered, version),
-                Err(code) => FetchResponse::default().with_error_code(code),
-            }),
-            Request::FetchSnapshot(_) => Response::FetchSnapshot(match answered {
-                Ok(answered) => wire::fetch_snapshot_response(answered),
-                Err(code) => FetchSnapshotResponse::default().with_error_code(code),
-            }),
-            _ => return None,
-        })
     }
 
     /// The answer to DescribeQuorum, if this node leads the quorum or the request asks for something else; None if the leader must
@@ -254,25 +193,6 @@ impl<H: Host> Metadata<H> {
             Ok(Ok(result)) => result,
             Ok(Err(_)) | Err(_) => Err(ChangeRefusal::InDoubt),
         }
-    }
-
-    /// Puts a peer's request to the quorum. `Some(Err)` is an error of the whole request; None means that this node is ending.
-    async fn ask(
-        &self,
-        cluster_id: Option<&StrBytes>,
-        request: Option<quorum::Request>,
-        leader_at: Option<Endpoint>,
-        mark: CommitMark,
-    ) -> Option<Result<Answered, i16>> {
-        if cluster_id.is_some_and(|asked| *asked != self.cluster_id) {
-            return Some(Err(ErrorCode::InconsistentClusterId.code()));
-        }
-        let Some(request) = request else {
-            return Some(Err(ErrorCode::InvalidRequest.code()));
-        };
-        let (answer, answered) = oneshot::channel();
-        self.calls.send(Call::Ask { request, leader_at, mark, answer }).await.ok()?;
-        answered.await.ok().map(Ok)
     }
 
     /// Ends for good, with a log that the next start need not check. False if nobody can tell what is safe of it.

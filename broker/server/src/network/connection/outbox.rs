@@ -10,8 +10,8 @@ use protocol::{EncodeError, Header, Piece, encode_response_around};
 
 use super::Hangup;
 use super::inbox::PROGRESS_BYTES;
+use crate::api::Reply;
 use crate::api::Services;
-use crate::api::dispatch::Reply;
 use crate::api::records::fetch;
 use crate::memory::{Account, Charge};
 

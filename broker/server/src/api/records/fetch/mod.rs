@@ -10,19 +10,18 @@ use host::{FileRange, Host, buggify, on_disk, timeout};
 use model::{BrokerEpoch, BrokerId, Offset, PartitionId, Time};
 use protocol::messages::fetch_response::FetchableTopicResponse;
 use protocol::messages::{ApiKey, FetchRequest, FetchResponse, topic_id, uuid};
-use protocol::{ErrorCode, Response};
+use protocol::{ErrorCode, Listeners, Response};
 use roles::controller::Registration;
 use roles::replica::{ConsumerFetch, FollowerFetch, Refusal};
 use storage::{ReadLimits, StorageError};
 
 pub(crate) use self::partition_response::PartitionAnswer;
 use super::fetch_sessions::{Answered, Ask, Asked, Begun, Context, Key, Topic};
-use crate::api::Services;
-use crate::api::dispatch::{Answer, Reply};
 use crate::api::older_codes::known_to;
+use crate::api::{EagerHandler, Handled, Reply, RequestContext, Services};
 use crate::config::{Config, ReplicaSelector};
 use crate::counters::Traffic;
-use crate::memory::{Account, Charge};
+use crate::memory::Charge;
 use crate::replication::errors::error_code;
 use crate::replication::partition::{Changes, Isolation, Partition, PartitionError, Read, Watcher};
 
@@ -45,52 +44,56 @@ enum Fetcher {
     },
 }
 
-/// Whoever asks here has one fetch under way a connection: it has read the answer that left at `answered`.
-pub(crate) fn handle<H: Host>(
-    services: &Arc<Services<H>>,
-    version: i16,
-    answered: Option<Time>,
-    account: &Arc<Account>,
-    request: FetchRequest,
-) -> Answer {
-    if services.cluster.metadata.is_metadata_fetch(version, &request) {
-        return crate::api::controller::quorum::handle(&services.cluster, version, protocol::Request::Fetch(request));
-    }
-    let now = services.host.now();
-    let fetcher = fetcher(version, &request);
-    if buggify!(services.host, "every fetch session was forgotten", 0.01) {
-        services.fetch_sessions.clear();
-    }
-    let follower = match fetcher {
-        Fetcher::Follower { replica, broker_epoch } => Some((replica, broker_epoch)),
-        Fetcher::Consumer | Fetcher::Roamer => None,
-    };
-    let Begun { context, asks, changes } = match services.fetch_sessions.begin(now, version, &request, follower) {
-        Ok(begun) => begun,
-        Err(error) => {
-            return Answer::now(Response::Fetch(FetchResponse::default().with_error_code(error.code())));
+impl EagerHandler for FetchRequest {
+    fn start<H: Host>(context: RequestContext<H>, request: Self) -> Handled<Self> {
+        let (services, version) = (&context.services, context.version);
+        if context.session.listener.serves(Listeners::Controller)
+            && services.cluster.metadata.is_metadata_fetch(version, &request)
+        {
+            return Handled::later(async move { context.services.cluster.metadata.fetch(version, &request).await });
         }
-    };
-    let fetch = Fetch {
-        wanted: resolve(services, asks),
-        services: services.clone(),
-        version,
-        fetcher,
-        isolation: Isolation::of_wire(request.isolation_level),
-        near: near(services, version, &request),
-        sent_after: answered,
-        context,
-        bytes_min: usize::try_from(request.min_bytes).unwrap_or(0),
-        bytes_max: usize::try_from(request.max_bytes).unwrap_or(0).min(RESPONSE_BYTES_MAX),
-        deadline: now + Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0)),
-        changes: (0 < request.max_wait_ms).then_some(changes),
-    };
-    let mut found =
-        Found { answers: Vec::new(), bytes: 0, memory_bytes: 0, charge: account.charge(0), is_urgent: false };
-    if fetch.look(&mut found) || fetch.deadline <= now {
-        Answer::now(fetch.answer(found))
-    } else {
-        Answer::later(fetch.until_there_is_enough(found))
+        let now = services.host.now();
+        let fetcher = fetcher(version, &request);
+        if buggify!(services.host, "every fetch session was forgotten", 0.01) {
+            services.fetch_sessions.clear();
+        }
+        let follower = match fetcher {
+            Fetcher::Follower { replica, broker_epoch } => Some((replica, broker_epoch)),
+            Fetcher::Consumer | Fetcher::Roamer => None,
+        };
+        let Begun { context: session, asks, changes } =
+            match services.fetch_sessions.begin(now, version, &request, follower) {
+                Ok(begun) => begun,
+                Err(error) => {
+                    return Handled::now(FetchResponse::default().with_error_code(error.code()));
+                }
+            };
+        let fetch = Fetch {
+            wanted: resolve(services, asks),
+            services: services.clone(),
+            version,
+            fetcher,
+            isolation: Isolation::of_wire(request.isolation_level),
+            near: near(services, version, &request),
+            sent_after: context.previous_response_at,
+            context: session,
+            bytes_min: usize::try_from(request.min_bytes).unwrap_or(0),
+            bytes_max: usize::try_from(request.max_bytes).unwrap_or(0).min(RESPONSE_BYTES_MAX),
+            deadline: now + Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0)),
+            changes: (0 < request.max_wait_ms).then_some(changes),
+        };
+        let mut found = Found {
+            answers: Vec::new(),
+            bytes: 0,
+            memory_bytes: 0,
+            charge: context.session.account.charge(0),
+            is_urgent: false,
+        };
+        if fetch.look(&mut found) || fetch.deadline <= now {
+            Handled::now(fetch.answer(found))
+        } else {
+            Handled::later(fetch.until_there_is_enough(found))
+        }
     }
 }
 
@@ -183,7 +186,7 @@ fn resolve<H: Host>(services: &Services<H>, asks: impl IntoIterator<Item = Ask>)
 
 impl<H: Host> Fetch<H> {
     /// Looks again at what changed of what was asked for, until there is enough or the time is up.
-    async fn until_there_is_enough(mut self, mut found: Found) -> Reply {
+    async fn until_there_is_enough(mut self, mut found: Found) -> Reply<FetchResponse> {
         let Some(changes) = self.changes.clone() else { return self.answer(found) };
         let places = (0..).zip(&self.wanted).map(|(place, wanted)| (wanted.number, place));
         let mut places: BTreeMap<usize, usize> = places.collect();
@@ -358,7 +361,7 @@ impl<H: Host> Fetch<H> {
         PartitionAnswer { log_start: log_start.0, leader, ..failed(error_code(error)) }
     }
 
-    fn answer(self, Found { answers, charge, .. }: Found) -> Reply {
+    fn answer(self, Found { answers, charge, .. }: Found) -> Reply<FetchResponse> {
         for (wanted, answer) in self.wanted.iter().zip(&answers) {
             if let Ok(partition) = &wanted.found {
                 self.count_throttled(partition, answer.records.len());
@@ -385,10 +388,10 @@ impl<H: Host> Fetch<H> {
         match ended {
             Ok(id) => {
                 let (topics, in_files) = by_topic(answered);
-                let response = Response::Fetch(response.with_session_id(id).with_responses(topics));
+                let response = response.with_session_id(id).with_responses(topics);
                 Reply { response, in_files, charge: Some(charge) }
             }
-            Err((error, id)) => Response::Fetch(response.with_session_id(id).with_error_code(error.code())).into(),
+            Err((error, id)) => response.with_session_id(id).with_error_code(error.code()).into(),
         }
     }
 }

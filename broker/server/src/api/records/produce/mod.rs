@@ -20,15 +20,14 @@ use protocol::messages::{ApiKey, ProduceRequest, ProduceResponse, TopicName, str
 use protocol::records::{
     Compression, DecodeError, DecompressError, batch_records, check_records, each_key, recompress,
 };
-use protocol::{ErrorCode, NO_ERROR, Response};
+use protocol::{ErrorCode, NO_ERROR};
 use roles::group::Name;
 use roles::replica::{Acks, Refusal};
 use roles::transaction::Writer;
 
-use crate::api::Services;
-use crate::api::dispatch::Answer;
 use crate::api::older_codes::known_to;
 use crate::api::transactions::join;
+use crate::api::{EagerHandler, Handled, RequestContext, Services};
 use crate::replication::errors::{error_code, refusal_code};
 use crate::replication::partition::{Answer as Waiting, Partition, Transaction};
 use crate::topic_settings::TopicSettings;
@@ -80,51 +79,54 @@ impl Refused {
     }
 }
 
-pub(crate) fn handle<H: Host>(services: &Arc<Services<H>>, version: i16, request: ProduceRequest) -> Answer {
-    let acks = match request.acks {
-        0 => Some(Acks::None),
-        1 => Some(Acks::Leader),
-        -1 => Some(Acks::All),
-        _ => None,
-    };
-    let asked = acks.map(|acks| Asked {
-        acks,
-        transactional_id: request.transactional_id.as_ref().map(|id| id.as_str().into()),
-        adds_partitions: ADDS_PARTITIONS <= version,
-    });
-    let outcomes: Vec<(TopicName, Vec<Outcome>)> =
-        request.topic_data.into_iter().map(|topic| append_topic(services, topic, asked.as_ref())).collect();
-    if acks == Some(Acks::None) {
-        let refused =
-            outcomes.iter().flat_map(|(_, outcomes)| outcomes).find_map(|outcome| outcome.taken.as_ref().err());
-        if let Some(Refused { code, message }) = refused {
-            model::reached!("a producer that wants no answer was refused, and its connection closed");
-            tracing::debug!(code, message, "closes the connection of a producer that wants no answer");
-            return Answer::HangUp;
-        }
-        return Answer::Never;
-    }
-    let mut wait_max = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
-    if buggify!(services.host, "a produce request was given hardly any time", 0.02) {
-        wait_max = wait_max.min(Duration::from_millis(1));
-    }
-    let host = services.host.clone();
-    Answer::later(async move {
-        let deadline = host.now() + wait_max;
-        let mut topics = Vec::with_capacity(outcomes.len());
-        for (name, outcomes) in outcomes {
-            let waits = outcomes.into_iter().map(|outcome| {
-                let rest = deadline.since(host.now());
-                settle(&host, outcome, rest)
-            });
-            let mut partitions = future::join_all(waits).await;
-            for partition in &mut partitions {
-                partition.error_code = known_to(ApiKey::Produce, version, partition.error_code);
+impl EagerHandler for ProduceRequest {
+    fn start<H: Host>(context: RequestContext<H>, request: Self) -> Handled<Self> {
+        let (services, version) = (&context.services, context.version);
+        let acks = match request.acks {
+            0 => Some(Acks::None),
+            1 => Some(Acks::Leader),
+            -1 => Some(Acks::All),
+            _ => None,
+        };
+        let asked = acks.map(|acks| Asked {
+            acks,
+            transactional_id: request.transactional_id.as_ref().map(|id| id.as_str().into()),
+            adds_partitions: ADDS_PARTITIONS <= version,
+        });
+        let outcomes: Vec<(TopicName, Vec<Outcome>)> =
+            request.topic_data.into_iter().map(|topic| append_topic(services, topic, asked.as_ref())).collect();
+        if acks == Some(Acks::None) {
+            let refused =
+                outcomes.iter().flat_map(|(_, outcomes)| outcomes).find_map(|outcome| outcome.taken.as_ref().err());
+            if let Some(Refused { code, message }) = refused {
+                model::reached!("a producer that wants no answer was refused, and its connection closed");
+                tracing::debug!(code, message, "closes the connection of a producer that wants no answer");
+                return Handled::close();
             }
-            topics.push(TopicProduceResponse::default().with_name(name).with_partition_responses(partitions));
+            return Handled::no_response();
         }
-        Response::Produce(ProduceResponse::default().with_responses(topics))
-    })
+        let mut wait_max = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
+        if buggify!(services.host, "a produce request was given hardly any time", 0.02) {
+            wait_max = wait_max.min(Duration::from_millis(1));
+        }
+        let host = services.host.clone();
+        Handled::later(async move {
+            let deadline = host.now() + wait_max;
+            let mut topics = Vec::with_capacity(outcomes.len());
+            for (name, outcomes) in outcomes {
+                let waits = outcomes.into_iter().map(|outcome| {
+                    let rest = deadline.since(host.now());
+                    settle(&host, outcome, rest)
+                });
+                let mut partitions = future::join_all(waits).await;
+                for partition in &mut partitions {
+                    partition.error_code = known_to(ApiKey::Produce, version, partition.error_code);
+                }
+                topics.push(TopicProduceResponse::default().with_name(name).with_partition_responses(partitions));
+            }
+            ProduceResponse::default().with_responses(topics)
+        })
+    }
 }
 
 fn append_topic<H: Host>(

@@ -1,0 +1,55 @@
+//! The response to ApiVersions.
+
+use model::MetadataVersion;
+
+use crate::apis::{Listeners, SUPPORTED};
+use crate::errors::{ErrorCode, NO_ERROR};
+use crate::messages::{ApiKey, ApiVersionsResponse, api_versions_response::ApiVersion};
+use crate::request::Header;
+use crate::response::Response;
+
+/// The versions of a release with `metadata.version` up to `newest`. The response lists no features.
+pub fn api_versions_response(newest: MetadataVersion) -> ApiVersionsResponse {
+    response(newest, NO_ERROR)
+}
+
+/// The response to an ApiVersions request of a version that is too new: UNSUPPORTED_VERSION, encoded as version 0, from
+/// which the client learns which version to send (KIP-511).
+pub fn refuse_api_versions(newest: MetadataVersion, header: &Header) -> (Header, Response) {
+    let header = Header { version: 0, ..header.clone() };
+    (header, Response::ApiVersions(response(newest, ErrorCode::UnsupportedVersion.code())))
+}
+
+fn response(newest: MetadataVersion, error_code: i16) -> ApiVersionsResponse {
+    let advertised = SUPPORTED.iter().filter(|api| api.listeners != Listeners::Controller).filter_map(|api| {
+        // librdkafka disables compression unless Produce is advertised from version 0 (KAFKA-18659).
+        let min = if api.key == ApiKey::Produce { 0 } else { api.min };
+        let max = api.newest(newest)?;
+        Some(ApiVersion::default().with_api_key(api.key as i16).with_min_version(min).with_max_version(max))
+    });
+    ApiVersionsResponse::default().with_error_code(error_code).with_api_keys(advertised.collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn produce_is_advertised_from_zero_and_nothing_between_nodes_is() {
+        let response = api_versions_response(MetadataVersion::NEWEST);
+        let find = |key: ApiKey| response.api_keys.iter().find(|entry| entry.api_key == key as i16);
+        assert_eq!(find(ApiKey::Produce).map(|entry| (entry.min_version, entry.max_version)), Some((0, 12)));
+        assert_eq!(find(ApiKey::Vote), None);
+        assert_eq!(find(ApiKey::AlterPartition), None);
+    }
+
+    #[test]
+    fn a_program_of_an_older_level_does_not_have_what_came_later() {
+        let response = api_versions_response(MetadataVersion(1));
+        let newest = |key: ApiKey| {
+            response.api_keys.iter().find(|entry| entry.api_key == key as i16).map(|entry| entry.max_version)
+        };
+        assert_eq!((newest(ApiKey::Fetch), newest(ApiKey::AddRaftVoter)), (Some(16), None));
+        assert_eq!(newest(ApiKey::Metadata), Some(13));
+    }
+}

@@ -1,0 +1,85 @@
+//! The traits that handlers implement, on their request type.
+
+use std::marker::PhantomData;
+use std::pin::Pin;
+
+use futures_util::FutureExt;
+use host::{FileRange, Host};
+use protocol::Response;
+use protocol::messages::RequestMessage;
+
+use super::RequestContext;
+use crate::memory::Charge;
+
+/// The handler of an API. It runs when all earlier responses of the connection have been sent, and is cancelled if the
+/// connection closes.
+pub(crate) trait Handler: RequestMessage + Send + 'static {
+    fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> impl Future<Output = Self::Response> + Send;
+}
+
+/// A handler that does its work in the call and leaves only the waiting to a future. That lets requests overlap
+/// ([`protocol::Processing::Overlapping`]). It can also send no response, or records straight from files.
+pub(crate) trait EagerHandler: RequestMessage + Sized {
+    fn start<H: Host>(context: RequestContext<H>, request: Self) -> Handled<Self>;
+}
+
+impl<R: Handler> EagerHandler for R {
+    fn start<H: Host>(context: RequestContext<H>, request: R) -> Handled<R> {
+        Handled::later(async move { R::handle(&context, request).await })
+    }
+}
+
+/// A response, and what is sent with it.
+pub(crate) struct Reply<T = Response> {
+    pub(crate) response: T,
+    /// For each partition of a fetch: records that are sent from their file, in place of those in the response.
+    pub(crate) in_files: Vec<Option<FileRange>>,
+    /// The memory of a fetch response, which is charged while it is built.
+    pub(crate) charge: Option<Charge>,
+}
+
+impl<T> From<T> for Reply<T> {
+    fn from(response: T) -> Reply<T> {
+        Reply { response, in_files: Vec::new(), charge: None }
+    }
+}
+
+/// What the connection does about a request that has been started.
+#[allow(clippy::large_enum_variant, reason = "a box would cost every immediate response an allocation")]
+pub(crate) enum Outcome {
+    Ready(Reply),
+    Pending(Pin<Box<dyn Future<Output = Reply> + Send>>),
+    /// A Produce with acks=0.
+    NoResponse,
+    /// A Produce with acks=0 that failed: closing the connection is the only way to tell the client.
+    Close,
+}
+
+/// An [`Outcome`] whose response is of the right type for requests of type `R`.
+pub(crate) struct Handled<R>(Outcome, PhantomData<R>);
+
+impl<R: RequestMessage> Handled<R> {
+    pub(crate) fn now(reply: impl Into<Reply<R::Response>>) -> Handled<R> {
+        Handled(Outcome::Ready(Self::wrap(reply.into())), PhantomData)
+    }
+
+    pub(crate) fn later(reply: impl Future<Output: Into<Reply<R::Response>>> + Send + 'static) -> Handled<R> {
+        Handled(Outcome::Pending(Box::pin(reply.map(|reply| Self::wrap(reply.into())))), PhantomData)
+    }
+
+    pub(crate) fn no_response() -> Handled<R> {
+        Handled(Outcome::NoResponse, PhantomData)
+    }
+
+    pub(crate) fn close() -> Handled<R> {
+        Handled(Outcome::Close, PhantomData)
+    }
+
+    pub(super) fn into_outcome(self) -> Outcome {
+        self.0
+    }
+
+    fn wrap(Reply { response, in_files, charge }: Reply<R::Response>) -> Reply {
+        Reply { response: R::wrap(response), in_files, charge }
+    }
+}
