@@ -135,3 +135,16 @@ async fn an_unsupported_version_is_logged_and_closes_the_connection_after_the_re
     let log = String::from_utf8(node.wait_with_output().unwrap().stderr).unwrap();
     assert!(log.contains("version 10 of ListOffsets is not supported"), "{log}");
 }
+
+#[tokio::test]
+async fn changes_of_acls_fail_one_by_one_with_security_disabled() {
+    let (_home, _node, mut channel) = connect_to_new_broker().await;
+    let create = CreateAclsRequest::default().with_creations(vec![Default::default(); 2]);
+    let delete = DeleteAclsRequest::default().with_filters(vec![Default::default()]);
+    for version in 1..=3 {
+        let created = channel.call(version, &create, TIMEOUT).await.unwrap().results;
+        let deleted = channel.call(version, &delete, TIMEOUT).await.unwrap().filter_results;
+        let codes = created.iter().map(|one| one.error_code).chain(deleted.iter().map(|one| one.error_code));
+        assert_eq!(codes.collect::<Vec<_>>(), [ErrorCode::SecurityDisabled.code(); 3]);
+    }
+}

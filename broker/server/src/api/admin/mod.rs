@@ -1,5 +1,6 @@
 //! Administrative requests. Those that change metadata are decided by the active controller; other nodes forward them.
 
+mod acls;
 pub(crate) mod alter_configs;
 pub(crate) mod auto_create;
 pub(crate) mod config_resource;
