@@ -148,3 +148,12 @@ async fn changes_of_acls_fail_one_by_one_with_security_disabled() {
         assert_eq!(codes.collect::<Vec<_>>(), [ErrorCode::SecurityDisabled.code(); 3]);
     }
 }
+
+#[tokio::test]
+async fn describe_acls_fails_with_security_disabled() {
+    let (_home, _node, mut channel) = connect_to_new_broker().await;
+    for version in 1..=3 {
+        let response = channel.call(version, &DescribeAclsRequest::default(), TIMEOUT).await.unwrap();
+        assert_eq!(response.error_code, ErrorCode::SecurityDisabled.code());
+    }
+}

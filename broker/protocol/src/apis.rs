@@ -43,6 +43,7 @@ macro_rules! for_each_api {
             WriteTxnMarkers(WriteTxnMarkersRequest) 1..=1, Broker, Exclusive, [Alter Cluster];
             TxnOffsetCommit(TxnOffsetCommitRequest) 0..=5, Broker, Exclusive,
                 [Write TransactionalId, Read Group, Read Topic];
+            DescribeAcls(DescribeAclsRequest) 1..=3, All, Query, [Describe Cluster];
             CreateAcls(CreateAclsRequest) 1..=3, All, Exclusive, [Alter Cluster];
             DeleteAcls(DeleteAclsRequest) 1..=3, All, Exclusive, [Alter Cluster];
             DescribeConfigs(DescribeConfigsRequest) 1..=4, All, Query,

@@ -4,12 +4,21 @@ use host::Host;
 use protocol::ErrorCode;
 use protocol::messages::create_acls_response::AclCreationResult;
 use protocol::messages::delete_acls_response::DeleteAclsFilterResult;
-use protocol::messages::{CreateAclsRequest, CreateAclsResponse, DeleteAclsRequest, DeleteAclsResponse, string};
+use protocol::messages::{
+    CreateAclsRequest, CreateAclsResponse, DeleteAclsRequest, DeleteAclsResponse, DescribeAclsRequest,
+    DescribeAclsResponse, string,
+};
 
 use crate::api::{Handler, RequestContext};
 
 const CODE: i16 = ErrorCode::SecurityDisabled.code();
 const MESSAGE: &str = "this broker has no authorizer, so it keeps no ACLs";
+
+impl Handler for DescribeAclsRequest {
+    async fn handle<H: Host>(_: &RequestContext<H>, _: Self) -> DescribeAclsResponse {
+        DescribeAclsResponse::default().with_error_code(CODE).with_error_message(Some(string(MESSAGE)))
+    }
+}
 
 impl Handler for CreateAclsRequest {
     async fn handle<H: Host>(_: &RequestContext<H>, request: Self) -> CreateAclsResponse {
