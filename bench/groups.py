@@ -27,9 +27,6 @@ from kafka.protocol.metadata import MetadataRequest, MetadataResponse
 from kafka.structs import OffsetAndMetadata
 from systems import ApacheKafka, Ours, busy_seconds, processor_seconds
 
-PAGE = pathlib.Path(__file__).resolve().parent.parent / "docs" / "broker-speed.md"
-BEGIN, END = "<!-- figures: bench/run groups --write -->\n", "<!-- end of the figures of groups -->\n"
-
 NODES = 3
 TOPIC, OFFSETS = "records", "__consumer_offsets"
 STILL = 11.0
@@ -351,7 +348,6 @@ def main() -> None:
     parser.add_argument("--members", type=int, default=100, help="of each group (100)")
     parser.add_argument("--partitions", type=int, default=1000, help="that they share (1000)")
     parser.add_argument("--groups", type=int, default=100, help="that have committed an offset for each partition (100)")
-    parser.add_argument("--write", action="store_true", help=f"put the table into {PAGE.name}")
     chosen = parser.parse_args()
     measured: dict[str, Figures] = {Ours.name: {}, ApacheKafka.name: {}}
     with tempfile.TemporaryDirectory(prefix="groups-", dir=chosen.home) as directory:
@@ -367,11 +363,7 @@ def main() -> None:
                     sys.exit(f"{name}: {wrong}")
                 finally:
                     system.stop()
-    figures_table = table(*measured.values())
-    print(figures_table)
-    if chosen.write:
-        before, _, rest = PAGE.read_text().partition(BEGIN)
-        PAGE.write_text(f"{before}{BEGIN}\n{figures_table}\n{END}{rest.partition(END)[2]}")
+    print(table(*measured.values()))
 
 
 if __name__ == "__main__":

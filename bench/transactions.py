@@ -34,8 +34,6 @@ from systems import (
 )
 
 HERE = pathlib.Path(__file__).resolve().parent
-PAGE = HERE.parent / "docs" / "broker-speed.md"
-BEGIN, END = "<!-- figures: bench/run transactions --write -->\n", "<!-- end of the figures of transactions -->\n"
 
 TOPIC = "records"
 RECORDS, SIZE = 10, 100
@@ -237,15 +235,6 @@ class Comparison:
         return f"Medians of {rounds} {'round' if rounds == 1 else 'rounds'}, {time.strftime('%Y-%m-%d')}; {machine()}; {programs}."
 
 
-def write_table(lines: list[str]) -> None:
-    before, begin, rest = PAGE.read_text().partition(BEGIN)
-    _, end, after = rest.partition(END)
-    if not begin or not end:
-        sys.exit(f"{PAGE.name} has no place for the table: it needs the lines {BEGIN.strip()} and {END.strip()}")
-    table = "\n".join(lines)
-    PAGE.write_text(f"{before}{BEGIN}\n{table}\n\n{END}{after}")
-
-
 def main() -> None:
     parser = argparse.ArgumentParser(prog="bench/run transactions", description=__doc__)
     parser.add_argument("--home", type=pathlib.Path, default="target/bench", help=argparse.SUPPRESS)
@@ -256,7 +245,6 @@ def main() -> None:
     parser.add_argument("--nodes", type=int, nargs="+", default=[1, 3], help="sizes of the clusters (1 3)")
     parser.add_argument("--clients", nargs="+", choices=[LIBRDKAFKA, JAVA], default=[LIBRDKAFKA, JAVA], help="that commit by the second (both)")
     parser.add_argument("--quick", action="store_true", help="one round with loads of a second: everything once, to see that it works")
-    parser.add_argument("--write", action="store_true", help=f"put the tables into {PAGE.name}")
     chosen = parser.parse_args()
     if chosen.quick:
         chosen.rounds = chosen.seconds = 1
@@ -268,10 +256,7 @@ def main() -> None:
         comparison.measure()
     except Failed as failed:
         sys.exit(f"a load failed: {failed}")
-    lines = comparison.lines()
-    print("\n".join(lines))
-    if chosen.write:
-        write_table(lines)
+    print("\n".join(comparison.lines()))
 
 
 if __name__ == "__main__":
