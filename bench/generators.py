@@ -1,7 +1,8 @@
-"""The load generators that people measure Kafka with, on our broker and Apache Kafka: each system in turn, round after round, the medians count.
+"""Runs the standard Kafka load generators against this broker and Apache Kafka, in turns, and prints the medians.
 
-`kafka-producer-perf-test` and `kafka-consumer-perf-test` come from Kafka's jars, `rdkafka_performance` from librdkafka. The producers but the
-last send as many records again before they count; `rdkafka_performance` and the consumers begin cold."""
+`kafka-producer-perf-test` and `kafka-consumer-perf-test` come from Kafka's jars, `rdkafka_performance` from librdkafka.
+`kafka-producer-perf-test` and `broker bench produce` warm up with as many records as they measure;
+`rdkafka_performance` and the consumers start cold."""
 
 import argparse
 import json
@@ -23,8 +24,8 @@ from systems import (
     touch_memory,
 )
 
-GENERATOR = "processor of the generator"
-"""What it uses the brokers lack: they share the machine."""
+GENERATOR = "CPU time of the load generator"
+"""The generator and the brokers share the machine, so this time is not available to the brokers."""
 
 System = Ours | ApacheKafka
 Figures = dict[tuple[str, str], float]
@@ -44,7 +45,7 @@ class Measured:
         brokers, generators = processor_seconds(self.system.pids), generators_seconds()
         self.figures[name, "MB/s"] = generate()["megabytes_per_second"]
         brokers, generators = processor_seconds(self.system.pids) - brokers, generators_seconds() - generators
-        self.figures[f"{name}: processor of all brokers", "s/GB"] = brokers / gigabytes
+        self.figures[f"{name}: CPU time of all brokers", "s/GB"] = brokers / gigabytes
         self.figures[f"{name}: {GENERATOR}", "s/GB"] = generators / gigabytes
 
 
@@ -52,7 +53,7 @@ def full_speed(loads: Loads, system: System, nodes: int, scale: int) -> Figures:
     """Every load once, as fast as it goes: name, unit and figure of each."""
     measured = Measured(system)
     replicas = min(3, nodes)
-    measured.figures["start to first answer", "s"] = system.start()
+    measured.figures["start to first response", "s"] = system.start()
     loads.make_topic(system, "warm", 3, replicas)
     loads.produce_by_java(system, "warm", 1024, "all", scale // 4)
     loads.produce_by_rdkafka(system, "warm", 1024, "1", scale // 2)
@@ -75,7 +76,7 @@ def full_speed(loads: Loads, system: System, nodes: int, scale: int) -> Figures:
         ):
             consume = partial(generate, system, f"records-{size}-all", 6 * records)
             measured.load(f"consume {size} B: {name}", 3 * gigabytes, consume)
-    measured.figures["memory of all brokers at most", "MB"] = peak_bytes(system.pids) / 1e6
+    measured.figures["peak memory of all brokers", "MB"] = peak_bytes(system.pids) / 1e6
     return measured.figures
 
 
@@ -90,7 +91,7 @@ def half_speed(loads: Loads, system: System, nodes: int, per_second: int, second
     ):
         touch_memory(system.directory / "touched", 2 * per_second * seconds * 1024 * min(3, nodes) / 1e9)
         said = generate(system, "steady", 1024, "all", per_second * seconds, per_second)
-        what = f"latency at {per_second} records a second, 1024 B, acks=all: {name}"
+        what = f"latency at {per_second} records/s, 1024 B, acks=all: {name}"
         figures.update({(f"{what}, {share}", "ms"): said[f"{share}_ms"] for share in ("p50", "p99", "p99.9")})
     return figures
 
@@ -109,13 +110,13 @@ def compared(make: dict[str, Callable[[int], System]], loads: Loads, nodes: int,
 
     for number in range(rounds):
         for name in make:
-            print(f"{nodes} nodes, round {number + 1} of {rounds}: {name}, full speed", file=sys.stderr)
+            print(f"{nodes} nodes, round {number + 1} of {rounds}: {name}, maximum throughput", file=sys.stderr)
             one(name, lambda system: full_speed(loads, system, nodes, scale))
     most = figures["produce 1024 B, acks=all: kafka-producer-perf-test", "MB/s"][ApacheKafka.name]
     per_second = int(statistics.median(most) * 1024 * 1024 / 1024 / 2)
     for number in range(rounds):
         for name in make:
-            print(f"{nodes} nodes, round {number + 1} of {rounds}: {name}, half of Kafka's speed", file=sys.stderr)
+            print(f"{nodes} nodes, round {number + 1} of {rounds}: {name}, half of Kafka's throughput", file=sys.stderr)
             one(name, lambda system: half_speed(loads, system, nodes, per_second, seconds=10))
     return {what: {name: statistics.median(all_of) for name, all_of in by.items()} for what, by in figures.items()}
 
@@ -123,7 +124,7 @@ def compared(make: dict[str, Callable[[int], System]], loads: Loads, nodes: int,
 def table(nodes: int, figures: dict[tuple[str, str], dict[str, float]]) -> str:
     lines = [
         f"### {nodes} {'node' if nodes == 1 else 'nodes'}\n",
-        "| | unit | Trial | Trial, nothing synced | Apache Kafka |",
+        "| | unit | Trial | Trial without fsync | Apache Kafka |",
         "|---|---|--:|--:|--:|",
     ]
     for (what, unit), by in figures.items():
@@ -137,10 +138,10 @@ def main() -> None:
     parser.add_argument("--home", type=pathlib.Path, required=True, help=argparse.SUPPRESS)
     parser.add_argument("--jars", type=pathlib.Path, required=True, help=argparse.SUPPRESS)
     parser.add_argument("--broker", required=True, help=argparse.SUPPRESS)
-    parser.add_argument("--nodes", type=int, nargs="+", default=[1, 3], help="sizes of the clusters (1 3)")
-    parser.add_argument("--rounds", type=int, default=3, help="how often each load is run on each system (3)")
-    parser.add_argument("--records", type=int, default=200_000, help="records of 1 KiB in half a load; of 100 B four times as many")
-    parser.add_argument("--json", action="store_true", help="figures for programs instead of a table")
+    parser.add_argument("--nodes", type=int, nargs="+", default=[1, 3], help="cluster sizes (default: 1 3)")
+    parser.add_argument("--rounds", type=int, default=3, help="runs of each load on each system (default: 3)")
+    parser.add_argument("--records", type=int, default=200_000, help="1 KiB records per half of a load; four times as many at 100 B")
+    parser.add_argument("--json", action="store_true", help="print JSON instead of a table")
     chosen = parser.parse_args()
     allow_files()
     make: dict[str, Callable[[int], System]] = {
@@ -152,7 +153,7 @@ def main() -> None:
     try:
         results = {nodes: compared(make, loads, nodes, chosen.rounds, chosen.records) for nodes in chosen.nodes}
     except Failed as failed:
-        sys.exit(f"a load failed: {failed}")
+        sys.exit(f"the benchmark failed: {failed}")
     if chosen.json:
         rows: list[dict[str, Any]] = [
             {"nodes": nodes, "what": what, "unit": unit, **by} for nodes, figures in results.items() for (what, unit), by in figures.items()

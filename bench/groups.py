@@ -1,5 +1,5 @@
-"""Groups of consumers beside Apache Kafka, both in the same run, in turns: how soon a hundred members share a thousand partitions, and how
-soon another broker knows a hundred thousand committed offsets. `bench/run groups`"""
+"""Measures consumer groups on this broker and on Apache Kafka, in turns, and prints a table: how long 100 members take
+to share 1,000 partitions, and how long a new coordinator takes to load 100,000 committed offsets."""
 
 import argparse
 import itertools
@@ -34,7 +34,7 @@ STILL = 11.0
 QUIET = 1.5
 """Seconds after which followers have heard that all is committed: they ask every half second."""
 PATIENCE = 180.0
-OTHERS = "processors, used by others meanwhile"
+OTHERS = "CPU used by other processes"
 
 System = Ours | ApacheKafka
 Figures = dict[str, list[float]]
@@ -49,7 +49,7 @@ def until(what: str, is_so: Callable[[], bool], pause: float = 0.05) -> None:
     deadline = time.monotonic() + PATIENCE
     while not is_so():
         if deadline < time.monotonic():
-            raise Wrong(f"it never came to this: {what}")
+            raise Wrong(f"timed out after {PATIENCE:g} s waiting until {what}")
         time.sleep(pause)
 
 
@@ -95,7 +95,8 @@ class Group:
             for place in places:
                 owner = self.owners.pop(place.partition, None)
                 if owner != (None if is_given else member):
-                    self.wrongs.append(f"partition {place.partition} had the owner {owner} when it came to {member}, or went from there")
+                    change = "assigned to" if is_given else "revoked from"
+                    self.wrongs.append(f"partition {place.partition} was {change} member {member} while its owner was {owner}")
                 if is_given:
                     self.owners[place.partition] = member
 
@@ -110,7 +111,7 @@ class Group:
             return len(self.owners) == self.partitions and all(least <= shares[member] <= most for member in there)
 
     def settled_at(self) -> float:
-        until("every member has its share, and keeps it", lambda: self.is_shared() and self.changed_at + STILL < time.monotonic())
+        until("the assignment is balanced and stable", lambda: self.is_shared() and self.changed_at + STILL < time.monotonic())
         if self.wrongs:
             raise Wrong(self.wrongs[0])
         return self.changed_at
@@ -135,7 +136,7 @@ def settle(system: System, protocol: str, members: int, partitions: int) -> Figu
         settled = group.settled_at()
         left = group.leave(members // 2)
         what = f"{members} members share {partitions} partitions, `group.protocol={protocol}`"
-        return {f"{what} | s": [settled - began], f"{what}: one leaves | s": [group.settled_at() - left]}
+        return {f"{what} | s": [settled - began], f"{what}: one member leaves | s": [group.settled_at() - left]}
     finally:
         group.end()
 
@@ -145,7 +146,7 @@ def warm_up(system: System, protocol: str, members: int, partitions: int) -> Non
     group = Group(system.bootstrap, protocol, members, partitions)
     group.subscribe()
     try:
-        until("every member has its share", group.is_shared)
+        until("the assignment is balanced", group.is_shared)
     finally:
         group.end()
 
@@ -183,7 +184,7 @@ class Peer:
                 return in_vain, answered
             in_vain = asked
             time.sleep(0.001)
-        raise Wrong("a broker never came to know what it should")
+        raise Wrong(f"no expected response to {type(request).__name__} within {PATIENCE:g} s")
 
 
 def partition_of(group: str, partitions: int) -> int:
@@ -236,7 +237,7 @@ class Offsets:
             told = self.admin.alter_group_offsets(group, asked, group_coordinator_id=self.leader)
             return not any(error.errno for error in told.values())
 
-        until(f"{group} has committed", is_committed)
+        until(f"group {group} has committed its offsets", is_committed)
 
     def move(self, is_busy: bool) -> float:
         """Has the next broker lead. Seconds from when that one knows until it tells what a group has committed: just before, if it is busy."""
@@ -249,7 +250,7 @@ class Offsets:
             return first["replica_nodes"] == order and len(first["isr_nodes"]) == NODES
 
         self.admin.alter_partition_reassignments({Place(OFFSETS, 0): order})
-        until("the next one is preferred", is_preferred)
+        until(f"broker {new} is the preferred leader and all replicas are in sync", is_preferred)
         group, offsets = next(iter(self.groups.items()))
         if is_busy:
             offsets.update({partition: offset + 1 for partition, offset in offsets.items()})
@@ -263,7 +264,7 @@ class Offsets:
         self.leader = new
         for group, offsets in self.groups.items():
             if offsets_in(self.peers[new].ask(asks_offsets(group))) != offsets:
-                raise Wrong(f"{group} has not the offsets that it committed")
+                raise Wrong(f"the new coordinator returned other offsets for group {group} than it committed")
         return told - known
 
 
@@ -272,10 +273,10 @@ def load(system: System, peers: dict[int, Peer], groups: int, partitions: int) -
         offsets = Offsets(admin, peers, groups, partitions)
         for group in offsets.groups:
             offsets.commit(group)
-        what = f"{groups * partitions} committed offsets are known to the next coordinator"
+        what = f"a new coordinator loads {groups * partitions} committed offsets"
         return {
             f"{what} | s": [offsets.move(is_busy=False) for _ in peers],
-            f"{what}, which has been it before | s": [offsets.move(is_busy=False) for _ in peers],
+            f"{what}, having been the coordinator before | s": [offsets.move(is_busy=False) for _ in peers],
             f"{what}, right after a commit | s": [offsets.move(is_busy=True) for _ in peers],
         }
 
@@ -293,8 +294,8 @@ def prepare(system: System, partitions: int) -> dict[int, Peer]:
 
         return tried
 
-    until("all brokers are there", works(lambda admin: len(admin.describe_cluster()["brokers"]) == NODES))
-    until("there is a topic", works(lambda admin: admin.create_topics([NewTopic(TOPIC, partitions, 1)])))
+    until("all brokers are registered", works(lambda admin: len(admin.describe_cluster()["brokers"]) == NODES))
+    until("the topic is created", works(lambda admin: admin.create_topics([NewTopic(TOPIC, partitions, 1)])))
     until("a group has a coordinator", works(lambda admin: admin.list_group_offsets({"first": None})))
     peers = {node: Peer(address) for node, address in enumerate(system.bootstrap.split(","), 1)}
     for peer in peers.values():
@@ -327,12 +328,12 @@ def table(ours: Figures, kafka: Figures) -> str:
     def told(figures: list[float]) -> str:
         return f"{statistics.median(figures):.3g} ({min(figures):.3g} to {max(figures):.3g})"
 
-    lines = ["| | unit | ours | Apache Kafka | ours / Kafka | aim | |", "|---|---|--:|--:|--:|---|---|"]
+    lines = ["| | unit | Trial | Apache Kafka | Trial / Kafka | target | |", "|---|---|--:|--:|--:|---|---|"]
     for what, figures in ours.items():
         line = f"| {what} | {told(figures)} | {told(kafka[what])} |"
         if aim := aim_of(what):
             ratio = round(statistics.median(figures) / statistics.median(kafka[what]), 2)
-            line += f" {ratio:.2f} | at most {aim:g} | {'reached' if ratio <= aim else 'missed'} |"
+            line += f" {ratio:.2f} | at most {aim:g} | {'met' if ratio <= aim else 'missed'} |"
         else:
             line += " | | |"
         lines.append(line)
@@ -344,10 +345,10 @@ def main() -> None:
     parser.add_argument("--broker", default="target/release/broker", help=argparse.SUPPRESS)
     parser.add_argument("--home", type=pathlib.Path, default="target/bench", help=argparse.SUPPRESS)
     parser.add_argument("--jars", default="target/bench/kafka", help=argparse.SUPPRESS)
-    parser.add_argument("--rounds", type=int, default=3, help="how often both are measured (3)")
-    parser.add_argument("--members", type=int, default=100, help="of each group (100)")
-    parser.add_argument("--partitions", type=int, default=1000, help="that they share (1000)")
-    parser.add_argument("--groups", type=int, default=100, help="that have committed an offset for each partition (100)")
+    parser.add_argument("--rounds", type=int, default=3, help="measurements of each system (default: 3)")
+    parser.add_argument("--members", type=int, default=100, help="members per group (default: 100)")
+    parser.add_argument("--partitions", type=int, default=1000, help="partitions of the topic (default: 1000)")
+    parser.add_argument("--groups", type=int, default=100, help="groups that commit an offset for every partition (default: 100)")
     chosen = parser.parse_args()
     measured: dict[str, Figures] = {Ours.name: {}, ApacheKafka.name: {}}
     with tempfile.TemporaryDirectory(prefix="groups-", dir=chosen.home) as directory:

@@ -1,5 +1,5 @@
-"""Transactions beside Apache Kafka, both in the same run, in turns: how many a second are committed one after the other, and how soon a reader
-has what was committed. `bench/run transactions`"""
+"""Measures transactions on this broker and on Apache Kafka, in turns, and prints tables: transactions per second, and
+the latency from a commit until a read_committed consumer has the records."""
 
 import argparse
 import os
@@ -52,9 +52,9 @@ LIBRDKAFKA, JAVA = "librdkafka", "java"
 """Clients of the first generation of the protocol and of the second (KIP-890)."""
 ONE_C, MANY_C = "one producer, librdkafka: transactions/s", f"{MANY} producers, librdkafka: transactions/s"
 ONE_JAVA, MANY_JAVA = "one producer, Java: transactions/s", f"{MANY} producers, Java: transactions/s"
-MIDDLE, WORST = "from commit to a reader: median, ms", "from commit to a reader: 99 of 100, ms"
-OTHERS = "processors, used by others meanwhile: %"
-AIMS = {ONE_C: 2.0, MANY_C: 2.0, ONE_JAVA: 2.0, MANY_JAVA: 2.0, MIDDLE: 0.5, WORST: 0.5, OTHERS: None}
+MEDIAN, P99 = "commit-to-consumer latency: median, ms", "commit-to-consumer latency: p99, ms"
+OTHERS = "CPU used by other processes: %"
+AIMS = {ONE_C: 2.0, MANY_C: 2.0, ONE_JAVA: 2.0, MANY_JAVA: 2.0, MEDIAN: 0.5, P99: 0.5, OTHERS: None}
 """Ours beside Kafka's."""
 
 System = Ours | ApacheKafka
@@ -105,7 +105,7 @@ def rate(bootstrap: str, name: str, producers: int, seconds: float) -> float:
     for thread in threads:
         thread.join()
     if wrongs:
-        raise Failed(f"a transaction: {wrongs[0]}")
+        raise Failed(f"transactional producer: {wrongs[0]}")
     return sum(counts) / seconds
 
 
@@ -148,14 +148,14 @@ def latencies(bootstrap: str, seconds: float) -> list[float]:
             called = writer.commit()
             arrived = arrivals.get(timeout=PATIENCE)
             if isinstance(arrived, str):
-                raise Failed(f"a reader: {arrived}")
+                raise Failed(f"consumer: {arrived}")
             if begins <= called:
                 measured.append(1000 * (arrived - called))
             time.sleep(max(0.0, due - time.monotonic()))
     except KafkaException as error:
-        raise Failed(f"a transaction: {error}") from error
+        raise Failed(f"transactional producer: {error}") from error
     except queue.Empty:
-        raise Failed(f"a reader had not all records {PATIENCE:g} s after their commit") from None
+        raise Failed(f"the consumer did not receive all records within {PATIENCE:g} s of their commit") from None
     finally:
         is_over.set()
         thread.join()
@@ -205,12 +205,12 @@ class Comparison:
             note(what, rate(bootstrap, "counted", producers, seconds))
             took = time.monotonic() - began
             shares = (processor_seconds(system.pids) - brokers) / took, (time.process_time() - load) / took
-            print("    processors: brokers {:.2f}, load {:.2f}".format(*shares), file=sys.stderr, flush=True)
+            print("    CPU cores used: brokers {:.2f}, load generator {:.2f}".format(*shares), file=sys.stderr, flush=True)
         for what, producers in ((ONE_JAVA, 1), (MANY_JAVA, MANY)) if JAVA in self.chosen.clients else ():
             note(what, rate_of_java(jars, bootstrap, producers, seconds))
         measured = latencies(bootstrap, seconds)
-        note(MIDDLE, statistics.median(measured))
-        note(WORST, statistics.quantiles(measured, n=100, method="inclusive")[-1])
+        note(MEDIAN, statistics.median(measured))
+        note(P99, statistics.quantiles(measured, n=100, method="inclusive")[-1])
         note(OTHERS, 100 * (others() - used) / (time.monotonic() - began_all) / (os.cpu_count() or 1))
 
     def lines(self) -> list[str]:
@@ -240,22 +240,22 @@ def main() -> None:
     parser.add_argument("--home", type=pathlib.Path, default="target/bench", help=argparse.SUPPRESS)
     parser.add_argument("--jars", type=pathlib.Path, default="target/bench/kafka", help=argparse.SUPPRESS)
     parser.add_argument("--broker", default="target/release/broker", help=argparse.SUPPRESS)
-    parser.add_argument("--rounds", type=int, default=3, help="how often each system is measured (3)")
-    parser.add_argument("--seconds", type=int, default=3, help="of each load, after its warm-up (3)")
-    parser.add_argument("--nodes", type=int, nargs="+", default=[1, 3], help="sizes of the clusters (1 3)")
-    parser.add_argument("--clients", nargs="+", choices=[LIBRDKAFKA, JAVA], default=[LIBRDKAFKA, JAVA], help="that commit by the second (both)")
-    parser.add_argument("--quick", action="store_true", help="one round with loads of a second: everything once, to see that it works")
+    parser.add_argument("--rounds", type=int, default=3, help="measurements of each system (default: 3)")
+    parser.add_argument("--seconds", type=int, default=3, help="duration of each load, after its warm-up (default: 3)")
+    parser.add_argument("--nodes", type=int, nargs="+", default=[1, 3], help="cluster sizes (default: 1 3)")
+    parser.add_argument("--clients", nargs="+", choices=[LIBRDKAFKA, JAVA], default=[LIBRDKAFKA, JAVA], help="clients to measure (default: both)")
+    parser.add_argument("--quick", action="store_true", help="run one round of one-second loads, as a smoke test")
     chosen = parser.parse_args()
     if chosen.quick:
         chosen.rounds = chosen.seconds = 1
     allow_files()
-    # Whoever stops this leaves no broker behind.
+    # Exit through the `finally` clauses, which stop the brokers.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("stopped"))
     comparison = Comparison(chosen)
     try:
         comparison.measure()
     except Failed as failed:
-        sys.exit(f"a load failed: {failed}")
+        sys.exit(f"the benchmark failed: {failed}")
     print("\n".join(comparison.lines()))
 
 

@@ -1,25 +1,25 @@
-"""Which clients work in groups, and with what of them: prints a table of clients and features, each cell of it tried in this run.
+"""Tests consumer groups with each client, and prints a table of clients and features.
 
-A client is a small program below `clients/`, one member of a group:
+Each client is a small program in `clients/` that acts as one member of a group:
 
     member BOOTSTRAP GROUP TOPIC PROTOCOL [INSTANCE]
 
-PROTOCOL is `classic` or `consumer`, INSTANCE is the member's `group.instance.id`. It reads from the earliest record on, and commits what it read.
-Its session is 30 seconds, 10 where the client knows no INSTANCE, with a heartbeat each half second; for consumer groups the broker says that. On
-stdout it says, a line of JSON each,
+PROTOCOL is `classic` or `consumer`, and INSTANCE is the member's `group.instance.id`. The member consumes from the
+earliest offset and commits what it has read. Its session timeout is 30 seconds (10 if the client has no static
+membership) and its heartbeat interval 500 ms; with the consumer protocol, the broker sets both. It prints JSON lines:
 
-    {"version": "2.2.4"}        at first: the client's
-    {"assigned": [0, 1]}        partitions that it has from now on, besides those that it had
-    {"revoked": [1]}            partitions that it has no more
-    {"read": ["17", "21"]}      values, which it commits next
+    {"version": "2.2.4"}        the client's version, first
+    {"assigned": [0, 1]}        partitions added to its assignment
+    {"revoked": [1]}            partitions removed from its assignment
+    {"read": ["17", "21"]}      record values, which it commits next
 
-A commit that fails does not end it. On SIGTERM it leaves the group and ends with 0; with an INSTANCE it goes without a word. To add a client, write
-that program, build it in `run`, and name it in `clients`.
+It continues after a failed commit. On SIGTERM it leaves the group and exits with 0; a static member exits without
+leaving. To add a client, write that program, build it in `run`, and list it in the function `clients`.
 
-The story is the same for all, and they live it at the same time. Two members share four partitions. The broker that coordinates all groups gets
-SIGKILL while they read, and they go on. One member leaves, and the other has all partitions. Then both are gone, and a new one goes on where the
-group was: nothing is passed over, and nothing that was committed is read again. At last a member with an INSTANCE goes and comes back: it has its
-old partitions, and the other saw no rebalance.
+All clients run the same test concurrently. Two members share four partitions. The broker that coordinates all groups
+is killed while they consume, and they continue. One member leaves, and the other gets all partitions. After both have
+left, a new member resumes at the committed offsets: it skips no record and rereads none that was committed. Finally,
+a static member restarts: it gets its partitions back, and the other member sees no rebalance.
 """
 
 import argparse
@@ -124,11 +124,11 @@ def clients(home: pathlib.Path) -> list[Client]:
         command = [*java(home), f"{tools}.group.ConsumerGroupCommand", "--bootstrap-server", bootstrap, "--describe", "--group", group]
         told = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE, check=True).stdout
         lags = [line.split()[5] for line in told.splitlines() if line.startswith(group)]
-        assert len(lags) == PARTITIONS, f"kafka-consumer-groups says {told!r}"
+        assert len(lags) == PARTITIONS, f"unexpected output of kafka-consumer-groups: {told!r}"
         return sum(int(lag) for lag in lags)
 
-    no_static = {"static member": "has no group.instance.id"}
-    no_consumer = {"consumer": "knows only the classic protocol"}
+    no_static = {"static member": "no group.instance.id"}
+    no_consumer = {"consumer": "classic protocol only"}
     return [
         Client("kcat", ["sh", "-c", 'kcat -V; exec kcat "$@"', "kcat"], no_consumer, kcat_arguments, said_by_kcat),
         Client("confluent-kafka", [sys.executable, f"{HERE}/confluent-kafka/member.py"]),
@@ -205,14 +205,14 @@ class Member:
         try:
             code = self.process.wait(PATIENCE)
         except subprocess.TimeoutExpired:
-            raise AssertionError(f"a member was asked to end and did not: {self}") from None
+            raise AssertionError(f"a member did not exit after SIGTERM: {self}") from None
         for ear in self.ears:
             ear.join()
         # A Java process that was asked to end says 143 however well it ended.
-        assert code in (0, 143), f"a member that was asked to end ended with {code}"
+        assert code in (0, 143), f"a member exited with code {code} after SIGTERM"
 
     def __str__(self) -> str:
-        end = "" if self.process.poll() is None else f", ended with {self.process.returncode}"
+        end = "" if self.process.poll() is None else f", exited with code {self.process.returncode}"
         return f"{len(self.read)} records, partitions {sorted(self.partitions)}{end}"
 
 
@@ -234,14 +234,14 @@ class Story:
         for number in range(self.written, self.written + count):
             self.producer.produce(self.topic, str(number), partition=number % PARTITIONS)
         self.written += count
-        assert self.producer.flush(PATIENCE) == 0, "a record was not taken"
+        assert self.producer.flush(PATIENCE) == 0, "the producer timed out with unacknowledged records"
 
     def until(self, what: str, members: list[Member], is_so: Callable[[], bool]) -> None:
         deadline = time.monotonic() + PATIENCE
         while not is_so():
             is_late = time.monotonic() > deadline
             if is_late or any(member.process.poll() is not None for member in members):
-                raise AssertionError(f"awaited {what}; saw {'; '.join(map(str, members))}")
+                raise AssertionError(f"expected {what}; the members have {'; '.join(map(str, members))}")
             time.sleep(0.1)
 
     def has_all(self, members: list[Member]) -> bool:
@@ -249,9 +249,9 @@ class Story:
 
     def share(self, group: str, *instances: list[str]) -> tuple[Member, Member]:
         one, other = (self.join(group, *instance) for instance in instances)
-        what = f"2 partitions for each and {self.written} records"
+        what = f"2 partitions per member and {self.written} records"
         self.until(what, [one, other], lambda: len(one.partitions) == len(other.partitions) == 2 and self.has_all([one, other]))
-        assert one.partitions.isdisjoint(other.partitions), f"both read the same: {one}; {other}"
+        assert one.partitions.isdisjoint(other.partitions), f"two members own the same partition: {one}; {other}"
         return one, other
 
     def tell_of_two(self) -> None:
@@ -268,21 +268,24 @@ class Story:
         one, other = self.members
         one.stop()
         self.write()
-        is_alone = lambda: len(other.partitions) == PARTITIONS and self.has_all(self.members)
-        self.until(f"all partitions for one and {self.written} records", [other], is_alone)
+
+        def is_alone() -> bool:
+            return len(other.partitions) == PARTITIONS and self.has_all(self.members)
+
+        self.until(f"all partitions on one member and {self.written} records", [other], is_alone)
 
     def tell_of_another(self) -> None:
         self.members[1].stop()
         if self.client.left:
             left = self.client.left(self.bootstrap, self.group)
-            assert left == 0, f"all is read, and the client's tool says that {left} records are left"
+            assert left == 0, f"all records were consumed, but the client's tool reports a lag of {left}"
         committed = self.written
         self.write()
         last = self.join(self.group)
         expected = set(range(committed, self.written))
         self.until(f"{len(expected)} records", [last], lambda: expected <= last.read)
         last.stop()
-        assert last.read == expected, f"{len(last.read - expected)} records that were committed are read again"
+        assert last.read == expected, f"{len(last.read - expected)} committed records were consumed again"
 
     def tell_of_a_return(self) -> None:
         group = f"{self.group}-static"
@@ -293,7 +296,10 @@ class Story:
         one.stop()
         again = self.join(group, "one")
         self.write()
-        is_back = lambda: again.partitions == had and self.has_all([one, other, again])
+
+        def is_back() -> bool:
+            return again.partitions == had and self.has_all([one, other, again])
+
         self.until(f"partitions {sorted(had)} again and {self.written} records in all", [again, other], is_back)
         time.sleep(1)
         assert other.changes == changes, "the other member saw a rebalance"
@@ -331,7 +337,7 @@ def make_the_topic_of_groups(bootstrap: str) -> None:
             first.committed([TopicPartition("none", 0)], timeout=PATIENCE)
             return first.close()
         except KafkaException as error:
-            assert time.monotonic() < deadline, f"awaited a coordinator; saw {error}"
+            assert time.monotonic() < deadline, f"timed out waiting for a group coordinator: {error}"
             time.sleep(0.1)
 
 
@@ -363,7 +369,7 @@ def tell_all(cluster: Cluster | ApacheKafka, chosen: list[Client]) -> list[Story
         with ThreadPoolExecutor(len(stories)) as pool:
             list(pool.map(Story.begin, stories))
             moved = [story.group for story in stories if coordinator_of(producer, story.group) != victim]
-            assert not moved, f"{moved} have another coordinator by now, and it would not die"
+            assert not moved, f"groups {moved} moved away from broker {victim}, which the test is about to kill"
             deaths = pool.map(Story.live_through_a_death, stories)
             time.sleep(0.5)
             cluster.kill(victim)
@@ -396,14 +402,14 @@ def table(stories: list[Story]) -> str:
 def main() -> None:
     arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     tried = arguments.add_mutually_exclusive_group(required=True)
-    tried.add_argument("--broker", help="the binary")
-    tried.add_argument("--apache-kafka", metavar="JARS", help="a directory of its jars, as `bench/run` fetches them: the same table for its brokers")
-    arguments.add_argument("--home", required=True, type=pathlib.Path, help="where `run` has built the clients")
-    arguments.add_argument("client", nargs="*", help="only these")
+    tried.add_argument("--broker", help="path of the broker binary")
+    tried.add_argument("--apache-kafka", metavar="JARS", help="test Apache Kafka instead, from the directory of jars that bench/run downloads")
+    arguments.add_argument("--home", required=True, type=pathlib.Path, help="directory in which compat/run built the clients")
+    arguments.add_argument("client", nargs="*", help="clients to test (default: all)")
     given = arguments.parse_args()
     known = {client.name: client for client in clients(given.home)}
     if unknown := set(given.client) - set(known):
-        arguments.error(f"no client is called {', '.join(unknown)}; there are {', '.join(known)}")
+        arguments.error(f"unknown client {', '.join(unknown)}; choose from {', '.join(known)}")
     chosen = [client for name, client in known.items() if not given.client or name in given.client]
     began = time.monotonic()
     with tempfile.TemporaryDirectory() as directory:

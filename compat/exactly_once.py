@@ -1,8 +1,8 @@
-"""A pipeline whose output has each result once, while everything around it dies.
+"""Tests that a transactional pipeline copies each record exactly once while it and the brokers are killed.
 
-Copies records from one topic to another in transactions, with librdkafka: the records and the offset of the reader are committed together.
-Meanwhile the copying process and the brokers are killed in turns. A read_committed reader that reads all the while, and another one that begins when
-it is over, must both find each record once, in order. The transactions and what the readers saw make a history, which `trial check` judges.
+The copier uses librdkafka, and commits the copied records and its consumer offset in one transaction. One
+read_committed consumer reads during the kills, and another one afterwards. Both must see each record once, in order.
+`trial check` then checks the history of the transactions and reads.
 """
 
 import argparse
@@ -43,8 +43,8 @@ PATIENCE = 60.0
 CALL = 8.0
 """Seconds for one call of the copier."""
 STUCK = 10
-"""Seconds after which a copier ends itself that does not come to its next transaction. Calls of librdkafka 2.16 can pass their timeout, and wait for ever for
-a coordinator that is not in the cluster's metadata any more (its issues 5456 and 5511)."""
+"""Seconds after which a copier that has not reached its next transaction exits. Calls of librdkafka 2.16 can exceed
+their timeout and wait forever for a coordinator that has left the cluster's metadata (its issues 5456 and 5511)."""
 ABORTED = 0.03
 """The part of the transactions that the copier aborts and does again."""
 SEED = 1
@@ -188,7 +188,7 @@ class Reader:
                 first = next((place for place, pair in enumerate(zip(numbers, expected, strict=False)) if pair[0] != pair[1]), len(numbers))
                 sys.exit(
                     f"the {self.name} found {len(numbers)} copies of {len(expected)} records in partition {partition}, "
-                    f"{len(set(numbers))} different; the first that is wrong is at {first}"
+                    f"{len(set(numbers))} distinct; the first mismatch is at index {first}"
                 )
 
 
@@ -201,7 +201,7 @@ def write_numbers(bootstrap: str, reader: Reader, is_over: threading.Event) -> i
             writer.produce(SOURCE, str(written))
             written += 1
         if writer.flush(PATIENCE):
-            sys.exit("the numbers were not all written")
+            sys.exit("the producer timed out with unacknowledged input records")
     return written
 
 
@@ -241,7 +241,7 @@ def run(cluster: Cluster, kills: int, history: History) -> None:
     create_topics(cluster.bootstrap)
     chance = random.Random(SEED)
     copier = Lives(cluster.bootstrap, history)
-    reader = Reader(cluster.bootstrap, history, "reader under kills")
+    reader = Reader(cluster.bootstrap, history, "concurrent consumer")
     all_killed, all_copied = threading.Event(), threading.Event()
     with ThreadPoolExecutor() as pool:
         try:
@@ -256,7 +256,7 @@ def run(cluster: Cluster, kills: int, history: History) -> None:
             deadline = time.monotonic() + PATIENCE
             while reader.count < records and not reading.done():
                 if deadline < time.monotonic():
-                    sys.exit(f"nothing dies any more, and after {PATIENCE:.0f} s {reader.count} of {records} records are copied")
+                    sys.exit(f"only {reader.count} of {records} records were copied {PATIENCE:.0f} s after the last kill")
                 copier.go_on()
                 time.sleep(0.1)
         finally:
@@ -264,18 +264,18 @@ def run(cluster: Cluster, kills: int, history: History) -> None:
             all_copied.set()
             copier.kill()
         reading.result()
-    last = Reader(cluster.bootstrap, history, "last reader")
+    last = Reader(cluster.bootstrap, history, "final consumer")
     began = time.monotonic()
     last.read(lambda: last.count >= records or began + PATIENCE < time.monotonic())
     for each in (reader, last):
         each.must_have(records)
-    print(f"exactly once: {records} records copied in {copier.count} lives under {kills} kills, each once and in order", flush=True)
+    print(f"exactly once: {records} records copied once and in order, with {kills} kills and {copier.count} starts of the copier", flush=True)
 
 
 def must_be_judged_right(trial: str, history: pathlib.Path) -> None:
     code, broken = judged(trial, history)
     if code != 0:
-        sys.exit(f"`trial check {history}` says {code}: {json.dumps(broken, indent=1)}")
+        sys.exit(f"`trial check {history}` exited with code {code}: {json.dumps(broken, indent=1)}")
     # The judge is not asleep: it sees that records of a transaction were read which, as we now say, was aborted.
     poorer = history.with_name("one-commit-less.jsonl")
     lines = history.read_text().splitlines(keepends=True)
@@ -284,16 +284,16 @@ def must_be_judged_right(trial: str, history: pathlib.Path) -> None:
     poorer.write_text("".join(lines))
     code, broken = judged(trial, poorer)
     if code != 1 or not broken:
-        sys.exit(f"`trial check {poorer}` says {code}, and an aborted record was read there")
-    print("  `trial check` finds nothing wrong in the history", flush=True)
+        sys.exit(f"`trial check {poorer}` exited with code {code}; it should report the read of an aborted record")
+    print("  `trial check` found no violation in the history", flush=True)
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--broker", default="target/release/broker")
-    parser.add_argument("--trial", help="the trial's binary, which judges the history")
+    parser.add_argument("--trial", help="path of the trial binary, to check the history")
     parser.add_argument("--kills", type=int, default=15)
-    parser.add_argument("--directory", type=pathlib.Path, default=pathlib.Path("target/compat/exactly-once"), help="for brokers and history")
+    parser.add_argument("--directory", type=pathlib.Path, default=pathlib.Path("target/compat/exactly-once"), help="for broker data and the history")
     parser.add_argument("--copy", nargs=3, help=argparse.SUPPRESS)
     arguments = parser.parse_args()
     if arguments.copy:
@@ -302,7 +302,7 @@ def main() -> None:
             return Copier(bootstrap, life, History(pathlib.Path(path))).copy()
         except KafkaException as error:
             # The next life aborts what this one leaves open, and begins at the last committed offset.
-            sys.exit(f"the copier gives up: {error}")
+            sys.exit(f"the copier exits and will be restarted: {error}")
     with Cluster(arguments.broker, arguments.directory) as cluster:
         history = History(arguments.directory / "history.jsonl")
         try:

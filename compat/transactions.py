@@ -1,23 +1,23 @@
-"""Which clients work in transactions, and with what of them: prints a table of clients and features, each cell of it tried in this run.
+"""Tests transactions with each client, and prints a table of clients and features.
 
-A client is a small program below `clients/`, a pipeline:
+Each client is a small program in `clients/`, a pipeline:
 
     pipeline BOOTSTRAP ID TARGET TIMEOUT [GROUP SOURCE]
 
-ID is its `transactional.id`, and TIMEOUT its `transaction.timeout.ms`. It writes to the topic TARGET, and as a member of GROUP it reads the topic
-SOURCE from the earliest record on. On stdin it is asked, a line each,
+ID is its `transactional.id`, and TIMEOUT its `transaction.timeout.ms`. It produces to the topic TARGET. As a member of
+GROUP it consumes the topic SOURCE from the earliest offset. It reads one command per line from stdin:
 
-    begin             to begin a transaction. The first time, it first asks for a producer id, which fences whoever had ID before
-    send 1 2 3        to write these, each a record, to partition 0 if it is even and to partition 1 if not
-    copy 5            to read the next 5 records, write them, and send the group's offset after them to the transaction
+    begin             begin a transaction. The first one requests a producer id, which fences earlier users of ID
+    send 1 2 3        produce each number as a record: even ones to partition 0, odd ones to partition 1
+    copy 5            consume the next 5 records, produce them, and add the group's offset to the transaction
     commit
     abort
 
-and answers each, when it is done, on stdout by a line of JSON: `{"done": "begin"}` or `{"error": "what the client says"}`. Before that it says
-`{"version": "2.2.4"}`. When there is nothing more on stdin, it leaves the group and ends. To add a client, write that program, build it in `run`, and
-name it in `pipelines`.
+It first prints `{"version": "2.2.4"}`, and then one JSON line after each command: `{"done": "begin"}` or
+`{"error": "the client's message"}`. At the end of stdin it leaves the group and exits. To add a client, write that
+program, build it in `run`, and list it in the function `pipelines`.
 
-What became of the records, one and the same reader tells for all: confluent-kafka with `isolation.level=read_committed`.
+The same consumer verifies the records of all clients: confluent-kafka with `isolation.level=read_committed`.
 """
 
 import argparse
@@ -69,7 +69,7 @@ class Pipeline:
         self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
         threading.Thread(target=self.hear).start()
         threading.Thread(target=lambda: self.log.extend(line[:300].rstrip() for line in self.process.stderr or [])).start()
-        self.version = self.answer("a start")["version"]
+        self.version = self.answer("startup")["version"]
 
     def hear(self) -> None:
         for line in self.process.stdout or []:
@@ -80,7 +80,7 @@ class Pipeline:
         try:
             return self.said.get(timeout=PATIENCE)
         except queue.Empty:
-            raise AssertionError(f"no answer to {to} in {PATIENCE:.0f} s") from None
+            raise AssertionError(f"the pipeline printed nothing after {to!r} for {PATIENCE:.0f} s") from None
 
     def ask(self, *words: object) -> dict[str, str]:
         asked = " ".join(map(str, words))
@@ -103,7 +103,7 @@ class Pipeline:
         try:
             self.process.wait(PATIENCE)
         except subprocess.TimeoutExpired:
-            raise AssertionError("the process does not end") from None
+            raise AssertionError("the pipeline did not exit at the end of its input") from None
 
 
 class Trial:
@@ -144,7 +144,7 @@ class Trial:
             elif error.code() == KafkaError._PARTITION_EOF:
                 at_end.add(message.partition())
         reader.close()
-        assert sorted(read) == expected, f"a reader is given {sorted(read)}, not {expected}"
+        assert sorted(read) == expected, f"a read_committed consumer read {sorted(read)}; expected {expected}"
 
     def offset(self, isolation: str = "read_committed") -> int:
         """What the group committed, or -1001. With `read_committed` the answer waits for open transactions."""
@@ -179,19 +179,19 @@ class Trial:
         one = self.start(reads=True)
         one.do("begin")
         one.do("copy", 5)
-        assert (early := self.offset("read_uncommitted")) < 0, f"offset {early} counts before the commit"
+        assert (early := self.offset("read_uncommitted")) < 0, f"offset {early} is visible before the transaction commits"
         one.do("commit")
-        assert (after := self.offset()) == 5, f"the group is at {after} after a commit of 5"
+        assert (after := self.offset()) == 5, f"the committed offset is {after}; expected 5"
         one.do("begin")
         one.do("copy", 3)
         one.do("abort")
-        assert (after := self.offset()) == 5, f"the group is at {after}, and what came after 5 was aborted"
+        assert (after := self.offset()) == 5, f"the committed offset is {after} after an abort; expected 5"
         one.end()
         other = self.start(reads=True)
         other.do("begin")
         other.do("copy", 5)
         other.do("commit")
-        assert (after := self.offset()) == 10, f"the group is at {after} after a commit of 10"
+        assert (after := self.offset()) == 10, f"the committed offset is {after}; expected 10"
         self.expect(range(10))
 
     def fencing(self) -> None:
@@ -199,7 +199,7 @@ class Trial:
         old.do("begin")
         old.do("send", 0, 1)
         new.do("begin")
-        assert "error" in old.ask("commit"), "the old producer's commit is accepted"
+        assert "error" in old.ask("commit"), "the fenced producer's commit succeeded"
         new.do("send", 2, 3)
         new.do("commit")
         self.expect([2, 3])
@@ -226,7 +226,7 @@ class Trial:
         other.do("commit")
         self.expect([2, 3])
         seconds = time.monotonic() - began
-        assert seconds > SHORT_MS / 1000, f"the open transaction was ended after {seconds:.1f} s, before its time"
+        assert seconds > SHORT_MS / 1000, f"the open transaction was aborted after {seconds:.1f} s, before its timeout"
 
     def run(self) -> None:
         try:
@@ -234,7 +234,7 @@ class Trial:
             self.cell = "yes"
         except AssertionError as error:
             self.cell = f"FAILED: {error}"
-            logs = "".join("\n    ".join(["\n  a pipeline", *pipeline.log]) for pipeline in self.pipelines)
+            logs = "".join("\n    ".join(["\n  stderr of a pipeline:", *pipeline.log]) for pipeline in self.pipelines)
             print(f"{self.client}, {self.feature}: {error}{logs}", file=sys.stderr, flush=True)
         finally:
             for pipeline in self.pipelines:
@@ -263,7 +263,7 @@ def try_all(bootstrap: str, chosen: dict[str, list[str]]) -> list[Trial]:
         if trial.feature == "offsets":
             for number in range(10):
                 producer.produce(trial.source, str(number))
-    assert producer.flush(PATIENCE) == 0, "a record was not taken"
+    assert producer.flush(PATIENCE) == 0, "the producer timed out with unacknowledged records"
     with ThreadPoolExecutor(AT_ONCE) as pool:
         # Those that wait for a timeout begin first.
         list(pool.map(Trial.run, sorted(trials, key=lambda trial: trial.feature != "crash, other id")))
@@ -282,14 +282,14 @@ def table(trials: list[Trial]) -> str:
 def main() -> None:
     arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     tried = arguments.add_mutually_exclusive_group(required=True)
-    tried.add_argument("--broker", help="the binary")
-    tried.add_argument("--apache-kafka", metavar="JARS", help="a directory of its jars, as `bench/run` fetches them: the same table for its brokers")
-    arguments.add_argument("--home", required=True, type=pathlib.Path, help="where `run` has built the clients")
-    arguments.add_argument("client", nargs="*", help="only these")
+    tried.add_argument("--broker", help="path of the broker binary")
+    tried.add_argument("--apache-kafka", metavar="JARS", help="test Apache Kafka instead, from the directory of jars that bench/run downloads")
+    arguments.add_argument("--home", required=True, type=pathlib.Path, help="directory in which compat/run built the clients")
+    arguments.add_argument("client", nargs="*", help="clients to test (default: all)")
     given = arguments.parse_args()
     known = pipelines(given.home)
     if unknown := set(given.client) - set(known):
-        arguments.error(f"no client with transactions is called {', '.join(unknown)}; there are {', '.join(known)}")
+        arguments.error(f"unknown transactional client {', '.join(unknown)}; choose from {', '.join(known)}")
     chosen = {name: command for name, command in known.items() if not given.client or name in given.client}
     began = time.monotonic()
     with tempfile.TemporaryDirectory() as directory:

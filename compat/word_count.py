@@ -1,7 +1,7 @@
-"""Kafka Streams counts words exactly once, while a broker and the counting process are killed.
+"""Tests that Kafka Streams counts words exactly once while a broker and the Streams application are killed.
 
-`clients/java/WordCount.java` writes each count: a word's first, its second, and so on. A read_committed reader must find for each word every number from 1
-to as often as it was written, each once and in order.
+`clients/java/WordCount.java` produces every update of a word's count. For each word, a read_committed consumer must see
+the counts from 1 to its number of occurrences, each once and in order.
 """
 
 import argparse
@@ -40,7 +40,7 @@ class Reader:
         deadline = time.monotonic() + PATIENCE
         while self.read < wanted:
             if time.monotonic() > deadline:
-                sys.exit(f"after {PATIENCE:.0f} s there are {self.read} counts of {wanted}; streams.txt says what the counting process did")
+                sys.exit(f"only {self.read} of {wanted} counts arrived within {PATIENCE:.0f} s; see the application's log, streams.txt")
             for message in self.consumer.consume(1000, 0.2):
                 if message.error() is None:
                     self.counts[(message.key() or b"").decode()].append(int(message.value() or b""))
@@ -64,7 +64,7 @@ class Story:
             self.by_hand.update(words)
             self.producer.produce("lines", " ".join(words))
         if self.producer.flush(PATIENCE):
-            sys.exit("the lines were not all written")
+            sys.exit("the producer timed out with unacknowledged input lines")
 
     def tell(self) -> None:
         reader = Reader(self.cluster.bootstrap)
@@ -92,16 +92,16 @@ class Story:
             counting.kill()
             counting.wait()
         if wrong := [word for word, count in self.by_hand.items() if reader.counts[word] != list(range(1, count + 1))]:
-            sys.exit(f"{len(wrong)} words are counted wrong, the first is {wrong[0]}: {reader.counts[wrong[0]]}, not 1 to {self.by_hand[wrong[0]]}")
+            sys.exit(f"{len(wrong)} words have wrong counts; {wrong[0]} has {reader.counts[wrong[0]]}, expected 1 to {self.by_hand[wrong[0]]}")
         total = self.by_hand.total()
-        print(f"word count: {total} words, each counted once; a broker was killed, and after {at_death} words the counting process", flush=True)
+        print(f"word count: {total} words, each counted once; killed a broker, and the application after {at_death} words", flush=True)
 
 
 def main() -> None:
     arguments = argparse.ArgumentParser(description=__doc__)
-    arguments.add_argument("--broker", required=True, help="the binary")
-    arguments.add_argument("--home", required=True, type=pathlib.Path, help="where `run` has built the clients")
-    arguments.add_argument("--directory", type=pathlib.Path, default=pathlib.Path("target/compat/word-count"), help="for brokers and logs")
+    arguments.add_argument("--broker", required=True, help="path of the broker binary")
+    arguments.add_argument("--home", required=True, type=pathlib.Path, help="directory in which compat/run built the clients")
+    arguments.add_argument("--directory", type=pathlib.Path, default=pathlib.Path("target/compat/word-count"), help="for broker data and logs")
     given = arguments.parse_args()
     began = time.monotonic()
     directory = given.directory.resolve()

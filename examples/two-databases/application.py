@@ -1,7 +1,7 @@
-"""Writes each reading to its own database, and whether it is a reason for an alarm.
+"""Consumes readings and stores each in a database, with a flag that says whether it raises an alarm.
 
-Partition and offset are the key of a row. So a record that comes again, after a crash or because the group was rewound, replaces its row: the
-database has each reading once.
+A row's key is the record's partition and offset. A record that is consumed again, after a crash or an offset reset,
+replaces its row, so the database has each reading once.
 """
 
 import argparse
@@ -25,7 +25,7 @@ def main() -> None:
     arguments.add_argument("--bootstrap", default="localhost:9092")
     arguments.add_argument("--group", required=True)
     arguments.add_argument("--database", required=True)
-    arguments.add_argument("--rule", choices=["peak", "mean"], default="peak", help="what is too hot: one reading, or three in the mean")
+    arguments.add_argument("--rule", choices=["peak", "mean"], default="peak", help="what raises an alarm: one hot reading, or the mean of the last three")
     options = arguments.parse_args()
     stopped: list[int] = []
     signal.signal(signal.SIGTERM, lambda number, _: stopped.append(number))

@@ -1,4 +1,4 @@
-"""Sends a temperature at regular times, and knows nothing of who reads it."""
+"""Produces a temperature reading at a fixed interval."""
 
 import argparse
 import json

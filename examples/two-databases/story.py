@@ -1,6 +1,7 @@
-"""One stream, two applications, two databases; one of them is changed and replayed while the stream goes on.
+"""Two applications consume one topic, each into its own database. One is changed and replays the topic while the other
+keeps running.
 
-Everything is a process of its own, and both databases stay there to look into.
+Each part is a separate process. Both databases are kept for inspection.
 """
 
 import argparse
@@ -58,7 +59,7 @@ class Story:
         deadline = time.monotonic() + PATIENCE + readings * self.every
         while not holds():
             if deadline < time.monotonic():
-                sys.exit(f"{what} did not come; the logs are in {self.out}")
+                sys.exit(f"timed out waiting for {what}; see the logs in {self.out}")
             time.sleep(0.1)
 
 
@@ -74,16 +75,16 @@ def tell(story: Story) -> None:
     story.python("sensor", "sensor.py", "--every", str(story.every))
     story.application("production", "peak")
     candidate = story.application("candidate", "peak")
-    print(f"A sensor sends a reading every {story.every:g} s; production and a candidate write each to its own database.", flush=True)
+    print(f"A sensor sends a reading every {story.every:g} s; two applications, production and candidate, each fill their own database.", flush=True)
     story.until("the first readings", lambda: min(len(story.rows("production")), len(story.rows("candidate"))) >= 5, 5)
 
     stop(candidate)
     before = len(story.rows("candidate"))
-    print(f"After {before} readings the candidate is stopped. The stream goes on:", flush=True)
+    print(f"After {before} readings the candidate is stopped. The sensor keeps producing, so its lag grows:", flush=True)
     story.until("more readings", lambda: len(story.rows("production")) >= before + 3, 4)
     print(story.ask("group", "describe", "candidate"))
 
-    print("It gets another rule for alarms, its group goes back to the beginning, and it reads everything again:", flush=True)
+    print("The candidate gets a new alarm rule. Its offsets are reset to the earliest, so it replays the topic:", flush=True)
     print(story.ask("group", "reset", "candidate", "--to", "earliest", "--execute"))
     story.application("candidate", "mean")
 
@@ -98,9 +99,9 @@ def tell(story: Story) -> None:
         sys.exit("the databases do not have the same readings")
     gap = max(after[0] - before[0] for before, after in pairwise(production))
     alarms = [sum(alarm for _, _, alarm, _ in rows) for rows in (production, candidate_rows)]
-    print(f"Both have the same {len(production)} readings; production has {alarms[0]} alarms, the candidate {alarms[1]} by its new rule.")
-    print(f"The sensor noticed nothing: at most {gap:.1f} s between two readings.")
-    print(f"Look into them: sqlite3 {story.database('candidate')} 'SELECT * FROM readings'")
+    print(f"Both databases have the same {len(production)} readings; production has {alarms[0]} alarms, the candidate {alarms[1]} with its new rule.")
+    print(f"The sensor was not affected: at most {gap:.1f} s between two readings.")
+    print(f"To inspect a database: sqlite3 {story.database('candidate')} 'SELECT * FROM readings'")
 
 
 def main() -> None:

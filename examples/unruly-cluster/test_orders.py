@@ -36,7 +36,7 @@ def cluster(tmp_path):
     admin.create_topics([NewTopic(orders.TOPIC, 1, 3)])[orders.TOPIC].result()
     yield served, tmp_path / "recording"
     served.terminate()
-    assert served.wait() == 0, "the cluster itself broke a promise"
+    assert served.wait() == 0, "the simulated cluster violated an invariant"
 
 
 def fault(words, lasts):
@@ -71,7 +71,7 @@ def test_an_order_that_is_sent_again_is_there_twice(cluster):
         "3s",
     )
     orders.place_carelessly(producer, "second")
-    assert stored()["second"] > 1, "this test shows the mistake"
+    assert stored()["second"] > 1, "the resent order should be in the log more than once"
 
 
 def test_an_order_is_placed_once(cluster):
