@@ -25,7 +25,9 @@ def main() -> None:
     arguments.add_argument("--bootstrap", default="localhost:9092")
     arguments.add_argument("--group", required=True)
     arguments.add_argument("--database", required=True)
-    arguments.add_argument("--rule", choices=["peak", "mean"], default="peak", help="what raises an alarm: one hot reading, or the mean of the last three")
+    arguments.add_argument(
+        "--rule", choices=["peak", "mean"], default="peak", help="what raises an alarm: one hot reading, or the mean of the last three"
+    )
     options = arguments.parse_args()
     stopped: list[int] = []
     signal.signal(signal.SIGTERM, lambda number, _: stopped.append(number))

@@ -18,9 +18,7 @@ def producer(bootstrap: str, patience_ms: int) -> Producer:
 def send(producer: Producer, order: str) -> None:
     """Sends an order, and waits until it is acknowledged."""
     outcome: list[KafkaError | None] = []
-    producer.produce(
-        TOPIC, order.encode(), callback=lambda error, _: outcome.append(error)
-    )
+    producer.produce(TOPIC, order.encode(), callback=lambda error, _: outcome.append(error))
     while not outcome:
         producer.poll(0.1)
     if outcome[0] is not None:
@@ -42,6 +40,4 @@ def place(producer: Producer, order: str) -> None:
 
 
 def careful_producer(bootstrap: str) -> Producer:
-    return Producer(
-        {"bootstrap.servers": bootstrap, "enable.idempotence": True, "linger.ms": 0}
-    )
+    return Producer({"bootstrap.servers": bootstrap, "enable.idempotence": True, "linger.ms": 0})

@@ -90,7 +90,5 @@ def test_the_same_run_comes_again_without_the_application(cluster):
     orders.place(orders.careful_producer(LISTEN), "first")
     urllib.request.urlopen(f"http://{CONTROL}/stop", b"").read()
     served.wait()
-    replayed = subprocess.run(
-        [TRIAL, "replay", recording], check=False, capture_output=True, text=True
-    )
+    replayed = subprocess.run([TRIAL, "replay", recording], check=False, capture_output=True, text=True)
     assert "the same digest" in replayed.stdout

@@ -4,6 +4,7 @@
 DIR/traffic.trial is the kept cluster; DIR/expected.txt is what that build serves from a copy of it.
 With a fourth argument, only prints what TRIAL serves from DIR.
 """
+
 import json
 import os
 import shutil
@@ -69,10 +70,18 @@ def transactional(name):
 
 def first_session():
     admin = AdminClient(base)
-    done(admin.create_topics([
-        NewTopic("orders", 3, 3, config={"min.insync.replicas": "2"}), NewTopic("payments", 2, 3), NewTopic("gone", 1, 1),
-        NewTopic("again", 1, 1), NewTopic("stamped", 1, 2, config={"message.timestamp.type": "LogAppendTime"}),
-        NewTopic("small", 1, 1, config={"max.message.bytes": "200", "cleanup.policy": "compact"})]))
+    done(
+        admin.create_topics(
+            [
+                NewTopic("orders", 3, 3, config={"min.insync.replicas": "2"}),
+                NewTopic("payments", 2, 3),
+                NewTopic("gone", 1, 1),
+                NewTopic("again", 1, 1),
+                NewTopic("stamped", 1, 2, config={"message.timestamp.type": "LogAppendTime"}),
+                NewTopic("small", 1, 1, config={"max.message.bytes": "200", "cleanup.policy": "compact"}),
+            ]
+        )
+    )
     for refused in [NewTopic("orders", 7, 1), NewTopic("invalid", 1, 1, config={"retention.ms": "soon"})]:
         assert admin.create_topics([refused])[refused.topic].exception()
     idempotent = Producer({**base, "enable.idempotence": True, "batch.num.messages": 2, "compression.type": "gzip"})
@@ -140,8 +149,16 @@ def second_session():
 
 
 def read(topic, partition, isolation):
-    consumer = Consumer({**base, "group.id": "unused", "enable.auto.commit": False, "enable.partition.eof": True,
-                         "isolation.level": isolation, "fetch.wait.max.ms": 10})
+    consumer = Consumer(
+        {
+            **base,
+            "group.id": "unused",
+            "enable.auto.commit": False,
+            "enable.partition.eof": True,
+            "isolation.level": isolation,
+            "fetch.wait.max.ms": 10,
+        }
+    )
     start, end = consumer.get_watermark_offsets(TopicPartition(topic, partition))
     consumer.assign([TopicPartition(topic, partition, start)])
     records = []
