@@ -1,0 +1,41 @@
+# shellcheck shell=bash
+# Steps and background jobs for the scripts in this directory, which source this file.
+
+step() { printf '\n== %s (%s s)\n' "$1" "$SECONDS"; }
+
+declare -A job_pids=()
+job_logs=$(mktemp -d)
+
+# start_job NAME COMMAND...: runs the command in the background, in a process group of its own, and keeps its output.
+start_job() {
+  set -m
+  "${@:2}" </dev/null >"$job_logs/$1" 2>&1 &
+  job_pids[$1]=$!
+  set +m
+}
+
+# finish_job NAME: waits for the job, prints its output, and fails if the job failed.
+finish_job() {
+  local code=0
+  step "background job: $1"
+  wait "${job_pids[$1]}" || code=$?
+  # A job that failed may have left processes behind.
+  kill -- "-${job_pids[$1]}" 2>/dev/null || true
+  unset "job_pids[$1]"
+  cat "$job_logs/$1"
+  [ "$code" = 0 ] || echo "error: background job '$1' exited with code $code" >&2
+  return "$code"
+}
+
+stop_jobs() {
+  local name
+  for name in "${!job_pids[@]}"; do
+    kill -- "-${job_pids[$name]}" 2>/dev/null || true
+    wait "${job_pids[$name]}" 2>/dev/null || true
+    step "end of the output of the stopped background job: $name"
+    tail -n 30 "$job_logs/$name"
+  done
+  [ ${#job_pids[@]} = 0 ] || echo "error: $0 did not finish; the cause is above the output of its background jobs" >&2
+  rm -rf "$job_logs"
+}
+trap stop_jobs EXIT
