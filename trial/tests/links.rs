@@ -36,3 +36,28 @@ fn every_link_between_pages_and_files_leads_somewhere() {
     assert!(20 < checked, "only {checked} links were found");
     assert!(broken.is_empty(), "{}", broken.join("\n"));
 }
+
+/// The pages name source files by their path, and those under broker/ in short: `server/api` for broker/server/src/api.
+#[test]
+fn every_source_path_in_the_pages_exists() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let mut found = Vec::new();
+    pages(&root, &mut found);
+    let mut missing = Vec::new();
+    for page in found {
+        let text = std::fs::read_to_string(&page).unwrap();
+        let is_path = |code: &&str| code.chars().all(|c| c.is_ascii_lowercase() || "_/.".contains(c));
+        for (first, rest) in text.split('`').skip(1).step_by(2).filter(is_path).filter_map(|code| code.split_once('/'))
+        {
+            let path = match root.join("broker").join(first).join("src") {
+                sources if sources.is_dir() => sources.join(rest),
+                _ if root.join(first).join("Cargo.toml").is_file() || first == "broker" => root.join(first).join(rest),
+                _ => continue,
+            };
+            if !first.is_empty() && !path.exists() && !path.with_extension("rs").exists() {
+                missing.push(format!("{}: {first}/{rest}", page.display()));
+            }
+        }
+    }
+    assert!(missing.is_empty(), "{}", missing.join("\n"));
+}
