@@ -3,67 +3,26 @@
 //! Each promise sees an event together with the [`World`] as it was just before. They use what brokers say of their logs,
 //! never what they say of each other's, and stay silent about stretches of a log that nobody witnessed.
 
-mod a_transaction_has_one_decision;
-mod acks_are_honest;
-mod batches_are_packed_as_ordered;
+mod admin;
 mod cause;
-mod commits_go_on;
-mod committed_prefix_never_changes;
-mod compaction_acts_in_time;
-mod compaction_keeps_the_last;
 mod converges_after_healing;
-mod coordinators_know_their_log;
-mod coordinators_tell_what_is_committed;
-mod damage_stays_with_its_log;
-mod deletion_needs_an_order;
-mod deposed_controller_steps_down;
-mod disks_hold_what_logs_say;
-mod elected_leader_is_complete;
-mod epochs_never_fall;
 mod frequent;
-mod high_watermark_waits_for_in_sync;
-mod in_sync_set_is_sane;
-mod indexes_equal_a_scan;
-mod leaders_are_given_back;
-mod leaders_count_what_followers_have;
-mod levels_are_as_ordered;
-mod lifted_throttles_hold_nobody_back;
-mod logs_lie_where_ordered;
-mod memory_stays_within_budget;
-mod metadata_agrees;
-mod metadata_is_understood;
-mod nodes_come_and_go_as_ordered;
-mod nothing_comes_from_nowhere;
-mod offsets_keep_their_order;
-mod one_failure_stays_one_failure;
-mod one_leader_an_epoch;
-mod producer_state_is_its_rebuild;
-mod quorum_commits_by_majority;
-mod readers_get_past_what_is_gone;
-mod recovery_keeps_synced;
-mod replicas_agree;
-mod restores_reuse_nothing;
-mod retention_acts_in_time;
-mod retention_takes_what_it_may;
+mod groups;
+mod quorum;
+mod replication;
+mod requests;
 mod shadow;
-mod snapshots_stand_for_the_committed;
-mod throttles_spare_those_in_sync;
-mod transactions_are_decided_in_time;
-mod transactions_are_what_the_log_tells;
-mod transactions_have_their_own_records;
-mod truncation_spares_committed;
-mod voters_change_one_at_a_time;
-mod what_waits_is_answered;
+mod storage;
+mod transactions;
 mod whereabouts;
 mod world;
 
 use evidence::{Acks, Entry};
 
 use crate::Expectations;
-pub(crate) use compaction_keeps_the_last::NAME as COMPACTION;
 pub(crate) use converges_after_healing::ConvergesAfterHealing;
 pub(crate) use frequent::Frequent;
-pub(crate) use retention_takes_what_it_may::NAME as RETENTION;
+pub(crate) use storage::{COMPACTION, RETENTION};
 pub(crate) use whereabouts::whereabouts;
 pub(crate) use world::{NodeId, World};
 
@@ -148,56 +107,56 @@ pub(crate) fn is_of_the_trace(promise: &str) -> bool {
 pub(crate) fn promises(expectations: &Expectations) -> Vec<Box<dyn Promise>> {
     let unclean = expectations.claims.unclean_election;
     let mut promises: Vec<Box<dyn Promise>> = vec![
-        Box::<one_leader_an_epoch::OneLeaderAnEpoch>::default(),
-        Box::<epochs_never_fall::EpochsNeverFall>::default(),
-        Box::<committed_prefix_never_changes::CommittedPrefixNeverChanges>::default(),
-        Box::<replicas_agree::ReplicasAgree>::default(),
-        Box::new(elected_leader_is_complete::ElectedLeaderIsComplete::new(unclean)),
-        Box::new(high_watermark_waits_for_in_sync::HighWatermarkWaitsForInSync::new(unclean)),
-        Box::<in_sync_set_is_sane::InSyncSetIsSane>::default(),
-        Box::new(leaders_count_what_followers_have::LeadersCountWhatFollowersHave::new(expectations.flush_on_commit)),
-        Box::<throttles_spare_those_in_sync::ThrottlesSpareThoseInSync>::default(),
-        Box::<truncation_spares_committed::TruncationSparesCommitted>::default(),
-        Box::<deletion_needs_an_order::DeletionNeedsAnOrder>::default(),
-        Box::<restores_reuse_nothing::RestoresReuseNothing>::default(),
-        Box::<offsets_keep_their_order::OffsetsKeepTheirOrder>::default(),
-        Box::<nothing_comes_from_nowhere::NothingComesFromNowhere>::default(),
-        Box::<recovery_keeps_synced::RecoveryKeepsSynced>::default(),
-        Box::<indexes_equal_a_scan::IndexesEqualAScan>::default(),
-        Box::<disks_hold_what_logs_say::DisksHoldWhatLogsSay>::default(),
-        Box::<damage_stays_with_its_log::DamageStaysWithItsLog>::default(),
-        Box::<retention_takes_what_it_may::RetentionTakesWhatItMay>::default(),
-        Box::new(producer_state_is_its_rebuild::ProducerStateIsItsRebuild::new(expectations.flush_on_commit)),
-        Box::<compaction_keeps_the_last::CompactionKeepsTheLast>::default(),
-        Box::<readers_get_past_what_is_gone::ReadersGetPastWhatIsGone>::default(),
-        Box::<metadata_agrees::MetadataAgrees>::default(),
-        Box::<metadata_is_understood::MetadataIsUnderstood>::default(),
-        Box::<snapshots_stand_for_the_committed::SnapshotsStandForTheCommitted>::default(),
-        Box::<quorum_commits_by_majority::QuorumCommitsByMajority>::default(),
-        Box::<voters_change_one_at_a_time::VotersChangeOneAtATime>::default(),
-        Box::<deposed_controller_steps_down::DeposedControllerStepsDown>::default(),
-        Box::<coordinators_tell_what_is_committed::CoordinatorsTellWhatIsCommitted>::default(),
-        Box::<coordinators_know_their_log::CoordinatorsKnowTheirLog>::default(),
-        Box::<transactions_are_what_the_log_tells::TransactionsAreWhatTheLogTells>::default(),
-        Box::<a_transaction_has_one_decision::ATransactionHasOneDecision>::default(),
-        Box::<transactions_have_their_own_records::TransactionsHaveTheirOwnRecords>::default(),
-        Box::<transactions_are_decided_in_time::TransactionsAreDecidedInTime>::default(),
-        Box::<logs_lie_where_ordered::LogsLieWhereOrdered>::default(),
-        Box::<retention_acts_in_time::RetentionActsInTime>::default(),
-        Box::<compaction_acts_in_time::CompactionActsInTime>::default(),
-        Box::<levels_are_as_ordered::LevelsAreAsOrdered>::default(),
-        Box::<nodes_come_and_go_as_ordered::NodesComeAndGoAsOrdered>::default(),
-        Box::<one_failure_stays_one_failure::OneFailureStaysOneFailure>::default(),
-        Box::<batches_are_packed_as_ordered::BatchesArePackedAsOrdered>::default(),
-        Box::<lifted_throttles_hold_nobody_back::LiftedThrottlesHoldNobodyBack>::default(),
-        Box::<leaders_are_given_back::LeadersAreGivenBack>::default(),
-        Box::<memory_stays_within_budget::MemoryStaysWithinBudget>::default(),
-        Box::<commits_go_on::CommitsGoOn>::default(),
-        Box::new(what_waits_is_answered::WhatWaitsIsAnswered::new(expectations.flush_on_commit)),
+        Box::<replication::OneLeaderAnEpoch>::default(),
+        Box::<replication::EpochsNeverFall>::default(),
+        Box::<replication::CommittedPrefixNeverChanges>::default(),
+        Box::<replication::ReplicasAgree>::default(),
+        Box::new(replication::ElectedLeaderIsComplete::new(unclean)),
+        Box::new(replication::HighWatermarkWaitsForInSync::new(unclean)),
+        Box::<replication::InSyncSetIsSane>::default(),
+        Box::new(replication::LeadersCountWhatFollowersHave::new(expectations.flush_on_commit)),
+        Box::<replication::ThrottlesSpareThoseInSync>::default(),
+        Box::<replication::TruncationSparesCommitted>::default(),
+        Box::<storage::DeletionNeedsAnOrder>::default(),
+        Box::<admin::RestoresReuseNothing>::default(),
+        Box::<storage::OffsetsKeepTheirOrder>::default(),
+        Box::<replication::NothingComesFromNowhere>::default(),
+        Box::<storage::RecoveryKeepsSynced>::default(),
+        Box::<storage::IndexesEqualAScan>::default(),
+        Box::<storage::DisksHoldWhatLogsSay>::default(),
+        Box::<storage::DamageStaysWithItsLog>::default(),
+        Box::<storage::RetentionTakesWhatItMay>::default(),
+        Box::new(transactions::ProducerStateIsItsRebuild::new(expectations.flush_on_commit)),
+        Box::<storage::CompactionKeepsTheLast>::default(),
+        Box::<storage::ReadersGetPastWhatIsGone>::default(),
+        Box::<quorum::MetadataAgrees>::default(),
+        Box::<quorum::MetadataIsUnderstood>::default(),
+        Box::<quorum::SnapshotsStandForTheCommitted>::default(),
+        Box::<quorum::QuorumCommitsByMajority>::default(),
+        Box::<quorum::VotersChangeOneAtATime>::default(),
+        Box::<quorum::DeposedControllerStepsDown>::default(),
+        Box::<groups::CoordinatorsTellWhatIsCommitted>::default(),
+        Box::<groups::CoordinatorsKnowTheirLog>::default(),
+        Box::<transactions::TransactionsAreWhatTheLogTells>::default(),
+        Box::<transactions::ATransactionHasOneDecision>::default(),
+        Box::<transactions::TransactionsHaveTheirOwnRecords>::default(),
+        Box::<transactions::TransactionsAreDecidedInTime>::default(),
+        Box::<admin::LogsLieWhereOrdered>::default(),
+        Box::<storage::RetentionActsInTime>::default(),
+        Box::<storage::CompactionActsInTime>::default(),
+        Box::<admin::LevelsAreAsOrdered>::default(),
+        Box::<admin::NodesComeAndGoAsOrdered>::default(),
+        Box::<replication::OneFailureStaysOneFailure>::default(),
+        Box::<storage::BatchesArePackedAsOrdered>::default(),
+        Box::<admin::LiftedThrottlesHoldNobodyBack>::default(),
+        Box::<admin::LeadersAreGivenBack>::default(),
+        Box::<requests::MemoryStaysWithinBudget>::default(),
+        Box::<replication::CommitsGoOn>::default(),
+        Box::new(requests::WhatWaitsIsAnswered::new(expectations.flush_on_commit)),
     ];
     // With acks=0 nobody is told anything.
     if expectations.claims.acks != Acks::None {
-        promises.push(Box::new(acks_are_honest::AcksAreHonest::new(expectations.flush_on_commit)));
+        promises.push(Box::new(replication::AcksAreHonest::new(expectations.flush_on_commit)));
     }
     promises
 }

@@ -1,0 +1,146 @@
+//! Partitions are given back to their preferred leaders: at once if an operator says so (KIP-460), and in time by the controller itself
+//! (`auto.leader.rebalance.enable`).
+//!
+//! Whoever accepts a loss gets a leader, too.
+//!
+//! Broken if (a) an administrator was told that partitions are led by the first of their replicas, and one was not since that was asked; (b) in
+//! the end a broker has led none of its own for longer than two of `leader.imbalance.check.interval.seconds` and [`SLACK`], though it is in sync,
+//! and others lead more than a tenth of them; (c) an administrator was told that partitions are led by whoever is left, and one was led by nobody
+//! since that was asked.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use evidence::{Entry, Order, What};
+use model::{BrokerId, Event, LeaderEpoch, PartitionEpoch, PartitionId, Time, TopicId};
+
+use crate::trace::{NodeId, Promise, World};
+
+const SLACK: Duration = Duration::from_secs(2);
+
+/// Who is to lead a partition, who does, and since when that is so.
+#[derive(Clone, Debug, Default)]
+struct Led {
+    version: (LeaderEpoch, PartitionEpoch),
+    placed: PartitionEpoch,
+    preferred: Option<BrokerId>,
+    leader: Option<BrokerId>,
+    in_sync: Vec<BrokerId>,
+    since: Time,
+    /// When the preferred leader led last, if it does not now.
+    last: Option<Time>,
+}
+
+#[derive(Clone, Default)]
+pub(crate) struct LeadersAreGivenBack {
+    partitions: BTreeMap<PartitionId, Led>,
+    judged: u64,
+}
+
+impl Led {
+    fn is_right(&self) -> bool {
+        self.leader.is_some() && self.leader == self.preferred
+    }
+
+    fn change(&mut self, now: Time, change: impl FnOnce(&mut Led)) {
+        if self.is_right() {
+            self.last = Some(now);
+        }
+        change(self);
+        self.since = now;
+    }
+}
+
+impl LeadersAreGivenBack {
+    fn answered(&mut self, id: u32, world: &World) -> Result<(), String> {
+        let Some(given) = world.orders.get(id) else { return Ok(()) };
+        let (topic, partitions, is_rescue) = match &given.order {
+            Order::GiveBack { topic, partitions } => (topic, partitions, false),
+            Order::Rescue { topic, partitions } => (topic, partitions, true),
+            _ => return Ok(()),
+        };
+        let Some(&id) = world.topics_by_name().get(topic) else { return Ok(()) };
+        for &index in partitions {
+            let Some(led) = self.partitions.get(&PartitionId { topic: id, index }) else { continue };
+            self.judged += 1;
+            if is_rescue {
+                if led.leader.is_none() && led.since < given.asked {
+                    return Err(format!(
+                        "{topic}/{index}: it was said to be given to whoever is left, and nobody leads it"
+                    ));
+                }
+                continue;
+            }
+            if !led.is_right() && led.last.is_none_or(|last| last < given.asked) {
+                let preferred = led.preferred.map_or("nobody".into(), |broker| format!("broker {broker}"));
+                return Err(format!(
+                    "{topic}/{index}: it was said to be given back to {preferred}, which has not led it since that was asked"
+                ));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Promise for LeadersAreGivenBack {
+    fn name(&self) -> &'static str {
+        "leaders are given back"
+    }
+
+    fn observe(&mut self, entry: &Entry, _: NodeId, before: &World) -> Result<(), String> {
+        match &entry.what {
+            What::Witnessed(Event::ReplicasChanged { partition, partition_epoch, replicas, .. }) => {
+                let led = self.partitions.entry(*partition).or_default();
+                if led.preferred.is_none() || led.placed < *partition_epoch {
+                    led.change(entry.time, |led| {
+                        (led.placed, led.preferred) = (*partition_epoch, replicas.first().copied())
+                    });
+                }
+            }
+            What::Witnessed(Event::PartitionChanged { partition, leader, leader_epoch, partition_epoch, in_sync }) => {
+                let led = self.partitions.entry(*partition).or_default();
+                let version = (*leader_epoch, *partition_epoch);
+                if led.leader.is_none() && led.in_sync.is_empty() || led.version < version {
+                    led.change(entry.time, |led| {
+                        (led.version, led.leader, led.in_sync) = (version, *leader, in_sync.clone());
+                    });
+                }
+            }
+            What::OrderDone { id } => return self.answered(*id, before),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn at_end(&self, world: &World) -> Result<(), String> {
+        let every =
+            world.orders.configured("leader.imbalance.check.interval.seconds").and_then(|every| every.parse().ok());
+        let Some(every) = every.map(Duration::from_secs).filter(|_| !world.kept.is_empty()) else { return Ok(()) };
+        let mut own: BTreeMap<BrokerId, (usize, Vec<PartitionId>)> = BTreeMap::new();
+        let there =
+            self.partitions.iter().filter(|(id, _)| id.topic != TopicId::METADATA && !world.is_removed(id.topic));
+        for (&id, led) in there {
+            let Some(preferred) = led.preferred else { continue };
+            let (count, elsewhere) = own.entry(preferred).or_default();
+            *count += 1;
+            let is_late = 2 * every + SLACK < world.now.since(led.since);
+            if !led.is_right() && led.in_sync.contains(&preferred) && is_late {
+                elsewhere.push(id);
+            }
+        }
+        for (broker, (count, elsewhere)) in own {
+            if let Some(one) = elsewhere.first().filter(|_| count < 10 * elsewhere.len()) {
+                return Err(format!(
+                    "{}: broker {broker} is in sync and is to lead it, and another one has done so for {} s",
+                    world.words(*one),
+                    world.now.since(self.partitions[one].since).as_secs()
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    fn judged(&self) -> u64 {
+        self.judged
+    }
+}

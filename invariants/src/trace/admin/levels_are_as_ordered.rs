@@ -1,0 +1,46 @@
+//! The metadata have the version that was ordered (KIP-584).
+//!
+//! Broken if an administrator was told that the metadata are of a version, and no node had applied that since it was asked for, unless they were of
+//! that version before.
+
+use evidence::{Entry, Order, What};
+use model::{Event, MetadataVersion, Time};
+
+use crate::trace::{NodeId, Promise, World};
+
+#[derive(Clone, Default)]
+pub(crate) struct LevelsAreAsOrdered {
+    /// Each version that a node applied, in order.
+    applied: Vec<(Time, MetadataVersion)>,
+    judged: u64,
+}
+
+impl Promise for LevelsAreAsOrdered {
+    fn name(&self) -> &'static str {
+        "the metadata have the version that was ordered"
+    }
+
+    fn observe(&mut self, entry: &Entry, _: NodeId, before: &World) -> Result<(), String> {
+        match &entry.what {
+            What::Witnessed(Event::LevelFinalized { level }) => self.applied.push((entry.time, *level)),
+            What::OrderDone { id } => {
+                let Some(given) = before.orders.get(*id) else { return Ok(()) };
+                let Order::Level { level } = given.order else { return Ok(()) };
+                self.judged += 1;
+                let since = self.applied.partition_point(|(at, _)| *at < given.asked);
+                let last = self.applied[..since].last().map(|(_, level)| *level);
+                if last != Some(level) && !self.applied[since..].iter().any(|(_, applied)| *applied == level) {
+                    return Err(format!(
+                        "an operator was told that the metadata are of version {level}, and no node has applied that"
+                    ));
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn judged(&self) -> u64 {
+        self.judged
+    }
+}

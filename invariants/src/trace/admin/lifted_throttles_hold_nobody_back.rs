@@ -1,0 +1,63 @@
+//! A throttle that was lifted holds nobody back (KIP-73).
+//!
+//! Broken if a replica of a topic is held back more than [`SOON`] after an administrator was told that its throttle is lifted, and after the
+//! world was healed: by then every broker has heard of it.
+
+use std::time::Duration;
+
+use evidence::{Entry, Order, What};
+use model::{Event, Time};
+
+use crate::trace::{NodeId, Promise, World};
+
+/// Brokers that were cut off need a moment to hear what they missed.
+const SOON: Duration = Duration::from_secs(3);
+
+#[derive(Clone, Default)]
+pub(crate) struct LiftedThrottlesHoldNobodyBack {
+    healed: Option<Time>,
+    judged: u64,
+}
+
+impl Promise for LiftedThrottlesHoldNobodyBack {
+    fn name(&self) -> &'static str {
+        "a lifted throttle holds nobody back"
+    }
+
+    fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
+        match &entry.what {
+            What::QuietBegan { .. } => self.healed = Some(entry.time),
+            What::QuietEnded => self.healed = None,
+            What::OrderDone { id } => {
+                let is_lift =
+                    before.orders.get(*id).is_some_and(|given| matches!(given.order, Order::LiftThrottle { .. }));
+                self.judged += u64::from(is_lift);
+            }
+            What::Witnessed(Event::HeldBack { partition, replica, .. }) => {
+                let words = before.words(*partition);
+                let topic = words.rsplit_once('/').map_or("", |(topic, _)| topic);
+                let last = before.orders.only(|order| match order {
+                    Order::LiftThrottle { topic: of } if of == topic => Some(true),
+                    Order::Throttle { topic: of, .. } if of == topic => Some(false),
+                    _ => None,
+                });
+                let lifted = last.filter(|(_, is_lift)| *is_lift).and_then(|(given, _)| given.done);
+                if let Some(since) = lifted.zip(self.healed).map(|(lifted, healed)| lifted.max(healed))
+                    && SOON < entry.time.since(since)
+                {
+                    return Err(format!(
+                        "{words}: {} holds back broker {replica}, and the throttle was lifted {} s ago",
+                        before.name(node),
+                        entry.time.since(lifted.unwrap_or_default()).as_secs()
+                    ));
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn judged(&self) -> u64 {
+        self.judged
+    }
+}

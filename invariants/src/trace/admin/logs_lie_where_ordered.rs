@@ -1,0 +1,168 @@
+//! Logs lie where they were ordered to lie: on the disks of exactly those brokers, and of a topic that was deleted nothing is left.
+//!
+//! Judged by the disks, when all is over and healed, and by what administrators asked for and were told is done. Broken if (a) a broker that
+//! is to hold a partition has no log of it; (b) one has a log that is not to hold it, or of a topic that is no more; (c) a partition that was
+//! asked for lies on fewer or more brokers than its topic has replicas; (d) the files of a replica that is gone are there for longer than
+//! `file.delete.delay.ms` and [`SLACK`]. Where several orders may have come last, or one was never answered,
+//! nothing is asked.
+//!
+//! Not asked of a replica whose broker lost its disk, log or room; nor is a broker blamed for a topic that was deleted while it was down: if that
+//! was the last one, it cannot tell whether the metadata is lost.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use evidence::{Entry, Order, What};
+use model::{BrokerId, Event, PartitionId, Time};
+
+use crate::trace::world::Kept;
+use crate::trace::{NodeId, Promise, World};
+
+/// Time to remove files.
+const SLACK: Duration = Duration::from_secs(5);
+
+#[derive(Clone, Default)]
+pub(crate) struct LogsLieWhereOrdered {
+    /// When nodes gave up their replicas.
+    given_up: BTreeMap<(PartitionId, NodeId), Time>,
+    judged: u64,
+}
+
+/// Who is to have a partition.
+enum Holders {
+    These(BTreeSet<BrokerId>),
+    SoMany(usize),
+    Unknown,
+}
+
+/// Does a partition lie where it is to?
+fn judge((topic, index): (&str, i32), holders: &Holders, here: &[&Kept], world: &World) -> Result<(), String> {
+    let Some(&id) = world.topics_by_name().get(topic) else { return Ok(()) };
+    let id = PartitionId { topic: id, index };
+    let on: BTreeSet<BrokerId> = here.iter().filter_map(|kept| world.broker(kept.node)).collect();
+    let is_troubled = |broker: &BrokerId| {
+        world.node_of(*broker).is_none_or(|node| !is_seen(node, world) || world.troubled.contains(&(id, node)))
+    };
+    match holders {
+        Holders::Unknown => Ok(()),
+        Holders::These(ordered) => {
+            if let Some(missing) = ordered.difference(&on).find(|broker| !is_troubled(broker)) {
+                return Err(format!(
+                    "{topic}/{index}: broker {missing} is to hold it, and has nothing of it on its disk"
+                ));
+            }
+            match on.difference(ordered).find(|broker| !is_troubled(broker)) {
+                Some(one) => Err(format!("{topic}/{index}: broker {one} is not to hold it, and has it on its disk")),
+                None => Ok(()),
+            }
+        }
+        Holders::SoMany(replicas) => {
+            let has_trouble = world.troubled.iter().any(|(partition, _)| *partition == id);
+            let are_all_seen = world.servers().all(|node| is_seen(node, world));
+            if on.len() < *replicas && !has_trouble && are_all_seen {
+                return Err(format!(
+                    "{topic}/{index}: it is to have {replicas} replicas, and lies on {} disks",
+                    on.len()
+                ));
+            }
+            Ok(())
+        }
+    }
+}
+
+/// Was this node's disk looked at in the end? Each has a log of the metadata.
+fn is_seen(node: NodeId, world: &World) -> bool {
+    world.kept.iter().any(|kept| kept.node == node)
+}
+
+fn place(order: &Order, topic: &str, index: i32) -> Option<BTreeSet<BrokerId>> {
+    match order {
+        Order::Place { topic: of, partitions, replicas } if of == topic && partitions.contains(&index) => {
+            Some(replicas.iter().copied().collect())
+        }
+        _ => None,
+    }
+}
+
+impl Promise for LogsLieWhereOrdered {
+    fn name(&self) -> &'static str {
+        "logs lie where they were ordered to"
+    }
+
+    fn observe(&mut self, entry: &Entry, node: NodeId, _: &World) -> Result<(), String> {
+        match &entry.what {
+            What::OrderDone { .. } => self.judged += 1,
+            What::Witnessed(Event::ReplicaRemoved { partition }) => {
+                self.given_up.insert((*partition, node), entry.time);
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn at_end(&self, world: &World) -> Result<(), String> {
+        if world.kept.is_empty() {
+            return Ok(());
+        }
+        for left in &world.doomed {
+            let Some(&given_up) = self.given_up.get(&(left.partition, left.node)) else { continue };
+            // What holds for the topic when its replica goes is what counts.
+            let setting =
+                world.orders.setting(&left.name, "file.delete.delay.ms").filter(|(_, since)| *since <= given_up);
+            let delay = setting.into_iter().flat_map(|(delays, _)| delays).filter_map(|delay| delay.parse().ok()).max();
+            let Some(delay) = delay.map(Duration::from_millis) else { continue };
+            if delay + SLACK < world.now.since(given_up) && world.runs_since(left.node, given_up) {
+                return Err(format!(
+                    "{}/{}: {} gave it up {} s ago, and its files are still there",
+                    left.name,
+                    left.partition.index,
+                    world.name(left.node),
+                    world.now.since(given_up).as_secs()
+                ));
+            }
+        }
+        for topic in world.orders.topics() {
+            let made = world.orders.only(|order| match order {
+                Order::MakeTopic { topic: of, partitions, replicas, .. } if of == topic => {
+                    Some(Some((*partitions, *replicas)))
+                }
+                Order::DeleteTopic { topic: of } if of == topic => Some(None),
+                _ => None,
+            });
+            let Some((given, made)) = made else { continue };
+            let of_topic = || world.kept.iter().filter(|kept| kept.name.0 == topic);
+            let is_troubled = |kept: &Kept| {
+                let partition = kept.topic.map(|topic| PartitionId { topic, index: kept.name.1 });
+                partition.is_some_and(|partition| world.troubled.contains(&(partition, kept.node)))
+            };
+            let is_left = |kept: &&Kept| !is_troubled(kept) && (made.is_none() || kept.partition.is_none());
+            if let Some(left) = of_topic().filter(is_left).find(|left| world.runs_since(left.node, given.asked)) {
+                let (name, index) = (world.name(left.node), left.name.1);
+                return Err(format!("{topic}/{index}: {name} has it on its disk, and the topic was deleted"));
+            }
+            let Some((partitions, replicas)) = made else { continue };
+            let grown = world.orders.in_force(|order| match order {
+                Order::GrowTopic { topic: of, partitions } if of == topic => Some(*partitions),
+                _ => None,
+            });
+            let grown = grown.into_iter().filter(|(grown, _)| grown.done.is_some()).map(|(_, count)| count).max();
+            for index in 0..partitions.max(grown.unwrap_or(0)) {
+                let places = world.orders.in_force(|order| place(order, topic, index));
+                let is_done = places.iter().any(|(given, _)| given.done.is_some());
+                let mut places: BTreeSet<BTreeSet<BrokerId>> = places.into_iter().map(|(_, to)| to).collect();
+                let holders = match places.pop_first() {
+                    None => Holders::SoMany(replicas),
+                    Some(to) if places.is_empty() && is_done => Holders::These(to),
+                    Some(_) => Holders::Unknown,
+                };
+                let here: Vec<&Kept> = of_topic().filter(|kept| kept.name.1 == index).collect();
+                judge((topic, index), &holders, &here, world)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn judged(&self) -> u64 {
+        self.judged
+    }
+}

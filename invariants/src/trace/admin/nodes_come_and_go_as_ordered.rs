@@ -1,0 +1,92 @@
+//! Nodes come and go as ordered: who is to vote on the metadata votes, and who is not does not (KIP-853); a broker that was taken out is
+//! registered no more.
+//!
+//! Broken if an administrator was told so, and neither does the log of whoever leads the quorum say it, nor did any node apply it since it was
+//! asked for. Nothing is judged where the opposite was asked for at the same time; nor where the controller changed meanwhile: the one before may
+//! have refused a second attempt because of a first one that was never committed, as Kafka's does.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use evidence::{Entry, Order, What};
+use model::{BrokerId, Event, Time};
+
+use crate::trace::{NodeId, Promise, World};
+
+/// By then a controller has heard of its successor.
+const DEPOSED: Duration = Duration::from_secs(5);
+
+#[derive(Clone, Default)]
+pub(crate) struct NodesComeAndGoAsOrdered {
+    /// When a log last said of a node that it votes, or that it does not.
+    voted: BTreeMap<(BrokerId, bool), Time>,
+    /// When somebody last applied that a broker is registered no more.
+    unregistered: BTreeMap<BrokerId, Time>,
+    /// When somebody last became the controller.
+    controlled_since: Option<Time>,
+    judged: u64,
+}
+
+impl NodesComeAndGoAsOrdered {
+    /// What is not as it was ordered.
+    fn answered(&mut self, id: u32, world: &World) -> Result<(), String> {
+        let Some(given) = world.orders.get(id) else { return Ok(()) };
+        if self.controlled_since.is_some_and(|since| given.asked <= since + DEPOSED) {
+            return Ok(());
+        }
+        let is_new = |at: Option<&Time>| at.is_some_and(|at| given.asked <= *at);
+        match given.order {
+            Order::Vote { node, votes } => {
+                // Where the opposite was asked for at the same time, either may have come last.
+                let opposite = world.orders.in_force(|order| match order {
+                    Order::Vote { node: of, votes: other } => (*of == node && *other != votes).then_some(()),
+                    _ => None,
+                });
+                if opposite.iter().any(|(other, ())| other.done.is_none_or(|done| given.asked <= done)) {
+                    return Ok(());
+                }
+                self.judged += 1;
+                let is_so = world.voters().iter().any(|voter| world.broker(*voter) == Some(node)) == votes;
+                if !is_so && !is_new(self.voted.get(&(node, votes))) {
+                    let (said, is) = if votes { ("votes", "does not") } else { ("does not vote", "does") };
+                    return Err(format!("an operator was told that node {node} {said} on the metadata, and it {is}"));
+                }
+            }
+            Order::Unregister { broker } => {
+                self.judged += 1;
+                if !is_new(self.unregistered.get(&broker)) {
+                    return Err(format!("an operator was told that broker {broker} is registered no more, and it is"));
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+}
+
+impl Promise for NodesComeAndGoAsOrdered {
+    fn name(&self) -> &'static str {
+        "nodes come and go as ordered"
+    }
+
+    fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
+        match &entry.what {
+            What::Witnessed(Event::VotersChanged { voters }) => {
+                let now = voters.iter().map(|voter| (*voter, true));
+                let gone = before.voters_by(node).iter().filter(|voter| !voters.contains(voter));
+                self.voted.extend(now.chain(gone.map(|voter| (*voter, false))).map(|said| (said, entry.time)));
+            }
+            What::Witnessed(Event::QuorumLeader { .. }) => self.controlled_since = Some(entry.time),
+            What::Witnessed(Event::BrokerUnregistered { broker }) => {
+                self.unregistered.insert(*broker, entry.time);
+            }
+            What::OrderDone { id } => return self.answered(*id, before),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn judged(&self) -> u64 {
+        self.judged
+    }
+}

@@ -1,0 +1,34 @@
+//! A coordinator's state equals its rebuild: what it knows of groups is what its log tells.
+//!
+//! Broken if a coordinator, while nothing of its own is on its way into the log, knows anything else than whoever reads all of that log: the
+//! next coordinator will be such a one. Nothing is asked of a log of which the world itself destroyed a part on this node.
+
+use evidence::{Entry, What};
+use model::Event;
+
+use crate::trace::{NodeId, Promise, World};
+
+#[derive(Clone, Default)]
+pub(crate) struct CoordinatorsKnowTheirLog {
+    judged: u64,
+}
+
+impl Promise for CoordinatorsKnowTheirLog {
+    fn name(&self) -> &'static str {
+        "a coordinator's state equals its rebuild"
+    }
+
+    fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
+        let What::Witnessed(Event::DecisionsCompared { partition, are_equal }) = entry.what else { return Ok(()) };
+        self.judged += 1;
+        let is_hurt = before.replica(partition, node).is_some_and(|replica| replica.is_hurt);
+        if are_equal || is_hurt {
+            return Ok(());
+        }
+        Err(format!("{partition}: {} knows other groups, or other offsets of theirs, than its log", before.name(node)))
+    }
+
+    fn judged(&self) -> u64 {
+        self.judged
+    }
+}

@@ -1,0 +1,37 @@
+//! A coordinator tells what is committed: no group hears of a decision that may still be undone.
+//!
+//! Broken if an answer rests on a part of the coordinator's log that the true high watermark has not passed. As with acknowledgements,
+//! nothing is asked of a leader whose epoch an unclean election gave up.
+
+use evidence::{Entry, What};
+use model::Event;
+
+use crate::trace::{NodeId, Promise, World};
+
+#[derive(Clone, Default)]
+pub(crate) struct CoordinatorsTellWhatIsCommitted {
+    judged: u64,
+}
+
+impl Promise for CoordinatorsTellWhatIsCommitted {
+    fn name(&self) -> &'static str {
+        "a coordinator tells what is committed"
+    }
+
+    fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
+        let What::Witnessed(Event::CoordinatorAnswered { partition, epoch, end }) = entry.what else { return Ok(()) };
+        self.judged += 1;
+        let high_watermark = before.high_watermark(partition);
+        if end <= high_watermark || before.partition(partition).is_some_and(|state| state.is_given_up(epoch)) {
+            return Ok(());
+        }
+        Err(format!(
+            "{partition}: {} answers a group by decisions up to {end}, but the high watermark is {high_watermark}",
+            before.name(node)
+        ))
+    }
+
+    fn judged(&self) -> u64 {
+        self.judged
+    }
+}

@@ -1,0 +1,121 @@
+//! Nothing but a fault holds up commits: what is written to a partition is committed within [`PAUSE_MAX`], whatever an administrator changes
+//! elsewhere meanwhile.
+//!
+//! Asked while no fault goes on, and none did for [`RECOVERY`], of a leader that has enough replicas in sync. Whoever begins to lead or to
+//! follow begins anew.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map;
+use std::time::Duration;
+
+use evidence::{Entry, What};
+use model::{Event, PartitionId, Time, TopicId};
+
+use crate::trace::{Frequent, NodeId, Promise, World};
+
+/// A follower fetches, syncs and fetches again, with time to spare.
+const PAUSE_MAX: Duration = Duration::from_secs(1);
+
+/// After a fault, time for connections that died unnoticed.
+const RECOVERY: Duration = Duration::from_secs(5);
+
+#[derive(Clone, Default)]
+pub(crate) struct CommitsGoOn {
+    /// Faults that go on.
+    faults: u32,
+    /// From when on nothing excuses a pause.
+    calm_from: Time,
+    /// Since when each leader has something to commit, and commits nothing. What a deposed one still appends is nothing that its
+    /// successor could commit.
+    waits: BTreeMap<PartitionId, BTreeMap<NodeId, Time>>,
+    judged: u64,
+}
+
+impl CommitsGoOn {
+    fn disturbed(&mut self, now: Time) {
+        self.calm_from = now + RECOVERY;
+    }
+
+    fn waits_of(&mut self, partition: PartitionId) -> &mut BTreeMap<NodeId, Time> {
+        self.waits.entry(partition).or_default()
+    }
+
+    fn begin_anew(&mut self, partition: PartitionId, now: Time) {
+        self.waits_of(partition).values_mut().for_each(|since| *since = now);
+    }
+
+    fn judge(&mut self, partition: PartitionId, now: Time, node: NodeId, world: &World) -> Result<(), String> {
+        let Some(since) = self.waits_of(partition).remove(&node) else { return Ok(()) };
+        let Some(replica) = world.replica(partition, node) else { return Ok(()) };
+        if 0 < self.faults || replica.in_sync.len() < replica.in_sync_min {
+            return Ok(());
+        }
+        self.judged += 1;
+        let pause = now.since(since.max(self.calm_from));
+        if pause <= PAUSE_MAX {
+            return Ok(());
+        }
+        Err(format!(
+            "{}: nothing was committed for {} ms, though records waited, all who are in sync were there, and no fault went on",
+            world.words(partition),
+            pause.as_millis()
+        ))
+    }
+}
+
+impl Promise for CommitsGoOn {
+    fn name(&self) -> &'static str {
+        "nothing but a fault holds up commits"
+    }
+
+    fn frequent(&self) -> &'static [Frequent] {
+        &[Frequent::Appended, Frequent::HighWatermarkAdvanced]
+    }
+
+    fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
+        match &entry.what {
+            What::Witnessed(Event::Appended { partition, .. }) if partition.topic != TopicId::METADATA => {
+                let leads = || before.replica(*partition, node).is_some_and(|replica| replica.leading.is_some());
+                if let btree_map::Entry::Vacant(waits) = self.waits_of(*partition).entry(node)
+                    && leads()
+                {
+                    waits.insert(entry.time);
+                }
+            }
+            &What::Witnessed(Event::HighWatermarkAdvanced { partition, to, .. }) => {
+                let Some(replica) = before.replica(partition, node).filter(|replica| replica.leading.is_some()) else {
+                    return Ok(());
+                };
+                let has_more = to < replica.end;
+                self.judge(partition, entry.time, node, before)?;
+                if has_more && partition.topic != TopicId::METADATA {
+                    self.waits_of(partition).insert(node, entry.time);
+                }
+            }
+            &What::Witnessed(Event::BecameLeader { partition, .. } | Event::BecameFollower { partition, .. }) => {
+                // What waited there may be gone, by a truncation or a crash.
+                self.waits_of(partition).remove(&node);
+                self.begin_anew(partition, entry.time);
+            }
+            &What::Witnessed(Event::InSyncKnown { partition, .. }) => self.begin_anew(partition, entry.time),
+            What::FaultBegan { .. } => self.faults += 1,
+            What::FaultEnded { .. } => {
+                self.faults = self.faults.saturating_sub(1);
+                self.disturbed(entry.time);
+            }
+            What::NodeCrashed
+            | What::PowerLost
+            | What::NodePaused
+            | What::NodeResumed
+            | What::NodeStopped { .. }
+            | What::DiskHurt { .. }
+            | What::QuietBegan { .. } => self.disturbed(entry.time),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn judged(&self) -> u64 {
+        self.judged
+    }
+}

@@ -1,0 +1,119 @@
+//! Batches are compressed as ordered: what comes after a topic was told its `compression.type` lies on the disks in that way.
+//!
+//! Judged when all is over. Broken if a disk has a batch that is compressed otherwise, from beyond where the log ended [`SLACK`] after every node
+//! had applied the setting. Where it may have several values, or is `producer`, nothing is asked.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use evidence::{Entry, Order, StoredBatch, What};
+use model::{Event, Offset, PartitionId, Time};
+
+use crate::trace::{NodeId, Promise, World};
+
+const SETTING: &str = "compression.type";
+
+/// By Kafka's numbers.
+const CODECS: [&str; 5] = ["uncompressed", "gzip", "snappy", "lz4", "zstd"];
+
+/// Time for partitions to go by what their node has applied.
+const SLACK: Duration = Duration::from_secs(1);
+
+/// A topic was told.
+#[derive(Clone)]
+struct Told {
+    topic: String,
+    /// Whoever has applied the metadata up to here has heard of it.
+    applied: Offset,
+    /// When the last node had.
+    heard: Option<Time>,
+}
+
+#[derive(Clone, Default)]
+pub(crate) struct BatchesArePackedAsOrdered {
+    /// How far each node has applied the metadata.
+    applied: BTreeMap<NodeId, Offset>,
+    told: Vec<Told>,
+    /// Where each partition ended when all had heard the last that its topic was told, and when that was.
+    from: BTreeMap<PartitionId, (Offset, Time)>,
+    judged: u64,
+}
+
+impl BatchesArePackedAsOrdered {
+    fn look(&mut self, now: Time, world: &World) {
+        let Self { applied, told, from, .. } = self;
+        for told in &mut *told {
+            let has_heard = |node: NodeId| applied.get(&node).is_some_and(|end| told.applied <= *end);
+            if told.heard.is_none() && world.servers().all(has_heard) {
+                told.heard = Some(now);
+            }
+        }
+        let is_heard = |told: &mut Told| told.heard.is_some_and(|heard| heard + SLACK <= now);
+        for Told { topic, .. } in told.extract_if(.., is_heard) {
+            let Some(&id) = world.topics_by_name().get(&topic) else { continue };
+            for partition in world.partitions().filter(|partition| partition.topic == id) {
+                let end = world.replicas(partition).map(|(_, replica)| replica.end).max().unwrap_or(Offset::ZERO);
+                from.insert(partition, (end, now));
+            }
+        }
+    }
+
+    fn judge(&mut self, partition: PartitionId, batches: &[StoredBatch], world: &World) -> Result<(), String> {
+        let Some(&(from, heard)) = self.from.get(&partition) else { return Ok(()) };
+        let topic = world.topics_by_name().iter().find(|(_, topic)| **topic == partition.topic);
+        let Some((values, since)) = topic.and_then(|(name, _)| world.orders.setting(name, SETTING)) else {
+            return Ok(());
+        };
+        let only = values.first().filter(|_| values.len() == 1 && since <= heard);
+        let Some(wanted) = only.and_then(|value| CODECS.iter().position(|codec| codec == value)) else {
+            return Ok(());
+        };
+        for batch in batches.iter().filter(|batch| from <= batch.base) {
+            let Some(codec) = batch.codec else { continue };
+            self.judged += 1;
+            if usize::try_from(codec) != Ok(wanted) {
+                let is = usize::try_from(codec).ok().and_then(|codec| CODECS.get(codec)).unwrap_or(&"unknown");
+                return Err(format!(
+                    "{}: the batch at {} is {is}, where {SETTING} is {}",
+                    world.words(partition),
+                    batch.base,
+                    CODECS[wanted]
+                ));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Promise for BatchesArePackedAsOrdered {
+    fn name(&self) -> &'static str {
+        "batches are compressed as ordered"
+    }
+
+    fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
+        if let What::Witnessed(Event::MetadataApplied { end, .. }) = &entry.what {
+            self.applied.insert(node, *end);
+        }
+        self.look(entry.time, before);
+        match &entry.what {
+            What::OrderDone { id } => {
+                if let Some(Order::SetTopic { topic, settings }) = before.orders.get(*id).map(|given| &given.order)
+                    && settings.contains_key(SETTING)
+                {
+                    let applied = self.applied.values().copied().max().unwrap_or(Offset::ZERO);
+                    self.told.push(Told { topic: topic.clone(), applied, heard: None });
+                }
+                Ok(())
+            }
+            What::LogStored { directory, batches, .. } => match before.partition_of(&format!("{directory}/")) {
+                Some(partition) => self.judge(partition, batches, before),
+                None => Ok(()),
+            },
+            _ => Ok(()),
+        }
+    }
+
+    fn judged(&self) -> u64 {
+        self.judged
+    }
+}

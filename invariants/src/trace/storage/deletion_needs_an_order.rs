@@ -1,0 +1,113 @@
+//! Acknowledged records that exist on some disk are never deleted without an order.
+//!
+//! Judged by what an operator reads from the disks before, during and after a procedure, not by what brokers report: a node that
+//! has lost its metadata cannot say which records it deletes. Broken if a committed, acknowledged record was on a disk at one
+//! inspection and is on none at the next. A directory that was set aside still counts.
+//!
+//! Legal: the topic was deleted; retention, DeleteRecords or compaction removed the record, or an unclean election gave it up (other
+//! invariants judge these); or a fault or the operator destroyed the copy. Claims that allow an unclean election excuse nothing
+//! unless there was one.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use evidence::{Entry, FoundLog, Harm, OperatorStep, What};
+use model::{Event, Offset, PartitionId};
+
+use crate::trace::shadow::Batch;
+use crate::trace::world::Partition;
+use crate::trace::{NodeId, Promise, World};
+
+#[derive(Clone, Default)]
+pub(crate) struct DeletionNeedsAnOrder {
+    /// The result of the last inspection, without the logs that were destroyed since.
+    found: Vec<FoundLog>,
+    /// What was acknowledged at any inspection, even if a leader with a rolled-back disk has replaced it in the canonical log.
+    acknowledged: BTreeMap<PartitionId, Acknowledged>,
+    /// The highest log start offset that any replica has had.
+    starts: BTreeMap<PartitionId, Offset>,
+    judged: u64,
+}
+
+#[derive(Clone)]
+struct Acknowledged {
+    batches: Vec<Batch>,
+    unclean_elections: usize,
+}
+
+impl Acknowledged {
+    fn of(state: &Partition, before: Option<Acknowledged>) -> Acknowledged {
+        let unclean_elections = state.elected_uncleanly.len();
+        let before = before.filter(|before| before.unclean_elections == unclean_elections);
+        let is_replaced = |batch: &Batch| state.canonical.starting_at(batch.base) != Some(batch);
+        let replaced = before.into_iter().flat_map(|before| before.batches).filter(is_replaced);
+        let committed = state.canonical.overlapping(Offset::ZERO, state.high_watermark);
+        let current = committed.filter(|batch| state.vouched.contains(&batch.base)).copied();
+        Acknowledged { batches: replaced.chain(current).collect(), unclean_elections }
+    }
+}
+
+fn holds(log: &FoundLog, batch: &Batch) -> bool {
+    let mut ranges = log.ranges.iter().flatten();
+    ranges.any(|&(from, to, epoch)| epoch == batch.epoch && from <= batch.base && batch.end <= to)
+}
+
+impl DeletionNeedsAnOrder {
+    fn inspected(&mut self, logs: &[FoundLog], world: &World) -> Result<(), String> {
+        let partitions: BTreeSet<PartitionId> = logs.iter().chain(&self.found).map(|log| log.partition).collect();
+        for id in partitions {
+            let before = self.acknowledged.remove(&id);
+            self.acknowledged.extend(world.partition(id).map(|state| (id, Acknowledged::of(state, before))));
+        }
+        for earlier in std::mem::replace(&mut self.found, logs.to_vec()) {
+            let partition = earlier.partition;
+            let now: Vec<&FoundLog> = logs.iter().filter(|log| log.partition == partition).collect();
+            let Some(acknowledged) = self.acknowledged.get(&partition) else { continue };
+            if world.is_removed(partition.topic) || now.iter().any(|log| log.ranges.is_none()) {
+                continue;
+            }
+            self.judged += 1;
+            let start = self.starts.get(&partition).copied().unwrap_or_default();
+            let compacted = world.compacted_away(partition);
+            let must_exist = |batch: &&Batch| {
+                let is_compacted = compacted.iter().any(|&(from, to)| from < batch.end && batch.base < to);
+                start <= batch.base && !is_compacted && holds(&earlier, batch)
+            };
+            let mut required = acknowledged.batches.iter().filter(must_exist);
+            if let Some(lost) = required.find(|batch| !now.iter().any(|log| holds(log, batch))) {
+                return Err(format!(
+                    "{}: the acknowledged batch {lost} was on the disk of {} and is on no disk now; no deletion was ordered",
+                    world.words(partition),
+                    earlier.node
+                ));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Promise for DeletionNeedsAnOrder {
+    fn name(&self) -> &'static str {
+        "acknowledged records are never deleted without an order"
+    }
+
+    fn observe(&mut self, entry: &Entry, _: NodeId, before: &World) -> Result<(), String> {
+        match &entry.what {
+            What::Operator(OperatorStep::DisksInspected { logs }) => return self.inspected(logs, before),
+            What::DiskHurt { harm: Harm::Wiped, .. } => self.found.retain(|log| log.node != entry.node),
+            What::DiskHurt { file, .. } => {
+                let partition = before.partition_of(file);
+                self.found.retain(|log| log.node != entry.node || Some(log.partition) != partition);
+            }
+            What::Witnessed(Event::LogStartAdvanced { partition, to, .. }) => {
+                let start = self.starts.entry(*partition).or_default();
+                *start = (*start).max(*to);
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn judged(&self) -> u64 {
+        self.judged
+    }
+}

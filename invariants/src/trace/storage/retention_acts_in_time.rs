@@ -1,0 +1,92 @@
+//! Retention acts in time: what a topic is to keep no longer is gone from every disk soon after brokers have looked at it.
+//!
+//! Judged by the disks, when all is over, and by what administrators ordered. Broken if the first file of a log could go by size
+//! (`retention.bytes` are left without it) or by age (`retention.ms`, by the clock of its node) and still is there, though nothing was written
+//! for longer than `log.retention.check.interval.ms` and [`SLACK`]. Files go whole, as with Kafka. Where a setting may have several values,
+//! the mildest counts.
+//!
+//! Not asked of a log that the world or its broker's disk did harm to.
+
+use std::time::Duration;
+
+use evidence::{Entry, What};
+use model::{Event, PartitionId, Time};
+
+use crate::trace::world::Kept;
+use crate::trace::{NodeId, Promise, World};
+
+/// Time for a broker to hear of a setting, and to move the start of a log.
+const SLACK: Duration = Duration::from_secs(1);
+
+/// Clocks may be so wrong, and have been.
+const SKEW: Duration = Duration::from_secs(20);
+
+#[derive(Clone, Default)]
+pub(crate) struct RetentionActsInTime {
+    judged: u64,
+}
+
+/// The mildest number that a setting may have; none if it may set no limit.
+fn mildest(world: &World, topic: &str, name: &str) -> Option<(u64, Time)> {
+    let (values, since) = world.orders.setting(topic, name)?;
+    let values: Option<Vec<u64>> = values.into_iter().map(|value| value.parse().ok()).collect();
+    Some((values?.into_iter().max()?, since))
+}
+
+fn overdue(kept: &Kept, partition: PartitionId, every: Duration, world: &World) -> Option<String> {
+    let topic = kept.name.0.as_str();
+    let (policies, since) = world.orders.setting(topic, "cleanup.policy")?;
+    let first = kept.segments.iter().find(|segment| 0 < segment.bytes)?;
+    let last_change = world.partition(partition)?.advances.last().map_or(Time::ZERO, |(at, _)| *at);
+    let is_due = |since: Time| every + SLACK < world.now.since(last_change.max(since));
+    if !policies.iter().all(|policy| policy.contains("delete")) || !is_due(since) {
+        return None;
+    }
+    if let Some((most, since)) = mildest(world, topic, "retention.bytes") {
+        let bytes: u64 = kept.segments.iter().map(|segment| segment.bytes).sum();
+        if most + first.bytes <= bytes && is_due(since) {
+            return Some(format!(
+                "keeps {bytes} bytes, {} of them in the first file, where retention.bytes is {most}",
+                first.bytes
+            ));
+        }
+    }
+    let (most, since) = mildest(world, topic, "retention.ms")?;
+    let age = u64::try_from(kept.clock.0.saturating_sub(first.latest.0)).ok().filter(|_| 0 < first.latest.0)?;
+    let limit = u64::try_from((every + SKEW).as_millis()).unwrap_or(u64::MAX).saturating_add(most);
+    (limit < age && is_due(since)).then(|| format!("keeps records for {age} ms, where retention.ms is {most}"))
+}
+
+impl Promise for RetentionActsInTime {
+    fn name(&self) -> &'static str {
+        "retention acts in time"
+    }
+
+    fn observe(&mut self, entry: &Entry, _: NodeId, _: &World) -> Result<(), String> {
+        if let What::Witnessed(Event::LogStartAdvanced { .. }) = &entry.what {
+            self.judged += 1;
+        }
+        Ok(())
+    }
+
+    fn at_end(&self, world: &World) -> Result<(), String> {
+        let every = world.orders.configured("log.retention.check.interval.ms").and_then(|every| every.parse().ok());
+        let Some(every) = every.map(Duration::from_millis) else { return Ok(()) };
+        for kept in &world.kept {
+            let Some(partition) = kept.partition else { continue };
+            let is_hurt = world.replica(partition, kept.node).is_none_or(|replica| replica.is_hurt);
+            if is_hurt || world.troubled.contains(&(partition, kept.node)) {
+                continue;
+            }
+            if let Some(why) = overdue(kept, partition, every, world) {
+                let (topic, index) = &kept.name;
+                return Err(format!("{topic}/{index}: {} {why}, and looks every {every:?}", world.name(kept.node)));
+            }
+        }
+        Ok(())
+    }
+
+    fn judged(&self) -> u64 {
+        self.judged
+    }
+}

@@ -1,0 +1,308 @@
+//! What a broker knows of producers is what its log tells (Kafka's producer state; KIP-98).
+//!
+//! Broken if what a replica says it knows, when its log was cut or it begins to lead, is not what all the batches of that log tell,
+//! read one after the other; but for producers that it forgot after a long silence. With more, it takes a batch that is gone for
+//! one that is there, and with less, one that is there for a new one. What it remembers of batches below its log's start is not
+//! asked for, nor anything of a log of which the world itself destroyed a part on this node. Compaction leaves the last batches of
+//! each producer, and any others may go: where an unclean election then takes those that were left, nobody can know what the ones before
+//! them told, and nothing that goes by these is asked for.
+//!
+//! A follower whose log ends below its leader's start offset empties the log and forgets all producers, as Kafka does
+//! (`truncateFullyAndStartAt`). The next marker of a producer is then the first that it knows of that producer.
+//!
+//! Broken, too, if a leader tells a producer that its batch leaves a gap, where the batches between were acknowledged before: a
+//! leader that was deposed knows less than the log has, and must not speak for it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use evidence::{Entry, Harm, OperatorStep, What};
+use model::{Event, Marker, Offset, PartitionId, Producer, ProducerId, ProducerStamp, Producers, Timestamp};
+
+use crate::trace::{Frequent, NodeId, Promise, World};
+
+#[derive(Clone, Default)]
+pub(crate) struct ProducerStateIsItsRebuild {
+    flush_on_commit: bool,
+    logs: BTreeMap<(PartitionId, NodeId), Log>,
+    /// The last sequence of each producer and epoch that was acknowledged as being on every in-sync replica.
+    acknowledged: BTreeMap<(PartitionId, ProducerId, i16), i32>,
+    /// By what each leader asks itself: the sequence that it waits for, and the last that was acknowledged by then.
+    questions: BTreeMap<(PartitionId, NodeId, u64), (i32, i32)>,
+    /// The logs on each node's disk when the operator last saved it.
+    saved: BTreeMap<(PartitionId, NodeId), Log>,
+    judged: u64,
+}
+
+#[derive(Clone, Copy)]
+enum Written {
+    Batch(ProducerStamp),
+    Marker(Marker),
+    /// A marker of the epoch that its producer writes in, and goes on to write in: it tells nothing of sequences.
+    MarkerWithin(Marker),
+}
+
+impl Written {
+    fn producer(&self) -> ProducerId {
+        match self {
+            Written::Batch(stamp) => stamp.id,
+            Written::Marker(marker) | Written::MarkerWithin(marker) => marker.producer,
+        }
+    }
+
+    fn epoch(&self) -> i16 {
+        match self {
+            Written::Batch(stamp) => stamp.epoch,
+            Written::Marker(marker) | Written::MarkerWithin(marker) => marker.epoch,
+        }
+    }
+}
+
+#[derive(Clone, Default)]
+struct Log {
+    /// The batches of producers and the markers of their transactions, and where each begins and ends.
+    batches: Vec<(Written, Offset, Offset)>,
+    /// The last epoch of each producer; and what it was where the log begins, since a broker remembers that.
+    epochs: BTreeMap<ProducerId, i16>,
+    epochs_below: BTreeMap<ProducerId, i16>,
+    /// Producers that wrote only below the start of a log that was recovered empty: the broker may or may not remember them.
+    maybe_forgotten: BTreeSet<ProducerId>,
+    /// Where the batches begin that the broker may or may not know a producer by: those that compaction may have taken, since later
+    /// ones told enough, and these are gone; and the first marker of a producer in `maybe_forgotten`.
+    faded: BTreeSet<Offset>,
+    has_forgotten: bool,
+    /// Some of it was written before the trace began; or a producer that was forgotten may be known again, since its batches were
+    /// read again, and nobody witnessed which were.
+    is_in_doubt: bool,
+}
+
+impl Log {
+    /// None if nobody can know.
+    fn rebuild(&self, start: Offset) -> Option<Producers> {
+        let mut producers = Producers::default();
+        for (written, base, end) in self.batches.iter().filter(|(_, _, end)| start < *end) {
+            match written {
+                Written::Batch(stamp) => producers.note(stamp, *base, *end),
+                // No admission goes by time.
+                Written::Marker(marker) => producers.end_transaction(marker, *base, Timestamp::default()),
+                Written::MarkerWithin(_) => {}
+            }
+        }
+        let has_faded = |(_, producer): (ProducerId, &Producer)| {
+            producer.batches.iter().any(|batch| self.faded.contains(&batch.base))
+        };
+        (!self.is_in_doubt && !producers.iter().any(has_faded)).then_some(producers)
+    }
+
+    fn push(&mut self, written: Written, base: Offset, end: Offset) {
+        let before = self.epochs.insert(written.producer(), written.epoch());
+        let is_marker = matches!(written, Written::Marker(_));
+        if is_marker && before.is_none() && self.maybe_forgotten.contains(&written.producer()) {
+            self.faded.insert(base);
+        }
+        let written = match written {
+            Written::Marker(marker) if before == Some(marker.epoch) => Written::MarkerWithin(marker),
+            written => written,
+        };
+        self.batches.push((written, base, end));
+    }
+
+    fn begins_at(&mut self, start: Offset) {
+        for (written, _, _) in self.batches.extract_if(.., |(_, _, end)| *end <= start) {
+            self.epochs_below.insert(written.producer(), written.epoch());
+        }
+    }
+
+    /// It ends at `end`; `is_faded` says it of what begins somewhere, should later batches go.
+    fn ends_at(&mut self, end: Offset, is_faded: impl Fn(Offset) -> bool) {
+        let count = self.batches.len();
+        self.batches.retain(|(_, _, last)| *last <= end);
+        self.faded.retain(|base| *base < end);
+        if self.batches.len() < count {
+            self.epochs = self.epochs_below.clone();
+            self.epochs.extend(self.batches.iter().map(|(written, _, _)| (written.producer(), written.epoch())));
+            self.faded.extend(self.batches.iter().map(|(_, base, _)| *base).filter(|base| is_faded(*base)));
+        }
+        self.is_in_doubt |= self.has_forgotten;
+    }
+
+    /// Recovery found no batch. The log may have been reset to `start` just before a crash, which no event reports.
+    fn recover_empty(&mut self, start: Offset) {
+        let before = std::mem::take(self);
+        if Offset::ZERO < start {
+            self.maybe_forgotten = before.maybe_forgotten;
+            self.maybe_forgotten.extend(before.epochs.into_keys());
+            (self.has_forgotten, self.is_in_doubt) = (before.has_forgotten, before.is_in_doubt);
+        }
+    }
+
+    fn forgets(&mut self, producer: ProducerId) {
+        self.batches.retain(|(written, _, _)| written.producer() != producer);
+        self.epochs.remove(&producer);
+        self.epochs_below.remove(&producer);
+        self.has_forgotten = true;
+    }
+}
+
+impl ProducerStateIsItsRebuild {
+    pub(crate) fn new(flush_on_commit: bool) -> ProducerStateIsItsRebuild {
+        ProducerStateIsItsRebuild { flush_on_commit, ..ProducerStateIsItsRebuild::default() }
+    }
+
+    fn acknowledges(&mut self, partition: PartitionId, node: NodeId, base: Offset) {
+        let Some(log) = self.logs.get(&(partition, node)) else { return };
+        let Some((Written::Batch(stamp), _, _)) = log.batches.iter().rev().find(|(_, first, _)| *first == base) else {
+            return;
+        };
+        let last = self.acknowledged.entry((partition, stamp.id, stamp.epoch)).or_insert(stamp.last_sequence);
+        // A batch that came again may be acknowledged after later ones.
+        if comes_before(*last, stamp.last_sequence) {
+            *last = stamp.last_sequence;
+        }
+    }
+
+    fn log(&mut self, partition: PartitionId, node: NodeId) -> &mut Log {
+        self.logs.entry((partition, node)).or_default()
+    }
+}
+
+/// True if compaction may have taken the batch at `base` from this log. Only an unclean election cuts a log below where compaction
+/// has been: elsewhere the last batches of each producer are still there.
+fn is_faded(world: &World, partition: PartitionId, node: NodeId, base: Offset) -> bool {
+    let has_given_up = world.partition(partition).is_some_and(|state| state.has_given_up());
+    let batch = world.replica(partition, node).and_then(|replica| replica.log.holding(base));
+    has_given_up && batch.is_some_and(|batch| batch.is_compacted())
+}
+
+/// True if `earlier` is less than half the circle of sequences before `later`.
+fn comes_before(earlier: i32, later: i32) -> bool {
+    let distance = later.wrapping_sub(earlier) & i32::MAX;
+    0 < distance && distance < i32::MAX / 2
+}
+
+impl Promise for ProducerStateIsItsRebuild {
+    fn name(&self) -> &'static str {
+        "producer state equals its rebuild"
+    }
+
+    fn frequent(&self) -> &'static [Frequent] {
+        &[Frequent::ProducerAppended, Frequent::Acked]
+    }
+
+    fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
+        let event = match &entry.what {
+            What::Witnessed(event) => event,
+            What::DiskHurt { harm: Harm::Wiped, .. } => {
+                self.logs.retain(|(_, owner), _| *owner != node);
+                return Ok(());
+            }
+            What::Operator(OperatorStep::DiskSaved) => {
+                let own = self.logs.iter().filter(|((_, owner), _)| *owner == node);
+                self.saved.extend(own.map(|(id, log)| (*id, log.clone())));
+                return Ok(());
+            }
+            What::Operator(OperatorStep::DiskPutBack { directories }) => {
+                let partitions = directories.iter().filter_map(|path| before.partition_of(&format!("{path}/")));
+                self.logs.extend(partitions.filter_map(|partition| self.saved.remove_entry(&(partition, node))));
+                return Ok(());
+            }
+            _ => return Ok(()),
+        };
+        match *event {
+            Event::ProducerAppended {
+                partition,
+                producer: id,
+                producer_epoch: epoch,
+                first_sequence,
+                last_sequence,
+                base,
+                end,
+            } => {
+                // No admission goes by time.
+                let stamp = ProducerStamp { id, epoch, first_sequence, last_sequence, timestamp: Timestamp::default() };
+                self.log(partition, node).push(Written::Batch(stamp), base, end);
+            }
+            Event::TransactionMarked {
+                partition,
+                producer,
+                producer_epoch: epoch,
+                coordinator_epoch,
+                is_commit,
+                offset,
+            } => {
+                let marker = Marker { producer, epoch, is_commit, coordinator_epoch };
+                self.log(partition, node).push(Written::Marker(marker), offset, offset.plus(1));
+            }
+            Event::Acked { partition, base, acks: -1, .. } if self.flush_on_commit => {
+                self.acknowledges(partition, node, base);
+            }
+            Event::SequenceQuestioned { partition, producer, producer_epoch, expected, question } => {
+                let known = self.acknowledged.get(&(partition, producer, producer_epoch));
+                // After a restart questions count from the beginning.
+                self.questions.remove(&(partition, node, question));
+                if let Some(&last) = known {
+                    self.questions.insert((partition, node, question), (expected, last));
+                }
+            }
+            Event::SequenceRefused { partition, question } => {
+                let Some((expected, last)) = self.questions.remove(&(partition, node, question)) else {
+                    return Ok(());
+                };
+                let is_given_up = before
+                    .partition(partition)
+                    .zip(before.replica(partition, node))
+                    .is_some_and(|(state, replica)| replica.is_hurt || state.has_given_up());
+                if is_given_up {
+                    return Ok(());
+                }
+                self.judged += 1;
+                if !comes_before(last, expected) {
+                    let name = before.name(node);
+                    return Err(format!(
+                        "{partition}: {name} tells a producer that sequence {expected} comes next, but all up to {last} was acknowledged before"
+                    ));
+                }
+            }
+            Event::ProducerForgotten { partition, producer } => self.log(partition, node).forgets(producer),
+            Event::Truncated { partition, to, .. } => {
+                self.log(partition, node).ends_at(to, |base| is_faded(before, partition, node, base));
+            }
+            Event::Recovered { partition, log_start, log_end, .. } => {
+                let is_new = !self.logs.contains_key(&(partition, node));
+                let log = self.log(partition, node);
+                log.ends_at(log_end, |base| is_faded(before, partition, node, base));
+                log.is_in_doubt |= is_new && Offset::ZERO < log_end && !before.is_seen_from_start(node);
+                if log_start == log_end {
+                    log.recover_empty(log_start);
+                }
+            }
+            Event::LogBegunAnew { partition, .. } => _ = self.logs.insert((partition, node), Log::default()),
+            Event::LogStartAdvanced { partition, to, .. } => {
+                let log = self.log(partition, node);
+                if before.replica(partition, node).is_some_and(|replica| replica.end < to) {
+                    *log = Log::default();
+                } else {
+                    log.begins_at(to);
+                }
+            }
+            Event::ProducersKnown { partition, start, end, digest } => {
+                let is_hurt = before.replica(partition, node).is_some_and(|replica| replica.is_hurt);
+                let Some(rebuilt) = self.log(partition, node).rebuild(start).filter(|_| !is_hurt) else {
+                    return Ok(());
+                };
+                self.judged += 1;
+                if rebuilt.digest() != digest {
+                    let name = before.name(node);
+                    return Err(format!(
+                        "{partition}: {name} knows other producers than its log, which has {start}..{end}, tells of"
+                    ));
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn judged(&self) -> u64 {
+        self.judged
+    }
+}

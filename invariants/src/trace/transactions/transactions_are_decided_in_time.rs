@@ -1,0 +1,75 @@
+//! Every transaction is decided in time, and no reader of decided records stands still for ever (KAFKA-14402).
+//!
+//! Broken if, when a run is over and everything was healed long ago, the log of a leader has a transaction that began [`LIMIT`] ago or
+//! earlier and is still open: its producer is done with it or gone, and its time is up.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use evidence::{Entry, What};
+use model::{Event, ProducerId, Time};
+
+use crate::trace::{NodeId, Promise, World};
+
+/// Longer than the longest time-out of a trial's transactions.
+const LIMIT: Duration = Duration::from_secs(20);
+
+#[derive(Clone, Default)]
+pub(crate) struct TransactionsAreDecidedInTime {
+    judged: u64,
+    /// What became of each producer's transactions: when, and who decided that.
+    decided: BTreeMap<ProducerId, Vec<(Time, NodeId, bool)>>,
+    is_over: bool,
+}
+
+impl TransactionsAreDecidedInTime {
+    /// Who held up a transaction that began at `since`.
+    fn fate(&self, producer: ProducerId, since: Time, world: &World) -> String {
+        let of_it = self.decided.get(&producer).and_then(|all| all.iter().find(|(at, ..)| since <= *at));
+        let Some((at, node, is_commit)) = of_it else { return "no coordinator has decided".into() };
+        let (coordinator, at) = (world.name(*node), at.0 as f64 / 1e9);
+        let what = if *is_commit { "committed" } else { "aborted" };
+        format!("{coordinator} decided at {at:.1} s that it is {what}, and this log was never told")
+    }
+}
+
+impl Promise for TransactionsAreDecidedInTime {
+    fn name(&self) -> &'static str {
+        "every transaction is decided in time"
+    }
+
+    fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
+        match entry.what {
+            What::Witnessed(Event::TransactionMarked { .. }) => self.judged += 1,
+            What::Witnessed(Event::TransactionDecided { producer, is_commit, .. }) => {
+                self.decided.entry(producer).or_default().push((entry.time, node, is_commit));
+            }
+            // The first look at the disks: nobody writes any more.
+            What::LogStored { .. } if !self.is_over => {
+                self.is_over = true;
+                return before.partitions().try_for_each(|partition| {
+                    let leaders = before.replicas(partition).filter(|(_, replica)| replica.leading.is_some());
+                    let Some((node, leader)) = leaders.max_by_key(|(_, replica)| replica.leading) else { return Ok(()) };
+                    let Some(told) = leader.transactions.told().filter(|_| !leader.is_hurt) else { return Ok(()) };
+                    let is_late = |(_, (_, since)): &(_, &(_, Time))| LIMIT <= entry.time.since(*since);
+                    match told.open.iter().find(is_late) {
+                        None => Ok(()),
+                        Some((producer, (first, since))) => Err(format!(
+                            "{}: in the log of {} the transaction of producer {producer} from offset {first} on has been open for {} s: {}",
+                            before.words(partition),
+                            before.name(node),
+                            entry.time.since(*since).as_secs(),
+                            self.fate(*producer, *since, before)
+                        )),
+                    }
+                });
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn judged(&self) -> u64 {
+        self.judged
+    }
+}

@@ -1,0 +1,60 @@
+//! What a broker knows of transactions is what its log tells (KIP-98).
+//!
+//! Broken if the transactions that a replica calls open or aborted, when its log was cut or it begins to lead, are not those that the
+//! batches and markers of that log make, one read after the other. With one too many, readers of decided records stand still for ever; with
+//! one too few they read what is undecided or was aborted. Nothing is asked about those that begin below the log's start, nor of a log of
+//! which the world itself destroyed a part on this node.
+
+use std::collections::BTreeSet;
+
+use evidence::{Entry, What};
+use model::{Event, Offset, ProducerId};
+
+use crate::trace::{NodeId, Promise, World};
+
+#[derive(Clone, Default)]
+pub(crate) struct TransactionsAreWhatTheLogTells {
+    judged: u64,
+}
+
+impl Promise for TransactionsAreWhatTheLogTells {
+    fn name(&self) -> &'static str {
+        "transactions are what the log tells"
+    }
+
+    fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
+        let What::Witnessed(Event::TransactionsKnown { partition, start, end, ref open, ref aborted }) = entry.what
+        else {
+            return Ok(());
+        };
+        let Some(replica) = before.replica(partition, node).filter(|replica| !replica.is_hurt) else { return Ok(()) };
+        let Some(told) = replica.transactions.told().filter(|_| before.is_seen_from_start(node)) else { return Ok(()) };
+        self.judged += 1;
+        let lies_in = |first: &Offset| start <= *first;
+        let known: BTreeSet<(ProducerId, Offset)> = open.iter().copied().filter(|(_, first)| lies_in(first)).collect();
+        let really =
+            told.open.iter().map(|(producer, (first, _))| (*producer, *first)).filter(|(_, first)| lies_in(first));
+        let really: BTreeSet<(ProducerId, Offset)> = really.collect();
+        let name = before.name(node);
+        if let Some((producer, first)) = known.symmetric_difference(&really).next() {
+            let (says, is) = if known.contains(&(*producer, *first)) { ("open", "not") } else { ("not open", "open") };
+            return Err(format!(
+                "{partition}: to {name} the transaction of producer {producer} from offset {first} on is {says}, and by its log, which has {start}..{end}, it is {is}"
+            ));
+        }
+        let inside = |list: &[(ProducerId, Offset, Offset)]| -> BTreeSet<(ProducerId, Offset, Offset)> {
+            list.iter().copied().filter(|(_, first, _)| lies_in(first)).collect()
+        };
+        if let Some((producer, first, marker)) = inside(aborted).symmetric_difference(&inside(&told.aborted)).next() {
+            let says = if aborted.contains(&(*producer, *first, *marker)) { "was" } else { "was not" };
+            return Err(format!(
+                "{partition}: to {name} the transaction of producer {producer} from offset {first} to {marker} {says} aborted, and its log says otherwise"
+            ));
+        }
+        Ok(())
+    }
+
+    fn judged(&self) -> u64 {
+        self.judged
+    }
+}

@@ -1,0 +1,45 @@
+//! A transaction has its own records, and no others (KIP-98, KIP-890).
+//!
+//! Broken if a log takes a record of a transaction under an epoch that a marker in it has put an end to: a producer that was fenced writes
+//! nothing. Broken, too, if it takes one while the same producer's transaction of an earlier epoch is still open there: whatever is decided
+//! of that one befalls both.
+
+use evidence::{Entry, What};
+use model::Event;
+
+use crate::trace::{NodeId, Promise, World};
+
+#[derive(Clone, Default)]
+pub(crate) struct TransactionsHaveTheirOwnRecords {
+    judged: u64,
+}
+
+impl Promise for TransactionsHaveTheirOwnRecords {
+    fn name(&self) -> &'static str {
+        "a transaction has its own records alone"
+    }
+
+    fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
+        let What::Witnessed(Event::TransactionAppended { partition, producer, producer_epoch, base }) = entry.what
+        else {
+            return Ok(());
+        };
+        let Some(replica) = before.replica(partition, node).filter(|replica| !replica.is_hurt) else { return Ok(()) };
+        let Some(last) = replica.transactions.last(producer, base) else { return Ok(()) };
+        self.judged += 1;
+        let (epoch, offset) = (last.epoch, last.offset);
+        let why = match last.is_marker() {
+            true if producer_epoch < epoch => "which a marker had ended",
+            false if producer_epoch != epoch => "while another one was open",
+            _ => return Ok(()),
+        };
+        Err(format!(
+            "{partition}: {} has at offset {base} a record of producer {producer}, epoch {producer_epoch}, {why}: of epoch {epoch}, at offset {offset}",
+            before.name(node)
+        ))
+    }
+
+    fn judged(&self) -> u64 {
+        self.judged
+    }
+}
