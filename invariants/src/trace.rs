@@ -36,6 +36,11 @@ pub(crate) trait Promise: Send + CloneBoxed {
         &[]
     }
 
+    /// Whether this invariant needs the trace events of every client. It is not checked if external clients take part.
+    fn needs_all_clients(&self) -> bool {
+        false
+    }
+
     /// Whether restoring a backup also takes this invariant back to its state at the time of the backup.
     fn is_rolled_back_by_restore(&self) -> bool {
         true
@@ -73,23 +78,6 @@ impl<P: Promise + Clone + 'static> CloneBoxed for P {
     fn clone_boxed(&self) -> Box<dyn Promise> {
         Box::new(self.clone())
     }
-}
-
-/// True of a promise that is judged by what every client was heard to do.
-pub(crate) fn needs_all_clients(promise: &str) -> bool {
-    [
-        "nothing comes from nowhere",
-        "logs lie where they were ordered to",
-        "retention acts in time",
-        "compaction acts in time",
-        "the metadata have the version that was ordered",
-        "nodes come and go as ordered",
-        "one failure stays one failure",
-        "batches are compressed as ordered",
-        "a lifted throttle holds nobody back",
-        "leaders are given back",
-    ]
-    .contains(&promise)
 }
 
 /// True of a promise that is judged by what brokers witnessed.

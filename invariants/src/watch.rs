@@ -9,8 +9,7 @@ use model::{Event, Offset, PartitionId, TopicId};
 use crate::both_sides;
 use crate::history::{Calm, Case, groups_settle, judge, members_go_on};
 use crate::trace::{
-    COMPACTION, ConvergesAfterHealing, Frequent, NodeId, Promise, RETENTION, World, needs_all_clients, promises,
-    whereabouts,
+    COMPACTION, ConvergesAfterHealing, Frequent, NodeId, Promise, RETENTION, World, promises, whereabouts,
 };
 use crate::{Outcome, Report, Verdict, Violation};
 
@@ -76,7 +75,7 @@ impl Watch {
     /// The same where others than the clients of the scenario write and give orders, of whom nobody tells.
     pub fn among_strangers(expectations: Expectations) -> Watch {
         let mut promises = promises(&expectations);
-        promises.retain(|promise| !needs_all_clients(promise.name()));
+        promises.retain(|promise| !promise.needs_all_clients());
         let mut watch = Watch::of(promises, expectations);
         watch.convergence.promise.has_strangers = true;
         watch

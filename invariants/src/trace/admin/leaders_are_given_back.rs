@@ -87,6 +87,10 @@ impl Promise for LeadersAreGivenBack {
         "leaders are given back"
     }
 
+    fn needs_all_clients(&self) -> bool {
+        true
+    }
+
     fn observe(&mut self, entry: &Entry, _: NodeId, before: &World) -> Result<(), String> {
         match &entry.what {
             What::Witnessed(Event::ReplicasChanged { partition, partition_epoch, replicas, .. }) => {

@@ -20,6 +20,10 @@ impl Promise for LevelsAreAsOrdered {
         "the metadata have the version that was ordered"
     }
 
+    fn needs_all_clients(&self) -> bool {
+        true
+    }
+
     fn observe(&mut self, entry: &Entry, _: NodeId, before: &World) -> Result<(), String> {
         match &entry.what {
             What::Witnessed(Event::LevelFinalized { level }) => self.applied.push((entry.time, *level)),

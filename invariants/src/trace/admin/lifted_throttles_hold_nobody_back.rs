@@ -24,6 +24,10 @@ impl Promise for LiftedThrottlesHoldNobodyBack {
         "a lifted throttle holds nobody back"
     }
 
+    fn needs_all_clients(&self) -> bool {
+        true
+    }
+
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
         match &entry.what {
             What::QuietBegan { .. } => self.healed = Some(entry.time),

@@ -89,6 +89,10 @@ impl Promise for LogsLieWhereOrdered {
         "logs lie where they were ordered to"
     }
 
+    fn needs_all_clients(&self) -> bool {
+        true
+    }
+
     fn observe(&mut self, entry: &Entry, node: NodeId, _: &World) -> Result<(), String> {
         match &entry.what {
             What::OrderDone { .. } => self.judged += 1,

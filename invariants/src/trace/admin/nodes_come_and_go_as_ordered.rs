@@ -69,6 +69,10 @@ impl Promise for NodesComeAndGoAsOrdered {
         "nodes come and go as ordered"
     }
 
+    fn needs_all_clients(&self) -> bool {
+        true
+    }
+
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
         match &entry.what {
             What::Witnessed(Event::VotersChanged { voters }) => {

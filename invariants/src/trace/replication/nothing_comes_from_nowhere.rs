@@ -35,6 +35,10 @@ impl Promise for NothingComesFromNowhere {
         "nothing comes from nowhere"
     }
 
+    fn needs_all_clients(&self) -> bool {
+        true
+    }
+
     fn frequent(&self) -> &'static [Frequent] {
         &[Frequent::BatchSent, Frequent::Appended]
     }

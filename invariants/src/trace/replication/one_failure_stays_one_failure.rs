@@ -71,6 +71,10 @@ impl Promise for OneFailureStaysOneFailure {
         "one failure stays one failure"
     }
 
+    fn needs_all_clients(&self) -> bool {
+        true
+    }
+
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
         self.partitions_are_added(entry.time, before)?;
         match &entry.what {

@@ -90,6 +90,10 @@ impl Promise for BatchesArePackedAsOrdered {
         "batches are compressed as ordered"
     }
 
+    fn needs_all_clients(&self) -> bool {
+        true
+    }
+
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
         if let What::Witnessed(Event::MetadataApplied { end, .. }) = &entry.what {
             self.applied.insert(node, *end);

@@ -34,6 +34,10 @@ impl Promise for CompactionActsInTime {
         "compaction acts in time"
     }
 
+    fn needs_all_clients(&self) -> bool {
+        true
+    }
+
     fn observe(&mut self, entry: &Entry, node: NodeId, _: &World) -> Result<(), String> {
         if let What::Witnessed(Event::Compacted { partition, .. }) = &entry.what {
             self.judged += 1;

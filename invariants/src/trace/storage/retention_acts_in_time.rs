@@ -62,6 +62,10 @@ impl Promise for RetentionActsInTime {
         "retention acts in time"
     }
 
+    fn needs_all_clients(&self) -> bool {
+        true
+    }
+
     fn observe(&mut self, entry: &Entry, _: NodeId, _: &World) -> Result<(), String> {
         if let What::Witnessed(Event::LogStartAdvanced { .. }) = &entry.what {
             self.judged += 1;
