@@ -2,62 +2,61 @@
 //!
 //! ```text
 //! scenarios(profile): a proptest strategy          random(seed, profile): its sample for a seed, with the seed pinned
-//!   cluster   how many brokers, who votes, how patient they are
-//!   keeping   what logs keep: everything, what is new, the last value of each key
-//!   clients   topics, and who writes and reads them
-//!   changes   what an administrator does meanwhile
-//!   faults    by family: node, network, disk, clock        pace   how often, and for how long        aim   at whom
-//!   seldom    what most scenarios have nothing of
-//!     quorum   who votes, and controllers that fall        handover   leaders that are back as others go
-//!     racks    whom readers read from                      packing    codecs
-//!     moving   moves that are held back                    losing     elections that lose records with leave
-//!     disks    several log directories a broker            releases   nodes of two releases, and levels that change
-//!     remaking topics that are made again behind a broker's back            stops      orderly ones, followed by many that are not
-//!     voters   a quorum that is replaced whole         tidying    idle connections that end, and leaders that go back
-//!     groups   readers who share their work: that is not so seldom
-//!     pipelines   who write a result for each record, in transactions
-//!     ordering orders that are seen to be done      reading   readers with habits of their own
-//!     leaving  brokers that are taken out of the list           tuning    settings that most people never touch
-//!   alone     one failure, in the place of all others
-//!   memory    a small memory budget, and more clients than it has space for
-//!   extremes  a client with empty and very long names
-//!   operator  in place of `seldom`, `changes`, `alone`, `memory` and `extremes`: one procedure or mistake of an operator
-//!   slow_transaction   in place of those too: retention overtakes an open transaction
+//!   cluster    brokers, voters and timeouts
+//!   retention  retention and compaction of topics
+//!   clients    topics, producers and consumers
+//!   changes    admin requests during the run
+//!   faults     by family: node, network, disk, clock; `pace` is how often and how long, `aim` is the target
+//!   features   features that only some scenarios use:
+//!     quorum            voter changes, controller crashes    voters            replacing the whole quorum
+//!     handover          a deposed leader returns             stops             clean shutdowns, then crashes
+//!     reassignment      throttled reassignments              unclean_election  elections that may lose records
+//!     disks             several log directories              releases          rolling upgrades, metadata.version
+//!     topic_recreation  while a broker is down               unregistration    unregistering a broker
+//!     racks             fetching from followers              compression       codecs
+//!     groups            consumer groups                      pipelines         transactional clients
+//!     admin_requests    DeleteRecords, elections and more    extra_consumers   small fetches, late starts
+//!     short_timers      idle connections, leader rebalance   rare_settings     settings that are rarely changed
+//!   single_failure    one long failure, instead of all other faults
+//!   memory            a small memory budget, and more clients than fit in it
+//!   extremes          a client with empty and very long names
+//!   operator          one procedure or mistake of an operator, instead of `changes` and the four above
+//!   slow_transaction  also instead of those: retention overtakes an open transaction
 //! ```
-//! Whatever is drawn, a cluster that keeps its promises must survive it: disks sync before an answer, and no machine is lost
-//! for good.
+//! A correct cluster must survive every generated scenario: disks sync before a response, and no machine is lost
+//! permanently.
 
+mod admin_requests;
 mod aim;
-mod alone;
 mod changes;
 mod clients;
 mod cluster;
+mod compression;
 mod disks;
+mod extra_consumers;
 mod extremes;
 mod faults;
+mod features;
 mod groups;
 mod handover;
-mod keeping;
-mod leaving;
-mod losing;
 mod memory;
-mod moving;
 mod operator;
-mod ordering;
 mod pace;
-mod packing;
 mod pipelines;
 mod profile;
 mod quorum;
 mod racks;
-mod reading;
+mod rare_settings;
+mod reassignment;
 mod releases;
-mod remaking;
-mod seldom;
+mod retention;
+mod short_timers;
+mod single_failure;
 mod slow_transaction;
 mod stops;
-mod tidying;
-mod tuning;
+mod topic_recreation;
+mod unclean_election;
+mod unregistration;
 mod voters;
 
 use std::collections::BTreeMap;
@@ -100,16 +99,20 @@ pub fn scenarios(profile: Profile) -> impl Strategy<Value = Scenario> {
     (cluster::clusters(), clients::topics()).prop_flat_map(move |(cluster, topics)| {
         let clients = (clients::producers(&topics), clients::consumers(&topics));
         // What comes last moves no other draw.
-        let rest =
-            (faults::faults(profile, &topics), quiet(profile), changes(profile, &cluster, &topics), keeping::keeping());
-        let seldom = seldom::seldom(profile, &cluster, &topics);
-        let last = (alone::alone(profile), memory::memory(profile), operator::operator(profile));
+        let rest = (
+            faults::faults(profile, &topics),
+            quiet(profile),
+            changes(profile, &cluster, &topics),
+            retention::retention(),
+        );
+        let features = features::features(profile, &cluster, &topics);
+        let last = (single_failure::single_failure(profile), memory::memory(profile), operator::operator(profile));
         let newest = (extremes::extremes(profile, &topics), slow_transaction::slow_transaction(profile));
-        (clients, rest, seldom, last, newest).prop_map(move |(clients, rest, seldom, last, newest)| {
-            let ((alone, memory, operator), (extremes, slow_transaction)) = (last, newest);
-            let ((producers, consumers), (faults, quiet, changes, keeping)) = (clients, rest);
+        (clients, rest, features, last, newest).prop_map(move |(clients, rest, features, last, newest)| {
+            let ((single_failure, memory, operator), (extremes, slow_transaction)) = (last, newest);
+            let ((producers, consumers), (faults, quiet, changes, retention)) = (clients, rest);
             let keeps_all = operator.as_ref().is_some_and(operator::Operator::rolls_disks_back);
-            let keeping = if keeps_all { keeping::Keeping::default() } else { keeping };
+            let retention = if keeps_all { retention::Retention::default() } else { retention };
             let mut scenario = Scenario {
                 groups: Vec::new(),
                 pipelines: Vec::new(),
@@ -117,14 +120,14 @@ pub fn scenarios(profile: Profile) -> impl Strategy<Value = Scenario> {
                 teaches: "Whatever the world does, the promises hold.".into(),
                 format: Format,
                 seed: None,
-                cluster: keeping.of(cluster.clone()),
+                cluster: retention.of(cluster.clone()),
                 phases: Vec::new(),
                 claims: Claims::default(),
                 topics: topics.clone(),
-                producers: keeping.producers(producers),
+                producers: retention.producers(producers),
                 consumers,
                 faults,
-                changes: keeping.changes(&topics),
+                changes: retention.changes(&topics),
                 quiet,
                 expect: Expect::default(),
             };
@@ -133,10 +136,10 @@ pub fn scenarios(profile: Profile) -> impl Strategy<Value = Scenario> {
             } else if let Some(slow_transaction) = slow_transaction {
                 slow_transaction.add_to(&mut scenario);
             } else {
-                seldom.add_to(&mut scenario);
+                features.add_to(&mut scenario);
                 changes::add_to(&mut scenario, changes.into_iter().chain(extremes).collect());
-                match alone {
-                    Some(alone) => alone.add_to(&mut scenario),
+                match single_failure {
+                    Some(single_failure) => single_failure.add_to(&mut scenario),
                     None => memory.add_to(&mut scenario),
                 }
             }
@@ -286,7 +289,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_seldom_is_drawn_by_the_standard_profile_alone() {
+    fn only_the_standard_and_long_profiles_use_optional_features() {
         let counts = |profile| {
             let drawn: Vec<Scenario> = (0..400).map(|seed| random(seed, profile)).collect();
             let count = |has: &dyn Fn(&Scenario) -> bool| drawn.iter().filter(|one| has(one)).count();

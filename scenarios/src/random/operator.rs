@@ -1,6 +1,6 @@
 //! Random operators: a few runs are about one procedure or mistake.
 //!
-//! Such a run replaces what [`seldom`](super::seldom) would have added, and keeps only those other faults under which the outcome
+//! Such a run replaces what [`features`](super::seldom) would have added, and keeps only those other faults under which the outcome
 //! is certain. Disk faults never stay: a copy of a damaged disk cannot be repaired at the end. Mistakes that leave a cluster
 //! one failure away from losing data, or that cannot be told from a node that has moved, get no other faults at all.
 

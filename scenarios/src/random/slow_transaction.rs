@@ -7,8 +7,8 @@ use proptest::option::weighted;
 use proptest::prelude::*;
 use proptest::sample::select;
 
-use super::keeping::TOLD_AT;
 use super::pace::once;
+use super::retention::TOLD_AT;
 use super::{Profile, knobs, told};
 use crate::client::Producer;
 use crate::cluster::Topic;

@@ -1,4 +1,4 @@
-//! Random losses that the claims allow: in a few runs topics would rather lose records than be without a leader.
+//! Random unclean elections: in a few runs topics prefer losing records to having no leader, as the claims allow.
 //!
 //! In some of them nobody is left, in the end, but a broker that fell behind long ago, and lacks what the others have deleted by then.
 
@@ -9,8 +9,8 @@ use proptest::sample::select;
 use proptest::strategy::BoxedStrategy;
 
 use super::changes::do_voters_change;
-use super::keeping::TOLD_AT;
 use super::pace::{once, span};
+use super::retention::TOLD_AT;
 use super::{CHANGES_FROM, CHANGES_TO, knobs, told};
 use crate::change::{Change, ChangeKind};
 use crate::cluster::Topic;
@@ -35,7 +35,7 @@ const ALL_BACK: std::ops::RangeInclusive<u64> = 500..=3_000;
 
 /// How it comes to that.
 #[derive(Clone, Debug, Default)]
-pub(super) enum Losing {
+pub(super) enum UncleanElection {
     #[default]
     Nothing,
     /// By a topic's setting, or since the operator says so.
@@ -55,13 +55,14 @@ pub(super) struct FarBehind {
     topic: String,
 }
 
-pub(super) fn losing(topics: &[Topic]) -> BoxedStrategy<Losing> {
+pub(super) fn unclean_election(topics: &[Topic]) -> BoxedStrategy<UncleanElection> {
     let setting =
         |topic: &Topic| told(&topic.name, Range::exactly(TOLD_AT), [("unclean.leader.election.enable", "true")]);
     let all: Vec<Change> = topics.iter().map(setting).collect();
-    let by_setting = Just(Losing::Allowed(all));
-    let by_hand = (select(topics.to_vec()), span(CHANGES_FROM, CHANGES_TO))
-        .prop_map(|(topic, at)| Losing::Allowed(vec![Change { at, kind: ChangeKind::ElectUnclean(topic.name) }]));
+    let by_setting = Just(UncleanElection::Allowed(all));
+    let by_hand = (select(topics.to_vec()), span(CHANGES_FROM, CHANGES_TO)).prop_map(|(topic, at)| {
+        UncleanElection::Allowed(vec![Change { at, kind: ChangeKind::ElectUnclean(topic.name) }])
+    });
     let name = topics[0].name.clone();
     let far_behind = ((1..=3u32), GOES, DELETED, OTHERS_FALL, LEADS, ALL_BACK).prop_map(
         move |(broker, goes, deleted, others_fall, leads, all_back)| {
@@ -70,22 +71,30 @@ pub(super) fn losing(topics: &[Topic]) -> BoxedStrategy<Losing> {
             let leads = others_fall + leads;
             let all_back = leads + all_back;
             let topic = name.clone();
-            Losing::FarBehind(Box::new(FarBehind { broker, goes, deleted, others_fall, leads, all_back, topic }))
+            UncleanElection::FarBehind(Box::new(FarBehind {
+                broker,
+                goes,
+                deleted,
+                others_fall,
+                leads,
+                all_back,
+                topic,
+            }))
         },
     );
-    prop_oneof![31 => Just(Losing::default()), 2 => by_setting, 1 => by_hand, 2 => far_behind].boxed()
+    prop_oneof![31 => Just(UncleanElection::default()), 2 => by_setting, 1 => by_hand, 2 => far_behind].boxed()
 }
 
-impl Losing {
+impl UncleanElection {
     /// Not where logs are compacted: readers would be told of other records than they were.
     pub(super) fn add_to(self, scenario: &mut Scenario) {
         if scenario.changes.iter().any(Change::compacts_topic) {
             return;
         }
         match self {
-            Losing::Nothing => return,
-            Losing::Allowed(changes) => scenario.changes.extend(changes),
-            Losing::FarBehind(far_behind) => far_behind.add_to(scenario),
+            UncleanElection::Nothing => return,
+            UncleanElection::Allowed(changes) => scenario.changes.extend(changes),
+            UncleanElection::FarBehind(far_behind) => far_behind.add_to(scenario),
         }
         scenario.claims.unclean_election = Some(true);
     }

@@ -1,4 +1,4 @@
-//! Random packing: in some runs producers compress what they send, and topics want it packed otherwise.
+//! Random compression: in some runs producers compress their batches, and topics require another codec.
 
 use proptest::collection::vec;
 use proptest::option::{self, weighted};
@@ -22,20 +22,20 @@ const TYPES: &[&str] = &["gzip", "snappy", "lz4", "zstd", "uncompressed", "produ
 const PRODUCERS_MAX: usize = 3;
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Packing {
+pub(super) struct Compression {
     codecs: Vec<Option<Codec>>,
     change: Option<Change>,
 }
 
-pub(super) fn packing(topics: &[Topic]) -> BoxedStrategy<Packing> {
+pub(super) fn compression(topics: &[Topic]) -> BoxedStrategy<Compression> {
     let wish = (select(topics.to_vec()), select(TYPES), span(CHANGES_FROM, CHANGES_TO))
         .prop_map(|(topic, wish, at)| told(&topic.name, at, [("compression.type", wish)]));
-    let packing = (vec(weighted(0.8, select(CODECS)), PRODUCERS_MAX), option::of(wish))
-        .prop_map(|(codecs, change)| Packing { codecs, change });
-    prop_oneof![5 => Just(Packing::default()), 1 => packing].boxed()
+    let compression = (vec(weighted(0.8, select(CODECS)), PRODUCERS_MAX), option::of(wish))
+        .prop_map(|(codecs, change)| Compression { codecs, change });
+    prop_oneof![5 => Just(Compression::default()), 1 => compression].boxed()
 }
 
-impl Packing {
+impl Compression {
     pub(super) fn add_to(self, scenario: &mut Scenario) {
         for (producer, codec) in scenario.producers.iter_mut().zip(self.codecs) {
             producer.compression = codec;

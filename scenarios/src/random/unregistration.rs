@@ -1,4 +1,5 @@
-//! Random departures: in a few runs a broker is taken out of the cluster's list, though it runs or comes back; and files of what was given up go soon.
+//! Random unregistration: in a few runs a broker is unregistered although it runs or comes back, and the files of
+//! deleted logs are removed soon.
 
 use proptest::option::weighted;
 use proptest::prelude::*;
@@ -13,19 +14,19 @@ use crate::scenario::Scenario;
 const STAY: &[(&str, i64)] = &[("log.segment.delete.delay.ms", 500)];
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Leaving {
+pub(super) struct Unregistration {
     unregistered: Option<Change>,
     is_quick: bool,
 }
 
-pub(super) fn leaving() -> BoxedStrategy<Leaving> {
+pub(super) fn unregistration() -> BoxedStrategy<Unregistration> {
     let unregistered = (1..=3u32, span(CHANGES_FROM, CHANGES_TO))
         .prop_map(|(broker, at)| Change { at, kind: ChangeKind::UnregisterBroker(broker) });
     let drawn = (weighted(0.06, unregistered), any::<bool>());
-    drawn.prop_map(|(unregistered, is_quick)| Leaving { unregistered, is_quick }).boxed()
+    drawn.prop_map(|(unregistered, is_quick)| Unregistration { unregistered, is_quick }).boxed()
 }
 
-impl Leaving {
+impl Unregistration {
     pub(super) fn add_to(self, scenario: &mut Scenario) {
         let brokers = scenario.cluster.brokers;
         let is_there =

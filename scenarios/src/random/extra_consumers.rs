@@ -1,5 +1,5 @@
-//! Random readers with habits of their own: in some runs one takes little at a time, and asks where its partitions begin and end while it reads;
-//! another one comes later, and begins anywhere.
+//! Random extra consumers: in some runs one makes small fetches and lists offsets while it reads, and another starts
+//! late at an arbitrary offset.
 
 use proptest::prelude::*;
 use proptest::sample::select;
@@ -18,14 +18,15 @@ const COMES: (u32, u32) = (2_000, 20_000);
 const LOOKS: (u32, u32) = (100, 1_500);
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Reading(Option<(u32, Range, Range)>);
+pub(super) struct ExtraConsumers(Option<(u32, Range, Range)>);
 
-pub(super) fn reading() -> BoxedStrategy<Reading> {
+pub(super) fn extra_consumers() -> BoxedStrategy<ExtraConsumers> {
     let habits = (select(BYTES), span(LOOKS.0, LOOKS.1), span(COMES.0, COMES.1));
-    prop_oneof![5 => Just(Reading::default()), 1 => habits.prop_map(|habits| Reading(Some(habits)))].boxed()
+    prop_oneof![5 => Just(ExtraConsumers::default()), 1 => habits.prop_map(|habits| ExtraConsumers(Some(habits)))]
+        .boxed()
 }
 
-impl Reading {
+impl ExtraConsumers {
     pub(super) fn add_to(self, scenario: &mut Scenario) {
         let Some((bytes, looks, comes)) = self.0 else { return };
         let Some(first) = scenario.consumers.iter_mut().find(|consumer| consumer.group.is_none()) else { return };

@@ -1,4 +1,4 @@
-//! What random logs keep: mostly everything; else what is new, or the last value of each key, or both.
+//! Random retention and compaction. Most topics keep everything; others delete old records, compact, or do both.
 //!
 //! What is not kept goes early and all the time: files are small, and looked at many times a second, so that faults meet it.
 
@@ -36,7 +36,7 @@ const RATIOS: &[&str] = &["0.01", "0.2", "0.5"];
 
 /// How a cluster keeps what is written.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Keeping {
+pub(super) struct Retention {
     config: BTreeMap<String, ConfigValue>,
     compaction: Option<Compaction>,
 }
@@ -51,14 +51,14 @@ struct Compaction {
     tombstones: Option<u32>,
 }
 
-pub(super) fn keeping() -> BoxedStrategy<Keeping> {
-    let forgets = |keys| config(keys).prop_map(|config| Keeping { config, compaction: None });
+pub(super) fn retention() -> BoxedStrategy<Retention> {
+    let forgets = |keys| config(keys).prop_map(|config| Retention { config, compaction: None });
     let compacts = |keys, policy| {
         let drawn = (config(keys), compaction(policy));
-        drawn.prop_map(|(config, compaction)| Keeping { config, compaction: Some(compaction) })
+        drawn.prop_map(|(config, compaction)| Retention { config, compaction: Some(compaction) })
     };
     prop_oneof![
-        14 => Just(Keeping::default()),
+        14 => Just(Retention::default()),
         2 => forgets(&[SEGMENTS, LOOKED_AT, LITTLE]),
         1 => forgets(&[SEGMENTS, LOOKED_AT, BRIEFLY]),
         3 => compacts(&[SEGMENTS, CLEANED, KEYS_AT_ONCE, TOMBSTONES], "compact"),
@@ -77,7 +77,7 @@ fn compaction(policy: &'static str) -> impl Strategy<Value = Compaction> {
     drawn.prop_map(move |(ratio, keys, tombstones)| Compaction { policy, ratio, keys, tombstones })
 }
 
-impl Keeping {
+impl Retention {
     pub(super) fn of(&self, mut cluster: Cluster) -> Cluster {
         cluster.config.extend(self.config.clone());
         cluster

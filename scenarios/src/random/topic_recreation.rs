@@ -1,4 +1,4 @@
-//! Random topics that are made again while a broker is away that had the one before: what it has then belongs to nobody.
+//! Random topic recreation: a topic is deleted and created again while a broker with a replica of the old one is down.
 
 use std::time::Duration;
 
@@ -19,11 +19,11 @@ const SOONER: std::ops::RangeInclusive<u64> = 200..=2_500;
 const LATER: std::ops::RangeInclusive<u64> = 1_500..=5_000;
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Remaking(Option<(Change, Fault)>);
+pub(super) struct TopicRecreation(Option<(Change, Fault)>);
 
 /// The last of several topics, since of what was in it nothing can be said afterwards.
-pub(super) fn remaking(topics: &[Topic]) -> BoxedStrategy<Remaking> {
-    let [_, .., last] = topics else { return Just(Remaking::default()).boxed() };
+pub(super) fn topic_recreation(topics: &[Topic]) -> BoxedStrategy<TopicRecreation> {
+    let [_, .., last] = topics else { return Just(TopicRecreation::default()).boxed() };
     let name = last.name.clone();
     let one = PartitionName { topic: name.clone(), index: 0 };
     let who = select(vec![Selector::RandomBroker, Selector::FollowerOf(one.clone()), Selector::LeaderOf(one)]);
@@ -31,12 +31,12 @@ pub(super) fn remaking(topics: &[Topic]) -> BoxedStrategy<Remaking> {
     let remade = (REMADE, SOONER, LATER, falls).prop_map(move |(at, sooner, later, fall)| {
         let millis = |millis: u64| Duration::from_millis(millis / 100 * 100);
         let change = Change { at: Range::exactly(millis(at)), kind: ChangeKind::RemakeTopic(name.clone()) };
-        Remaking(Some((change, once(FaultKind::Node(fall), millis(at - sooner), millis(sooner + later)))))
+        TopicRecreation(Some((change, once(FaultKind::Node(fall), millis(at - sooner), millis(sooner + later)))))
     });
-    prop_oneof![7 => Just(Remaking::default()), 1 => remade].boxed()
+    prop_oneof![7 => Just(TopicRecreation::default()), 1 => remade].boxed()
 }
 
-impl Remaking {
+impl TopicRecreation {
     /// No topic that is told something goes away, and somebody writes to it. Hardly anything else happens, or its broker would not be missed
     /// alone.
     pub(super) fn add_to(self, scenario: &mut Scenario) {

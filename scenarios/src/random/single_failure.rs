@@ -1,4 +1,4 @@
-//! Random single failures: in a few runs one thing goes wrong for long, and nothing else does, so that it is to blame for whatever stops.
+//! Random single failures: in a few runs there is one long fault and no other, so it is the cause of any outage.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ const AUTOMATIC: &[(&str, i64)] = &[("offsets.topic.replication.factor", 0)];
 const ONE_COPY: &[(&str, i64)] = &[("offsets.topic.replication.factor", 1), ("offsets.topic.num.partitions", 1)];
 
 #[derive(Clone, Debug)]
-pub(super) enum Alone {
+pub(super) enum SingleFailure {
     /// This broker is down while a topic gets a partition and the first group starts.
     Down(u32),
     /// This broker joins the cluster after the first group has started.
@@ -27,11 +27,11 @@ pub(super) enum Alone {
     Damage(u64),
 }
 
-pub(super) fn alone(profile: Profile) -> BoxedStrategy<Option<Alone>> {
+pub(super) fn single_failure(profile: Profile) -> BoxedStrategy<Option<SingleFailure>> {
     let drawn = prop_oneof![
-        (1..=3u32).prop_map(Alone::Down),
-        (1..=3u32).prop_map(Alone::Joins),
-        (6..=9u64).prop_map(Alone::Damage)
+        (1..=3u32).prop_map(SingleFailure::Down),
+        (1..=3u32).prop_map(SingleFailure::Joins),
+        (6..=9u64).prop_map(SingleFailure::Damage)
     ];
     match profile {
         Profile::Standard | Profile::Long => weighted(0.1, drawn).boxed(),
@@ -39,7 +39,7 @@ pub(super) fn alone(profile: Profile) -> BoxedStrategy<Option<Alone>> {
     }
 }
 
-impl Alone {
+impl SingleFailure {
     /// Only in a plain cluster of three brokers that has a group.
     pub(super) fn add_to(self, scenario: &mut Scenario) {
         let cluster = &scenario.cluster;
@@ -61,7 +61,7 @@ impl Alone {
             members.for_each(|member| member.starts = Some(at(second)));
         };
         match self {
-            Alone::Down(broker) => {
+            SingleFailure::Down(broker) => {
                 members_start(4);
                 scenario.faults = vec![crash(broker, LENGTH)];
                 let topic = &scenario.topics[0];
@@ -71,13 +71,13 @@ impl Alone {
                     scenario.changes.push(Change { at: at(4), kind: ChangeKind::AddPartitions(more) });
                 }
             }
-            Alone::Joins(broker) => {
+            SingleFailure::Joins(broker) => {
                 members_start(6);
                 scenario.faults = vec![crash(broker, seconds(10))];
                 scenario.changes.push(Change { at: at(1), kind: ChangeKind::UnregisterBroker(broker) });
                 scenario.cluster.config.extend(knobs(AUTOMATIC));
             }
-            Alone::Damage(second) => {
+            SingleFailure::Damage(second) => {
                 let of = Selector::CoordinatorOf(scenario.groups[0].name.clone());
                 let rot =
                     Sectors { of: of.clone(), topic: Some("__consumer_offsets".into()), sectors: 1, atlas: Atlas::Off };

@@ -1,4 +1,4 @@
-//! Random tidiness: connections that are idle end soon, and leaders go back to where they were meant to be while a run lasts.
+//! Random short timers: idle connections are closed soon, and preferred leaders are restored during the run.
 
 use std::collections::BTreeMap;
 
@@ -14,20 +14,20 @@ const IDLE_MAX: &[i64] = &[300, 1_000, 3_000];
 const IMBALANCE_INTERVAL: &[i64] = &[1, 3];
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Tidying {
+pub(super) struct ShortTimers {
     config: BTreeMap<String, ConfigValue>,
 }
 
-pub(super) fn tidying() -> BoxedStrategy<Tidying> {
+pub(super) fn short_timers() -> BoxedStrategy<ShortTimers> {
     let number = |key: &str, value: i64| BTreeMap::from([(key.to_owned(), ConfigValue::Number(value))]);
     let idle = select(IDLE_MAX).prop_map(move |most| number("connections.max.idle.ms", most));
     let given_back =
         select(IMBALANCE_INTERVAL).prop_map(move |every| number("leader.imbalance.check.interval.seconds", every));
-    let tidying = prop_oneof![idle, given_back].prop_map(|config| Tidying { config });
-    prop_oneof![4 => Just(Tidying::default()), 1 => tidying].boxed()
+    let short_timers = prop_oneof![idle, given_back].prop_map(|config| ShortTimers { config });
+    prop_oneof![4 => Just(ShortTimers::default()), 1 => short_timers].boxed()
 }
 
-impl Tidying {
+impl ShortTimers {
     pub(super) fn add_to(self, scenario: &mut Scenario) {
         scenario.cluster.config.extend(self.config);
     }

@@ -1,5 +1,5 @@
-//! Random tuning: in some runs nodes and a topic have settings that most people never touch, at values that show what they do; and in some an
-//! operator looks at everything that there is to see.
+//! Random rare settings: in some runs nodes and a topic have settings that are rarely changed, at values that show
+//! their effect. In some an operator also sends every describe request.
 
 use proptest::option::weighted;
 use proptest::prelude::*;
@@ -39,13 +39,13 @@ const SETTINGS: &[(&str, &[&str])] = &[
 ];
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Tuning {
+pub(super) struct RareSettings {
     keys: Vec<(&'static str, i64)>,
     settings: Vec<Change>,
     inspects: Option<Change>,
 }
 
-pub(super) fn tuning(topics: &[Topic]) -> BoxedStrategy<Tuning> {
+pub(super) fn rare_settings(topics: &[Topic]) -> BoxedStrategy<RareSettings> {
     let keys = subsequence(KEYS, 1..=3).prop_flat_map(|keys| {
         let valued = keys.into_iter().map(|(name, values)| (Just(name), select(values)));
         valued.collect::<Vec<_>>()
@@ -58,11 +58,11 @@ pub(super) fn tuning(topics: &[Topic]) -> BoxedStrategy<Tuning> {
     let inspects = (select(topics.to_vec()), span(CHANGES_FROM, CHANGES_TO))
         .prop_map(|(topic, at)| Change { at, kind: ChangeKind::Inspect(topic.name) });
     (keys, settings, weighted(0.1, inspects))
-        .prop_map(|(keys, settings, inspects)| Tuning { keys, settings, inspects })
+        .prop_map(|(keys, settings, inspects)| RareSettings { keys, settings, inspects })
         .boxed()
 }
 
-impl Tuning {
+impl RareSettings {
     /// What the rest of the scenario says of a key stands.
     pub(super) fn add_to(self, scenario: &mut Scenario) {
         for (key, value) in self.keys {

@@ -1,5 +1,5 @@
-//! Random orders that show: in some runs an operator trims a topic, erases it, gives it back to its preferred leaders or lets it grow, where
-//! brokers look often enough for that to be seen; and a move that is held back is often called off while it lasts.
+//! Random admin requests: in some runs an operator deletes records, deletes a topic, elects preferred leaders or adds
+//! partitions, with check intervals short enough to show the effect. A throttled reassignment is often cancelled.
 
 use proptest::option::weighted;
 use proptest::prelude::*;
@@ -24,12 +24,12 @@ const MOVES_FOR: (u32, u32) = (200, 3_000);
 const CRAWL: Throughput = Throughput(1_000);
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Ordering {
+pub(super) struct AdminRequests {
     orders: Vec<Change>,
     cancelled_after: Option<Range>,
 }
 
-pub(super) fn ordering(topics: &[Topic]) -> BoxedStrategy<Ordering> {
+pub(super) fn admin_requests(topics: &[Topic]) -> BoxedStrategy<AdminRequests> {
     let order = (select(topics.to_vec()), 0..5u8, span(CHANGES_FROM, CHANGES_TO)).prop_map(|(topic, which, at)| {
         let Topic { name, partitions, .. } = topic;
         let kind = match which {
@@ -43,10 +43,10 @@ pub(super) fn ordering(topics: &[Topic]) -> BoxedStrategy<Ordering> {
     });
     let orders = prop_oneof![4 => Just(Vec::new()), 1 => order.prop_map(|order| vec![order])];
     let cancelled_after = weighted(0.5, span(MOVES_FOR.0, MOVES_FOR.1));
-    (orders, cancelled_after).prop_map(|(orders, cancelled_after)| Ordering { orders, cancelled_after }).boxed()
+    (orders, cancelled_after).prop_map(|(orders, cancelled_after)| AdminRequests { orders, cancelled_after }).boxed()
 }
 
-impl Ordering {
+impl AdminRequests {
     pub(super) fn add_to(self, scenario: &mut Scenario) {
         if !self.orders.is_empty() && !scenario.changes.iter().any(Change::compacts_topic) {
             for (key, value) in knobs(WATCHFUL) {

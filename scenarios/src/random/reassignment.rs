@@ -1,4 +1,4 @@
-//! Random moves that are held back: in some runs a topic moves under a throttle, which is lifted in the end.
+//! Random reassignments: in some runs a topic is reassigned under a throttle, which is removed in the end.
 
 use proptest::prelude::*;
 use proptest::sample::select;
@@ -22,22 +22,22 @@ const LIFTED: (u32, u32) = (15_000, 24_000);
 const BROKERS_MIN: u32 = 4;
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Moving(Vec<Change>);
+pub(super) struct Reassignment(Vec<Change>);
 
-pub(super) fn moving(cluster: &Cluster, topics: &[Topic]) -> BoxedStrategy<Moving> {
+pub(super) fn reassignment(cluster: &Cluster, topics: &[Topic]) -> BoxedStrategy<Reassignment> {
     let brokers: Vec<u32> = (1..=cluster.brokers.max(BROKERS_MIN)).collect();
     let drawn = (select(topics.to_vec()), Just(brokers).prop_shuffle(), select(RATES));
     let times = (span(BEGINS.0, BEGINS.1), span(LIFTED.0, LIFTED.1));
-    let moving = (drawn, times).prop_map(|((topic, mut to, rate), (begins, lifted))| {
+    let reassignment = (drawn, times).prop_map(|((topic, mut to, rate), (begins, lifted))| {
         to.truncate(topic.replicas as usize);
         let reassign = Reassign { topic: topic.name.clone(), to, throttle: Some(Throughput(rate)) };
         let lift = Change { at: lifted, kind: ChangeKind::LiftThrottle(topic.name) };
-        Moving(vec![Change { at: begins, kind: ChangeKind::Reassign(reassign) }, lift])
+        Reassignment(vec![Change { at: begins, kind: ChangeKind::Reassign(reassign) }, lift])
     });
-    prop_oneof![11 => Just(Moving::default()), 1 => moving].boxed()
+    prop_oneof![11 => Just(Reassignment::default()), 1 => reassignment].boxed()
 }
 
-impl Moving {
+impl Reassignment {
     /// Not where voters change: another broker would give them other numbers.
     pub(super) fn add_to(self, scenario: &mut Scenario) {
         if !self.0.is_empty() && !do_voters_change(scenario) {
