@@ -1,4 +1,4 @@
-//! What a run claims of its cluster: the ground on which an anomaly is a broken promise, or a price that was agreed to.
+//! What a run claims of its cluster: the ground on which an anomaly is a broken invariant, or a price that was agreed to.
 
 use std::fmt;
 

@@ -1,6 +1,6 @@
 //! What a run leaves behind: the trace of what happened inside, and the history of what clients asked and were told.
 //!
-//! Plain data with stable text forms. Promises judge it, reports show it. Absent from here: judgement.
+//! Plain data with stable text forms. Invariants judge it, reports show it. Absent from here: judgement.
 
 mod claims;
 pub mod history;

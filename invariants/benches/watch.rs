@@ -1,4 +1,4 @@
-//! What the watch costs: the ten facts of one acknowledged batch on three replicas, under every promise.
+//! What the watch costs: the ten facts of one acknowledged batch on three replicas, under every invariant.
 #![allow(clippy::unwrap_used, reason = "a bench")]
 
 use std::hint::black_box;

@@ -21,7 +21,7 @@ const VOUCHED: &str = "clients hear only what brokers vouched for";
 pub struct Comparison {
     /// Broken by the brokers' own word, and no client noticed (yet: a run ends at the first bad event).
     pub latent: Vec<&'static str>,
-    /// Noticed by clients, and every promise over the trace was kept: the brokers witness too little.
+    /// Noticed by clients, and every invariant over the trace was kept: the brokers witness too little.
     pub missed: Vec<&'static str>,
 }
 
@@ -32,11 +32,12 @@ impl Comparison {
 
     /// Each in a sentence.
     pub fn sentences(&self) -> Vec<String> {
-        let latent = self.latent.iter().map(|promise| format!("seen in the trace, and by no client yet: {promise}"));
+        let latent =
+            self.latent.iter().map(|invariant| format!("seen in the trace, and by no client yet: {invariant}"));
         let missed = self
             .missed
             .iter()
-            .map(|promise| format!("noticed by clients, and by no invariant over the trace: {promise}"));
+            .map(|invariant| format!("noticed by clients, and by no invariant over the trace: {invariant}"));
         latent.chain(missed).collect()
     }
 }
@@ -44,7 +45,7 @@ impl Comparison {
 /// Compares the two sides of a run's verdicts.
 pub fn compare(verdicts: &[Verdict]) -> Comparison {
     let broken = verdicts.iter().filter(|verdict| verdict.outcome == Outcome::Broken).map(|verdict| verdict.promise);
-    let (inside, outside): (Vec<_>, Vec<_>) = broken.partition(|promise| is_of_the_trace(promise));
+    let (inside, outside): (Vec<_>, Vec<_>) = broken.partition(|invariant| is_of_the_trace(invariant));
     match (inside.is_empty(), outside.is_empty()) {
         (false, true) => Comparison { latent: inside, missed: Vec::new() },
         (true, false) => Comparison { latent: Vec::new(), missed: outside },
@@ -109,15 +110,15 @@ fn heard(world: &World, id: PartitionId, offset: Offset, operation: &Operation) 
 }
 
 struct Judged {
-    promise: &'static str,
+    invariant: &'static str,
     judged: u64,
     wrong: u64,
     first: Option<String>,
 }
 
 impl Judged {
-    fn new(promise: &'static str) -> Judged {
-        Judged { promise, judged: 0, wrong: 0, first: None }
+    fn new(invariant: &'static str) -> Judged {
+        Judged { invariant, judged: 0, wrong: 0, first: None }
     }
 
     fn judge(&mut self, result: Option<Result<(), String>>) {
@@ -133,13 +134,13 @@ impl Judged {
     }
 
     fn verdict(self) -> Verdict {
-        let Judged { promise, judged, wrong, first } = self;
+        let Judged { invariant, judged, wrong, first } = self;
         let (outcome, detail) = match first {
             Some(first) if wrong == 1 => (Outcome::Broken, first),
             Some(first) => (Outcome::Broken, format!("{first}. And {} more like this", wrong - 1)),
             None if judged == 0 => (Outcome::Unknown, "nothing that clients were told can be compared".into()),
             None => (Outcome::Kept, format!("{judged} trace events")),
         };
-        Verdict { promise, outcome, detail, at: None }
+        Verdict { promise: invariant, outcome, detail, at: None }
     }
 }

@@ -1,4 +1,4 @@
-//! Promises over the history: what clients asked and were told, and nothing else, so that the history of any cluster can be judged.
+//! Invariants over the history: what clients asked and were told, and nothing else, so that the history of any cluster can be judged.
 //!
 //! ```text
 //!   Table ─▶ Logs: what stands where ─▶ values    who sent it, and was it refused
@@ -9,7 +9,7 @@
 //!                                    ─▶ impact    how much clients suffered, allowed or not
 //! ```
 //! Definitions and names are those of Jepsen's Kafka workload where it has one: docs/histories.md tells them all. Claims decide
-//! whether an anomaly breaks a promise or is allowed ([`anomaly`]). Nothing here looks into a broker: what brokers know only helps to
+//! whether an anomaly breaks an invariant or is allowed ([`anomaly`]). Nothing here looks into a broker: what brokers know only helps to
 //! tell where a lost record went.
 
 mod anomaly;

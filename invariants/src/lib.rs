@@ -1,12 +1,12 @@
-//! The promises: what a cluster must keep, each a file and a sentence, pure over a history or a trace.
+//! The invariants: what a cluster must keep, each a file and a sentence, pure over a history or a trace.
 //!
 //! ```text
 //!   trace ── Entry ──▶ Watch::observe ──▶ Violation at the first bad event
-//!   history ─────────▶ Watch::finish ───▶ a Verdict for each promise
+//!   history ─────────▶ Watch::finish ───▶ a Verdict for each invariant
 //!   both ──────────── compare ─▶ what one side saw and the other missed
 //!   history alone ───▶ check ───────────▶ Report: findings with their names, and verdicts
 //! ```
-//! Absent from here: the broker. A promise knows the nouns of `model` and the evidence, and nothing of how a record travels.
+//! Absent from here: the broker. An invariant knows the nouns of `model` and the evidence, and nothing of how a record travels.
 
 mod both_sides;
 mod history;

@@ -1,6 +1,6 @@
-//! Promises over the trace: what brokers witnessed of themselves, judged event by event.
+//! Invariants over the trace: what brokers witnessed of themselves, judged event by event.
 //!
-//! Each promise sees an event together with the [`World`] as it was just before. They use what brokers say of their logs,
+//! Each invariant sees an event together with the [`World`] as it was just before. They use what brokers say of their logs,
 //! never what they say of each other's, and stay silent about stretches of a log that nobody witnessed.
 
 mod admin;
@@ -26,9 +26,9 @@ pub(crate) use storage::{COMPACTION, RETENTION};
 pub(crate) use whereabouts::whereabouts;
 pub(crate) use world::{NodeId, World};
 
-/// One promise over the trace.
-pub(crate) trait Promise: Send + CloneBoxed {
-    /// The promise, a sentence.
+/// One invariant over the trace.
+pub(crate) trait Invariant: Send + CloneBoxed {
+    /// The invariant, a sentence.
     fn name(&self) -> &'static str;
 
     /// Which of the facts that come by the thousand it must see. It sees every other entry anyway.
@@ -49,7 +49,7 @@ pub(crate) trait Promise: Send + CloneBoxed {
     /// Takes the next entry; `before` is the world without it.
     ///
     /// # Errors
-    /// Why the promise is broken.
+    /// Why the invariant is broken.
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String>;
 
     /// Judges the world as the run left it.
@@ -60,7 +60,7 @@ pub(crate) trait Promise: Send + CloneBoxed {
         Ok(())
     }
 
-    /// How many facts were judged; with none the promise is unknown.
+    /// How many facts were judged; with none the invariant is unknown.
     fn judged(&self) -> u64;
 
     /// What was not kept and the claims allow.
@@ -71,30 +71,30 @@ pub(crate) trait Promise: Send + CloneBoxed {
 
 /// `Clone` for invariants behind a `dyn`: a backup of the cluster copies them too.
 pub(crate) trait CloneBoxed {
-    fn clone_boxed(&self) -> Box<dyn Promise>;
+    fn clone_boxed(&self) -> Box<dyn Invariant>;
 }
 
-impl<P: Promise + Clone + 'static> CloneBoxed for P {
-    fn clone_boxed(&self) -> Box<dyn Promise> {
+impl<P: Invariant + Clone + 'static> CloneBoxed for P {
+    fn clone_boxed(&self) -> Box<dyn Invariant> {
         Box::new(self.clone())
     }
 }
 
-/// True of a promise that is judged by what brokers witnessed.
-pub(crate) fn is_of_the_trace(promise: &str) -> bool {
+/// True of an invariant that is judged by what brokers witnessed.
+pub(crate) fn is_of_the_trace(invariant: &str) -> bool {
     let strictest = Expectations {
         claims: evidence::Claims::default(),
         flush_on_commit: true,
         producers_retry: false,
         unavailable_at_most: None,
     };
-    promise == converges_after_healing::NAME || promises(&strictest).iter().any(|known| known.name() == promise)
+    invariant == converges_after_healing::NAME || invariants(&strictest).iter().any(|known| known.name() == invariant)
 }
 
 /// All of them.
-pub(crate) fn promises(expectations: &Expectations) -> Vec<Box<dyn Promise>> {
+pub(crate) fn invariants(expectations: &Expectations) -> Vec<Box<dyn Invariant>> {
     let unclean = expectations.claims.unclean_election;
-    let mut promises: Vec<Box<dyn Promise>> = vec![
+    let mut invariants: Vec<Box<dyn Invariant>> = vec![
         Box::<replication::OneLeaderAnEpoch>::default(),
         Box::<replication::EpochsNeverFall>::default(),
         Box::<replication::CommittedPrefixNeverChanges>::default(),
@@ -144,7 +144,7 @@ pub(crate) fn promises(expectations: &Expectations) -> Vec<Box<dyn Promise>> {
     ];
     // With acks=0 nobody is told anything.
     if expectations.claims.acks != Acks::None {
-        promises.push(Box::new(replication::AcksAreHonest::new(expectations.flush_on_commit)));
+        invariants.push(Box::new(replication::AcksAreHonest::new(expectations.flush_on_commit)));
     }
-    promises
+    invariants
 }

@@ -1,10 +1,10 @@
-//! What can be said of a promise after a run.
+//! What can be said of an invariant after a run.
 
 use std::fmt;
 
 use serde::Serialize;
 
-/// How a promise came out. The order is that of gravity: a later one outweighs an earlier one.
+/// How an invariant came out. The order is that of gravity: a later one outweighs an earlier one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Outcome {
@@ -16,7 +16,7 @@ pub enum Outcome {
     Broken,
 }
 
-/// The judgement on one promise.
+/// The judgement on one invariant.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Verdict {
     /// A sentence: `acknowledged records survive`.
@@ -24,12 +24,12 @@ pub struct Verdict {
     pub outcome: Outcome,
     /// What happened, for people; empty if there is nothing to tell.
     pub detail: String,
-    /// The trace entry that showed it, for promises that are judged by the trace.
+    /// The trace entry that showed it, for invariants that are judged by the trace.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub at: Option<u64>,
 }
 
-/// A promise was broken by the entry that was just observed.
+/// An invariant was broken by the entry that was just observed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Violation {
     pub promise: &'static str,

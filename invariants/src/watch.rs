@@ -1,4 +1,4 @@
-//! The watch: all promises at once, fed by the trace as it happens and by the history when the run is over.
+//! The watch: all invariants at once, fed by the trace as it happens and by the history when the run is over.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -9,7 +9,7 @@ use model::{Event, Offset, PartitionId, TopicId};
 use crate::both_sides;
 use crate::history::{Calm, Case, groups_settle, judge, members_go_on};
 use crate::trace::{
-    COMPACTION, ConvergesAfterHealing, Frequent, NodeId, Promise, RETENTION, World, promises, whereabouts,
+    COMPACTION, ConvergesAfterHealing, Frequent, Invariant, NodeId, RETENTION, World, invariants, whereabouts,
 };
 use crate::{Outcome, Report, Verdict, Violation};
 
@@ -25,11 +25,11 @@ pub struct Expectations {
     pub unavailable_at_most: Option<Duration>,
 }
 
-/// All promises of one run.
+/// All invariants of one run.
 pub struct Watch {
     expectations: Expectations,
     world: World,
-    promises: Vec<Watched<dyn Promise>>,
+    invariants: Vec<Watched<dyn Invariant>>,
     /// Which of them see a kind of [`Frequent`] facts, by its number; and last all, which see whatever else there is.
     audiences: Vec<Vec<usize>>,
     convergence: Watched<ConvergesAfterHealing>,
@@ -44,53 +44,53 @@ pub struct Watch {
     backup: Option<Box<Watch>>,
 }
 
-/// A promise, and how it was first broken.
-struct Watched<P: Promise + ?Sized> {
-    promise: Box<P>,
+/// An invariant, and how it was first broken.
+struct Watched<P: Invariant + ?Sized> {
+    invariant: Box<P>,
     violation: Option<Violation>,
 }
 
-impl<P: Promise + ?Sized> Watched<P> {
-    fn new(promise: Box<P>) -> Watched<P> {
-        Watched { promise, violation: None }
+impl<P: Invariant + ?Sized> Watched<P> {
+    fn new(invariant: Box<P>) -> Watched<P> {
+        Watched { invariant, violation: None }
     }
 
-    /// Shows an entry to the promise, unless that was broken before. True if it is broken now.
+    /// Shows an entry to the invariant, unless that was broken before. True if it is broken now.
     fn look(&mut self, entry: &Entry, node: NodeId, before: &World) -> bool {
         if self.violation.is_some() {
             return false;
         }
-        let Err(why) = self.promise.observe(entry, node, before) else { return false };
-        self.violation = Some(Violation { promise: self.promise.name(), why, at: entry.index });
+        let Err(why) = self.invariant.observe(entry, node, before) else { return false };
+        self.violation = Some(Violation { promise: self.invariant.name(), why, at: entry.index });
         true
     }
 }
 
 impl Watch {
     pub fn new(expectations: Expectations) -> Watch {
-        let promises = promises(&expectations);
-        Watch::of(promises, expectations)
+        let invariants = invariants(&expectations);
+        Watch::of(invariants, expectations)
     }
 
     /// The same where others than the clients of the scenario write and give orders, of whom nobody tells.
     pub fn among_strangers(expectations: Expectations) -> Watch {
-        let mut promises = promises(&expectations);
-        promises.retain(|promise| !promise.needs_all_clients());
-        let mut watch = Watch::of(promises, expectations);
-        watch.convergence.promise.has_strangers = true;
+        let mut invariants = invariants(&expectations);
+        invariants.retain(|invariant| !invariant.needs_all_clients());
+        let mut watch = Watch::of(invariants, expectations);
+        watch.convergence.invariant.has_strangers = true;
         watch
     }
 
-    fn of(promises: Vec<Box<dyn Promise>>, expectations: Expectations) -> Watch {
-        let promises: Vec<Watched<dyn Promise>> = promises.into_iter().map(Watched::new).collect();
-        let who = |wants: &dyn Fn(&dyn Promise) -> bool| {
-            (0..promises.len()).filter(|&number| wants(promises[number].promise.as_ref())).collect()
+    fn of(invariants: Vec<Box<dyn Invariant>>, expectations: Expectations) -> Watch {
+        let invariants: Vec<Watched<dyn Invariant>> = invariants.into_iter().map(Watched::new).collect();
+        let who = |wants: &dyn Fn(&dyn Invariant) -> bool| {
+            (0..invariants.len()).filter(|&number| wants(invariants[number].invariant.as_ref())).collect()
         };
-        let audience = |kind| who(&|promise| promise.frequent().contains(kind));
+        let audience = |kind| who(&|invariant| invariant.frequent().contains(kind));
         Watch {
             world: World::new(expectations.claims.unclean_election),
             audiences: Frequent::ALL.iter().map(audience).chain([who(&|_| true)]).collect(),
-            promises,
+            invariants,
             convergence: Watched::new(Box::default()),
             calm: Calm::default(),
             topics: BTreeMap::new(),
@@ -144,14 +144,14 @@ impl Watch {
             _ => {}
         }
         let kind = Frequent::of(&entry.what);
-        // Every promise sees every entry that it judges by, whichever breaks first.
+        // Every invariant sees every entry that it judges by, whichever breaks first.
         let mut first = None;
         for &number in &self.audiences[kind.map_or(Frequent::ALL.len(), |kind| kind as usize)] {
-            let is_broken = self.promises[number].look(entry, node, &self.world);
+            let is_broken = self.invariants[number].look(entry, node, &self.world);
             first = first.or(is_broken.then_some(number));
         }
-        let mut first = first.and_then(|number| self.promises[number].violation.clone());
-        let is_convergence_shown = kind.is_none_or(|kind| self.convergence.promise.frequent().contains(&kind));
+        let mut first = first.and_then(|number| self.invariants[number].violation.clone());
+        let is_convergence_shown = kind.is_none_or(|kind| self.convergence.invariant.frequent().contains(&kind));
         if is_convergence_shown && self.convergence.look(entry, node, &self.world) {
             first = first.or_else(|| self.convergence.violation.clone());
         }
@@ -171,10 +171,10 @@ impl Watch {
     }
 
     fn take_backup(&mut self, entry: &Entry) {
-        let promises = self.promises.iter().map(|watched| watched.promise.clone_boxed()).collect();
-        let mut backup = Watch::of(promises, self.expectations.clone());
+        let invariants = self.invariants.iter().map(|watched| watched.invariant.clone_boxed()).collect();
+        let mut backup = Watch::of(invariants, self.expectations.clone());
         backup.world = self.world.clone();
-        backup.convergence.promise = self.convergence.promise.clone();
+        backup.convergence.invariant = self.convergence.invariant.clone();
         for server in self.world.servers() {
             let node = self.world.name(server).clone();
             backup.observe(&Entry { index: entry.index, time: entry.time, node, what: What::NodeCrashed });
@@ -185,22 +185,22 @@ impl Watch {
     /// Violations from before the restore remain.
     fn restore_backup(&mut self) {
         let Some(backup) = self.backup.take() else { return };
-        for (watched, saved) in self.promises.iter_mut().zip(backup.promises) {
-            if watched.promise.is_rolled_back_by_restore() {
-                watched.promise = saved.promise;
+        for (watched, saved) in self.invariants.iter_mut().zip(backup.invariants) {
+            if watched.invariant.is_rolled_back_by_restore() {
+                watched.invariant = saved.invariant;
             }
         }
-        self.convergence.promise = backup.convergence.promise;
+        self.convergence.invariant = backup.convergence.invariant;
         self.world = backup.world;
     }
 
     /// What the core of a quiet phase has not found yet, a sentence each; but for what is excused by a proven reason.
     pub fn stalls(&self) -> Vec<String> {
-        let stalls = self.convergence.promise.stalls(&self.world);
+        let stalls = self.convergence.invariant.stalls(&self.world);
         stalls.into_iter().filter(|stall| stall.excuse.is_none()).map(|stall| stall.what).collect()
     }
 
-    /// The judgement on every promise: those over the trace, then those over the history.
+    /// The judgement on every invariant: those over the trace, then those over the history.
     ///
     /// # Errors
     /// As [`Watch::table`].
@@ -212,11 +212,11 @@ impl Watch {
     /// The same for whoever has the [`Watch::table`] of the history already.
     pub fn finish_with(self, history: &History, table: &Table) -> Vec<Verdict> {
         let mut verdicts: Vec<Verdict> = self
-            .promises
+            .invariants
             .iter()
-            .map(|watched| self.verdict(watched.promise.as_ref(), watched.violation.as_ref()))
+            .map(|watched| self.verdict(watched.invariant.as_ref(), watched.violation.as_ref()))
             .collect();
-        verdicts.push(self.verdict(self.convergence.promise.as_ref(), self.convergence.violation.as_ref()));
+        verdicts.push(self.verdict(self.convergence.invariant.as_ref(), self.convergence.violation.as_ref()));
         self.judge(table, |case| {
             verdicts.push(members_go_on::judge(&case, &self.remade));
             verdicts.extend(case.into_report().verdicts);
@@ -232,7 +232,7 @@ impl Watch {
     /// Offsets at which clients may miss a record: those below where a log begins by now, and those that compaction took, of each
     /// partition whose topic's name was told. None of a kind if something was taken that may not be.
     pub fn holes(&self) -> Vec<(Key, i64, i64)> {
-        let is_kept = |name| !self.promises.iter().any(|one| one.violation.is_some() && one.promise.name() == name);
+        let is_kept = |name| !self.invariants.iter().any(|one| one.violation.is_some() && one.invariant.name() == name);
         let (retention, compaction) = (is_kept(RETENTION), is_kept(COMPACTION));
         let mut holes = Vec::new();
         for (name, topic) in &self.topics {
@@ -295,16 +295,16 @@ impl Watch {
         then(judge(table, &whereabouts))
     }
 
-    fn verdict(&self, promise: &dyn Promise, violation: Option<&Violation>) -> Verdict {
-        let at_end = || promise.at_end(&self.world).err();
+    fn verdict(&self, invariant: &dyn Invariant, violation: Option<&Violation>) -> Verdict {
+        let at_end = || invariant.at_end(&self.world).err();
         let why = violation.map(|violation| violation.why.clone()).or_else(at_end);
-        let (outcome, detail) = match (why, promise.allowed()) {
+        let (outcome, detail) = match (why, invariant.allowed()) {
             (Some(why), _) => (Outcome::Broken, why),
             (None, Some(text)) => (Outcome::Allowed, text),
-            (None, None) if promise.judged() == 0 => (Outcome::Unknown, "no evidence in this run".into()),
-            (None, None) => (Outcome::Kept, format!("{} trace events", promise.judged())),
+            (None, None) if invariant.judged() == 0 => (Outcome::Unknown, "no evidence in this run".into()),
+            (None, None) => (Outcome::Kept, format!("{} trace events", invariant.judged())),
         };
-        Verdict { promise: promise.name(), outcome, detail, at: violation.map(|violation| violation.at) }
+        Verdict { promise: invariant.name(), outcome, detail, at: violation.map(|violation| violation.at) }
     }
 
     /// The topics that names stand for. One name in the history and one topic in the trace belong together.

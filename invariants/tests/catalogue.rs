@@ -1,4 +1,4 @@
-//! Every promise of the catalogue has a violation that was planted for it, and a legal twin of that: one that has not fails here.
+//! Every invariant of the catalogue has a violation that was planted for it, and a legal twin of that: one that has not fails here.
 //!
 //! Those over the trace have theirs below, in a sentence each; those over histories in histories/illegal and histories/legal.
 
@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
-use crate::tale::{P, Tale, brokers, expectations, ordered};
+use crate::trace_builder::{P, TraceBuilder, brokers, expectations, ordered};
 use evidence::{
     Action, Claims, FoundLog, Harm, History, Key, Membership, MicroOperation, NodeName, Offsets, OperatorStep,
     Recorder, Table, Value, What,
@@ -17,19 +17,19 @@ use model::{
     ProducerId, Time,
 };
 
-/// A promise, what breaks it, and what is much like that and legal.
-type Pair = (&'static str, fn() -> Tale, fn() -> Tale);
+/// An invariant, what breaks it, and what is much like that and legal.
+type Pair = (&'static str, fn() -> TraceBuilder, fn() -> TraceBuilder);
 
 const PAIRS: &[Pair] = &[
     (
         "one leader an epoch",
-        || Tale::begin().leads(1, 3, 0).leads(2, 3, 0),
-        || Tale::begin().leads(1, 3, 0).leads(2, 4, 0),
+        || TraceBuilder::begin().leads(1, 3, 0).leads(2, 3, 0),
+        || TraceBuilder::begin().leads(1, 3, 0).leads(2, 4, 0),
     ),
     (
         "epochs never fall",
-        || Tale::begin().votes(1, 5, 2).votes(1, 5, 3),
-        || Tale::begin().votes(1, 5, 2).votes(1, 6, 3),
+        || TraceBuilder::begin().votes(1, 5, 2).votes(1, 5, 3),
+        || TraceBuilder::begin().votes(1, 5, 2).votes(1, 6, 3),
     ),
     (
         "the committed prefix never changes",
@@ -38,50 +38,50 @@ const PAIRS: &[Pair] = &[
     ),
     (
         "replicas agree below the high watermark",
-        || Tale::begin().appends(1, 1, 0, 10).appends(2, 1, 0, 11),
-        || Tale::begin().appends(1, 1, 0, 10).appends(2, 2, 0, 11),
+        || TraceBuilder::begin().appends(1, 1, 0, 10).appends(2, 1, 0, 11),
+        || TraceBuilder::begin().appends(1, 1, 0, 10).appends(2, 2, 0, 11),
     ),
     (
         "an elected leader has every committed record",
-        || Tale::replicated().commits(1, 1, 4).leads(3, 2, 2),
-        || Tale::replicated().commits(1, 1, 4).leads(2, 2, 4),
+        || TraceBuilder::replicated().commits(1, 1, 4).leads(3, 2, 2),
+        || TraceBuilder::replicated().commits(1, 1, 4).leads(2, 2, 4),
     ),
     (
         "the high watermark waits for every in-sync replica",
-        || Tale::replicated().appends(1, 1, 4, 12).commits(1, 1, 6),
-        || Tale::replicated().appends(1, 1, 4, 12).commits(1, 1, 4),
+        || TraceBuilder::replicated().appends(1, 1, 4, 12).commits(1, 1, 6),
+        || TraceBuilder::replicated().appends(1, 1, 4, 12).commits(1, 1, 4),
     ),
     (
         "the in-sync set holds whom it should",
-        || Tale::begin().state(1, 0, 3, 1, &[1, 2]),
-        || Tale::begin().state(1, 0, 2, 1, &[1, 2]),
+        || TraceBuilder::begin().state(1, 0, 3, 1, &[1, 2]),
+        || TraceBuilder::begin().state(1, 0, 2, 1, &[1, 2]),
     ),
     (
         "leaders count what followers have",
-        || Tale::replicated().counts(1, 1, 2, 4),
-        || Tale::replicated().syncs(2, 4).counts(1, 1, 2, 4),
+        || TraceBuilder::replicated().counts(1, 1, 2, 4),
+        || TraceBuilder::replicated().syncs(2, 4).counts(1, 1, 2, 4),
     ),
     (
         "throttles spare those in sync",
-        || Tale::begin().state(1, 0, 1, 1, &[1, 2]).holds_back(1, 0, 2),
-        || Tale::begin().state(1, 0, 1, 1, &[1, 2]).holds_back(1, 0, 3),
+        || TraceBuilder::begin().state(1, 0, 1, 1, &[1, 2]).holds_back(1, 0, 2),
+        || TraceBuilder::begin().state(1, 0, 1, 1, &[1, 2]).holds_back(1, 0, 3),
     ),
     (
         "a truncation spares what is committed",
-        || Tale::replicated().truncates(2, 4, 0),
-        || Tale::replicated().truncates(2, 4, 2),
+        || TraceBuilder::replicated().truncates(2, 4, 0),
+        || TraceBuilder::replicated().truncates(2, 4, 2),
     ),
     (
         "acknowledged records are never deleted without an order",
-        || inspected(inspected(Tale::replicated().acks(1, 1, 0, -1), &[1, 2]), &[]),
-        || inspected(inspected(Tale::replicated().acks(1, 1, 0, -1), &[1, 2]), &[2]),
+        || inspected(inspected(TraceBuilder::replicated().acks(1, 1, 0, -1), &[1, 2]), &[]),
+        || inspected(inspected(TraceBuilder::replicated().acks(1, 1, 0, -1), &[1, 2]), &[2]),
     ),
     (
         "a restored cluster reuses no leader epoch or producer id",
         || restored().leads(1, 2, 4),
         || restored().leads(1, 3, 4),
     ),
-    ("offsets keep their order", || Tale::replicated().syncs(2, 6), || Tale::replicated().syncs(2, 4)),
+    ("offsets keep their order", || TraceBuilder::replicated().syncs(2, 6), || TraceBuilder::replicated().syncs(2, 4)),
     (
         "damage stays with its log",
         || damaged_by_one().what(1, What::NodeStopped { error: Some("one byte is wrong".into()) }),
@@ -92,19 +92,19 @@ const PAIRS: &[Pair] = &[
     ),
     (
         "nothing comes from nowhere",
-        || Tale::begin().says(9, Event::BatchSent { partition: P, crc: 10 }).appends(1, 1, 0, 11),
-        || Tale::begin().says(9, Event::BatchSent { partition: P, crc: 10 }).appends(1, 1, 0, 10),
+        || TraceBuilder::begin().says(9, Event::BatchSent { partition: P, crc: 10 }).appends(1, 1, 0, 11),
+        || TraceBuilder::begin().says(9, Event::BatchSent { partition: P, crc: 10 }).appends(1, 1, 0, 10),
     ),
     (
         "recovery keeps all that was synced",
-        || Tale::replicated().loses_power(1).recovers(1, 2),
-        || Tale::replicated().loses_power(2).recovers(2, 2),
+        || TraceBuilder::replicated().loses_power(1).recovers(1, 2),
+        || TraceBuilder::replicated().loses_power(2).recovers(2, 2),
     ),
     ("indexes equal a scan", || compared(false), || compared(true)),
     (
         "disks hold what logs say",
-        || Tale::replicated().stores(1, 0, &[10, 12]),
-        || Tale::replicated().stores(1, 0, &[10, 11]),
+        || TraceBuilder::replicated().stores(1, 0, &[10, 12]),
+        || TraceBuilder::replicated().stores(1, 0, &[10, 11]),
     ),
     (
         "compaction keeps the last value of each key",
@@ -113,23 +113,27 @@ const PAIRS: &[Pair] = &[
     ),
     (
         "readers get past what compaction took",
-        || Tale::begin().says(9, read_compacted(0, 3)),
-        || Tale::begin().says(9, read_compacted(1, 3)).says(9, read_compacted(0, 4)),
+        || TraceBuilder::begin().says(9, read_compacted(0, 3)),
+        || TraceBuilder::begin().says(9, read_compacted(1, 3)).says(9, read_compacted(0, 4)),
     ),
     (
         "retention takes only what it may",
-        || Tale::replicated().says(1, deleted(4)),
-        || Tale::replicated().says(1, Event::DeletionAsked { partition: P, below: Offset(2) }).says(1, deleted(2)),
+        || TraceBuilder::replicated().says(1, deleted(4)),
+        || {
+            TraceBuilder::replicated()
+                .says(1, Event::DeletionAsked { partition: P, below: Offset(2) })
+                .says(1, deleted(2))
+        },
     ),
     (
         "producer state equals its rebuild",
-        || Tale::begin().numbers(1, 0, 0).numbers(1, 2, 2).knows(1, &[(0, 0)]),
-        || Tale::begin().numbers(1, 0, 0).numbers(1, 2, 2).knows(1, &[(0, 0), (2, 2)]),
+        || TraceBuilder::begin().numbers(1, 0, 0).numbers(1, 2, 2).knows(1, &[(0, 0)]),
+        || TraceBuilder::begin().numbers(1, 0, 0).numbers(1, 2, 2).knows(1, &[(0, 0), (2, 2)]),
     ),
     (
         "metadata agrees",
-        || Tale::begin().applied(1, 5, 77).applied(2, 5, 78),
-        || Tale::begin().applied(1, 5, 77).applied(2, 6, 78),
+        || TraceBuilder::begin().applied(1, 5, 77).applied(2, 5, 78),
+        || TraceBuilder::begin().applied(1, 5, 77).applied(2, 6, 78),
     ),
     (
         "snapshots stand for what was committed",
@@ -142,21 +146,21 @@ const PAIRS: &[Pair] = &[
     ("a deposed controller steps down", || deposed(false), || deposed(true)),
     (
         "a coordinator tells what is committed",
-        || Tale::replicated().commits(1, 1, 2).answers_group(1, 1, 4),
-        || Tale::replicated().syncs(2, 4).commits(1, 1, 4).answers_group(1, 1, 4),
+        || TraceBuilder::replicated().commits(1, 1, 2).answers_group(1, 1, 4),
+        || TraceBuilder::replicated().syncs(2, 4).commits(1, 1, 4).answers_group(1, 1, 4),
     ),
     ("a coordinator's state equals its rebuild", || decisions(false), || decisions(true)),
     ("transactions are what the log tells", || knows_open(&[]), || knows_open(&[(ProducerId(7), Offset(3))])),
     (
         "a transaction has one decision",
-        || Tale::begin().decides(1, 1, true).ends(2, 1, 5, false),
-        || Tale::begin().decides(1, 1, true).ends(2, 1, 5, true).decides(3, 1, true).decides(1, 2, false),
+        || TraceBuilder::begin().decides(1, 1, true).ends(2, 1, 5, false),
+        || TraceBuilder::begin().decides(1, 1, true).ends(2, 1, 5, true).decides(3, 1, true).decides(1, 2, false),
     ),
     (
         "a transaction has its own records alone",
-        || Tale::begin().writes_in(1, 0, 3).writes_in(1, 1, 4),
+        || TraceBuilder::begin().writes_in(1, 0, 3).writes_in(1, 1, 4),
         || {
-            Tale::begin()
+            TraceBuilder::begin()
                 .writes_in(1, 0, 3)
                 .writes_in(1, 0, 4)
                 .decides(2, 1, true)
@@ -180,43 +184,48 @@ const PAIRS: &[Pair] = &[
     ("what waits is answered", || owes(3), || owes(0)),
     (
         "acks are honest",
-        || Tale::replicated().commits(1, 1, 4).acks(1, 1, 2, -1),
-        || Tale::replicated().syncs(2, 4).commits(1, 1, 4).acks(1, 1, 2, -1),
+        || TraceBuilder::replicated().commits(1, 1, 4).acks(1, 1, 2, -1),
+        || TraceBuilder::replicated().syncs(2, 4).commits(1, 1, 4).acks(1, 1, 2, -1),
     ),
     ("the cluster converges after healing", || quiet(77), || quiet(78)),
 ];
 
 /// Broker 1 leads the quorum, and everything below `to` is committed.
-fn knows_committed(to: i64) -> Tale {
+fn knows_committed(to: i64) -> TraceBuilder {
     let (partition, epoch, to) = (PartitionId::METADATA, LeaderEpoch(1), Offset(to));
-    Tale::begin().quorum_leader(1, 1).says(1, Event::HighWatermarkAdvanced { partition, epoch, to })
+    TraceBuilder::begin().quorum_leader(1, 1).says(1, Event::HighWatermarkAdvanced { partition, epoch, to })
 }
 
-fn uses_memory(peak: u64) -> Tale {
-    Tale::begin().says(1, Event::MemoryUsed { peak, budget: 65_536, waits: 0 })
+fn uses_memory(peak: u64) -> TraceBuilder {
+    TraceBuilder::begin().says(1, Event::MemoryUsed { peak, budget: 65_536, waits: 0 })
 }
 
-fn compared(are_equal: bool) -> Tale {
-    Tale::begin().says(1, Event::IndexesCompared { partition: P, are_equal })
+fn compared(are_equal: bool) -> TraceBuilder {
+    TraceBuilder::begin().says(1, Event::IndexesCompared { partition: P, are_equal })
 }
 
 /// Its log has one transaction that was aborted, and one that is open from offset 3 on.
-fn knows_open(open: &[(ProducerId, Offset)]) -> Tale {
-    let tale = Tale::begin().what(1, What::NodeStarted).writes_in(1, 0, 0).decides(2, 1, false).ends(1, 1, 2, false);
+fn knows_open(open: &[(ProducerId, Offset)]) -> TraceBuilder {
+    let builder =
+        TraceBuilder::begin().what(1, What::NodeStarted).writes_in(1, 0, 0).decides(2, 1, false).ends(1, 1, 2, false);
     let (start, end, open) = (Offset(0), Offset(4), open.to_vec());
     let aborted = vec![(ProducerId(7), Offset(0), Offset(2))];
-    tale.writes_in(1, 1, 3).says(1, Event::TransactionsKnown { partition: P, start, end, open, aborted })
+    builder.writes_in(1, 1, 3).says(1, Event::TransactionsKnown { partition: P, start, end, open, aborted })
 }
 
 /// In the end a transaction has been open for so many seconds, and another one is over.
-fn left_open(seconds: u64) -> Tale {
-    let tale =
-        Tale::begin().leads(1, 1, 0).writes_in(1, 0, 0).decides(2, 1, true).ends(1, 1, 1, true).writes_in(1, 1, 2);
-    tale.after(Duration::from_secs(seconds)).stores(1, 0, &[])
+fn left_open(seconds: u64) -> TraceBuilder {
+    let builder = TraceBuilder::begin()
+        .leads(1, 1, 0)
+        .writes_in(1, 0, 0)
+        .decides(2, 1, true)
+        .ends(1, 1, 1, true)
+        .writes_in(1, 1, 2);
+    builder.after(Duration::from_secs(seconds)).stores(1, 0, &[])
 }
 
-fn decisions(are_equal: bool) -> Tale {
-    Tale::begin().says(1, Event::DecisionsCompared { partition: P, are_equal })
+fn decisions(are_equal: bool) -> TraceBuilder {
+    TraceBuilder::begin().says(1, Event::DecisionsCompared { partition: P, are_equal })
 }
 
 /// A client's wish moves a log's start.
@@ -230,55 +239,62 @@ fn read_compacted(records: u64, to: i64) -> Event {
 }
 
 /// Broker 1 finds its log of the partition damaged, which the world has hurt.
-fn damaged_by_one() -> Tale {
-    Tale::replicated().hurts(1, Harm::Rotted, "orders-0").says(1, Event::LogDamaged { partition: P })
+fn damaged_by_one() -> TraceBuilder {
+    TraceBuilder::replicated().hurts(1, Harm::Rotted, "orders-0").says(1, Event::LogDamaged { partition: P })
 }
 
-fn committed_by_one() -> Tale {
-    Tale::begin().state(1, 0, 1, 1, &[1]).leads(1, 1, 0).appends(1, 1, 0, 10).commits(1, 1, 2).state(2, 1, 2, 2, &[2])
+fn committed_by_one() -> TraceBuilder {
+    TraceBuilder::begin().state(1, 0, 1, 1, &[1]).leads(1, 1, 0).appends(1, 1, 0, 10).commits(1, 1, 2).state(
+        2,
+        1,
+        2,
+        2,
+        &[2],
+    )
 }
 
 /// An operator finds the first batch on the disks of these brokers.
-fn inspected(tale: Tale, holders: &[i32]) -> Tale {
+fn inspected(builder: TraceBuilder, holders: &[i32]) -> TraceBuilder {
     let ranges = Some(vec![(Offset(0), Offset(2), LeaderEpoch(1))]);
     let found = |n| FoundLog { node: NodeName(format!("broker-{n}").into()), partition: P, ranges: ranges.clone() };
-    tale.what(9, What::Operator(OperatorStep::DisksInspected { logs: holders.iter().map(found).collect() }))
+    builder.what(9, What::Operator(OperatorStep::DisksInspected { logs: holders.iter().map(found).collect() }))
 }
 
 /// Broker 2 has led epoch 2 and committed more, between a backup and its restore.
-fn restored() -> Tale {
-    let saved = Tale::replicated().what(9, What::Operator(OperatorStep::BackupTaken));
+fn restored() -> TraceBuilder {
+    let saved = TraceBuilder::replicated().what(9, What::Operator(OperatorStep::BackupTaken));
     let later = saved.leads(2, 2, 4).appends(2, 2, 4, 12).commits(2, 2, 6);
     later.what(9, What::Operator(OperatorStep::BackupRestored))
 }
 
 /// The leader of a quorum of three commits what these have on their disks.
-fn quorum(synced: &[i32]) -> Tale {
+fn quorum(synced: &[i32]) -> TraceBuilder {
     let (partition, epoch, end) = (PartitionId::METADATA, LeaderEpoch(2), Offset(2));
     let joined = Event::QuorumJoined { voters: brokers(&[1, 2, 3]), fetch_timeout_ms: 1000 };
-    let begun = Tale::begin().says(1, joined).quorum_leader(1, 2);
+    let begun = TraceBuilder::begin().says(1, joined).quorum_leader(1, 2);
     let appended = Event::Appended { partition, epoch, base: Offset(0), end, crc: 10 };
-    let synced =
-        synced.iter().fold(begun, |tale, &n| tale.says(n, appended.clone()).says(n, Event::Synced { partition, end }));
+    let synced = synced
+        .iter()
+        .fold(begun, |builder, &n| builder.says(n, appended.clone()).says(n, Event::Synced { partition, end }));
     synced.says(1, Event::HighWatermarkAdvanced { partition, epoch, to: end })
 }
 
 /// The level is raised to 2, and a broker is registered that reads versions up to `newest`.
-fn raises_to(newest: u16) -> Tale {
+fn raises_to(newest: u16) -> TraceBuilder {
     let versions = MetadataVersions::up_to(MetadataVersion(newest));
     let registered = Event::BrokerRegistered { broker: BrokerId(2), epoch: BrokerEpoch(4), versions };
     let raised = Event::LevelFinalized { level: MetadataVersion(2) };
-    Tale::begin().says(1, registered).says(1, raised).applied(1, 5, 5)
+    TraceBuilder::begin().says(1, registered).says(1, raised).applied(1, 5, 5)
 }
 
 /// The leader of a quorum of three removes a voter when so much of its log is committed, and another one when that is.
-fn changes_voters(committed: i64) -> Tale {
+fn changes_voters(committed: i64) -> TraceBuilder {
     let (partition, epoch) = (PartitionId::METADATA, LeaderEpoch(2));
     let appended = |base| Event::Appended { partition, epoch, base: Offset(base), end: Offset(base + 1), crc: 10 };
     let begun = quorum(&[1, 2]).says(1, appended(2)).says(1, Event::VotersChanged { voters: brokers(&[1, 2]) });
-    let synced = [1, 2].iter().fold(begun, |tale, &n| {
-        let tale = if n == 1 { tale } else { tale.says(n, appended(2)) };
-        tale.says(n, Event::Synced { partition, end: Offset(3) })
+    let synced = [1, 2].iter().fold(begun, |builder, &n| {
+        let builder = if n == 1 { builder } else { builder.says(n, appended(2)) };
+        builder.says(n, Event::Synced { partition, end: Offset(3) })
     });
     let committed = match committed {
         3 => synced.says(1, Event::HighWatermarkAdvanced { partition, epoch, to: Offset(3) }),
@@ -288,46 +304,48 @@ fn changes_voters(committed: i64) -> Tale {
 }
 
 /// Broker 1 controls in epoch 1, broker 2 in epoch 2; five seconds later broker 1 has noticed or has not.
-fn deposed(notices: bool) -> Tale {
+fn deposed(notices: bool) -> TraceBuilder {
     let joined = Event::QuorumJoined { voters: brokers(&[1, 2, 3]), fetch_timeout_ms: 1000 };
-    let mut tale = Tale::begin().says(1, joined.clone()).says(2, joined).quorum_leader(1, 1).quorum_leader(2, 2);
+    let mut builder =
+        TraceBuilder::begin().says(1, joined.clone()).says(2, joined).quorum_leader(1, 1).quorum_leader(2, 2);
     if notices {
-        tale = tale.says(1, Event::QuorumUnattached { epoch: LeaderEpoch(2) });
+        builder = builder.says(1, Event::QuorumUnattached { epoch: LeaderEpoch(2) });
     }
-    tale.index += 5_000_000;
-    tale.applied(2, 1, 1)
+    builder.index += 5_000_000;
+    builder.applied(2, 1, 1)
 }
 
 /// Some answers are owed when a quiet phase is long over.
-fn owes(answers: u32) -> Tale {
+fn owes(answers: u32) -> TraceBuilder {
     let core = vec![NodeName("broker-1".into())];
-    let mut tale = Tale::begin().what(1, What::NodeStarted).what(1, What::QuietBegan { core });
-    tale = tale.what(1, What::QuietEnded);
-    tale.index += 5_000_000;
-    tale.says(1, Event::Burden { answers, fetches: 0 })
+    let mut builder = TraceBuilder::begin().what(1, What::NodeStarted).what(1, What::QuietBegan { core });
+    builder = builder.what(1, What::QuietEnded);
+    builder.index += 5_000_000;
+    builder.says(1, Event::Burden { answers, fetches: 0 })
 }
 
 /// Two brokers without a partition go through a quiet phase; the first has image 78.
-fn quiet(digest: u64) -> Tale {
+fn quiet(digest: u64) -> TraceBuilder {
     let core = vec![NodeName("broker-1".into()), NodeName("broker-2".into())];
-    let tale = Tale::begin().quorum_leader(1, 1).applied(1, 5, 78).applied(2, 4 + i64::from(digest == 78), digest);
-    tale.what(1, What::QuietBegan { core }).what(1, What::QuietEnded)
+    let builder =
+        TraceBuilder::begin().quorum_leader(1, 1).applied(1, 5, 78).applied(2, 4 + i64::from(digest == 78), digest);
+    builder.what(1, What::QuietBegan { core }).what(1, What::QuietEnded)
 }
 
 /// Four committed records: the first three of one key, the last one of another.
-fn one_key_three_times() -> Tale {
-    Tale::replicated().keys(1, 1, 0, &[(1, false), (1, false), (1, false), (2, false)]).commits(1, 1, 4)
+fn one_key_three_times() -> TraceBuilder {
+    TraceBuilder::replicated().keys(1, 1, 0, &[(1, false), (1, false), (1, false), (2, false)]).commits(1, 1, 4)
 }
 
 /// A broker and its client: what is told to whom, when. One record is sent from 0 to `answered` ms, and read or not.
 fn both_sides(commits: bool, vouches: bool, answered: u64) -> Vec<Verdict> {
     let expectations = Expectations { unavailable_at_most: Some(Duration::from_secs(1)), ..expectations() };
-    let mut tale = Tale::with(expectations).leads(1, 1, 0).appends(1, 1, 0, 10).syncs(1, 2);
+    let mut builder = TraceBuilder::with(expectations).leads(1, 1, 0).appends(1, 1, 0, 10).syncs(1, 2);
     if commits {
-        tale = tale.commits(1, 1, 2);
+        builder = builder.commits(1, 1, 2);
     }
     if vouches {
-        tale = tale.acks(1, 1, 0, 1);
+        builder = builder.acks(1, 1, 0, 1);
     }
     let recorder = Recorder::new(Claims::default());
     let key = Key::new("orders", 0);
@@ -339,13 +357,13 @@ fn both_sides(commits: bool, vouches: bool, answered: u64) -> Vec<Verdict> {
     recorder.invoke(at(answered), reader, Action::Poll(vec![MicroOperation::Poll]));
     let polled = MicroOperation::Polled([(key.clone(), vec![(0, Value::from(7))])].into_iter().collect());
     recorder.ok(at(answered + 1), reader, Action::Poll(vec![polled]));
-    tale.watch.finish(&recorder.into_history()).unwrap()
+    builder.watch.finish(&recorder.into_history()).unwrap()
 }
 
 /// A member reads and commits offset 2 of a topic's first partition, and dies. Another one is given `given`, begins at `begins` and goes on for a
 /// minute in which nothing happens.
 fn group(given: &[i32], begins: i64) -> Vec<Verdict> {
-    let mut tale = Tale::with(expectations());
+    let mut builder = TraceBuilder::with(expectations());
     let recorder = Recorder::new(Claims::default());
     let at = |seconds: u64| Time(seconds * 1_000_000_000);
     let keys = |partitions: &[i32]| partitions.iter().map(|&partition| Key::new("orders", partition)).collect();
@@ -373,8 +391,8 @@ fn group(given: &[i32], begins: i64) -> Vec<Verdict> {
     notice(10, second, assigned(2, given));
     polls(11, second, begins..4);
     polls(70, second, 4..5);
-    tale.index = 80_000_000;
-    tale.applied(1, 1, 1).watch.finish(&recorder.into_history()).unwrap()
+    builder.index = 80_000_000;
+    builder.applied(1, 1, 1).watch.finish(&recorder.into_history()).unwrap()
 }
 
 /// The files of one side, judged.
@@ -390,12 +408,12 @@ fn histories(side: &str) -> Vec<Verdict> {
 }
 
 #[test]
-fn every_promise_has_a_planted_violation_and_a_legal_twin() {
+fn every_invariant_has_a_planted_violation_and_a_legal_twin() {
     let (mut planted, mut twins) = (histories("illegal"), histories("legal"));
-    for (promise, bad, twin) in PAIRS {
-        let of = |tale: Tale| {
-            let verdicts = tale.watch.finish(&History::default()).unwrap();
-            verdicts.into_iter().find(|verdict| verdict.promise == *promise).unwrap()
+    for (invariant, bad, twin) in PAIRS {
+        let of = |builder: TraceBuilder| {
+            let verdicts = builder.watch.finish(&History::default()).unwrap();
+            verdicts.into_iter().find(|verdict| verdict.promise == *invariant).unwrap()
         };
         let (bad, twin) = (of(bad()), of(twin()));
         assert_eq!(bad.outcome, Outcome::Broken, "{bad:?}");
@@ -422,7 +440,7 @@ fn every_promise_has_a_planted_violation_and_a_legal_twin() {
 #[test]
 fn a_producer_that_keeps_its_epoch_has_one_transaction_after_the_other() {
     const ONE_DECISION: &str = "a transaction has one decision";
-    let first = || Tale::begin().decides_in_one_epoch(1, 1, true);
+    let first = || TraceBuilder::begin().decides_in_one_epoch(1, 1, true);
     first().ends(2, 1, 5, true).decides_in_one_epoch(1, 1, false).ends(3, 1, 5, true).ends(2, 1, 9, false).keeps();
     first().decides_in_one_epoch(3, 1, false).breaks(ONE_DECISION);
     first().ends(2, 1, 5, true).ends(2, 1, 9, false).breaks(ONE_DECISION);
@@ -430,8 +448,9 @@ fn a_producer_that_keeps_its_epoch_has_one_transaction_after_the_other() {
 
 #[test]
 fn a_marker_that_the_next_leader_writes_at_the_same_offset_is_no_copy() {
-    let again =
-        || Tale::begin().decides_in_one_epoch(1, 1, false).ends(3, 1, 5, false).decides_in_one_epoch(2, 1, false);
+    let again = || {
+        TraceBuilder::begin().decides_in_one_epoch(1, 1, false).ends(3, 1, 5, false).decides_in_one_epoch(2, 1, false)
+    };
     again().leads(2, 1, 0).ends(2, 1, 5, false).decides_in_one_epoch(2, 1, true).keeps();
     again().ends(2, 1, 5, false).decides_in_one_epoch(2, 1, true).breaks("a transaction has one decision");
 }
@@ -439,7 +458,7 @@ fn a_marker_that_the_next_leader_writes_at_the_same_offset_is_no_copy() {
 #[test]
 fn what_a_deposed_leader_appends_does_not_wait_for_its_successor() {
     let pause = Duration::from_secs(3);
-    let deposed = || Tale::begin().leads(1, 1, 0).leads(2, 2, 0).appends(1, 1, 0, 10);
+    let deposed = || TraceBuilder::begin().leads(1, 1, 0).leads(2, 2, 0).appends(1, 1, 0, 10);
     let following = || deposed().follows(1, 2, 2).truncates(1, 2, 0);
     deposed().after(pause).appends(2, 2, 0, 11).commits(2, 2, 2).keeps();
     following().after(pause).appends(2, 2, 0, 11).commits(2, 2, 2).keeps();

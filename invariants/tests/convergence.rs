@@ -6,7 +6,7 @@ use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionEpoch, PartitionId, T
 
 const P: PartitionId = PartitionId { topic: TopicId(7), index: 0 };
 
-struct Tale {
+struct TraceBuilder {
     watch: Watch,
     index: u64,
 }
@@ -18,19 +18,19 @@ fn name(n: i32) -> NodeName {
 
 const RUN: i32 = 9;
 
-impl Tale {
-    fn what(mut self, n: i32, what: What) -> Tale {
+impl TraceBuilder {
+    fn what(mut self, n: i32, what: What) -> TraceBuilder {
         self.index += 1;
         self.watch.observe(&Entry { index: self.index, time: Time(self.index * 1000), node: name(n), what });
         self
     }
 
-    fn says(self, n: i32, event: Event) -> Tale {
+    fn says(self, n: i32, event: Event) -> TraceBuilder {
         self.what(n, What::Witnessed(event))
     }
 
     /// The state of the partition as broker `n` applied it, at a metadata offset of the same number.
-    fn state(self, n: i32, state: i32, leader: Option<i32>, epoch: i32, in_sync: &[i32]) -> Tale {
+    fn state(self, n: i32, state: i32, leader: Option<i32>, epoch: i32, in_sync: &[i32]) -> TraceBuilder {
         self.says(
             n,
             Event::PartitionChanged {
@@ -44,38 +44,38 @@ impl Tale {
         .applied(n, i64::from(state))
     }
 
-    fn assigns(self, n: i32, state: i32, replicas: &[i32], adding: &[i32]) -> Tale {
+    fn assigns(self, n: i32, state: i32, replicas: &[i32], adding: &[i32]) -> TraceBuilder {
         let ids = |of: &[i32]| of.iter().copied().map(BrokerId).collect();
         let (replicas, adding, partition_epoch) = (ids(replicas), ids(adding), PartitionEpoch(state));
         self.says(n, Event::ReplicasChanged { partition: P, partition_epoch, replicas, adding })
     }
 
-    fn applied(self, n: i32, end: i64) -> Tale {
+    fn applied(self, n: i32, end: i64) -> TraceBuilder {
         self.says(n, Event::MetadataApplied { end: Offset(end), digest: end as u64 })
     }
 
-    fn leads(self, n: i32, epoch: i32) -> Tale {
+    fn leads(self, n: i32, epoch: i32) -> TraceBuilder {
         let epoch = LeaderEpoch(epoch);
         self.says(n, Event::BecameLeader { partition: P, epoch, log_end: Offset(0), high_watermark: Offset(0) })
     }
 
     /// A batch of two records in this broker's log.
-    fn appends(self, n: i32, base: i64, crc: u32) -> Tale {
+    fn appends(self, n: i32, base: i64, crc: u32) -> TraceBuilder {
         let end = Offset(base + 2);
         self.says(n, Event::Appended { partition: P, epoch: LeaderEpoch(1), base: Offset(base), end, crc })
             .says(n, Event::Synced { partition: P, end })
     }
 
-    fn commits(self, n: i32, to: i64) -> Tale {
+    fn commits(self, n: i32, to: i64) -> TraceBuilder {
         self.says(n, Event::HighWatermarkAdvanced { partition: P, epoch: LeaderEpoch(1), to: Offset(to) })
     }
 
-    fn acks(self, n: i32) -> Tale {
+    fn acks(self, n: i32) -> TraceBuilder {
         let (epoch, base, end) = (LeaderEpoch(1), Offset(0), Offset(2));
         self.says(n, Event::Acked { partition: P, epoch, base, end, acks: -1 })
     }
 
-    fn quiet(self, core: &[i32]) -> Tale {
+    fn quiet(self, core: &[i32]) -> TraceBuilder {
         self.what(RUN, What::QuietBegan { core: core.iter().map(|&n| name(n)).collect() })
     }
 
@@ -87,19 +87,20 @@ impl Tale {
 }
 
 /// Three brokers hold the partition; broker 1 leads it, and is the controller too. Broker 3 falls out of the in-sync set.
-fn begin() -> Tale {
+fn begin() -> TraceBuilder {
     let expectations = Expectations {
         claims: Claims::default(),
         flush_on_commit: true,
         producers_retry: false,
         unavailable_at_most: None,
     };
-    let mut tale = Tale { watch: Watch::new(expectations), index: 0 };
-    tale.watch.name_topic("orders", P.topic);
+    let mut builder = TraceBuilder { watch: Watch::new(expectations), index: 0 };
+    builder.watch.name_topic("orders", P.topic);
     for n in 1..=3 {
-        tale = tale.what(n, What::NodeStarted).assigns(n, 1, &[1, 2, 3], &[]).state(n, 1, Some(1), 1, &[1, 2, 3]);
+        builder = builder.what(n, What::NodeStarted).assigns(n, 1, &[1, 2, 3], &[]).state(n, 1, Some(1), 1, &[1, 2, 3]);
     }
-    tale.says(1, Event::QuorumLeader { epoch: LeaderEpoch(1), log_end: Offset(0) })
+    builder
+        .says(1, Event::QuorumLeader { epoch: LeaderEpoch(1), log_end: Offset(0) })
         .leads(1, 1)
         .state(1, 2, Some(1), 1, &[1, 2])
         .state(2, 2, Some(1), 1, &[1, 2])
@@ -107,12 +108,12 @@ fn begin() -> Tale {
 }
 
 /// A record goes all the way through the core.
-fn served() -> Tale {
+fn served() -> TraceBuilder {
     begin().appends(1, 0, 5).appends(2, 0, 5).commits(1, 2).commits(2, 2).acks(1)
 }
 
-fn broken(tale: Tale, why: &str) {
-    let verdict = tale.verdict();
+fn broken(builder: TraceBuilder, why: &str) {
+    let verdict = builder.verdict();
     assert_eq!((verdict.outcome, verdict.detail.as_str()), (Outcome::Broken, why));
 }
 
@@ -146,8 +147,8 @@ fn a_replica_that_is_not_in_sync_is_a_stall_and_so_is_one_that_is_gone() {
         served().quiet(&[1, 2, 3]).acks(1).applied(3, 2),
         "orders/0 has broker 1 and broker 2 in sync, not broker 1 and broker 2 and broker 3 (broker 3 has opened no log of it)",
     );
-    let tale = served().state(1, 3, Some(1), 1, &[1, 2, 3]).state(2, 3, Some(1), 1, &[1, 2, 3]);
-    broken(tale, "orders/0 has broker 1 and broker 2 and broker 3 in sync, not broker 1 and broker 2");
+    let builder = served().state(1, 3, Some(1), 1, &[1, 2, 3]).state(2, 3, Some(1), 1, &[1, 2, 3]);
+    broken(builder, "orders/0 has broker 1 and broker 2 and broker 3 in sync, not broker 1 and broker 2");
 }
 
 #[test]
@@ -173,15 +174,15 @@ fn another_log_and_an_uncommitted_end_are_stalls() {
 #[test]
 fn metadata_that_lags_and_a_controller_outside_the_core_are_stalls() {
     broken(served().applied(1, 3), "broker 2 has other metadata than the controller");
-    let tale = served().says(3, Event::QuorumLeader { epoch: LeaderEpoch(2), log_end: Offset(0) });
-    broken(tale, "no node of the core is the controller");
+    let builder = served().says(3, Event::QuorumLeader { epoch: LeaderEpoch(2), log_end: Offset(0) });
+    broken(builder, "no node of the core is the controller");
 }
 
 #[test]
 fn a_partition_without_a_leader_is_a_stall_if_one_of_the_core_may_lead() {
-    let tale = served().state(1, 3, None, 2, &[1, 2]).state(2, 3, None, 2, &[1, 2]);
+    let builder = served().state(1, 3, None, 2, &[1, 2]).state(2, 3, None, 2, &[1, 2]);
     broken(
-        tale,
+        builder,
         "orders/0 has no leader in the core (broker 1 is in sync and has run since 0.0 s, and broker 1, which controls, elected nobody)",
     );
 }
@@ -196,7 +197,7 @@ fn a_partition_whose_only_eligible_replica_is_left_broken_may_stall() {
 
 #[test]
 fn a_broker_that_gave_up_excuses_its_partitions_until_it_starts_again() {
-    let gave_up = |tale: Tale| tale.what(2, What::NodeStopped { error: Some("its disk failed".into()) });
+    let gave_up = |builder: TraceBuilder| builder.what(2, What::NodeStopped { error: Some("its disk failed".into()) });
     let verdict = gave_up(served()).verdict();
     assert_eq!(verdict.outcome, Outcome::Allowed);
     assert!(verdict.detail.contains("broker 2, which holds orders/0, gave up: its disk failed"), "{}", verdict.detail);
@@ -209,16 +210,16 @@ fn a_broker_that_gave_up_excuses_its_partitions_until_it_starts_again() {
 
 #[test]
 fn a_broker_that_gave_up_long_ago_excuses_only_what_those_that_are_left_cannot_do() {
-    let gone = |tale: Tale| {
-        let mut tale = tale.what(2, What::NodeStopped { error: Some("its disk failed".into()) });
-        tale.index += 40_000_000;
-        tale.what(RUN, What::Note { text: "forty seconds later".into() })
+    let gone = |builder: TraceBuilder| {
+        let mut builder = builder.what(2, What::NodeStopped { error: Some("its disk failed".into()) });
+        builder.index += 40_000_000;
+        builder.what(RUN, What::Note { text: "forty seconds later".into() })
     };
     let by_three = |in_sync_min| {
         let replicas = [1, 2, 3].map(BrokerId).to_vec();
         let placed = begin().says(1, Event::ReplicaPlaced { partition: P, replicas, in_sync_min });
-        let in_sync = (1..=3).fold(placed, |tale, n| tale.state(n, 3, Some(1), 1, &[1, 2, 3]).appends(n, 0, 5));
-        (1..=3).fold(in_sync.quiet(&[1, 2, 3]), |tale, n| tale.commits(n, 2)).acks(1)
+        let in_sync = (1..=3).fold(placed, |builder, n| builder.state(n, 3, Some(1), 1, &[1, 2, 3]).appends(n, 0, 5));
+        (1..=3).fold(in_sync.quiet(&[1, 2, 3]), |builder, n| builder.commits(n, 2)).acks(1)
     };
     assert_eq!(by_three(2).verdict().outcome, Outcome::Kept);
     // The two that are left have had the time to go on without it.
@@ -232,22 +233,22 @@ fn a_broker_that_gave_up_long_ago_excuses_only_what_those_that_are_left_cannot_d
 
 #[test]
 fn who_lost_the_directory_of_a_replica_must_be_missed_there_and_has_the_rest() {
-    let loses = |tale: Tale, of: PartitionId| {
-        tale.says(2, Event::LogDirectoryFailed { directory: "data2".into(), replicas: vec![of] })
+    let loses = |builder: TraceBuilder, of: PartitionId| {
+        builder.says(2, Event::LogDirectoryFailed { directory: "data2".into(), replicas: vec![of] })
     };
-    let shrunk = |tale: Tale| tale.state(1, 3, Some(1), 1, &[1]).state(2, 3, Some(1), 1, &[1]);
+    let shrunk = |builder: TraceBuilder| builder.state(1, 3, Some(1), 1, &[1]).state(2, 3, Some(1), 1, &[1]);
     // The others go on without it, and it goes on with its other replicas.
     assert_eq!(shrunk(loses(served(), P)).verdict().outcome, Outcome::Kept);
     assert_eq!(loses(served(), PartitionId { index: 1, ..P }).verdict().outcome, Outcome::Kept);
     // It must not be counted any more, nor lead.
     broken(loses(served(), P), "orders/0 has broker 1 and broker 2 in sync, not broker 1");
-    let led = |tale: Tale| tale.state(1, 3, Some(2), 2, &[1, 2]).state(2, 3, Some(2), 2, &[1, 2]);
+    let led = |builder: TraceBuilder| builder.state(1, 3, Some(2), 2, &[1, 2]).state(2, 3, Some(2), 2, &[1, 2]);
     broken(
         loses(led(served()), P),
         "orders/0 has no leader in the core (broker 1 is in sync and has run since 0.0 s, and broker 1, which controls, elected nobody)",
     );
     // Nobody else may be elected.
-    let last = |tale: Tale| tale.state(1, 3, None, 2, &[2]).state(2, 3, None, 2, &[2]);
+    let last = |builder: TraceBuilder| builder.state(1, 3, None, 2, &[2]).state(2, 3, None, 2, &[2]);
     assert_eq!(loses(last(served()), P).verdict().outcome, Outcome::Allowed);
     // It was started again, and takes the directory as it is.
     let back = shrunk(loses(served(), P)).what(2, What::NodeStarted).applied(2, 3);
@@ -256,18 +257,18 @@ fn who_lost_the_directory_of_a_replica_must_be_missed_there_and_has_the_rest() {
 
 #[test]
 fn a_stall_names_who_holds_it_up() {
-    let third = |tale: Tale| {
-        tale.says(3, Event::Recovered { partition: P, log_start: Offset(0), log_end: Offset(0), cut_bytes: 0 })
+    let third = |builder: TraceBuilder| {
+        builder.says(3, Event::Recovered { partition: P, log_start: Offset(0), log_end: Offset(0), cut_bytes: 0 })
     };
-    let is_told = |tale: Tale, cause: &str| {
-        let verdict = tale.verdict();
+    let is_told = |builder: TraceBuilder, cause: &str| {
+        let verdict = builder.verdict();
         assert!(verdict.detail.contains(cause), "{verdict:?}");
     };
     let there = || third(begin()).quiet(&[1, 2, 3]);
     is_told(there(), "broker 3 does not follow broker 1");
-    let follows = |tale: Tale| {
+    let follows = |builder: TraceBuilder| {
         let (epoch, leader) = (LeaderEpoch(1), BrokerId(1));
-        tale.says(3, Event::BecameFollower { partition: P, epoch, leader, log_end: Offset(0) })
+        builder.says(3, Event::BecameFollower { partition: P, epoch, leader, log_end: Offset(0) })
     };
     is_told(follows(there()).appends(1, 0, 5), "broker 3 follows since 0.0 s, and stopped at offset 0 of 2");
     is_told(follows(there()), "broker 1 never asked to have it in sync");

@@ -1,4 +1,4 @@
-//! The promises over the history find in small random histories exactly what a slow and obvious reading of their definitions finds;
+//! The invariants over the history find in small random histories exactly what a slow and obvious reading of their definitions finds;
 //! and in histories that a small lawful cluster leaves, nothing at all.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,7 +28,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(1000))]
 
     #[test]
-    fn the_fast_promises_find_what_the_obvious_ones_find(steps in obvious::steps()) {
+    fn the_fast_invariants_find_what_the_obvious_ones_find(steps in obvious::steps()) {
         let history = obvious::history(&steps);
         let report = judged(&obvious::write(&history));
         prop_assert_eq!(names(&report), obvious::findings(&history), "{}", obvious::write(&history));

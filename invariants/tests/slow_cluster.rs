@@ -1,14 +1,14 @@
-//! Promises that speak of time, of quiet phases and of whom the controller counts on say of any trace what slow and obvious references say.
+//! Invariants that speak of time, of quiet phases and of whom the controller counts on say of any trace what slow and obvious references say.
 //!
 //! A trace is a plan that is carried out: brokers are elected, settle on one state, fall, are cut off, owe answers and give up, and now and
-//! then one tells what nobody would. So every promise is broken now and then, and kept far more often.
+//! then one tells what nobody would. So every invariant is broken now and then, and kept far more often.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::slow::cluster::{REFERENCES, Trace, something_is_never_synced};
 use crate::slow::{Batch, end, log};
-use crate::tale::{P, brokers, expectations};
+use crate::trace_builder::{P, brokers, expectations};
 use evidence::{Entry, History, NodeName, What};
 use invariants::{Outcome, Watch};
 use model::{BrokerEpoch, BrokerId, Event, LeaderEpoch, MetadataVersions, Offset, PartitionEpoch, Time};
@@ -326,7 +326,7 @@ fn carried_out(plan: &[Step]) -> Trace {
     teller.trace
 }
 
-/// What the watch says, and what the references say: the promises that a trace breaks.
+/// What the watch says, and what the references say: the invariants that a trace breaks.
 fn judged(trace: &Trace) -> (Vec<&'static str>, Vec<&'static str>) {
     let mut watch = Watch::new(expectations());
     for (index, ((node, what), time)) in (1..).zip(trace.told.iter().zip(&trace.times)) {
@@ -355,7 +355,7 @@ proptest! {
 }
 
 #[test]
-fn each_promise_is_broken_by_some_of_these_traces_and_kept_by_more() {
+fn each_invariant_is_broken_by_some_of_these_traces_and_kept_by_more() {
     const TRACES: usize = 600;
     let mut runner = TestRunner::deterministic();
     let mut broken: BTreeMap<&str, usize> = BTreeMap::new();
@@ -366,11 +366,11 @@ fn each_promise_is_broken_by_some_of_these_traces_and_kept_by_more() {
         sound += usize::from(watch.is_empty());
         let is_judged = (0..trace.told.len()).any(|at| slow::cluster::is_judged_at(&trace, at));
         converged += usize::from(is_judged && !watch.contains(&"the cluster converges after healing"));
-        watch.into_iter().for_each(|promise| *broken.entry(promise).or_default() += 1);
+        watch.into_iter().for_each(|invariant| *broken.entry(invariant).or_default() += 1);
     }
-    for (promise, _) in REFERENCES {
-        let times = broken.get(promise).copied().unwrap_or(0);
-        assert!((3..TRACES / 2).contains(&times), "\"{promise}\" is broken by {times} of {TRACES}: {broken:?}");
+    for (invariant, _) in REFERENCES {
+        let times = broken.get(invariant).copied().unwrap_or(0);
+        assert!((3..TRACES / 2).contains(&times), "\"{invariant}\" is broken by {times} of {TRACES}: {broken:?}");
     }
     assert!(TRACES / 20 < sound, "{sound} break nothing");
     assert!(TRACES / 60 < converged, "{converged} converge");

@@ -1,14 +1,14 @@
-//! Promises over small random traces, against references that are slow and obvious: each looks at the whole trace again for every
+//! Invariants over small random traces, against references that are slow and obvious: each looks at the whole trace again for every
 //! event, and keeps nothing in between.
 //!
 //! A trace is a plan that is carried out: somebody leads, others copy, sync, commit, die and come again, and now and then
-//! one tells what nobody would. So every promise is broken now and then, and kept far more often.
+//! one tells what nobody would. So every invariant is broken now and then, and kept far more often.
 
 use std::collections::BTreeMap;
 
-use crate::slow::promises::{REFERENCES, Reference, disks_differ, replicas_disagree_in_the_end};
+use crate::slow::references::{REFERENCES, Reference, disks_differ, replicas_disagree_in_the_end};
 use crate::slow::{Batch, Told, end, leading, log};
-use crate::tale::{P, brokers, expectations};
+use crate::trace_builder::{P, brokers, expectations};
 use evidence::{Entry, History, NodeName, StoredBatch, What};
 use invariants::{Outcome, Watch};
 use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionEpoch, PartitionId, Time};
@@ -260,7 +260,7 @@ fn sound(trace: &mut Vec<Told>, kind: u8, node: i32, a: u8, b: u8) {
     }
 }
 
-/// What the watch says, and what the references say: the promises that a trace breaks.
+/// What the watch says, and what the references say: the invariants that a trace breaks.
 fn judged(trace: &[Told]) -> (Vec<&'static str>, Vec<&'static str>) {
     let mut watch = Watch::new(expectations());
     watch.name_topic("orders", P.topic);
@@ -297,7 +297,7 @@ proptest! {
 }
 
 #[test]
-fn each_promise_is_broken_by_some_of_these_traces_and_kept_by_more() {
+fn each_invariant_is_broken_by_some_of_these_traces_and_kept_by_more() {
     const TRACES: usize = 600;
     let mut runner = TestRunner::deterministic();
     let mut broken: BTreeMap<&str, usize> = BTreeMap::new();
@@ -305,11 +305,11 @@ fn each_promise_is_broken_by_some_of_these_traces_and_kept_by_more() {
     for _ in 0..TRACES {
         let (watch, _) = judged(&carried_out(&plan().new_tree(&mut runner).unwrap().current()));
         sound += usize::from(watch.is_empty());
-        watch.into_iter().for_each(|promise| *broken.entry(promise).or_default() += 1);
+        watch.into_iter().for_each(|invariant| *broken.entry(invariant).or_default() += 1);
     }
-    for promise in REFERENCES.iter().map(|(promise, _)| *promise).chain([DISKS]) {
-        let times = broken.get(promise).copied().unwrap_or(0);
-        assert!((3..TRACES / 2).contains(&times), "\"{promise}\" is broken by {times} of {TRACES}: {broken:?}");
+    for invariant in REFERENCES.iter().map(|(invariant, _)| *invariant).chain([DISKS]) {
+        let times = broken.get(invariant).copied().unwrap_or(0);
+        assert!((3..TRACES / 2).contains(&times), "\"{invariant}\" is broken by {times} of {TRACES}: {broken:?}");
     }
     assert!(TRACES / 20 < sound, "{sound} break nothing");
 }

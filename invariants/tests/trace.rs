@@ -1,22 +1,23 @@
-//! Each promise over the trace is shown to fail on a bad trace, and to hold on its legal twin: logs, epochs, acknowledgements.
+//! Each invariant over the trace is shown to fail on a bad trace, and to hold on its legal twin: logs, epochs, acknowledgements.
 
-use crate::tale::{P, Tale, brokers, expectations, outcome};
+use crate::trace_builder::{P, TraceBuilder, brokers, expectations, outcome};
 use evidence::{Harm, History, StoredBatch, What};
 use invariants::{Expectations, Outcome};
 use model::{Event, LeaderEpoch, LogStartReason, Offset, PartitionId, ProducerId};
 
-use crate::tale;
+use crate::trace_builder;
 
 #[test]
 fn a_run_that_nobody_witnessed_is_unknown() {
-    let verdicts = Tale::begin().keeps();
+    let verdicts = TraceBuilder::begin().keeps();
     assert!(verdicts.iter().all(|verdict| verdict.outcome == Outcome::Unknown), "{verdicts:?}");
 }
 
 #[test]
-fn an_ordinary_run_keeps_every_promise_over_the_trace() {
-    let tale = Tale::replicated().syncs(2, 4).commits(1, 1, 4).acks(1, 1, 2, -1).commits(2, 1, 2).commits(2, 1, 4);
-    let verdicts = tale.applied(1, 5, 77).applied(2, 5, 77).keeps();
+fn an_ordinary_run_keeps_every_trace_invariant() {
+    let builder =
+        TraceBuilder::replicated().syncs(2, 4).commits(1, 1, 4).acks(1, 1, 2, -1).commits(2, 1, 2).commits(2, 1, 4);
+    let verdicts = builder.applied(1, 5, 77).applied(2, 5, 77).keeps();
     let trace = verdicts.iter().take_while(|verdict| verdict.promise != "the cluster converges after healing");
     let trace: Vec<_> = trace.collect();
     assert_eq!(trace.len(), 47);
@@ -65,225 +66,231 @@ fn an_ordinary_run_keeps_every_promise_over_the_trace() {
 
 #[test]
 fn two_leaders_in_one_epoch_break_and_a_zombie_of_an_older_epoch_does_not() {
-    const PROMISE: &str = "one leader an epoch";
-    Tale::begin().leads(1, 3, 0).leads(2, 3, 0).breaks(PROMISE);
-    Tale::begin().quorum_leader(1, 3).quorum_leader(2, 3).breaks(PROMISE);
-    Tale::begin().state(1, 0, 1, 3, &[1, 2]).state(1, 1, 2, 3, &[1, 2]).breaks(PROMISE);
-    Tale::begin().leads(1, 3, 0).follows(3, 3, 2).breaks(PROMISE);
+    const INVARIANT: &str = "one leader an epoch";
+    TraceBuilder::begin().leads(1, 3, 0).leads(2, 3, 0).breaks(INVARIANT);
+    TraceBuilder::begin().quorum_leader(1, 3).quorum_leader(2, 3).breaks(INVARIANT);
+    TraceBuilder::begin().state(1, 0, 1, 3, &[1, 2]).state(1, 1, 2, 3, &[1, 2]).breaks(INVARIANT);
+    TraceBuilder::begin().leads(1, 3, 0).follows(3, 3, 2).breaks(INVARIANT);
     // Two at once, in different epochs; and the same one again after a restart.
-    Tale::begin().leads(1, 3, 0).leads(2, 4, 0).quorum_leader(1, 3).quorum_leader(2, 4).keeps();
-    Tale::begin().leads(1, 3, 0).crashes(1).leads(1, 3, 0).follows(2, 3, 1).keeps();
+    TraceBuilder::begin().leads(1, 3, 0).leads(2, 4, 0).quorum_leader(1, 3).quorum_leader(2, 4).keeps();
+    TraceBuilder::begin().leads(1, 3, 0).crashes(1).leads(1, 3, 0).follows(2, 3, 1).keeps();
 }
 
 #[test]
 fn epochs_fall_in_no_life_and_votes_outlive_restarts() {
-    const PROMISE: &str = "epochs never fall";
-    Tale::begin().votes(1, 5, 2).votes(1, 5, 3).breaks(PROMISE);
-    Tale::begin().votes(1, 5, 2).loses_power(1).votes(1, 5, 3).breaks(PROMISE);
-    Tale::begin().votes(1, 5, 2).loses_power(1).quorum_leader(1, 4).breaks(PROMISE);
-    Tale::begin().quorum_leader(1, 5).says(1, Event::QuorumUnattached { epoch: LeaderEpoch(4) }).breaks(PROMISE);
-    Tale::begin().leads(1, 3, 0).follows(1, 2, 2).breaks(PROMISE);
-    Tale::begin().state(1, 4, 1, 3, &[1]).state(1, 3, 1, 2, &[1]).breaks(PROMISE);
-    Tale::begin().votes(1, 5, 2).votes(1, 4, 3).breaks(PROMISE);
+    const INVARIANT: &str = "epochs never fall";
+    TraceBuilder::begin().votes(1, 5, 2).votes(1, 5, 3).breaks(INVARIANT);
+    TraceBuilder::begin().votes(1, 5, 2).loses_power(1).votes(1, 5, 3).breaks(INVARIANT);
+    TraceBuilder::begin().votes(1, 5, 2).loses_power(1).quorum_leader(1, 4).breaks(INVARIANT);
+    TraceBuilder::begin()
+        .quorum_leader(1, 5)
+        .says(1, Event::QuorumUnattached { epoch: LeaderEpoch(4) })
+        .breaks(INVARIANT);
+    TraceBuilder::begin().leads(1, 3, 0).follows(1, 2, 2).breaks(INVARIANT);
+    TraceBuilder::begin().state(1, 4, 1, 3, &[1]).state(1, 3, 1, 2, &[1]).breaks(INVARIANT);
+    TraceBuilder::begin().votes(1, 5, 2).votes(1, 4, 3).breaks(INVARIANT);
     // A candidate hears of a vote that is on no disk, or of one that went to another; a disk forgets an epoch.
-    Tale::begin().grants(1, 5, 2).breaks(PROMISE);
-    Tale::begin().votes(1, 5, 2).grants(1, 5, 3).breaks(PROMISE);
-    Tale::begin().keeps_epoch(1, 5).loses_power(1).keeps_epoch(1, 4).breaks(PROMISE);
+    TraceBuilder::begin().grants(1, 5, 2).breaks(INVARIANT);
+    TraceBuilder::begin().votes(1, 5, 2).grants(1, 5, 3).breaks(INVARIANT);
+    TraceBuilder::begin().keeps_epoch(1, 5).loses_power(1).keeps_epoch(1, 4).breaks(INVARIANT);
     // A vote is told again, after a restart too; one that was overtaken by a later epoch binds nobody.
-    Tale::begin().votes(1, 5, 2).grants(1, 5, 2).loses_power(1).keeps_epoch(1, 5).grants(1, 5, 2).keeps();
-    Tale::begin().keeps_epoch(1, 6).grants(1, 5, 2).keeps();
+    TraceBuilder::begin().votes(1, 5, 2).grants(1, 5, 2).loses_power(1).keeps_epoch(1, 5).grants(1, 5, 2).keeps();
+    TraceBuilder::begin().keeps_epoch(1, 6).grants(1, 5, 2).keeps();
     // A vote may reach the disk when its voter is further already.
-    let further = Tale::begin().says(1, Event::QuorumUnattached { epoch: LeaderEpoch(6) });
+    let further = TraceBuilder::begin().says(1, Event::QuorumUnattached { epoch: LeaderEpoch(6) });
     further.votes(1, 5, 2).quorum_leader(1, 6).keeps();
     // Voting again for the same one; falling behind others; reading old metadata again after a restart.
-    Tale::begin().votes(1, 5, 2).loses_power(1).votes(1, 5, 2).votes(2, 4, 3).keeps();
-    Tale::begin().leads(1, 3, 0).crashes(1).follows(1, 2, 2).leads(1, 3, 0).keeps();
-    Tale::begin().state(1, 4, 1, 3, &[1]).crashes(1).state(1, 3, 1, 2, &[1]).state(1, 4, 1, 3, &[1]).keeps();
+    TraceBuilder::begin().votes(1, 5, 2).loses_power(1).votes(1, 5, 2).votes(2, 4, 3).keeps();
+    TraceBuilder::begin().leads(1, 3, 0).crashes(1).follows(1, 2, 2).leads(1, 3, 0).keeps();
+    TraceBuilder::begin().state(1, 4, 1, 3, &[1]).crashes(1).state(1, 3, 1, 2, &[1]).state(1, 4, 1, 3, &[1]).keeps();
 }
 
 #[test]
 fn a_committed_batch_is_never_replaced() {
-    const PROMISE: &str = "the committed prefix never changes";
+    const INVARIANT: &str = "the committed prefix never changes";
     // Broker 2 commits something else where broker 1 had committed a batch. That its log lacks the batch is told at its election.
-    let tale = Tale::begin().state(1, 0, 1, 1, &[1]).leads(1, 1, 0).appends(1, 1, 0, 10).commits(1, 1, 2);
-    let other = tale.state(2, 1, 2, 2, &[2]).leads(2, 2, 0).appends(2, 2, 0, 99).commits(2, 2, 2);
+    let builder = TraceBuilder::begin().state(1, 0, 1, 1, &[1]).leads(1, 1, 0).appends(1, 1, 0, 10).commits(1, 1, 2);
+    let other = builder.state(2, 1, 2, 2, &[2]).leads(2, 2, 0).appends(2, 2, 0, 99).commits(2, 2, 2);
     let verdicts = other.watch.finish(&History::default()).unwrap();
-    assert_eq!(outcome(&verdicts, PROMISE), Outcome::Broken);
+    assert_eq!(outcome(&verdicts, INVARIANT), Outcome::Broken);
     assert_eq!(outcome(&verdicts, "an elected leader has every committed record"), Outcome::Broken);
     // The same election where it is claimed: the prefix ends there, and the loss is counted.
-    let tale = Tale::unclean().state(1, 0, 1, 1, &[1]).leads(1, 1, 0).appends(1, 1, 0, 10).commits(1, 1, 2);
-    let verdicts = tale.state(2, 1, 2, 2, &[2]).leads(2, 2, 0).appends(2, 2, 0, 99).commits(2, 2, 2).keeps();
+    let builder = TraceBuilder::unclean().state(1, 0, 1, 1, &[1]).leads(1, 1, 0).appends(1, 1, 0, 10).commits(1, 1, 2);
+    let verdicts = builder.state(2, 1, 2, 2, &[2]).leads(2, 2, 0).appends(2, 2, 0, 99).commits(2, 2, 2).keeps();
     assert_eq!(outcome(&verdicts, "an elected leader has every committed record"), Outcome::Allowed);
     // The leader that was given up has not heard of it, and goes on by itself.
-    let tale = Tale::unclean().state(1, 0, 1, 1, &[1]).leads(1, 1, 0).appends(1, 1, 0, 10).commits(1, 1, 2);
-    let tale = tale.state(2, 1, 2, 2, &[2]).leads(2, 2, 0).appends(2, 2, 0, 99).commits(2, 2, 2);
-    tale.appends(1, 1, 2, 11).syncs(1, 4).commits(1, 1, 4).acks(1, 1, 2, -1).keeps();
+    let builder = TraceBuilder::unclean().state(1, 0, 1, 1, &[1]).leads(1, 1, 0).appends(1, 1, 0, 10).commits(1, 1, 2);
+    let builder = builder.state(2, 1, 2, 2, &[2]).leads(2, 2, 0).appends(2, 2, 0, 99).commits(2, 2, 2);
+    builder.appends(1, 1, 2, 11).syncs(1, 4).commits(1, 1, 4).acks(1, 1, 2, -1).keeps();
     // What was not committed may be replaced.
-    let tale = Tale::replicated().state(2, 1, 2, 2, &[2]).leads(2, 2, 4).commits(2, 2, 4).appends(2, 2, 4, 12);
-    tale.commits(2, 2, 6).follows(1, 2, 2).appends(1, 2, 4, 12).commits(1, 2, 6).keeps();
+    let builder =
+        TraceBuilder::replicated().state(2, 1, 2, 2, &[2]).leads(2, 2, 4).commits(2, 2, 4).appends(2, 2, 4, 12);
+    builder.commits(2, 2, 6).follows(1, 2, 2).appends(1, 2, 4, 12).commits(1, 2, 6).keeps();
 }
 
 #[test]
 fn replicas_hold_the_same_batches_below_the_high_watermark() {
-    const PROMISE: &str = "replicas agree below the high watermark";
-    Tale::begin().appends(1, 1, 0, 10).appends(2, 1, 0, 11).breaks(PROMISE);
-    let tale = || Tale::begin().state(1, 0, 1, 2, &[1]).leads(1, 2, 0).appends(1, 2, 0, 10).commits(1, 2, 2);
-    tale().appends(2, 1, 0, 11).commits(2, 2, 2).breaks(PROMISE);
+    const INVARIANT: &str = "replicas agree below the high watermark";
+    TraceBuilder::begin().appends(1, 1, 0, 10).appends(2, 1, 0, 11).breaks(INVARIANT);
+    let builder = || TraceBuilder::begin().state(1, 0, 1, 2, &[1]).leads(1, 2, 0).appends(1, 2, 0, 10).commits(1, 2, 2);
+    builder().appends(2, 1, 0, 11).commits(2, 2, 2).breaks(INVARIANT);
     // A follower writes what its leader, who still leads, does not have.
-    let follower = || Tale::replicated().follows(3, 1, 1).appends(3, 1, 0, 10);
-    follower().appends(3, 0, 2, 77).breaks(PROMISE);
+    let follower = || TraceBuilder::replicated().follows(3, 1, 1).appends(3, 1, 0, 10);
+    follower().appends(3, 0, 2, 77).breaks(INVARIANT);
     follower().appends(3, 1, 2, 11).keeps();
     follower().follows(1, 2, 2).truncates(1, 4, 2).appends(3, 1, 2, 11).keeps(); // Its leader was deposed meanwhile.
     // The tail of a deposed leader differs above its own high watermark: legal, and cut once it follows.
-    tale().appends(2, 1, 0, 11).keeps();
-    tale().appends(2, 1, 0, 11).truncates(2, 2, 0).appends(2, 2, 0, 10).commits(2, 2, 2).keeps();
+    builder().appends(2, 1, 0, 11).keeps();
+    builder().appends(2, 1, 0, 11).truncates(2, 2, 0).appends(2, 2, 0, 10).commits(2, 2, 2).keeps();
     // A retry of the same bytes may stand in two epochs' logs, as two batches.
-    tale().appends(2, 1, 0, 10).truncates(2, 2, 0).keeps();
+    builder().appends(2, 1, 0, 10).truncates(2, 2, 0).keeps();
 }
 
 #[test]
 fn an_ack_waits_for_commit_and_disks_and_names_its_batch() {
-    const PROMISE: &str = "acks are honest";
-    Tale::replicated().acks(1, 1, 2, -1).breaks(PROMISE);
-    Tale::replicated().commits(1, 1, 4).acks(1, 1, 2, -1).breaks(PROMISE); // Broker 2 did not sync.
-    Tale::replicated().syncs(2, 4).commits(1, 1, 4).acks(1, 1, 1, -1).breaks(PROMISE); // No batch begins at 1.
-    Tale::replicated().acks(1, 1, 4, 1).breaks(PROMISE);
-    Tale::replicated().appends(1, 1, 4, 12).acks(1, 1, 4, 1).breaks(PROMISE); // Not on the leader's disk.
-    Tale::replicated().syncs(2, 4).commits(1, 1, 4).acks(1, 1, 2, -1).acks(1, 1, 0, -1).keeps();
-    Tale::replicated().acks(1, 1, 2, 1).keeps();
-    let os = Tale::with(Expectations { flush_on_commit: false, ..expectations() });
+    const INVARIANT: &str = "acks are honest";
+    TraceBuilder::replicated().acks(1, 1, 2, -1).breaks(INVARIANT);
+    TraceBuilder::replicated().commits(1, 1, 4).acks(1, 1, 2, -1).breaks(INVARIANT); // Broker 2 did not sync.
+    TraceBuilder::replicated().syncs(2, 4).commits(1, 1, 4).acks(1, 1, 1, -1).breaks(INVARIANT); // No batch begins at 1.
+    TraceBuilder::replicated().acks(1, 1, 4, 1).breaks(INVARIANT);
+    TraceBuilder::replicated().appends(1, 1, 4, 12).acks(1, 1, 4, 1).breaks(INVARIANT); // Not on the leader's disk.
+    TraceBuilder::replicated().syncs(2, 4).commits(1, 1, 4).acks(1, 1, 2, -1).acks(1, 1, 0, -1).keeps();
+    TraceBuilder::replicated().acks(1, 1, 2, 1).keeps();
+    let os = TraceBuilder::with(Expectations { flush_on_commit: false, ..expectations() });
     os.replicate().commits(1, 1, 4).acks(1, 1, 2, -1).appends(1, 1, 4, 12).acks(1, 1, 4, 1).keeps();
     // The follower left the in-sync set: it need not have it.
-    let left = || Tale::replicated().state(3, 1, 1, 1, &[1]).goes_by(1, 1, &[1], &[1]);
+    let left = || TraceBuilder::replicated().state(3, 1, 1, 1, &[1]).goes_by(1, 1, &[1], &[1]);
     left().commits(1, 1, 4).acks(1, 1, 2, -1).keeps();
     // Then too few are left. The minimum is said when the replica is placed; whoever did not hear it asks for nothing.
-    let two = Tale::begin().places(1, &[1, 2], 2).replicate().syncs(2, 4).commits(1, 1, 4);
-    two.state(1, 1, 1, 1, &[1]).goes_by(1, 1, &[1], &[1]).acks(1, 1, 2, -1).breaks(PROMISE);
+    let two = TraceBuilder::begin().places(1, &[1, 2], 2).replicate().syncs(2, 4).commits(1, 1, 4);
+    two.state(1, 1, 1, 1, &[1]).goes_by(1, 1, &[1], &[1]).acks(1, 1, 2, -1).breaks(INVARIANT);
 }
 
 #[test]
 fn an_elected_leader_has_what_earlier_epochs_committed() {
-    const PROMISE: &str = "an elected leader has every committed record";
-    Tale::replicated().commits(1, 1, 4).leads(3, 2, 2).breaks(PROMISE);
-    Tale::replicated().appends(3, 0, 0, 9).leads(3, 2, 2).breaks(PROMISE);
+    const INVARIANT: &str = "an elected leader has every committed record";
+    TraceBuilder::replicated().commits(1, 1, 4).leads(3, 2, 2).breaks(INVARIANT);
+    TraceBuilder::replicated().appends(3, 0, 0, 9).leads(3, 2, 2).breaks(INVARIANT);
     // One that is told late of its election in epoch 2, while epoch 3 has committed more.
-    let tale = Tale::replicated().leads(2, 3, 4).state(2, 1, 2, 3, &[2]).commits(2, 3, 4);
-    tale.appends(2, 3, 4, 13).commits(2, 3, 6).leads(1, 2, 4).keeps();
+    let builder = TraceBuilder::replicated().leads(2, 3, 4).state(2, 1, 2, 3, &[2]).commits(2, 3, 4);
+    builder.appends(2, 3, 4, 13).commits(2, 3, 6).leads(1, 2, 4).keeps();
 }
 
 #[test]
 fn the_high_watermark_waits_for_whoever_may_be_in_sync() {
-    const PROMISE: &str = "the high watermark waits for every in-sync replica";
-    Tale::replicated().appends(1, 1, 4, 12).commits(1, 1, 6).breaks(PROMISE);
-    Tale::replicated().goes_by(1, 1, &[1], &[1, 2]).appends(1, 1, 4, 12).commits(1, 1, 6).breaks(PROMISE); // It asked only.
-    Tale::replicated().follows(3, 1, 1).state(1, 1, 1, 1, &[1, 2, 3]).breaks(PROMISE); // Broker 3 joins with an empty log.
+    const INVARIANT: &str = "the high watermark waits for every in-sync replica";
+    TraceBuilder::replicated().appends(1, 1, 4, 12).commits(1, 1, 6).breaks(INVARIANT);
+    TraceBuilder::replicated().goes_by(1, 1, &[1], &[1, 2]).appends(1, 1, 4, 12).commits(1, 1, 6).breaks(INVARIANT); // It asked only.
+    TraceBuilder::replicated().follows(3, 1, 1).state(1, 1, 1, 1, &[1, 2, 3]).breaks(INVARIANT); // Broker 3 joins with an empty log.
     // Broker 3 joins with as much as is committed, and of another leader.
-    let other = Tale::replicated().commits(1, 1, 4).appends(3, 0, 0, 66).appends(3, 0, 2, 67);
-    other.state(1, 1, 1, 1, &[1, 2, 3]).breaks(PROMISE);
+    let other = TraceBuilder::replicated().commits(1, 1, 4).appends(3, 0, 0, 66).appends(3, 0, 2, 67);
+    other.state(1, 1, 1, 1, &[1, 2, 3]).breaks(INVARIANT);
     // Fewer are in sync than there must be.
-    let few = Tale::begin().places(1, &[1, 2], 2).replicate().state(1, 1, 1, 1, &[1]);
-    few.goes_by(1, 1, &[1], &[1]).commits(1, 1, 4).breaks(PROMISE);
+    let few = TraceBuilder::begin().places(1, &[1, 2], 2).replicate().state(1, 1, 1, 1, &[1]);
+    few.goes_by(1, 1, &[1], &[1]).commits(1, 1, 4).breaks(INVARIANT);
     // It gave its replica up since metadata wants it no more, before its leader heard of that.
-    let gone = Tale::replicated().says(2, Event::ReplicaRemoved { partition: P });
+    let gone = TraceBuilder::replicated().says(2, Event::ReplicaRemoved { partition: P });
     gone.appends(1, 1, 4, 12).commits(1, 1, 6).keeps();
     // It has left.
-    let left = || Tale::replicated().state(1, 1, 1, 1, &[1]).goes_by(1, 1, &[1], &[1]);
+    let left = || TraceBuilder::replicated().state(1, 1, 1, 1, &[1]).goes_by(1, 1, &[1], &[1]);
     left().appends(1, 1, 4, 12).commits(1, 1, 6).keeps();
     // It had the records when the leader heard of it, and lost its unsynced tail with the power.
-    Tale::replicated().loses_power(2).recovers(2, 2).commits(1, 1, 4).keeps();
+    TraceBuilder::replicated().loses_power(2).recovers(2, 2).commits(1, 1, 4).keeps();
     // The topic is gone, and the leader has not heard of it.
-    let given_up = |tale: Tale| tale.says(2, Event::ReplicaRemoved { partition: P });
-    given_up(Tale::replicated().says(2, Event::TopicRemoved { topic: P.topic })).commits(1, 1, 4).keeps();
+    let given_up = |builder: TraceBuilder| builder.says(2, Event::ReplicaRemoved { partition: P });
+    given_up(TraceBuilder::replicated().says(2, Event::TopicRemoved { topic: P.topic })).commits(1, 1, 4).keeps();
     // A follower's high watermark starts over with its life, and lags.
-    Tale::replicated().commits(1, 1, 4).commits(2, 1, 4).crashes(2).recovers(2, 4).commits(2, 1, 2).keeps();
+    TraceBuilder::replicated().commits(1, 1, 4).commits(2, 1, 4).crashes(2).recovers(2, 4).commits(2, 1, 2).keeps();
     // Joining at the high watermark, behind the leader's end.
-    let asked = Tale::replicated().goes_by(1, 1, &[1, 2], &[1, 2, 3]);
+    let asked = TraceBuilder::replicated().goes_by(1, 1, &[1, 2], &[1, 2, 3]);
     asked.appends(3, 1, 0, 10).state(1, 1, 1, 1, &[1, 2, 3]).keeps();
 }
 
 #[test]
 fn a_truncation_takes_no_committed_batch() {
-    const PROMISE: &str = "a truncation spares what is committed";
-    Tale::replicated().commits(1, 1, 4).truncates(2, 4, 2).breaks(PROMISE);
-    Tale::replicated().truncates(2, 4, 0).breaks(PROMISE);
-    Tale::replicated().truncates(1, 4, 2).breaks(PROMISE); // A leader.
+    const INVARIANT: &str = "a truncation spares what is committed";
+    TraceBuilder::replicated().commits(1, 1, 4).truncates(2, 4, 2).breaks(INVARIANT);
+    TraceBuilder::replicated().truncates(2, 4, 0).breaks(INVARIANT);
+    TraceBuilder::replicated().truncates(1, 4, 2).breaks(INVARIANT); // A leader.
     // An answer of an earlier leadership; and one of the leadership that is followed.
-    Tale::replicated().follows(2, 2, 3).parts(2, 1).breaks(PROMISE);
-    Tale::replicated().follows(2, 2, 3).parts(2, 2).truncates(2, 4, 2).keeps();
-    Tale::replicated().truncates(2, 4, 2).keeps();
+    TraceBuilder::replicated().follows(2, 2, 3).parts(2, 1).breaks(INVARIANT);
+    TraceBuilder::replicated().follows(2, 2, 3).parts(2, 2).truncates(2, 4, 2).keeps();
+    TraceBuilder::replicated().truncates(2, 4, 2).keeps();
     // What it cut, and another leader's batch in its place, were not safe yet: with the power gone either may stand there.
-    let cut = || Tale::replicated().appends(3, 0, 2, 67).syncs(3, 4).truncates(3, 4, 2).appends(3, 1, 2, 11);
+    let cut = || TraceBuilder::replicated().appends(3, 0, 2, 67).syncs(3, 4).truncates(3, 4, 2).appends(3, 1, 2, 11);
     cut().commits(1, 1, 4).loses_power(3).recovers(3, 4).truncates(3, 4, 2).keeps();
-    cut().syncs(3, 4).commits(1, 1, 4).loses_power(3).recovers(3, 4).truncates(3, 4, 2).breaks(PROMISE);
+    cut().syncs(3, 4).commits(1, 1, 4).loses_power(3).recovers(3, 4).truncates(3, 4, 2).breaks(INVARIANT);
     // Broker 1 was deposed with a batch that nobody has; its successor came further since. It cuts below the high watermark.
-    let tale = Tale::replicated().appends(1, 1, 4, 12).state(2, 1, 2, 2, &[2]).leads(2, 2, 4).commits(2, 2, 4);
-    let further = tale.appends(2, 2, 4, 20).appends(2, 2, 6, 21).commits(2, 2, 8);
+    let builder =
+        TraceBuilder::replicated().appends(1, 1, 4, 12).state(2, 1, 2, 2, &[2]).leads(2, 2, 4).commits(2, 2, 4);
+    let further = builder.appends(2, 2, 4, 20).appends(2, 2, 6, 21).commits(2, 2, 8);
     further.follows(1, 2, 2).truncates(1, 6, 4).appends(1, 2, 4, 20).keeps();
 }
 
 #[test]
 fn a_truncation_may_take_what_was_committed_by_whom_an_unclean_election_had_given_up() {
-    const PROMISE: &str = "a truncation spares what is committed";
+    const INVARIANT: &str = "a truncation spares what is committed";
     // Broker 2 is elected with all that is committed; broker 1 has not heard of it, and commits another batch.
-    let leads = |tale: Tale, in_sync: &[i32]| {
-        tale.state(1, 0, 1, 1, in_sync).leads(1, 1, 0).appends(1, 1, 0, 10).commits(1, 1, 2)
+    let leads = |builder: TraceBuilder, in_sync: &[i32]| {
+        builder.state(1, 0, 1, 1, in_sync).leads(1, 1, 0).appends(1, 1, 0, 10).commits(1, 1, 2)
     };
-    let deposed = |tale: Tale, in_sync: &[i32]| {
-        let deposed = leads(tale, in_sync).appends(2, 1, 0, 10).state(2, 1, 2, 2, &[2]).leads(2, 2, 2);
+    let deposed = |builder: TraceBuilder, in_sync: &[i32]| {
+        let deposed = leads(builder, in_sync).appends(2, 1, 0, 10).state(2, 1, 2, 2, &[2]).leads(2, 2, 2);
         deposed.appends(1, 1, 2, 11).syncs(1, 4).commits(1, 1, 4).acks(1, 1, 2, -1).follows(1, 2, 2).parts(1, 2)
     };
     let goes_on = || {
-        let cut = deposed(Tale::unclean(), &[1]).truncates(1, 4, 2);
+        let cut = deposed(TraceBuilder::unclean(), &[1]).truncates(1, 4, 2);
         cut.appends(2, 2, 2, 20).appends(1, 2, 2, 20).commits(2, 2, 4).commits(1, 2, 4)
     };
     goes_on().keeps();
     // Broker 2 was in sync, as far as anybody knows; or nobody claims that one who is not may be elected.
-    deposed(Tale::unclean(), &[1, 2]).truncates(1, 4, 2).breaks(PROMISE);
-    deposed(Tale::begin(), &[1]).truncates(1, 4, 2).breaks(PROMISE);
+    deposed(TraceBuilder::unclean(), &[1, 2]).truncates(1, 4, 2).breaks(INVARIANT);
+    deposed(TraceBuilder::begin(), &[1]).truncates(1, 4, 2).breaks(INVARIANT);
     // What was committed before, and what the new leader commits.
-    deposed(Tale::unclean(), &[1]).truncates(1, 4, 0).breaks(PROMISE);
-    goes_on().truncates(1, 4, 2).breaks(PROMISE);
+    deposed(TraceBuilder::unclean(), &[1]).truncates(1, 4, 0).breaks(INVARIANT);
+    goes_on().truncates(1, 4, 2).breaks(INVARIANT);
     // It was committed before broker 2 began to lead, which has it.
-    let both = || leads(Tale::unclean(), &[1]).appends(2, 1, 0, 10).appends(1, 1, 2, 11).appends(2, 1, 2, 11);
+    let both = || leads(TraceBuilder::unclean(), &[1]).appends(2, 1, 0, 10).appends(1, 1, 2, 11).appends(2, 1, 2, 11);
     let begins = both().state(2, 1, 2, 2, &[2]).commits(1, 1, 4).leads(2, 2, 4);
-    begins.follows(1, 2, 2).truncates(1, 4, 2).breaks(PROMISE);
+    begins.follows(1, 2, 2).truncates(1, 4, 2).breaks(INVARIANT);
     // Metadata names broker 3 by then, which broker 2 has not heard of either.
-    let second = leads(Tale::unclean(), &[1]).appends(2, 1, 0, 10).state(2, 1, 2, 2, &[2]).state(3, 2, 3, 3, &[3]);
+    let second =
+        leads(TraceBuilder::unclean(), &[1]).appends(2, 1, 0, 10).state(2, 1, 2, 2, &[2]).state(3, 2, 3, 3, &[3]);
     second.leads(2, 2, 2).appends(1, 1, 2, 11).commits(1, 1, 4).follows(1, 2, 2).truncates(1, 4, 2).keeps();
 }
 
 #[test]
 fn recovery_may_lose_what_was_not_synced_and_only_with_the_power() {
-    const PROMISE: &str = "recovery keeps all that was synced";
-    Tale::replicated().loses_power(1).recovers(1, 2).breaks(PROMISE);
-    Tale::replicated().crashes(2).recovers(2, 2).breaks(PROMISE); // The page cache outlives the process.
-    Tale::replicated().loses_power(2).recovers(2, 2).keeps();
-    Tale::replicated().crashes(2).recovers(2, 4).keeps();
-    Tale::replicated().syncs(2, 4).truncates(2, 4, 2).loses_power(2).recovers(2, 2).keeps();
+    const INVARIANT: &str = "recovery keeps all that was synced";
+    TraceBuilder::replicated().loses_power(1).recovers(1, 2).breaks(INVARIANT);
+    TraceBuilder::replicated().crashes(2).recovers(2, 2).breaks(INVARIANT); // The page cache outlives the process.
+    TraceBuilder::replicated().loses_power(2).recovers(2, 2).keeps();
+    TraceBuilder::replicated().crashes(2).recovers(2, 4).keeps();
+    TraceBuilder::replicated().syncs(2, 4).truncates(2, 4, 2).loses_power(2).recovers(2, 2).keeps();
 }
 
 #[test]
 fn an_index_that_differs_from_its_batches_is_blamed_on_the_broker_unless_the_world_hurt_them() {
-    const PROMISE: &str = "indexes equal a scan";
+    const INVARIANT: &str = "indexes equal a scan";
     let compared = |are_equal| Event::IndexesCompared { partition: P, are_equal };
-    Tale::replicated().says(1, compared(false)).breaks(PROMISE);
-    Tale::replicated().says(1, compared(true)).keeps();
-    Tale::replicated().hurts(1, Harm::Rotted, "orders-0").says(1, compared(false)).keeps();
+    TraceBuilder::replicated().says(1, compared(false)).breaks(INVARIANT);
+    TraceBuilder::replicated().says(1, compared(true)).keeps();
+    TraceBuilder::replicated().hurts(1, Harm::Rotted, "orders-0").says(1, compared(false)).keeps();
 }
 
 #[test]
 fn a_disk_holds_the_batches_that_its_broker_wrote_and_no_flaw() {
-    const PROMISE: &str = "disks hold what logs say";
-    let ground = Tale::replicated;
+    const INVARIANT: &str = "disks hold what logs say";
+    let ground = TraceBuilder::replicated;
     ground().stores(1, 0, &[10, 11]).stores(2, 0, &[10, 11]).keeps();
     // Another batch, one too few, one too many.
-    ground().stores(1, 0, &[10, 12]).breaks(PROMISE);
-    ground().stores(1, 0, &[10]).breaks(PROMISE);
-    ground().stores(1, 0, &[10, 11, 12]).breaks(PROMISE);
-    ground().flawed(2).breaks(PROMISE);
+    ground().stores(1, 0, &[10, 12]).breaks(INVARIANT);
+    ground().stores(1, 0, &[10]).breaks(INVARIANT);
+    ground().stores(1, 0, &[10, 11, 12]).breaks(INVARIANT);
+    ground().flawed(2).breaks(INVARIANT);
     // What is nobody's replica, was hurt, given up, or not opened since the power went, is not asked for.
     ground().stores(3, 0, &[12]).flawed(3).keeps();
-    let excused = |tale: Tale| tale.stores(1, 0, &[10]).flawed(1).keeps();
+    let excused = |builder: TraceBuilder| builder.stores(1, 0, &[10]).flawed(1).keeps();
     excused(ground().hurts(1, Harm::Rotted, "orders-0"));
     excused(ground().loses_power(1));
     let damaged = ground().hurts(1, Harm::Rotted, "orders-0").says(1, Event::LogDamaged { partition: P });
@@ -292,44 +299,44 @@ fn a_disk_holds_the_batches_that_its_broker_wrote_and_no_flaw() {
     excused(ground().says(1, Event::LogDirectoryFailed { directory: "data".into(), replicas: vec![P] }));
     // Until it is mended, opened or begun again.
     let mended = ground().hurts(1, Harm::Rotted, "orders-0").what(1, What::DiskMended);
-    mended.stores(1, 0, &[10]).breaks(PROMISE);
+    mended.stores(1, 0, &[10]).breaks(INVARIANT);
     // What was noted of producers while it was hurt may be anything.
     ground().hurts(1, Harm::Rotted, "orders-0").what(1, What::DiskMended).flawed(1).keeps();
-    ground().loses_power(1).recovers(1, 4).stores(1, 0, &[10]).breaks(PROMISE);
-    ground().says(1, Event::StorageFailed { partition: P }).recovers(1, 4).flawed(1).breaks(PROMISE);
+    ground().loses_power(1).recovers(1, 4).stores(1, 0, &[10]).breaks(INVARIANT);
+    ground().says(1, Event::StorageFailed { partition: P }).recovers(1, 4).flawed(1).breaks(INVARIANT);
     // A producer that was silent for long is in no snapshot, and in the batches still.
     let forgotten = |producer| Event::ProducerForgotten { partition: P, producer: ProducerId(producer) };
     ground().says(1, forgotten(7)).flawed(1).keeps();
-    ground().says(1, forgotten(8)).flawed(1).breaks(PROMISE);
+    ground().says(1, forgotten(8)).flawed(1).breaks(INVARIANT);
     // A start is on the disk before it is told, and never after.
     let size = LogStartReason::Size { kept_bytes: 1_000, retention_bytes: 1_000 };
     ground().stores(1, 2, &[11]).keeps();
-    ground().commits(1, 1, 4).advances(1, 2, size).stores(1, 0, &[10, 11]).breaks(PROMISE);
+    ground().commits(1, 1, 4).advances(1, 2, size).stores(1, 0, &[10, 11]).breaks(INVARIANT);
 }
 
 #[test]
 fn disks_agree_with_each_other_below_the_high_watermark_but_for_what_compaction_made() {
-    const PROMISE: &str = "disks hold what logs say";
-    let committed = || Tale::replicated().syncs(2, 4).commits(1, 1, 4).commits(2, 1, 4);
+    const INVARIANT: &str = "disks hold what logs say";
+    let committed = || TraceBuilder::replicated().syncs(2, 4).commits(1, 1, 4).commits(2, 1, 4);
     let keyed = || committed().keys(1, 1, 0, &[(1, false), (1, false), (1, false), (2, false)]);
     // One batch in the place of both, which the leader's compaction made.
-    let joined = |n, tale: Tale| {
+    let joined = |n, builder: TraceBuilder| {
         let batch = StoredBatch { base: Offset(0), end: Offset(4), epoch: LeaderEpoch(1), crc: 99, codec: None };
         let (directory, start, end) = ("data/orders-0".to_owned(), Offset(0), Offset(4));
-        tale.what(n, What::LogStored { directory, start, end, batches: vec![batch] })
+        builder.what(n, What::LogStored { directory, start, end, batches: vec![batch] })
     };
     joined(1, keyed().compacts(1, 0, 4, &[2, 3]).stores(2, 0, &[10, 11])).keeps();
     // Not made, it is another batch; made, the old ones are gone, unless the power went.
-    joined(1, keyed().stores(2, 0, &[10, 11])).breaks(PROMISE);
-    keyed().compacts(1, 0, 4, &[2, 3]).stores(1, 0, &[10, 11]).breaks(PROMISE);
+    joined(1, keyed().stores(2, 0, &[10, 11])).breaks(INVARIANT);
+    keyed().compacts(1, 0, 4, &[2, 3]).stores(1, 0, &[10, 11]).breaks(INVARIANT);
     let dark = keyed().compacts(1, 0, 4, &[2, 3]).loses_power(1).recovers(1, 4);
     dark.stores(1, 0, &[10, 11]).keeps();
     // Two logs of which nobody witnessed what they hold; what only one counts as committed may differ.
     let unseen = |to| {
-        let tale = Tale::begin().recovers(1, 4).recovers(2, 4).leads(1, 1, 4).follows(2, 1, 1);
-        let tale = tale.commits(1, 1, 4).commits(2, 1, to).stores(1, 0, &[10, 11]).stores(2, 0, &[10, 12]);
-        assert_eq!(tale.violation, None);
-        outcome(&tale.watch.finish(&History::default()).unwrap(), PROMISE)
+        let builder = TraceBuilder::begin().recovers(1, 4).recovers(2, 4).leads(1, 1, 4).follows(2, 1, 1);
+        let builder = builder.commits(1, 1, 4).commits(2, 1, to).stores(1, 0, &[10, 11]).stores(2, 0, &[10, 12]);
+        assert_eq!(builder.violation, None);
+        outcome(&builder.watch.finish(&History::default()).unwrap(), INVARIANT)
     };
     assert_eq!(unseen(4), Outcome::Broken);
     assert_eq!(unseen(2), Outcome::Kept);
@@ -337,69 +344,71 @@ fn disks_agree_with_each_other_below_the_high_watermark_but_for_what_compaction_
 
 #[test]
 fn recovery_is_not_blamed_for_what_the_world_destroyed_there_and_for_nothing_else() {
-    const PROMISE: &str = "recovery keeps all that was synced";
+    const INVARIANT: &str = "recovery keeps all that was synced";
     for harm in [Harm::Rotted, Harm::Lost, Harm::Misdirected, Harm::MovedAway, Harm::Wiped] {
-        Tale::replicated().hurts(1, harm, "orders-0").crashes(1).recovers(1, 0).keeps();
+        TraceBuilder::replicated().hurts(1, harm, "orders-0").crashes(1).recovers(1, 0).keeps();
         let damaged = || Event::LogDamaged { partition: P };
-        Tale::replicated().hurts(1, harm, "orders-0").says(1, damaged()).keeps();
-        Tale::replicated().hurts(2, harm, "orders-0").says(1, damaged()).breaks(PROMISE);
-        Tale::replicated().hurts(2, harm, "orders-0").loses_power(1).recovers(1, 2).breaks(PROMISE);
+        TraceBuilder::replicated().hurts(1, harm, "orders-0").says(1, damaged()).keeps();
+        TraceBuilder::replicated().hurts(2, harm, "orders-0").says(1, damaged()).breaks(INVARIANT);
+        TraceBuilder::replicated().hurts(2, harm, "orders-0").loses_power(1).recovers(1, 2).breaks(INVARIANT);
     }
-    Tale::replicated().hurts(1, Harm::Rotted, "orders-1").loses_power(1).recovers(1, 2).breaks(PROMISE);
-    Tale::replicated().hurts(1, Harm::Unreadable, "orders-0").loses_power(1).recovers(1, 2).breaks(PROMISE);
-    let mended = Tale::replicated().hurts(1, Harm::Rotted, "orders-0").what(1, What::DiskMended);
-    mended.loses_power(1).recovers(1, 2).breaks(PROMISE);
+    TraceBuilder::replicated().hurts(1, Harm::Rotted, "orders-1").loses_power(1).recovers(1, 2).breaks(INVARIANT);
+    TraceBuilder::replicated().hurts(1, Harm::Unreadable, "orders-0").loses_power(1).recovers(1, 2).breaks(INVARIANT);
+    let mended = TraceBuilder::replicated().hurts(1, Harm::Rotted, "orders-0").what(1, What::DiskMended);
+    mended.loses_power(1).recovers(1, 2).breaks(INVARIANT);
 }
 
 #[test]
 fn a_hurt_log_excuses_no_leader_that_lacks_what_was_committed() {
-    const PROMISE: &str = "an elected leader has every committed record";
-    let hurt = Tale::replicated().hurts(2, Harm::Lost, "orders-0").loses_power(2).recovers(2, 0);
-    hurt.leads(2, 2, 0).breaks(PROMISE);
+    const INVARIANT: &str = "an elected leader has every committed record";
+    let hurt = TraceBuilder::replicated().hurts(2, Harm::Lost, "orders-0").loses_power(2).recovers(2, 0);
+    hurt.leads(2, 2, 0).breaks(INVARIANT);
 }
 
 #[test]
 fn metadata_is_the_same_wherever_it_is_equally_far() {
-    const PROMISE: &str = "metadata agrees";
-    Tale::begin().applied(1, 5, 77).applied(2, 5, 78).breaks(PROMISE);
-    Tale::begin().applied(1, 5, 77).crashes(1).applied(1, 5, 78).breaks(PROMISE);
-    Tale::begin().applied(1, 5, 77).applied(1, 4, 70).breaks(PROMISE);
-    Tale::begin().state(1, 2, 1, 3, &[1, 2]).state(2, 2, 1, 3, &[1]).breaks(PROMISE);
-    Tale::begin().applied(1, 5, 77).applied(2, 3, 60).applied(1, 6, 80).crashes(1).applied(1, 3, 60).keeps();
-    Tale::begin().state(1, 2, 1, 3, &[1, 2]).state(2, 2, 1, 3, &[2, 1]).keeps();
+    const INVARIANT: &str = "metadata agrees";
+    TraceBuilder::begin().applied(1, 5, 77).applied(2, 5, 78).breaks(INVARIANT);
+    TraceBuilder::begin().applied(1, 5, 77).crashes(1).applied(1, 5, 78).breaks(INVARIANT);
+    TraceBuilder::begin().applied(1, 5, 77).applied(1, 4, 70).breaks(INVARIANT);
+    TraceBuilder::begin().state(1, 2, 1, 3, &[1, 2]).state(2, 2, 1, 3, &[1]).breaks(INVARIANT);
+    TraceBuilder::begin().applied(1, 5, 77).applied(2, 3, 60).applied(1, 6, 80).crashes(1).applied(1, 3, 60).keeps();
+    TraceBuilder::begin().state(1, 2, 1, 3, &[1, 2]).state(2, 2, 1, 3, &[2, 1]).keeps();
 }
 
 #[test]
 fn a_snapshot_stands_for_what_was_committed_and_is_there_when_its_node_comes_back() {
-    const PROMISE: &str = "snapshots stand for what was committed";
-    let joins = |tale: Tale| tale.says(1, Event::QuorumJoined { voters: brokers(&[1]), fetch_timeout_ms: 1000 });
-    let cut = |tale: Tale, to| {
+    const INVARIANT: &str = "snapshots stand for what was committed";
+    let joins =
+        |builder: TraceBuilder| builder.says(1, Event::QuorumJoined { voters: brokers(&[1]), fetch_timeout_ms: 1000 });
+    let cut = |builder: TraceBuilder, to| {
         let (partition, from, reason) = (PartitionId::METADATA, Offset(0), LogStartReason::Snapshot);
-        tale.says(1, Event::LogStartAdvanced { partition, from, to: Offset(to), reason })
+        builder.says(1, Event::LogStartAdvanced { partition, from, to: Offset(to), reason })
     };
     let installed = |end| Event::SnapshotInstalled { end: Offset(end), epoch: LeaderEpoch(1), content: 9 };
     let committed = || {
         let (partition, epoch, base, end) = (PartitionId::METADATA, LeaderEpoch(1), Offset(0), Offset(5));
-        let led = Tale::begin().quorum_leader(1, 1).says(1, Event::Appended { partition, epoch, base, end, crc: 10 });
+        let led =
+            TraceBuilder::begin().quorum_leader(1, 1).says(1, Event::Appended { partition, epoch, base, end, crc: 10 });
         let synced = led.says(1, Event::Synced { partition, end });
         synced.says(1, Event::HighWatermarkAdvanced { partition, epoch, to: end })
     };
-    committed().snapshot(1, 6, 77, 9).breaks(PROMISE);
-    committed().says(2, installed(6)).breaks(PROMISE);
+    committed().snapshot(1, 6, 77, 9).breaks(INVARIANT);
+    committed().says(2, installed(6)).breaks(INVARIANT);
     committed()
         .snapshot(1, 5, 77, 9)
         .says(2, Event::SnapshotInstalled { end: Offset(5), epoch: LeaderEpoch(1), content: 8 })
-        .breaks(PROMISE);
-    cut(committed(), 1).breaks(PROMISE);
-    cut(committed().snapshot(1, 4, 77, 9), 5).breaks(PROMISE);
-    joins(committed().snapshot(1, 5, 77, 9).loses_power(1)).breaks(PROMISE);
-    joins(committed().snapshot(1, 3, 70, 8).snapshot(1, 5, 77, 9).loses_power(1).loads(1, 3, 70, 8)).breaks(PROMISE);
+        .breaks(INVARIANT);
+    cut(committed(), 1).breaks(INVARIANT);
+    cut(committed().snapshot(1, 4, 77, 9), 5).breaks(INVARIANT);
+    joins(committed().snapshot(1, 5, 77, 9).loses_power(1)).breaks(INVARIANT);
+    joins(committed().snapshot(1, 3, 70, 8).snapshot(1, 5, 77, 9).loses_power(1).loads(1, 3, 70, 8)).breaks(INVARIANT);
     let whole =
         cut(committed().snapshot(1, 3, 70, 8).snapshot(1, 5, 77, 9).says(2, installed(5)).loads(2, 5, 77, 9), 3);
     joins(whole.loses_power(1).loads(1, 5, 77, 9)).keeps();
     joins(committed().snapshot(1, 5, 77, 9).hurts(1, Harm::Wiped, "").crashes(1)).keeps();
     cut(committed().snapshot(1, 5, 77, 9).hurts(1, Harm::Unreadable, "metadata"), 5).keeps();
-    cut(committed().hurts(1, Harm::Unreadable, "metadata").snapshot(1, 4, 77, 9), 5).breaks(PROMISE);
+    cut(committed().hurts(1, Harm::Unreadable, "metadata").snapshot(1, 4, 77, 9), 5).breaks(INVARIANT);
     // What it says is what records made.
     committed().applied(1, 5, 77).snapshot(1, 5, 78, 9).breaks("metadata agrees");
     committed().applied(1, 5, 77).loads(1, 5, 78, 9).breaks("metadata agrees");
@@ -408,14 +417,15 @@ fn a_snapshot_stands_for_what_was_committed_and_is_there_when_its_node_comes_bac
 #[test]
 fn a_stretch_that_nobody_witnessed_proves_nothing() {
     // Broker 2's log is longer after recovery than anything that it told.
-    let tale = Tale::replicated().crashes(2).recovers(2, 6).state(2, 1, 2, 2, &[2]).leads(2, 2, 6).commits(2, 2, 6);
-    tale.appends(2, 2, 6, 30).commits(2, 2, 8).acks(2, 2, 4, 1).keeps();
+    let builder =
+        TraceBuilder::replicated().crashes(2).recovers(2, 6).state(2, 1, 2, 2, &[2]).leads(2, 2, 6).commits(2, 2, 6);
+    builder.appends(2, 2, 6, 30).commits(2, 2, 8).acks(2, 2, 4, 1).keeps();
 }
 
 #[test]
 fn a_preferred_leader_gets_its_partition_back_within_two_check_intervals() {
     let verdict = |seconds| {
-        let verdicts = tale::ordered::led_by_another_for(seconds).watch.finish(&History::default()).unwrap();
+        let verdicts = trace_builder::ordered::led_by_another_for(seconds).watch.finish(&History::default()).unwrap();
         outcome(&verdicts, "leaders are given back")
     };
     assert_ne!(verdict(3), Outcome::Broken);
@@ -425,18 +435,18 @@ fn a_preferred_leader_gets_its_partition_back_within_two_check_intervals() {
 #[test]
 fn commits_may_pause_only_while_too_few_replicas_are_in_sync() {
     let committed_late = |in_sync_min| {
-        let waiting = Tale::replicated().places(1, &[1, 2, 3], in_sync_min).syncs(2, 4);
+        let waiting = TraceBuilder::replicated().places(1, &[1, 2, 3], in_sync_min).syncs(2, 4);
         waiting.after(std::time::Duration::from_secs(3)).commits(1, 1, 4).violation.map(|violation| violation.promise)
     };
-    const PROMISE: &str = "nothing but a fault holds up commits";
-    assert_eq!(committed_late(1), Some(PROMISE));
-    assert_eq!(committed_late(2), Some(PROMISE));
-    assert_ne!(committed_late(3), Some(PROMISE));
+    const INVARIANT: &str = "nothing but a fault holds up commits";
+    assert_eq!(committed_late(1), Some(INVARIANT));
+    assert_eq!(committed_late(2), Some(INVARIANT));
+    assert_ne!(committed_late(3), Some(INVARIANT));
 }
 
 #[test]
 fn a_partition_epoch_never_falls_within_one_leader_epoch() {
-    let at_two = || Tale::begin().state(1, 2, 1, 3, &[1, 2]);
+    let at_two = || TraceBuilder::begin().state(1, 2, 1, 3, &[1, 2]);
     at_two().state(1, 1, 1, 3, &[1, 2]).breaks("epochs never fall");
     at_two().state(1, 3, 1, 2, &[1, 2]).breaks("epochs never fall");
     at_two().state(1, 2, 1, 3, &[1, 2]).state(1, 3, 1, 3, &[1]).keeps();
@@ -446,10 +456,10 @@ fn a_partition_epoch_never_falls_within_one_leader_epoch() {
 fn a_batch_may_land_in_a_recreated_topic_but_not_in_another_one() {
     let sent_to = |name| {
         let earlier = PartitionId { topic: model::TopicId(8), index: 0 };
-        let mut tale = Tale::begin();
-        tale.watch.name_topic(name, earlier.topic);
-        tale.watch.name_topic("orders", P.topic);
-        let sent = tale.says(9, Event::BatchSent { partition: P, crc: 9 });
+        let mut builder = TraceBuilder::begin();
+        builder.watch.name_topic(name, earlier.topic);
+        builder.watch.name_topic("orders", P.topic);
+        let sent = builder.says(9, Event::BatchSent { partition: P, crc: 9 });
         sent.says(9, Event::BatchSent { partition: earlier, crc: 10 }).leads(1, 1, 0).appends(1, 1, 0, 10)
     };
     sent_to("orders").keeps();

@@ -5,13 +5,16 @@ use crate::scenario::Scenario;
 
 /// One file of the catalogue.
 #[derive(Clone, Copy, Debug)]
-pub struct Tale {
+pub struct ScenarioFile {
     /// Theme and file name: `replication/leader-crashes-before-answering.toml`.
     pub path: &'static str,
     pub text: &'static str,
 }
 
-impl Tale {
+/// The earlier name of [`ScenarioFile`].
+pub type Tale = ScenarioFile;
+
+impl ScenarioFile {
     /// The file's name without its theme and ending.
     pub fn name(&self) -> &'static str {
         let file = self.path.rsplit('/').next().unwrap_or(self.path);
@@ -25,18 +28,18 @@ impl Tale {
     }
 }
 
-macro_rules! tales {
+macro_rules! files {
     ($($path:literal,)*) => {
-        &[$(Tale { path: $path, text: include_str!(concat!("../", $path)) },)*]
+        &[$(ScenarioFile { path: $path, text: include_str!(concat!("../", $path)) },)*]
     };
 }
 
-/// Every tale; the first is the one to begin with.
-pub fn catalogue() -> &'static [Tale] {
-    TALES
+/// Every scenario; the first is the one to begin with.
+pub fn catalogue() -> &'static [ScenarioFile] {
+    FILES
 }
 
-const TALES: &[Tale] = tales![
+const FILES: &[ScenarioFile] = files![
     "replication/leader-crashes-before-answering.toml",
     "replication/leader-loses-power.toml",
     "replication/follower-asleep-then-catches-up.toml",

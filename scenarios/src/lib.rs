@@ -1,4 +1,4 @@
-//! The tales: scenario files as plain data, read strictly, written back, drawn at random, and the catalogue of them.
+//! The scenario language: parsing, writing, random generation and the catalogue of scenario files.
 //!
 //! ```text
 //! text --parse--> Scenario --to_toml--> text      random(seed, profile) --> Scenario      catalogue() --> the .toml files
@@ -28,7 +28,7 @@ mod shrink;
 mod words;
 mod write;
 
-pub use catalogue::{Tale, catalogue};
+pub use catalogue::{ScenarioFile, Tale, catalogue};
 pub use change::{AddPartitions, AlterTopic, Change, ChangeKind, Reassign};
 pub use client::{Acks, Codec, Consumer, Producer, ReadFrom, Sleep};
 pub use cluster::{Cluster, ConfigValue, FlushPolicy, SERVER_KEYS, ServerKey, Topic};
@@ -50,3 +50,6 @@ pub use shrink::{Happened, Step, unroll};
 pub use words::{
     Chance, ClockDrift, ClockOffset, LogDir, PartitionName, Range, Rate, Selector, Span, Throughput, WordError, nearest,
 };
+
+/// The names of all invariants, as `[expect]` quotes them. [`PROMISES`] is the earlier name of this list.
+pub const INVARIANTS: &[&str] = PROMISES;

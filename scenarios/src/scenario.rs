@@ -26,9 +26,9 @@ pub struct Scenario {
     pub format: Format,
     /// What happens, in one sentence.
     pub title: String,
-    /// What the tale teaches, in one or two sentences.
+    /// What the scenario teaches, in one or two sentences.
     pub teaches: String,
-    /// The one seed that the tale is about; without it, any seed tells it.
+    /// The one seed that the scenario is about; without it, any seed tells it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seed: Option<u64>,
     #[serde(default)]

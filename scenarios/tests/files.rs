@@ -5,7 +5,7 @@ use scenarios::{Scenario, catalogue, schema};
 
 use crate::schema_check;
 
-/// The tale that every mistake below spoils in one place.
+/// The scenario that every mistake below spoils in one place.
 const GOOD: &str = r#"title = "A tale"
 teaches = "A lesson."
 
@@ -158,11 +158,11 @@ fn a_mistake_says_its_line_and_column() {
 
 #[test]
 fn every_tale_of_the_catalogue_reads_and_reads_back_what_it_writes() {
-    for tale in catalogue() {
-        let scenario = tale.scenario().unwrap_or_else(|error| panic!("{error}"));
+    for file in catalogue() {
+        let scenario = file.scenario().unwrap_or_else(|error| panic!("{error}"));
         let text = scenario.to_toml();
-        assert_eq!(Scenario::parse(tale.path, &text).unwrap(), scenario, "{text}");
-        assert!(!scenario.expect.reach.is_empty(), "{} may prove nothing", tale.path);
+        assert_eq!(Scenario::parse(file.path, &text).unwrap(), scenario, "{text}");
+        assert!(!scenario.expect.reach.is_empty(), "{} may prove nothing", file.path);
     }
 }
 
@@ -178,7 +178,7 @@ fn every_file_is_in_the_catalogue() {
             }
         }
     }
-    let mut listed: Vec<String> = catalogue().iter().map(|tale| tale.path.to_string()).collect();
+    let mut listed: Vec<String> = catalogue().iter().map(|file| file.path.to_string()).collect();
     files.sort();
     listed.sort();
     assert_eq!(files, listed);
@@ -213,9 +213,9 @@ fn the_short_form_of_a_promise_means_the_promise() {
 
 #[test]
 fn a_run_is_as_long_as_its_longest_client() {
-    let tale = |from: &str, to: &str| Scenario::parse("tale.toml", &GOOD.replace(from, to)).unwrap().length().as_secs();
-    assert_eq!(tale("", ""), 30);
-    assert_eq!(tale("duration = \"30s\"", ""), 30);
+    let file = |from: &str, to: &str| Scenario::parse("tale.toml", &GOOD.replace(from, to)).unwrap().length().as_secs();
+    assert_eq!(file("", ""), 30);
+    assert_eq!(file("duration = \"30s\"", ""), 30);
     let text =
         GOOD.replace("duration = \"30s\"", "").replace("\"200/s\"", "\"1/s\"\nstarts = \"2s\"\nfor = \"9s..11s\"");
     assert_eq!(Scenario::parse("tale.toml", &text).unwrap().length().as_secs(), 13);

@@ -65,7 +65,7 @@ fn the_schema_takes_every_tale_every_example_and_hundreds_of_random_scenarios() 
         let value: serde_json::Value = toml::from_str(text).unwrap();
         schema_check::check(&schema, &value).unwrap_or_else(|why| panic!("{name}: {why}\n{text}"));
     };
-    catalogue().iter().for_each(|tale| check(tale.path, tale.text));
+    catalogue().iter().for_each(|file| check(file.path, file.text));
     examples().iter().for_each(|text| check("docs/scenarios.md", text));
     for profile in Profile::ALL {
         (0..150).for_each(|seed| check("random", &random(seed, *profile).to_toml()));

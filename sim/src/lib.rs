@@ -8,7 +8,7 @@
 //!        └───── network() ──► Network  links, partitions, hold
 //!   Streams (chance by label) · Clock (world time) · Digest (every event)
 //! ```
-//! Absent from here: what a broker is, what a promise is, real sockets, real files.
+//! Absent from here: what a broker is, what an invariant is, real sockets, real files.
 
 pub mod bench;
 mod buggify;

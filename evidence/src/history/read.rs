@@ -1,4 +1,4 @@
-//! Reads a history line by line, each checked against those before, into a table; nothing of a line is kept that no promise asks for.
+//! Reads a history line by line, each checked against those before, into a table; nothing of a line is kept that no invariant asks for.
 
 use std::io::{self, BufRead, Read};
 

@@ -1,6 +1,6 @@
 //! The table: a history in columns, each operation's question and answer in one row, names and records as numbers.
 //!
-//! A million operations take a few hundred bytes each, and a promise runs over a column without looking at the rest.
+//! A million operations take a few hundred bytes each, and an invariant runs over a column without looking at the rest.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

@@ -1,4 +1,4 @@
-//! The anomalies: their names, the promises they speak of, and what the claims make of them.
+//! The anomalies: their names, the invariants they speak of, and what the claims make of them.
 //!
 //! | claim | what it allows |
 //! |---|---|
@@ -17,29 +17,29 @@ use serde::Serialize;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Gravity {
-    /// Worth knowing; no promise speaks of it.
+    /// Worth knowing; no invariant speaks of it.
     Informational,
     /// The claims permit it.
     Allowed,
     Broken,
 }
 
-/// A promise over the history: its sentence, and what is counted as evidence for it.
+/// An invariant over the history: its sentence, and what is counted as evidence for it.
 #[derive(Debug)]
-pub(crate) struct Promise {
+pub(crate) struct Invariant {
     pub(crate) name: &'static str,
     pub(crate) evidence: &'static str,
 }
 
-macro_rules! promises {
+macro_rules! invariants {
     ($($ident:ident = $name:literal, by $evidence:literal;)+) => {
-        $(pub(crate) static $ident: Promise = Promise { name: $name, evidence: $evidence };)+
+        $(pub(crate) static $ident: Invariant = Invariant { name: $name, evidence: $evidence };)+
         /// All of them, in the order in which they are reported.
-        pub(crate) static PROMISES: &[&Promise] = &[$(&$ident,)+];
+        pub(crate) static INVARIANTS: &[&Invariant] = &[$(&$ident,)+];
     };
 }
 
-promises! {
+invariants! {
     SURVIVE = "acknowledged records survive", by "acknowledged records";
     ORDER = "order within a partition", by "offsets and steps of clients";
     INVENTED = "no invented or altered record", by "records read";
@@ -56,7 +56,7 @@ promises! {
     OWNER = "a partition has one owner in its group", by "assignments of partitions";
 }
 
-/// Promises that only transactions, group members or administrators give evidence for.
+/// Invariants that only transactions, group members or administrators give evidence for.
 pub const NEEDS_MORE_THAN_SENDS_AND_POLLS: &[&str] =
     &[DELETED.name, WHOLE.name, RESULTS.name, CIRCLES.name, COMMITS.name, OWNER.name];
 
@@ -134,7 +134,7 @@ impl Anomaly {
         }
     }
 
-    pub(crate) fn promise(self) -> &'static Promise {
+    pub(crate) fn invariant(self) -> &'static Invariant {
         match self {
             Anomaly::LostWrite | Anomaly::Unseen => &SURVIVE,
             Anomaly::Duplicate => &DUPLICATE,

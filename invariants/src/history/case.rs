@@ -6,7 +6,7 @@ use evidence::Key;
 use evidence::history::{Moment, Row, Sent, Table};
 use serde::Serialize;
 
-use super::anomaly::{Anomaly, Gravity, PROMISES, Promise, Terms};
+use super::anomaly::{Anomaly, Gravity, INVARIANTS, Invariant, Terms};
 use super::logs::Logs;
 use crate::{Outcome, Verdict};
 
@@ -27,7 +27,7 @@ pub struct Finding {
     pub operations: Vec<u64>,
     /// One sentence.
     pub why: String,
-    /// The promise that it speaks of.
+    /// The invariant that it speaks of.
     #[serde(skip)]
     pub promise: &'static str,
 }
@@ -42,7 +42,7 @@ pub struct Report {
 }
 
 impl Report {
-    /// The gravest of all verdicts. A promise that the history holds nothing for counts for nothing: unknown if that is all of them.
+    /// The gravest of all verdicts. An invariant that the history holds nothing for counts for nothing: unknown if that is all of them.
     pub fn outcome(&self) -> Outcome {
         self.verdicts.iter().map(|verdict| verdict.outcome).max().unwrap_or(Outcome::Unknown)
     }
@@ -67,11 +67,11 @@ pub(crate) struct Case<'a> {
     tallies: BTreeMap<&'static str, Tally>,
 }
 
-/// What was looked at for a promise.
+/// What was looked at for an invariant.
 #[derive(Default)]
 struct Tally {
     judged: u64,
-    /// Facts that nobody looked at: with one of them the promise is not kept but unknown.
+    /// Facts that nobody looked at: with one of them the invariant is not kept but unknown.
     unjudged: u64,
     /// Findings by gravity.
     found: BTreeMap<Gravity, u64>,
@@ -94,18 +94,18 @@ impl<'a> Case<'a> {
         }
     }
 
-    pub(crate) fn judged(&mut self, promise: &Promise, count: u64) {
-        self.tallies.entry(promise.name).or_default().judged += count;
+    pub(crate) fn judged(&mut self, invariant: &Invariant, count: u64) {
+        self.tallies.entry(invariant.name).or_default().judged += count;
     }
 
-    pub(crate) fn unjudged(&mut self, promise: &Promise, count: u64) {
-        self.tallies.entry(promise.name).or_default().unjudged += count;
+    pub(crate) fn unjudged(&mut self, invariant: &Invariant, count: u64) {
+        self.tallies.entry(invariant.name).or_default().unjudged += count;
     }
 
     /// Notes an anomaly; `tell` gives the lines that show it and the sentence.
     pub(crate) fn find(&mut self, anomaly: Anomaly, key: u32, tell: impl FnOnce(&Self) -> (Vec<u64>, String)) {
-        let (name, promise, verdict) = (anomaly.name(), anomaly.promise().name, self.terms.gravity(anomaly));
-        *self.tallies.entry(promise).or_default().found.entry(verdict).or_default() += 1;
+        let (name, invariant, verdict) = (anomaly.name(), anomaly.invariant().name, self.terms.gravity(anomaly));
+        *self.tallies.entry(invariant).or_default().found.entry(verdict).or_default() += 1;
         let count = self.counts.entry((name, verdict)).or_default();
         *count += 1;
         if TOLD_MAX < *count {
@@ -115,7 +115,7 @@ impl<'a> Case<'a> {
         operations.sort_unstable();
         operations.dedup();
         let key = self.table.keys.get(key).to_owned();
-        self.findings.push(Finding { anomaly: name, verdict, key, operations, why, promise });
+        self.findings.push(Finding { anomaly: name, verdict, key, operations, why, promise: invariant });
     }
 
     /// Was the one line written before the other, for certain? By their times where every line has one, else by their order.
@@ -159,7 +159,7 @@ impl<'a> Case<'a> {
 
     pub(crate) fn into_report(self) -> Report {
         let Case { mut findings, counts, tallies, .. } = self;
-        // The gravest first; within it the order in which promises are reported, and in which they were found.
+        // The gravest first; within it the order in which invariants are reported, and in which they were found.
         findings.sort_by_key(|finding| std::cmp::Reverse(finding.verdict));
         let mut more = BTreeMap::new();
         for ((name, _), count) in &counts {
@@ -168,16 +168,16 @@ impl<'a> Case<'a> {
             }
         }
         let nothing = Tally::default();
-        let verdicts = PROMISES.iter().map(|promise| {
-            let tally = tallies.get(promise.name).unwrap_or(&nothing);
-            let told = findings.iter().filter(|finding| finding.promise == promise.name);
-            verdict(promise, tally, &told.collect::<Vec<_>>())
+        let verdicts = INVARIANTS.iter().map(|invariant| {
+            let tally = tallies.get(invariant.name).unwrap_or(&nothing);
+            let told = findings.iter().filter(|finding| finding.promise == invariant.name);
+            verdict(invariant, tally, &told.collect::<Vec<_>>())
         });
         Report { verdicts: verdicts.collect(), findings, more }
     }
 }
 
-fn verdict(promise: &Promise, tally: &Tally, findings: &[&Finding]) -> Verdict {
+fn verdict(invariant: &Invariant, tally: &Tally, findings: &[&Finding]) -> Verdict {
     let Tally { judged, unjudged, found } = tally;
     let gravest = found.last_key_value().map(|(gravity, count)| (*gravity, *count));
     let outcome = match gravest {
@@ -197,10 +197,10 @@ fn verdict(promise: &Promise, tally: &Tally, findings: &[&Finding]) -> Verdict {
     } else if *judged == 0 && *unjudged == 0 {
         told.push("the history holds nothing to judge it by".into());
     } else {
-        told.push(format!("{judged} {}", promise.evidence));
+        told.push(format!("{judged} {}", invariant.evidence));
         if 0 < *unjudged {
             told.push(format!("{unjudged} that nobody tried to read afterwards"));
         }
     }
-    Verdict { promise: promise.name, outcome, detail: told.join(". "), at: None }
+    Verdict { promise: invariant.name, outcome, detail: told.join(". "), at: None }
 }

@@ -9,7 +9,7 @@
 //!
 //! Legal: the record lies below a start that a look-up named, or may do so, was deleted, or lies in a known hole. Of a send with `info`
 //! the records that were told no offset may be missing, and those of one with `fail` must. A record that nobody tried to read leaves
-//! the promise unknown.
+//! the invariant unknown.
 
 use evidence::Outcome;
 use evidence::history::{Detail, Kind, Moment, Row, Sent};

@@ -28,7 +28,7 @@ pub(super) struct Rest {
     pub(super) poll: u32,
 }
 
-/// What the sessions leave for other promises.
+/// What the sessions leave for other invariants.
 pub(super) struct Told {
     pub(super) rests: Vec<Rest>,
     /// Look-ups that their own session already shows to be stale, by operation and key.

@@ -16,8 +16,8 @@ use super::case::Case;
 
 pub(super) fn judge(case: &mut Case<'_>) {
     let reads = case.table.read_count() as u64;
-    for promise in [&INVENTED, &DUPLICATE, &REFUSED] {
-        case.judged(promise, reads);
+    for invariant in [&INVENTED, &DUPLICATE, &REFUSED] {
+        case.judged(invariant, reads);
     }
     one_record_an_offset(case);
     let moved = one_offset_a_record(case);

@@ -15,14 +15,14 @@ use std::time::Duration;
 use evidence::{Entry, What};
 use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionEpoch, PartitionId, Time, TopicId};
 
-use super::{Frequent, NodeId, Promise, World, cause};
+use super::{Frequent, Invariant, NodeId, World, cause};
 
 /// The topic that coordinators of groups keep their decisions in.
 const DECISIONS: [&str; 2] = ["__consumer_offsets", "__transaction_state"];
 
 pub(crate) const NAME: &str = "the cluster converges after healing";
 
-/// By then everybody has noticed that a node is gone: more than three times the longest session that a tale gives its brokers.
+/// By then everybody has noticed that a node is gone: more than three times the longest session that a scenario gives its brokers.
 const NOTICED: Duration = Duration::from_secs(30);
 
 #[derive(Clone, Default)]
@@ -243,7 +243,7 @@ impl ConvergesAfterHealing {
     }
 }
 
-impl Promise for ConvergesAfterHealing {
+impl Invariant for ConvergesAfterHealing {
     fn name(&self) -> &'static str {
         NAME
     }

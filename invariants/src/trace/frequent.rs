@@ -1,4 +1,4 @@
-//! Facts that come by the thousand: several for each record that is sent. A promise is shown those that it judges by, and no others.
+//! Facts that come by the thousand: several for each record that is sent. An invariant is shown those that it judges by, and no others.
 
 use evidence::What;
 use model::Event;
@@ -49,7 +49,7 @@ mod tests {
     use evidence::{Entry, NodeName};
     use model::{BrokerId, LeaderEpoch, Offset, PartitionId, ProducerId, Time, TopicId};
 
-    use super::super::{ConvergesAfterHealing, Promise, World, promises};
+    use super::super::{ConvergesAfterHealing, Invariant, World, invariants};
     use super::*;
     use crate::Expectations;
 
@@ -77,14 +77,14 @@ mod tests {
         ]
     }
 
-    fn all() -> Vec<Box<dyn Promise>> {
+    fn all() -> Vec<Box<dyn Invariant>> {
         let strictest = Expectations {
             claims: evidence::Claims::default(),
             flush_on_commit: true,
             producers_retry: false,
             unavailable_at_most: None,
         };
-        let mut all = promises(&strictest);
+        let mut all = invariants(&strictest);
         all.push(Box::new(ConvergesAfterHealing::default()));
         all
     }
@@ -96,23 +96,29 @@ mod tests {
         assert_eq!(kinds, Frequent::ALL.iter().copied().map(Some).collect::<Vec<_>>());
         assert!(Frequent::ALL.iter().enumerate().all(|(number, kind)| *kind as usize == number));
         for kind in Frequent::ALL {
-            assert!(all().iter().any(|promise| promise.frequent().contains(kind)));
+            assert!(all().iter().any(|invariant| invariant.frequent().contains(kind)));
         }
     }
 
     #[test]
-    fn a_promise_counts_no_fact_that_it_is_not_shown() {
-        for mut promise in all() {
+    fn an_invariant_counts_only_the_events_that_it_is_shown() {
+        for mut invariant in all() {
             let mut world = World::new(false);
             for (index, event) in (0..).zip(facts()) {
                 let entry =
                     Entry { index, time: Time(index), node: NodeName("broker 1".into()), what: What::Witnessed(event) };
                 let node = world.node(&entry.node);
-                let before = promise.judged();
-                let is_shown = Frequent::of(&entry.what).is_none_or(|kind| promise.frequent().contains(&kind));
-                let judged = promise.observe(&entry, node, &world);
+                let before = invariant.judged();
+                let is_shown = Frequent::of(&entry.what).is_none_or(|kind| invariant.frequent().contains(&kind));
+                let judged = invariant.observe(&entry, node, &world);
                 if !is_shown {
-                    assert_eq!((judged, promise.judged()), (Ok(()), before), "{}: {:?}", promise.name(), entry.what);
+                    assert_eq!(
+                        (judged, invariant.judged()),
+                        (Ok(()), before),
+                        "{}: {:?}",
+                        invariant.name(),
+                        entry.what
+                    );
                 }
                 world.apply(&entry, node);
             }

@@ -1,4 +1,4 @@
-//! The promises that speak of time, of quiet phases and of whom the controller counts on, from their definitions: is one broken at one place
+//! The invariants that speak of time, of quiet phases and of whom the controller counts on, from their definitions: is one broken at one place
 //! of a trace, or when it is over?
 
 use std::collections::BTreeSet;
@@ -7,7 +7,7 @@ use std::time::Duration;
 use evidence::What;
 use model::{BrokerEpoch, BrokerId, Event, LeaderEpoch, PartitionEpoch, PartitionId, Time};
 
-use super::promises::{last, witnessed};
+use super::references::{last, witnessed};
 use super::*;
 
 /// What was told, and when.
@@ -17,7 +17,7 @@ pub(crate) struct Trace {
     pub(crate) times: Vec<Time>,
 }
 
-/// A promise, and whether one entry of a trace breaks it.
+/// An invariant, and whether one entry of a trace breaks it.
 pub(crate) type Reference = (&'static str, fn(&Trace, usize) -> bool);
 
 pub(crate) const REFERENCES: &[Reference] = &[
@@ -176,15 +176,15 @@ fn a_fenced_broker_counts(before: &[Told], node: i32) -> bool {
             |event: &Event| matches!(event, Event::BrokerRegistered { broker: of, .. } if *of == broker).then_some(());
         !lately(before, node, is_registered).is_empty() && words.first() == Some(&true)
     };
-    let states = lately(before, node, |event| state_of(event, tale_partition()));
+    let states = lately(before, node, |event| state_of(event, builder_partition()));
     states.first().is_some_and(|state| {
         state.leader.is_some_and(|leader| is_fenced(leader) || state.in_sync.iter().any(|member| is_fenced(*member)))
     })
 }
 
 /// The only partition of these traces.
-fn tale_partition() -> PartitionId {
-    crate::tale::P
+fn builder_partition() -> PartitionId {
+    crate::trace_builder::P
 }
 
 fn somebody_in_sync_is_held_back(trace: &Trace, at: usize) -> bool {
@@ -267,7 +267,7 @@ pub(crate) fn something_is_never_synced(trace: &Trace) -> bool {
         matches!(turns.next(), Some(What::NodeStarted | What::NodeResumed))
     };
     core(told).into_iter().filter(|node| is_up(*node)).any(|node| {
-        let partition = tale_partition();
+        let partition = builder_partition();
         let written = told.iter().rposition(|(by, what)| {
             *by == node && matches!(what, What::Witnessed(Event::Appended { partition: log, .. }) if *log == partition)
         });
@@ -283,7 +283,7 @@ pub(crate) fn something_is_never_synced(trace: &Trace) -> bool {
 fn has_lost_its_replica(before: &[Told], node: i32) -> bool {
     let started = before.iter().rposition(|told| *told == (node, What::NodeStarted)).unwrap_or(0);
     let lost = last(&before[started..], node, |event| match event {
-        Event::LogDirectoryFailed { replicas, .. } if replicas.contains(&tale_partition()) => Some(()),
+        Event::LogDirectoryFailed { replicas, .. } if replicas.contains(&builder_partition()) => Some(()),
         _ => None,
     });
     lost.is_some()
@@ -353,7 +353,7 @@ struct Placed {
 }
 
 fn placed(before: &[Told]) -> Placed {
-    let partition = tale_partition();
+    let partition = builder_partition();
     let states = witnessed(before).filter_map(|(_, event)| state_of(event, partition));
     let state = states.rev().max_by_key(|state| (state.epoch, state.number));
     let places = witnessed(before).filter_map(|(_, event)| match event {
@@ -370,7 +370,7 @@ fn placed(before: &[Told]) -> Placed {
 }
 
 fn is_one_partition(before: &[Told], began: usize, whole: &BTreeSet<i32>) -> bool {
-    let partition = tale_partition();
+    let partition = builder_partition();
     let Placed { replicas, adding, leader, in_sync } = placed(before);
     let is_here = |id: &BrokerId| whole.contains(&id.0) && !has_lost_its_replica(before, id.0);
     let members: BTreeSet<BrokerId> = replicas.into_iter().filter(is_here).collect();
@@ -392,7 +392,7 @@ fn is_one_partition(before: &[Told], began: usize, whole: &BTreeSet<i32>) -> boo
 fn is_excused(trace: &Trace, at: usize, whole: &BTreeSet<i32>) -> bool {
     const NOTICED: Duration = Duration::from_secs(30);
     let before = &trace.told[..at];
-    let partition = tale_partition();
+    let partition = builder_partition();
     let Placed { replicas, in_sync, .. } = placed(before);
     let is_here = |id: &BrokerId| whole.contains(&id.0) && !has_lost_its_replica(before, id.0);
     if !in_sync.iter().any(is_here) {

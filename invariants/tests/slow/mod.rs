@@ -1,7 +1,7 @@
 //! What a trace tells, by definitions that are slow and obvious: each looks at the whole trace again, and keeps nothing in between.
 
 pub(crate) mod cluster;
-pub(crate) mod promises;
+pub(crate) mod references;
 
 use evidence::What;
 use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionId};

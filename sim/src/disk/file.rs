@@ -93,7 +93,7 @@ impl host::File for SimFile {
     }
 
     /// Not of bytes that have rotted. Whoever is sent them must find that by their checksum, which does not cover a batch's offset: neither
-    /// Kafka nor this broker looks at what it sends in this way, so no promise is judged by it.
+    /// Kafka nor this broker looks at what it sends in this way, so no invariant is judged by it.
     fn range(&self, position: u64, length: usize) -> Option<FileRange> {
         let has_rotted = |file: &SimFile, position, length| file.0.inode.lock().has_rotted(position, length);
         if has_rotted(self, position, length) {

@@ -14,7 +14,7 @@ use std::time::Duration;
 use evidence::{Entry, Order, What};
 use model::{BrokerId, Event, LeaderEpoch, PartitionEpoch, PartitionId, Time, TopicId};
 
-use crate::trace::{NodeId, Promise, World};
+use crate::trace::{Invariant, NodeId, World};
 
 const SLACK: Duration = Duration::from_secs(2);
 
@@ -82,7 +82,7 @@ impl LeadersAreGivenBack {
     }
 }
 
-impl Promise for LeadersAreGivenBack {
+impl Invariant for LeadersAreGivenBack {
     fn name(&self) -> &'static str {
         "leaders are given back"
     }

@@ -6,7 +6,7 @@
 use evidence::{Entry, Order, What};
 use model::{Event, MetadataVersion, Time};
 
-use crate::trace::{NodeId, Promise, World};
+use crate::trace::{Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct LevelsAreAsOrdered {
@@ -15,7 +15,7 @@ pub(crate) struct LevelsAreAsOrdered {
     judged: u64,
 }
 
-impl Promise for LevelsAreAsOrdered {
+impl Invariant for LevelsAreAsOrdered {
     fn name(&self) -> &'static str {
         "the metadata have the version that was ordered"
     }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use evidence::{Entry, Order, What};
 use model::{Event, Time};
 
-use crate::trace::{NodeId, Promise, World};
+use crate::trace::{Invariant, NodeId, World};
 
 /// Brokers that were cut off need a moment to hear what they missed.
 const SOON: Duration = Duration::from_secs(3);
@@ -19,7 +19,7 @@ pub(crate) struct LiftedThrottlesHoldNobodyBack {
     judged: u64,
 }
 
-impl Promise for LiftedThrottlesHoldNobodyBack {
+impl Invariant for LiftedThrottlesHoldNobodyBack {
     fn name(&self) -> &'static str {
         "a lifted throttle holds nobody back"
     }

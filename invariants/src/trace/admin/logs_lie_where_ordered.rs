@@ -16,7 +16,7 @@ use evidence::{Entry, Order, What};
 use model::{BrokerId, Event, PartitionId, Time};
 
 use crate::trace::world::Kept;
-use crate::trace::{NodeId, Promise, World};
+use crate::trace::{Invariant, NodeId, World};
 
 /// Time to remove files.
 const SLACK: Duration = Duration::from_secs(5);
@@ -84,7 +84,7 @@ fn place(order: &Order, topic: &str, index: i32) -> Option<BTreeSet<BrokerId>> {
     }
 }
 
-impl Promise for LogsLieWhereOrdered {
+impl Invariant for LogsLieWhereOrdered {
     fn name(&self) -> &'static str {
         "logs lie where they were ordered to"
     }

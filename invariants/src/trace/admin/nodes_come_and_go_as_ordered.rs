@@ -11,7 +11,7 @@ use std::time::Duration;
 use evidence::{Entry, Order, What};
 use model::{BrokerId, Event, Time};
 
-use crate::trace::{NodeId, Promise, World};
+use crate::trace::{Invariant, NodeId, World};
 
 /// By then a controller has heard of its successor.
 const DEPOSED: Duration = Duration::from_secs(5);
@@ -64,7 +64,7 @@ impl NodesComeAndGoAsOrdered {
     }
 }
 
-impl Promise for NodesComeAndGoAsOrdered {
+impl Invariant for NodesComeAndGoAsOrdered {
     fn name(&self) -> &'static str {
         "nodes come and go as ordered"
     }

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use evidence::{Entry, OperatorStep, What};
 use model::{Event, LeaderEpoch, PartitionId, ProducerId};
 
-use crate::trace::{Frequent, NodeId, Promise, World};
+use crate::trace::{Frequent, Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct RestoresReuseNothing {
@@ -26,7 +26,7 @@ struct Used {
     first_batches: BTreeMap<(PartitionId, ProducerId, i16), u32>,
 }
 
-impl Promise for RestoresReuseNothing {
+impl Invariant for RestoresReuseNothing {
     fn name(&self) -> &'static str {
         "a restored cluster reuses no leader epoch or producer id"
     }

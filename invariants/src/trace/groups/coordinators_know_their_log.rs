@@ -6,14 +6,14 @@
 use evidence::{Entry, What};
 use model::Event;
 
-use crate::trace::{NodeId, Promise, World};
+use crate::trace::{Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct CoordinatorsKnowTheirLog {
     judged: u64,
 }
 
-impl Promise for CoordinatorsKnowTheirLog {
+impl Invariant for CoordinatorsKnowTheirLog {
     fn name(&self) -> &'static str {
         "a coordinator's state equals its rebuild"
     }

@@ -6,14 +6,14 @@
 use evidence::{Entry, What};
 use model::Event;
 
-use crate::trace::{NodeId, Promise, World};
+use crate::trace::{Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct CoordinatorsTellWhatIsCommitted {
     judged: u64,
 }
 
-impl Promise for CoordinatorsTellWhatIsCommitted {
+impl Invariant for CoordinatorsTellWhatIsCommitted {
     fn name(&self) -> &'static str {
         "a coordinator tells what is committed"
     }

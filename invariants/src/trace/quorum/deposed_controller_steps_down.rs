@@ -10,7 +10,7 @@ use std::time::Duration;
 use evidence::{Entry, What};
 use model::{Event, LeaderEpoch, Time};
 
-use crate::trace::{Frequent, NodeId, Promise, World};
+use crate::trace::{Frequent, Invariant, NodeId, World};
 
 /// It gives up after one and a half; the rest is for clocks that run slowly and machines that are busy.
 const PATIENCE: u32 = 4;
@@ -61,7 +61,7 @@ impl DeposedControllerStepsDown {
     }
 }
 
-impl Promise for DeposedControllerStepsDown {
+impl Invariant for DeposedControllerStepsDown {
     fn name(&self) -> &'static str {
         "a deposed controller steps down"
     }

@@ -11,7 +11,7 @@ use std::fmt;
 use evidence::{Entry, What};
 use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionEpoch, PartitionId};
 
-use crate::trace::{NodeId, Promise, World};
+use crate::trace::{Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct MetadataAgrees {
@@ -88,7 +88,7 @@ impl fmt::Display for State {
     }
 }
 
-impl Promise for MetadataAgrees {
+impl Invariant for MetadataAgrees {
     fn name(&self) -> &'static str {
         "metadata agrees"
     }

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use evidence::{Entry, What};
 use model::{BrokerId, Event, MetadataVersion, MetadataVersions};
 
-use crate::trace::{NodeId, Promise, World};
+use crate::trace::{Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct MetadataIsUnderstood {
@@ -25,7 +25,7 @@ struct Known {
     is_changed: bool,
 }
 
-impl Promise for MetadataIsUnderstood {
+impl Invariant for MetadataIsUnderstood {
     fn name(&self) -> &'static str {
         "every broker reads the metadata"
     }

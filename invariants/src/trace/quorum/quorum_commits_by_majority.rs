@@ -7,7 +7,7 @@
 use evidence::{Entry, What};
 use model::{Event, LeaderEpoch, Offset, PartitionId};
 
-use crate::trace::{Frequent, NodeId, Promise, World};
+use crate::trace::{Frequent, Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct QuorumCommitsByMajority {
@@ -46,7 +46,7 @@ impl QuorumCommitsByMajority {
     }
 }
 
-impl Promise for QuorumCommitsByMajority {
+impl Invariant for QuorumCommitsByMajority {
     fn name(&self) -> &'static str {
         "the quorum commits by majority"
     }

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use evidence::{Entry, What};
 use model::{Event, LeaderEpoch, Offset, PartitionId};
 
-use crate::trace::{NodeId, Promise, World};
+use crate::trace::{Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct SnapshotsStandForTheCommitted {
@@ -87,7 +87,7 @@ impl SnapshotsStandForTheCommitted {
     }
 }
 
-impl Promise for SnapshotsStandForTheCommitted {
+impl Invariant for SnapshotsStandForTheCommitted {
     fn name(&self) -> &'static str {
         "snapshots stand for what was committed"
     }

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use evidence::{Entry, What};
 use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionId};
 
-use crate::trace::{NodeId, Promise, World};
+use crate::trace::{Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct VotersChangeOneAtATime {
@@ -48,7 +48,7 @@ impl VotersChangeOneAtATime {
     }
 }
 
-impl Promise for VotersChangeOneAtATime {
+impl Invariant for VotersChangeOneAtATime {
     fn name(&self) -> &'static str {
         "voters change one at a time"
     }

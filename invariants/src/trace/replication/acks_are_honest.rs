@@ -10,7 +10,7 @@
 use evidence::{Entry, What};
 use model::{Event, Offset, PartitionId};
 
-use crate::trace::{Frequent, NodeId, Promise, World};
+use crate::trace::{Frequent, Invariant, NodeId, World};
 
 #[derive(Clone)]
 pub(crate) struct AcksAreHonest {
@@ -91,7 +91,7 @@ impl AcksAreHonest {
     }
 }
 
-impl Promise for AcksAreHonest {
+impl Invariant for AcksAreHonest {
     fn name(&self) -> &'static str {
         "acks are honest"
     }

@@ -11,7 +11,7 @@ use std::time::Duration;
 use evidence::{Entry, What};
 use model::{Event, PartitionId, Time, TopicId};
 
-use crate::trace::{Frequent, NodeId, Promise, World};
+use crate::trace::{Frequent, Invariant, NodeId, World};
 
 /// A follower fetches, syncs and fetches again, with time to spare.
 const PAUSE_MAX: Duration = Duration::from_secs(1);
@@ -63,7 +63,7 @@ impl CommitsGoOn {
     }
 }
 
-impl Promise for CommitsGoOn {
+impl Invariant for CommitsGoOn {
     fn name(&self) -> &'static str {
         "nothing but a fault holds up commits"
     }

@@ -8,14 +8,14 @@
 use evidence::{Entry, What};
 use model::{Event, Offset};
 
-use crate::trace::{Frequent, NodeId, Promise, World};
+use crate::trace::{Frequent, Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct CommittedPrefixNeverChanges {
     judged: u64,
 }
 
-impl Promise for CommittedPrefixNeverChanges {
+impl Invariant for CommittedPrefixNeverChanges {
     fn name(&self) -> &'static str {
         "the committed prefix never changes"
     }

@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use evidence::{Entry, OperatorStep, What};
 use model::{Event, LeaderEpoch, Offset, PartitionId};
 
-use crate::trace::{NodeId, Promise, World};
+use crate::trace::{Invariant, NodeId, World};
 
 #[derive(Clone)]
 pub(crate) struct ElectedLeaderIsComplete {
@@ -67,7 +67,7 @@ impl ElectedLeaderIsComplete {
     }
 }
 
-impl Promise for ElectedLeaderIsComplete {
+impl Invariant for ElectedLeaderIsComplete {
     fn name(&self) -> &'static str {
         "an elected leader has every committed record"
     }

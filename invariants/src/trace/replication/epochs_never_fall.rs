@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use evidence::{Entry, Harm, What};
 use model::{BrokerId, Event, LeaderEpoch, PartitionEpoch, PartitionId};
 
-use crate::trace::{NodeId, Promise, World};
+use crate::trace::{Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct EpochsNeverFall {
@@ -103,7 +103,7 @@ impl EpochsNeverFall {
     }
 }
 
-impl Promise for EpochsNeverFall {
+impl Invariant for EpochsNeverFall {
     fn name(&self) -> &'static str {
         "epochs never fall"
     }

@@ -14,7 +14,7 @@ use evidence::{Entry, What};
 use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionId};
 
 use crate::trace::world::InSyncState;
-use crate::trace::{Frequent, NodeId, Promise, World};
+use crate::trace::{Frequent, Invariant, NodeId, World};
 
 #[derive(Clone)]
 pub(crate) struct HighWatermarkWaitsForInSync {
@@ -101,7 +101,7 @@ impl HighWatermarkWaitsForInSync {
     }
 }
 
-impl Promise for HighWatermarkWaitsForInSync {
+impl Invariant for HighWatermarkWaitsForInSync {
     fn name(&self) -> &'static str {
         "the high watermark waits for every in-sync replica"
     }

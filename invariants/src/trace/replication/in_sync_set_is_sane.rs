@@ -17,7 +17,7 @@ use evidence::{Entry, What};
 use model::{BrokerEpoch, BrokerId, Event, LeaderEpoch, PartitionEpoch, PartitionId};
 
 use crate::trace::world::InSyncState;
-use crate::trace::{NodeId, Promise, World};
+use crate::trace::{Invariant, NodeId, World};
 
 type Members = Vec<(BrokerId, Option<BrokerEpoch>)>;
 
@@ -167,7 +167,7 @@ fn has_reached_the_start(partition: PartitionId, members: &Members, node: NodeId
     Ok(())
 }
 
-impl Promise for InSyncSetIsSane {
+impl Invariant for InSyncSetIsSane {
     fn name(&self) -> &'static str {
         "the in-sync set holds whom it should"
     }

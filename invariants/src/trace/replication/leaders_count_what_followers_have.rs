@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use evidence::{Entry, What};
 use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionId};
 
-use crate::trace::{Frequent, NodeId, Promise, World};
+use crate::trace::{Frequent, Invariant, NodeId, World};
 
 #[derive(Clone)]
 pub(crate) struct LeadersCountWhatFollowersHave {
@@ -74,7 +74,7 @@ impl LeadersCountWhatFollowersHave {
     }
 }
 
-impl Promise for LeadersCountWhatFollowersHave {
+impl Invariant for LeadersCountWhatFollowersHave {
     fn name(&self) -> &'static str {
         "leaders count what followers have"
     }

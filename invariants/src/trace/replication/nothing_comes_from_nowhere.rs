@@ -5,7 +5,7 @@
 //! heard no answer asks again. And one that writes by name, as all do before version 13 of Produce (KIP-516), may reach a topic that
 //! was made again under the name that it means. What a leader packs by its topic's codec has another checksum from then on, and must have been
 //! sent before; whether the records in it are the same, clients tell. The metadata log holds decisions, not requests. A trace in which no client ever spoke leaves
-//! the promise unknown.
+//! the invariant unknown.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ use foldhash::fast::FixedState;
 use indexmap::IndexSet;
 use model::{Event, PartitionId};
 
-use crate::trace::{Frequent, NodeId, Promise, World};
+use crate::trace::{Frequent, Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct NothingComesFromNowhere {
@@ -30,7 +30,7 @@ impl NothingComesFromNowhere {
     }
 }
 
-impl Promise for NothingComesFromNowhere {
+impl Invariant for NothingComesFromNowhere {
     fn name(&self) -> &'static str {
         "nothing comes from nowhere"
     }

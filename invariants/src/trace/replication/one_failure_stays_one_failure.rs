@@ -10,7 +10,7 @@ use std::time::Duration;
 use evidence::{Entry, Order, What};
 use model::{BrokerId, Event, PartitionEpoch, PartitionId, Time};
 
-use crate::trace::{NodeId, Promise, World};
+use crate::trace::{Invariant, NodeId, World};
 
 /// Longer than an election of the controller, a broker's session and a client's retry together.
 const LIMIT: Duration = Duration::from_secs(15);
@@ -66,7 +66,7 @@ impl OneFailureStaysOneFailure {
     }
 }
 
-impl Promise for OneFailureStaysOneFailure {
+impl Invariant for OneFailureStaysOneFailure {
     fn name(&self) -> &'static str {
         "one failure stays one failure"
     }

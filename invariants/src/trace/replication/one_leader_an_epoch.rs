@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use evidence::{Entry, What};
 use model::{BrokerId, Event, LeaderEpoch, PartitionId};
 
-use crate::trace::{NodeId, Promise, World};
+use crate::trace::{Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct OneLeaderAnEpoch {
@@ -33,7 +33,7 @@ impl OneLeaderAnEpoch {
     }
 }
 
-impl Promise for OneLeaderAnEpoch {
+impl Invariant for OneLeaderAnEpoch {
     fn name(&self) -> &'static str {
         "one leader an epoch"
     }

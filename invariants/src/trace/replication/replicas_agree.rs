@@ -14,7 +14,7 @@ use evidence::{Entry, What};
 use model::{Event, LeaderEpoch, Offset, PartitionId};
 
 use crate::trace::shadow::{Batch, NEAR_END};
-use crate::trace::{Frequent, NodeId, Promise, World};
+use crate::trace::{Frequent, Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct ReplicasAgree {
@@ -38,7 +38,7 @@ fn copies_its_leader(partition: PartitionId, batch: Batch, node: NodeId, world: 
     ))
 }
 
-impl Promise for ReplicasAgree {
+impl Invariant for ReplicasAgree {
     fn name(&self) -> &'static str {
         "replicas agree below the high watermark"
     }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use evidence::{Entry, What};
 use model::{BrokerId, Event, PartitionEpoch, PartitionId};
 
-use crate::trace::{NodeId, Promise, World};
+use crate::trace::{Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct ThrottlesSpareThoseInSync {
@@ -16,7 +16,7 @@ pub(crate) struct ThrottlesSpareThoseInSync {
     judged: u64,
 }
 
-impl Promise for ThrottlesSpareThoseInSync {
+impl Invariant for ThrottlesSpareThoseInSync {
     fn name(&self) -> &'static str {
         "throttles spare those in sync"
     }

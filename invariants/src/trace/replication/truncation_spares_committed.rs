@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use evidence::{Entry, What};
 use model::{Event, Offset, PartitionId};
 
-use crate::trace::{Frequent, NodeId, Promise, World};
+use crate::trace::{Frequent, Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct TruncationSparesCommitted {
@@ -55,7 +55,7 @@ impl TruncationSparesCommitted {
     }
 }
 
-impl Promise for TruncationSparesCommitted {
+impl Invariant for TruncationSparesCommitted {
     fn name(&self) -> &'static str {
         "a truncation spares what is committed"
     }

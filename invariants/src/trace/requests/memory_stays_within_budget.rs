@@ -6,14 +6,14 @@
 use evidence::{Entry, What};
 use model::Event;
 
-use crate::trace::{NodeId, Promise, World};
+use crate::trace::{Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct MemoryStaysWithinBudget {
     judged: u64,
 }
 
-impl Promise for MemoryStaysWithinBudget {
+impl Invariant for MemoryStaysWithinBudget {
     fn name(&self) -> &'static str {
         "accounted memory stays within its budget"
     }

@@ -12,7 +12,7 @@ use std::time::Duration;
 use evidence::{Entry, What};
 use model::{Event, Time};
 
-use crate::trace::{Frequent, NodeId, Promise, World};
+use crate::trace::{Frequent, Invariant, NodeId, World};
 
 /// More than all connections of a node may have under way in any scenario.
 const WAITING_MAX: u32 = 100_000;
@@ -45,7 +45,7 @@ impl WhatWaitsIsAnswered {
     }
 }
 
-impl Promise for WhatWaitsIsAnswered {
+impl Invariant for WhatWaitsIsAnswered {
     fn name(&self) -> &'static str {
         "what waits is answered"
     }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use evidence::{Entry, Order, StoredBatch, What};
 use model::{Event, Offset, PartitionId, Time};
 
-use crate::trace::{NodeId, Promise, World};
+use crate::trace::{Invariant, NodeId, World};
 
 const SETTING: &str = "compression.type";
 
@@ -85,7 +85,7 @@ impl BatchesArePackedAsOrdered {
     }
 }
 
-impl Promise for BatchesArePackedAsOrdered {
+impl Invariant for BatchesArePackedAsOrdered {
     fn name(&self) -> &'static str {
         "batches are compressed as ordered"
     }

@@ -12,7 +12,7 @@ use std::time::Duration;
 use evidence::{Entry, What};
 use model::{Event, PartitionId, Time};
 
-use crate::trace::{NodeId, Promise, World};
+use crate::trace::{Invariant, NodeId, World};
 
 /// The cleaner takes one log after the other, and rests after each step.
 const SLACK: Duration = Duration::from_secs(2);
@@ -29,7 +29,7 @@ pub(crate) struct CompactionActsInTime {
     judged: u64,
 }
 
-impl Promise for CompactionActsInTime {
+impl Invariant for CompactionActsInTime {
     fn name(&self) -> &'static str {
         "compaction acts in time"
     }

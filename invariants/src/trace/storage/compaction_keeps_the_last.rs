@@ -15,7 +15,7 @@ use evidence::{Entry, What};
 use model::{Event, KeySent, LeaderEpoch, Offset, PartitionId, Timestamp};
 
 use crate::trace::shadow::Shadow;
-use crate::trace::{NodeId, Promise, World};
+use crate::trace::{Invariant, NodeId, World};
 
 pub(crate) const NAME: &str = "compaction keeps the last value of each key";
 
@@ -180,7 +180,7 @@ impl CompactionKeepsTheLast {
     }
 }
 
-impl Promise for CompactionKeepsTheLast {
+impl Invariant for CompactionKeepsTheLast {
     fn name(&self) -> &'static str {
         NAME
     }

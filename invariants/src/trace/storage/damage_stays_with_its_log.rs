@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use evidence::{Entry, What};
 use model::{Event, PartitionId, TopicId};
 
-use crate::trace::{NodeId, Promise, World};
+use crate::trace::{Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct DamageStaysWithItsLog {
@@ -19,7 +19,7 @@ pub(crate) struct DamageStaysWithItsLog {
     judged: u64,
 }
 
-impl Promise for DamageStaysWithItsLog {
+impl Invariant for DamageStaysWithItsLog {
     fn name(&self) -> &'static str {
         "damage stays with its log"
     }

@@ -15,7 +15,7 @@ use model::{Event, Offset, PartitionId};
 
 use crate::trace::shadow::Batch;
 use crate::trace::world::Partition;
-use crate::trace::{NodeId, Promise, World};
+use crate::trace::{Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct DeletionNeedsAnOrder {
@@ -85,7 +85,7 @@ impl DeletionNeedsAnOrder {
     }
 }
 
-impl Promise for DeletionNeedsAnOrder {
+impl Invariant for DeletionNeedsAnOrder {
     fn name(&self) -> &'static str {
         "acknowledged records are never deleted without an order"
     }

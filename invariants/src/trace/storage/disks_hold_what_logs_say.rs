@@ -17,7 +17,7 @@ use model::{Event, Offset, PartitionId, ProducerId};
 
 use crate::trace::shadow::{Batch, Shadow};
 use crate::trace::world::Replica;
-use crate::trace::{NodeId, Promise, World};
+use crate::trace::{Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct DisksHoldWhatLogsSay {
@@ -92,7 +92,7 @@ impl DisksHoldWhatLogsSay {
     }
 }
 
-impl Promise for DisksHoldWhatLogsSay {
+impl Invariant for DisksHoldWhatLogsSay {
     fn name(&self) -> &'static str {
         "disks hold what logs say"
     }

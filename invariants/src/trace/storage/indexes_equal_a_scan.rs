@@ -6,14 +6,14 @@
 use evidence::{Entry, What};
 use model::Event;
 
-use crate::trace::{NodeId, Promise, World};
+use crate::trace::{Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct IndexesEqualAScan {
     judged: u64,
 }
 
-impl Promise for IndexesEqualAScan {
+impl Invariant for IndexesEqualAScan {
     fn name(&self) -> &'static str {
         "indexes equal a scan"
     }

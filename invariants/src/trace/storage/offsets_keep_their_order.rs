@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use evidence::{Entry, Harm, What};
 use model::{Event, Offset, PartitionId};
 
-use crate::trace::{Frequent, NodeId, Promise, World};
+use crate::trace::{Frequent, Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct OffsetsKeepTheirOrder {
@@ -18,7 +18,7 @@ pub(crate) struct OffsetsKeepTheirOrder {
     judged: u64,
 }
 
-impl Promise for OffsetsKeepTheirOrder {
+impl Invariant for OffsetsKeepTheirOrder {
     fn name(&self) -> &'static str {
         "offsets keep their order"
     }

@@ -7,14 +7,14 @@
 use evidence::{Entry, What};
 use model::Event;
 
-use crate::trace::{NodeId, Promise, World};
+use crate::trace::{Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct ReadersGetPastWhatIsGone {
     judged: u64,
 }
 
-impl Promise for ReadersGetPastWhatIsGone {
+impl Invariant for ReadersGetPastWhatIsGone {
     fn name(&self) -> &'static str {
         "readers get past what compaction took"
     }

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use evidence::{Entry, What};
 use model::{Event, Offset};
 
-use crate::trace::{Frequent, NodeId, Promise, World};
+use crate::trace::{Frequent, Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct RecoveryKeepsSynced {
@@ -19,7 +19,7 @@ pub(crate) struct RecoveryKeepsSynced {
     judged: u64,
 }
 
-impl Promise for RecoveryKeepsSynced {
+impl Invariant for RecoveryKeepsSynced {
     fn name(&self) -> &'static str {
         "recovery keeps all that was synced"
     }

@@ -13,7 +13,7 @@ use evidence::{Entry, What};
 use model::{Event, PartitionId, Time};
 
 use crate::trace::world::Kept;
-use crate::trace::{NodeId, Promise, World};
+use crate::trace::{Invariant, NodeId, World};
 
 /// Time for a broker to hear of a setting, and to move the start of a log.
 const SLACK: Duration = Duration::from_secs(1);
@@ -57,7 +57,7 @@ fn overdue(kept: &Kept, partition: PartitionId, every: Duration, world: &World) 
     (limit < age && is_due(since)).then(|| format!("keeps records for {age} ms, where retention.ms is {most}"))
 }
 
-impl Promise for RetentionActsInTime {
+impl Invariant for RetentionActsInTime {
     fn name(&self) -> &'static str {
         "retention acts in time"
     }

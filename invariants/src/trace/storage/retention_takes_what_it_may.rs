@@ -3,7 +3,7 @@
 //! Broken if a log's start moves (a) past what was committed, the true high watermark; (b) back; (c) by age, when the latest record
 //! that goes is younger than `retention.ms`; (d) by size, when less than `retention.bytes` are left; (e) by deletion, past what a
 //! client had asked for, or with that past what any client meant; (f) on a follower, past where a leader's log began. A node's word on ages and sizes is taken: its
-//! clock may be wrong, and what it says must fit; whether a snapshot stands for what goes of the metadata is a promise of its own. A log begins after a start where it began before, at the least,
+//! clock may be wrong, and what it says must fit; whether a snapshot stands for what goes of the metadata is an invariant of its own. A log begins after a start where it began before, at the least,
 //! unless its node had let the replica go meanwhile. Once an unclean election gave up what was committed, (a) is not asked: a log that the
 //! new leader lacks may rightly begin past where that one's ends. And (b) a log goes back that its node gave up whole: of which it said so
 //! before, while it followed an epoch by which an unclean election had given up what was committed, and where it then begins its leader's
@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use evidence::{Entry, Harm, What};
 use model::{Event, LeaderEpoch, LogStartReason, Offset, PartitionId};
 
-use crate::trace::{Frequent, NodeId, Promise, World};
+use crate::trace::{Frequent, Invariant, NodeId, World};
 
 pub(crate) const NAME: &str = "retention takes only what it may";
 
@@ -104,7 +104,7 @@ fn has_given_up(partition: PartitionId, world: &World) -> bool {
     world.partition(partition).is_some_and(|state| state.has_given_up())
 }
 
-impl Promise for RetentionTakesWhatItMay {
+impl Invariant for RetentionTakesWhatItMay {
     fn name(&self) -> &'static str {
         NAME
     }

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use evidence::{Entry, What};
 use model::{Event, Offset, PartitionId, ProducerId};
 
-use crate::trace::{NodeId, Promise, World};
+use crate::trace::{Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct ATransactionHasOneDecision {
@@ -32,7 +32,7 @@ fn word(is_commit: bool) -> &'static str {
     if is_commit { "committed" } else { "aborted" }
 }
 
-impl Promise for ATransactionHasOneDecision {
+impl Invariant for ATransactionHasOneDecision {
     fn name(&self) -> &'static str {
         "a transaction has one decision"
     }

@@ -18,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use evidence::{Entry, Harm, OperatorStep, What};
 use model::{Event, Marker, Offset, PartitionId, Producer, ProducerId, ProducerStamp, Producers, Timestamp};
 
-use crate::trace::{Frequent, NodeId, Promise, World};
+use crate::trace::{Frequent, Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct ProducerStateIsItsRebuild {
@@ -179,7 +179,7 @@ fn comes_before(earlier: i32, later: i32) -> bool {
     0 < distance && distance < i32::MAX / 2
 }
 
-impl Promise for ProducerStateIsItsRebuild {
+impl Invariant for ProducerStateIsItsRebuild {
     fn name(&self) -> &'static str {
         "producer state equals its rebuild"
     }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use evidence::{Entry, What};
 use model::{Event, ProducerId, Time};
 
-use crate::trace::{NodeId, Promise, World};
+use crate::trace::{Invariant, NodeId, World};
 
 /// Longer than the longest time-out of a trial's transactions.
 const LIMIT: Duration = Duration::from_secs(20);
@@ -33,7 +33,7 @@ impl TransactionsAreDecidedInTime {
     }
 }
 
-impl Promise for TransactionsAreDecidedInTime {
+impl Invariant for TransactionsAreDecidedInTime {
     fn name(&self) -> &'static str {
         "every transaction is decided in time"
     }

@@ -10,14 +10,14 @@ use std::collections::BTreeSet;
 use evidence::{Entry, What};
 use model::{Event, Offset, ProducerId};
 
-use crate::trace::{NodeId, Promise, World};
+use crate::trace::{Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct TransactionsAreWhatTheLogTells {
     judged: u64,
 }
 
-impl Promise for TransactionsAreWhatTheLogTells {
+impl Invariant for TransactionsAreWhatTheLogTells {
     fn name(&self) -> &'static str {
         "transactions are what the log tells"
     }

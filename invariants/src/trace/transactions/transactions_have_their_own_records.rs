@@ -7,14 +7,14 @@
 use evidence::{Entry, What};
 use model::Event;
 
-use crate::trace::{NodeId, Promise, World};
+use crate::trace::{Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct TransactionsHaveTheirOwnRecords {
     judged: u64,
 }
 
-impl Promise for TransactionsHaveTheirOwnRecords {
+impl Invariant for TransactionsHaveTheirOwnRecords {
     fn name(&self) -> &'static str {
         "a transaction has its own records alone"
     }

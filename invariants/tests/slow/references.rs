@@ -1,11 +1,11 @@
-//! The promises over the trace, from their definitions: is one broken by what a broker tells at one place of a trace?
+//! The invariants over the trace, from their definitions: is one broken by what a broker tells at one place of a trace?
 
 use evidence::What;
 use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionEpoch, PartitionId};
 
 use super::*;
 
-/// A promise, and whether the last entry of a trace breaks it.
+/// An invariant, and whether the last entry of a trace breaks it.
 pub(crate) type Reference = (&'static str, fn(&[Told], i32, &Event) -> bool);
 
 pub(crate) const REFERENCES: &[Reference] = &[
