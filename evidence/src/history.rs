@@ -108,7 +108,7 @@ pub enum Action {
 pub struct Operation {
     /// Rises from line to line; says which of two events a bystander saw first.
     pub index: u64,
-    /// World time; absent where it is not known, and then only promises without time are judged.
+    /// World time; absent where it is not known, and then only invariants without time are judged.
     pub time: Option<Time>,
     pub process: Process,
     pub outcome: Outcome,

@@ -44,7 +44,7 @@ fn one_value_that_is_acknowledged_twice_is_an_error_and_no_panic() {
         recorder.ok(Time(2), process, Action::Send(vec![send(Some(offset))]));
     }
     let error = Table::of(&recorder.into_history()).unwrap_err().to_string();
-    assert_eq!(error, "operation 2: 7 is sent to orders/0 a second time: give each record of a key a value of its own");
+    assert_eq!(error, "operation 2: 7 is sent to orders/0 a second time: values must be unique within a key");
 }
 
 #[test]
@@ -104,7 +104,7 @@ fn every_wrong_line_is_refused_with_its_place_and_a_remedy() {
     };
     for (line, remedy) in [
         ("nonsense".to_owned(), "expected ident"),
-        ("[]".into(), "a line of a history"),
+        ("[]".into(), "a history line"),
         ("{\"index\":0".into(), "EOF"),
         (
             "{\"index\":0,\"process\":1,\"type\":\"maybe\",\"f\":\"poll\",\"value\":[]}".into(),
@@ -117,21 +117,21 @@ fn every_wrong_line_is_refused_with_its_place_and_a_remedy() {
         ("{\"index\":0,\"process\":1,\"type\":\"invoke\",\"f\":\"read\",\"value\":[]}".into(), "write send, poll, txn"),
         (
             "{\"index\":0,\"process\":-1,\"type\":\"invoke\",\"f\":\"poll\",\"value\":[]}".into(),
-            "a number from zero on, or a name",
+            "a non-negative number or a name",
         ),
         ("{\"process\":1,\"type\":\"invoke\",\"f\":\"poll\",\"value\":[]}".into(), "index is missing"),
         ("{\"index\":0,\"process\":1,\"type\":\"invoke\",\"f\":\"send\"}".into(), "value is missing"),
         (
             "{\"index\":0,\"index\":1,\"process\":1,\"type\":\"invoke\",\"f\":\"poll\",\"value\":[]}".into(),
-            "stands twice",
+            "appears twice",
         ),
-        (asks("[[\"poll\"]]"), "write f txn"),
-        (asks("[[\"send\",\"a/0\",[-2,5]]]"), "from zero on"),
+        (asks("[[\"poll\"]]"), "set f to txn"),
+        (asks("[[\"send\",\"a/0\",[-2,5]]]"), "non-negative integers"),
         (asks("[[\"send\",\"a/0\"]]"), "the value of send is a list"),
         (asks("[[\"send\",\"a/0\",1,2]]"), "the value of send is a list"),
         (asks("[[\"sent\",\"a/0\",1]]"), "write [\"send\",key"),
         (asks("[[\"send\",\"a/0\",1],[\"send\",\"a/0\",1]]"), "a second time"),
-        (poll("[[\"poll\",{\"a/0\":[[-1,5]]}]]"), "from zero on"),
+        (poll("[[\"poll\",{\"a/0\":[[-1,5]]}]]"), "non-negative integers"),
         (poll("[[\"poll\",{\"a/0\":[[0.5,5]]}]]"), "invalid type"),
         (poll("null"), "the value of poll is a list"),
         (
@@ -143,8 +143,8 @@ fn every_wrong_line_is_refused_with_its_place_and_a_remedy() {
             "\"colour\" is unknown",
         ),
         ("{\"holes\":{\"a/0\":[[3]]}}".into(), "invalid length"),
-        ("{\"holes\":{\"a/0\":[[3,1]]}}".into(), "to exclusive"),
-        ("{\"holes\":{\"a/0\":[[1,2]]},\"index\":3}".into(), "no other"),
+        ("{\"holes\":{\"a/0\":[[3,1]]}}".into(), "to is exclusive"),
+        ("{\"holes\":{\"a/0\":[[1,2]]},\"index\":3}".into(), "cannot have other fields"),
         (format!("{{\"holes\":{}", "[".repeat(100_000)), "holes by key"),
         (asks(&format!("[[\"send\",\"a/0\",{}{}]]", "[".repeat(100_000), "]".repeat(100_000))), "recursion limit"),
     ] {
@@ -160,7 +160,7 @@ fn every_wrong_line_is_refused_with_its_place_and_a_remedy() {
         Table::read(&b"{\"history\":1}\n\xff\xfe"[..])
             .unwrap_err()
             .to_string()
-            .contains("line 2, column 1: this is no text")
+            .contains("line 2, column 1: invalid UTF-8")
     );
     let long = std::io::BufReader::new(std::io::Read::take(std::io::repeat(b' '), LINE_BYTES_MAX as u64 * 2));
     assert!(Table::read(long).unwrap_err().to_string().contains("longer than 64 MiB"));
@@ -174,11 +174,11 @@ fn lines_out_of_order_and_acts_after_the_end_are_refused() {
         )
     };
     assert!(refused(&(line(1, 1, "invoke") + &line(1, 2, "invoke"))).contains("line 3: index 1 follows 1"));
-    assert!(refused(&(line(1, 1, "invoke") + &line(2, 1, "invoke"))).contains("waits for an answer"));
+    assert!(refused(&(line(1, 1, "invoke") + &line(2, 1, "invoke"))).contains("is pending"));
     let after = line(1, 1, "invoke") + &line(2, 1, "info") + &line(3, 1, "invoke");
-    assert!(refused(&after).contains("acts after its end"));
+    assert!(refused(&after).contains("has already ended"));
     let crash = "{\"index\":1,\"process\":1,\"type\":\"info\",\"f\":\"crash\",\"value\":null}\n";
-    assert!(refused(&(crash.to_owned() + &line(3, 1, "invoke"))).contains("acts after its end"));
+    assert!(refused(&(crash.to_owned() + &line(3, 1, "invoke"))).contains("has already ended"));
     let timed = |index: u64, process: u64, time: u64| {
         format!(
             "{{\"index\":{index},\"time\":{time},\"process\":{process},\"type\":\"ok\",\"f\":\"assigned\",\"value\":{{\"group\":\"g\",\"generation\":1,\"keys\":[]}}}}\n"

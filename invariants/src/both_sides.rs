@@ -32,12 +32,14 @@ impl Comparison {
 
     /// Each in a sentence.
     pub fn sentences(&self) -> Vec<String> {
-        let latent =
-            self.latent.iter().map(|invariant| format!("seen in the trace, and by no client yet: {invariant}"));
+        let latent = self
+            .latent
+            .iter()
+            .map(|invariant| format!("violated in the trace, but no client has noticed yet: {invariant}"));
         let missed = self
             .missed
             .iter()
-            .map(|invariant| format!("noticed by clients, and by no invariant over the trace: {invariant}"));
+            .map(|invariant| format!("noticed by clients, but missed by every trace invariant: {invariant}"));
         latent.chain(missed).collect()
     }
 }
@@ -92,7 +94,7 @@ fn read(world: &World, id: PartitionId, last: Offset, time: Time, operation: &Op
         Ok(())
     } else {
         Err(format!(
-            "{id}: a client read offset {last} (line {}) when everything below {high_watermark} was committed and no more",
+            "{id}: a client read offset {last} (line {}) while the high watermark was {high_watermark}",
             operation.index
         ))
     })
@@ -103,7 +105,8 @@ fn heard(world: &World, id: PartitionId, offset: Offset, operation: &Operation) 
     Some(match state.vouched.contains(&offset) {
         true => Ok(()),
         false => Err(format!(
-            "{id}: a client was told that its record is safe at offset {offset} (line {}), and no broker said so of a batch in its log",
+            "{id}: a client got an acknowledgement for offset {offset} (line {}), but no broker acknowledged a batch \
+             at that offset",
             operation.index
         )),
     })
@@ -138,7 +141,7 @@ impl Judged {
         let (outcome, detail) = match first {
             Some(first) if wrong == 1 => (Outcome::Broken, first),
             Some(first) => (Outcome::Broken, format!("{first}. And {} more like this", wrong - 1)),
-            None if judged == 0 => (Outcome::Unknown, "nothing that clients were told can be compared".into()),
+            None if judged == 0 => (Outcome::Unknown, "no client response could be compared with the trace".into()),
             None => (Outcome::Kept, format!("{judged} trace events")),
         };
         Verdict { promise: invariant, outcome, detail, at: None }

@@ -125,7 +125,7 @@ impl Watch {
     }
 
     /// Takes the next entry of the trace. A violation ends the run: what follows the first bad event is its consequence. Each
-    /// promise tells of its first only.
+    /// invariant reports only its first.
     pub fn observe(&mut self, entry: &Entry) -> Option<Violation> {
         let node = self.world.node(&entry.node);
         // Clients and faults are not rolled back. What was ordered after the backup is, so it counts as not done.

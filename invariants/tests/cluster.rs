@@ -317,7 +317,7 @@ fn in_the_end_nobody_owes_an_answer() {
         for (index, (ms, what)) in (1..).zip(entries) {
             let node = NodeName("broker-1".into());
             let entry = Entry { index, time: Time(ms * 1_000_000), node, what: what.clone() };
-            // Other promises may break here.
+            // Other invariants may break here.
             let _violation = watch.observe(&entry);
         }
         outcome(&watch.finish(&History::default()).unwrap(), INVARIANT)

@@ -133,49 +133,56 @@ fn a_run_without_a_quiet_phase_says_nothing() {
 
 #[test]
 fn a_partition_that_takes_no_record_is_a_stall() {
-    broken(begin().appends(1, 0, 5).appends(2, 0, 5).commits(1, 2).commits(2, 2), "orders/0 took no record");
+    broken(begin().appends(1, 0, 5).appends(2, 0, 5).commits(1, 2).commits(2, 2), "orders/0 acknowledged no record");
 }
 
 #[test]
 fn a_record_that_was_taken_before_the_quiet_phase_does_not_count() {
-    broken(served().quiet(&[1, 2]), "orders/0 took no record");
+    broken(served().quiet(&[1, 2]), "orders/0 acknowledged no record");
 }
 
 #[test]
 fn a_replica_that_is_not_in_sync_is_a_stall_and_so_is_one_that_is_gone() {
     broken(
         served().quiet(&[1, 2, 3]).acks(1).applied(3, 2),
-        "orders/0 has broker 1 and broker 2 in sync, not broker 1 and broker 2 and broker 3 (broker 3 has opened no log of it)",
+        "orders/0 has broker 1 and broker 2 in sync instead of broker 1 and broker 2 and broker 3 (broker 3 has not \
+         opened its log)",
     );
     let builder = served().state(1, 3, Some(1), 1, &[1, 2, 3]).state(2, 3, Some(1), 1, &[1, 2, 3]);
-    broken(builder, "orders/0 has broker 1 and broker 2 and broker 3 in sync, not broker 1 and broker 2");
+    broken(builder, "orders/0 has broker 1 and broker 2 and broker 3 in sync instead of broker 1 and broker 2");
 }
 
 #[test]
 fn a_move_that_does_not_end_is_a_stall_unless_somebody_who_comes_is_not_there() {
     let moving = |adding| served().assigns(1, 3, &[1, 2, 3], adding);
-    broken(moving(&[2]), "orders/0 is still on its way to broker 2, though all of its new replicas are in the core");
+    broken(
+        moving(&[2]),
+        "the reassignment of orders/0 to broker 2 has not finished, although all new replicas are healthy",
+    );
     assert_eq!(moving(&[2, 3]).verdict().outcome, Outcome::Kept);
 }
 
 #[test]
 fn another_log_and_an_uncommitted_end_are_stalls() {
-    broken(served().appends(1, 2, 6).commits(1, 4), "broker 2 holds another log of orders/0 than its leader, broker 1");
+    broken(
+        served().appends(1, 2, 6).commits(1, 4),
+        "the log of orders/0 on broker 2 differs from that of its leader, broker 1",
+    );
     broken(
         served().appends(1, 2, 6).appends(2, 2, 6),
-        "broker 1 knows orders/0 to be committed up to 2, and it ends at 4",
+        "broker 1's high watermark for orders/0 is 2, but the log ends at 4",
     );
     broken(
         served().appends(1, 2, 6).appends(2, 2, 6).commits(1, 4),
-        "broker 2 knows orders/0 to be committed up to 2, and it ends at 4",
+        "broker 2's high watermark for orders/0 is 2, but the log ends at 4",
     );
 }
 
 #[test]
 fn metadata_that_lags_and_a_controller_outside_the_core_are_stalls() {
-    broken(served().applied(1, 3), "broker 2 has other metadata than the controller");
+    broken(served().applied(1, 3), "the metadata of broker 2 differs from the controller's");
     let builder = served().says(3, Event::QuorumLeader { epoch: LeaderEpoch(2), log_end: Offset(0) });
-    broken(builder, "no node of the core is the controller");
+    broken(builder, "no healthy node is the active controller");
 }
 
 #[test]
@@ -183,7 +190,8 @@ fn a_partition_without_a_leader_is_a_stall_if_one_of_the_core_may_lead() {
     let builder = served().state(1, 3, None, 2, &[1, 2]).state(2, 3, None, 2, &[1, 2]);
     broken(
         builder,
-        "orders/0 has no leader in the core (broker 1 is in sync and has run since 0.0 s, and broker 1, which controls, elected nobody)",
+        "orders/0 has no healthy leader (broker 1 is in sync and has been running since 0.0 s, but the active \
+         controller, broker 1, elected no leader)",
     );
 }
 
@@ -191,7 +199,7 @@ fn a_partition_without_a_leader_is_a_stall_if_one_of_the_core_may_lead() {
 fn a_partition_whose_only_eligible_replica_is_left_broken_may_stall() {
     let verdict = served().state(1, 3, None, 2, &[3]).state(2, 3, None, 2, &[3]).verdict();
     let why =
-        "orders/0 has no leader in the core: the only eligible replicas of orders/0 are broker 3, which is left broken";
+        "orders/0 has no healthy leader: the only eligible replicas of orders/0 are broker 3, which is left broken";
     assert_eq!((verdict.outcome, verdict.detail.as_str()), (Outcome::Allowed, why));
 }
 
@@ -200,11 +208,16 @@ fn a_broker_that_gave_up_excuses_its_partitions_until_it_starts_again() {
     let gave_up = |builder: TraceBuilder| builder.what(2, What::NodeStopped { error: Some("its disk failed".into()) });
     let verdict = gave_up(served()).verdict();
     assert_eq!(verdict.outcome, Outcome::Allowed);
-    assert!(verdict.detail.contains("broker 2, which holds orders/0, gave up: its disk failed"), "{}", verdict.detail);
+    assert!(
+        verdict.detail.contains("broker 2, a replica of orders/0, stopped with an error: its disk failed"),
+        "{}",
+        verdict.detail
+    );
     let back = gave_up(served()).what(2, What::NodeStarted).applied(2, 1);
     broken(
         back,
-        "broker 2 has other metadata than the controller; broker 2 knows orders/0 to be committed up to 0, and it ends at 2",
+        "the metadata of broker 2 differs from the controller's; broker 2's high watermark for orders/0 is 0, but the \
+         log ends at 2",
     );
 }
 
@@ -223,12 +236,12 @@ fn a_broker_that_gave_up_long_ago_excuses_only_what_those_that_are_left_cannot_d
     };
     assert_eq!(by_three(2).verdict().outcome, Outcome::Kept);
     // The two that are left have had the time to go on without it.
-    let why = "orders/0 has broker 1 and broker 2 and broker 3 in sync, not broker 1 and broker 3";
+    let why = "orders/0 has broker 1 and broker 2 and broker 3 in sync instead of broker 1 and broker 3";
     broken(gone(by_three(2)), why);
     // Two are too few.
     let verdict = gone(by_three(3)).verdict();
     assert_eq!(verdict.outcome, Outcome::Allowed);
-    assert!(verdict.detail.contains("broker 2, which holds orders/0, gave up"), "{}", verdict.detail);
+    assert!(verdict.detail.contains("broker 2, a replica of orders/0, stopped with an error"), "{}", verdict.detail);
 }
 
 #[test]
@@ -241,11 +254,12 @@ fn who_lost_the_directory_of_a_replica_must_be_missed_there_and_has_the_rest() {
     assert_eq!(shrunk(loses(served(), P)).verdict().outcome, Outcome::Kept);
     assert_eq!(loses(served(), PartitionId { index: 1, ..P }).verdict().outcome, Outcome::Kept);
     // It must not be counted any more, nor lead.
-    broken(loses(served(), P), "orders/0 has broker 1 and broker 2 in sync, not broker 1");
+    broken(loses(served(), P), "orders/0 has broker 1 and broker 2 in sync instead of broker 1");
     let led = |builder: TraceBuilder| builder.state(1, 3, Some(2), 2, &[1, 2]).state(2, 3, Some(2), 2, &[1, 2]);
     broken(
         loses(led(served()), P),
-        "orders/0 has no leader in the core (broker 1 is in sync and has run since 0.0 s, and broker 1, which controls, elected nobody)",
+        "orders/0 has no healthy leader (broker 1 is in sync and has been running since 0.0 s, but the active \
+         controller, broker 1, elected no leader)",
     );
     // Nobody else may be elected.
     let last = |builder: TraceBuilder| builder.state(1, 3, None, 2, &[2]).state(2, 3, None, 2, &[2]);
@@ -270,6 +284,9 @@ fn a_stall_names_who_holds_it_up() {
         let (epoch, leader) = (LeaderEpoch(1), BrokerId(1));
         builder.says(3, Event::BecameFollower { partition: P, epoch, leader, log_end: Offset(0) })
     };
-    is_told(follows(there()).appends(1, 0, 5), "broker 3 follows since 0.0 s, and stopped at offset 0 of 2");
-    is_told(follows(there()), "broker 1 never asked to have it in sync");
+    is_told(
+        follows(there()).appends(1, 0, 5),
+        "broker 3 has been a follower since 0.0 s, but stopped at offset 0 of 2",
+    );
+    is_told(follows(there()), "broker 1 never proposed to add it to the in-sync set");
 }

@@ -151,7 +151,8 @@ fn an_ack_waits_for_commit_and_disks_and_names_its_batch() {
     const INVARIANT: &str = "acks are honest";
     TraceBuilder::replicated().acks(1, 1, 2, -1).breaks(INVARIANT);
     TraceBuilder::replicated().commits(1, 1, 4).acks(1, 1, 2, -1).breaks(INVARIANT); // Broker 2 did not sync.
-    TraceBuilder::replicated().syncs(2, 4).commits(1, 1, 4).acks(1, 1, 1, -1).breaks(INVARIANT); // No batch begins at 1.
+    // No batch begins at 1.
+    TraceBuilder::replicated().syncs(2, 4).commits(1, 1, 4).acks(1, 1, 1, -1).breaks(INVARIANT);
     TraceBuilder::replicated().acks(1, 1, 4, 1).breaks(INVARIANT);
     TraceBuilder::replicated().appends(1, 1, 4, 12).acks(1, 1, 4, 1).breaks(INVARIANT); // Not on the leader's disk.
     TraceBuilder::replicated().syncs(2, 4).commits(1, 1, 4).acks(1, 1, 2, -1).acks(1, 1, 0, -1).keeps();
@@ -180,8 +181,10 @@ fn an_elected_leader_has_what_earlier_epochs_committed() {
 fn the_high_watermark_waits_for_whoever_may_be_in_sync() {
     const INVARIANT: &str = "the high watermark waits for every in-sync replica";
     TraceBuilder::replicated().appends(1, 1, 4, 12).commits(1, 1, 6).breaks(INVARIANT);
-    TraceBuilder::replicated().goes_by(1, 1, &[1], &[1, 2]).appends(1, 1, 4, 12).commits(1, 1, 6).breaks(INVARIANT); // It asked only.
-    TraceBuilder::replicated().follows(3, 1, 1).state(1, 1, 1, 1, &[1, 2, 3]).breaks(INVARIANT); // Broker 3 joins with an empty log.
+    // It asked only.
+    TraceBuilder::replicated().goes_by(1, 1, &[1], &[1, 2]).appends(1, 1, 4, 12).commits(1, 1, 6).breaks(INVARIANT);
+    // Broker 3 joins with an empty log.
+    TraceBuilder::replicated().follows(3, 1, 1).state(1, 1, 1, 1, &[1, 2, 3]).breaks(INVARIANT);
     // Broker 3 joins with as much as is committed, and of another leader.
     let other = TraceBuilder::replicated().commits(1, 1, 4).appends(3, 0, 0, 66).appends(3, 0, 2, 67);
     other.state(1, 1, 1, 1, &[1, 2, 3]).breaks(INVARIANT);

@@ -179,14 +179,14 @@ fn a_loss_is_told_with_where_the_record_went() {
         )
     };
     let held = written().comes_out(SURVIVE, Outcome::Broken).detail;
-    assert!(held.contains("it is there, not below the high watermark 0, which is stuck"), "{held}");
+    assert!(held.contains("it is in the log, but the high watermark is stuck at 0"), "{held}");
     assert!(
         held.contains("broker-1 holds 1..2 of epoch 1") && held.contains("the log of broker-2 ends at 1"),
         "{held}"
     );
     let commits = Event::HighWatermarkAdvanced { partition: P, epoch, to: Offset(2) };
     let delivered = written().says(3, "broker-1", commits).comes_out(SURVIVE, Outcome::Broken).detail;
-    assert!(delivered.contains("it is there, below the high watermark 2: it was not delivered"), "{delivered}");
+    assert!(delivered.contains("it is in the log, below the high watermark 2, but was not delivered"), "{delivered}");
 
     let follows = |epoch| Event::BecameFollower { partition: P, epoch, leader: BrokerId(2), log_end: Offset(2) };
     let truncated = Event::Truncated { partition: P, from: Offset(2), to: Offset(1) };
@@ -194,7 +194,7 @@ fn a_loss_is_told_with_where_the_record_went() {
     let cut = cut.comes_out(SURVIVE, Outcome::Broken).detail;
     assert!(
         cut.contains(
-            "it is on no replica: it was truncated. broker-1 cut its log from 2 to 1 to follow epoch 2 at 0.020 s"
+            "it is on no replica: it was truncated. broker-1 truncated its log from 2 to 1 to follow epoch 2 at 0.020 s"
         ),
         "{cut}"
     );
@@ -205,16 +205,16 @@ fn a_loss_is_told_with_where_the_record_went() {
     };
     let dark = written().what(20, "broker-1", What::PowerLost).says(21, "broker-1", recovered(0, 1));
     let dark = dark.comes_out(SURVIVE, Outcome::Broken).detail;
-    assert!(dark.contains("broker-1 recovered with 1 of 2 at 0.021 s"), "{dark}");
+    assert!(dark.contains("broker-1 recovered its log only up to 1 of 2 at 0.021 s"), "{dark}");
 
     let retained =
         TraceBuilder::begin().says(0, "broker-1", recovered(5, 9)).sends(0, 1).sends(0, 2).drains(10, 2, &[0]);
     let retained = retained.comes_out(SURVIVE, Outcome::Broken).detail;
-    assert!(retained.contains("it lies below the log's start: retention took it"), "{retained}");
+    assert!(retained.contains("it is below the log start offset: retention deleted it"), "{retained}");
 
     let nowhere = TraceBuilder::begin().says(0, "broker-1", appended(0)).sends(0, 1).sends(0, 2).drains(10, 2, &[0]);
     let nowhere = nowhere.comes_out(SURVIVE, Outcome::Broken).detail;
-    assert!(nowhere.contains("it is on no replica, and nobody cut it"), "{nowhere}");
+    assert!(nowhere.contains("it is on no replica, and no replica truncated it"), "{nowhere}");
 }
 
 #[test]

@@ -7,12 +7,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::words::{Range, Throughput, WordError};
 
-/// One change, asked for until it is done.
+/// An admin request, retried until it succeeds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "ChangeFile", into = "ChangeFile")]
 #[schemars(with = "ChangeFile")]
 pub struct Change {
-    /// How long after the run begins.
+    /// Time from the start of the run.
     pub at: Range,
     pub kind: ChangeKind,
 }
@@ -35,7 +35,8 @@ pub enum ChangeKind {
     DeleteRecords(String),
     /// Nothing changes: an operator looks at this topic, and at everything else that the cluster tells of itself.
     Inspect(String),
-    /// A client of this topic sends legal requests with empty names, and with the longest that the protocol allows.
+    /// A client of this topic sends valid requests with empty names and with the longest names that the protocol
+    /// allows.
     ExtremeRequests(String),
     /// This node votes on the metadata from then on.
     AddVoter(u32),
@@ -49,33 +50,33 @@ pub enum ChangeKind {
     Refused(Box<ChangeKind>),
 }
 
-/// More partitions for a topic.
+/// Adds partitions to a topic.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AddPartitions {
     pub topic: String,
-    /// How many it has then.
+    /// The new number of partitions.
     #[schemars(range(min = 2, max = 1000))]
     pub to: u32,
 }
 
-/// Other settings for a topic.
+/// Changes the configuration of a topic.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AlterTopic {
     pub topic: String,
-    /// Kafka's names, each in quotes, and values, as texts.
+    /// Kafka's topic configuration keys and their values, both in quotes.
     pub settings: BTreeMap<String, String>,
 }
 
-/// A topic moves to other brokers, while everything goes on.
+/// Reassigns a topic to other brokers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Reassign {
     pub topic: String,
-    /// The brokers, by number: as many as each partition has replicas, the first of which is to lead.
+    /// The new replicas of every partition, as broker numbers. The first is the preferred leader.
     pub to: Vec<u32>,
-    /// So many bytes a second at most for the replicas that come, while they are out of sync.
+    /// Limits the replication rate of the new replicas while they are out of sync.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub throttle: Option<Throughput>,
 }
@@ -85,55 +86,58 @@ pub struct Reassign {
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "Change")]
 struct ChangeFile {
-    /// How long after the run begins.
+    /// Time from the start of the run.
     at: Range,
-    /// This topic goes away with all that is in it. Its clients stay, and are refused.
+    /// Deletes this topic. Its clients keep running and get errors.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     delete_topic: Option<String>,
-    /// This topic goes away, and another one of the same name comes in its place.
+    /// Deletes this topic and creates a new one with the same name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     remake_topic: Option<String>,
-    /// A topic gets more partitions.
+    /// Adds partitions to a topic.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     add_partitions: Option<AddPartitions>,
-    /// Settings of a topic change.
+    /// Changes the configuration of a topic.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     alter_topic: Option<AlterTopic>,
-    /// A topic moves to other brokers.
+    /// Reassigns a topic to other brokers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     reassign: Option<Reassign>,
-    /// A topic that moves stays where it was, if it still moves.
+    /// Cancels the reassignment of this topic, if it is still in progress.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     cancel_reassignment: Option<String>,
-    /// The replicas of a topic that moves are held back no more, once every move with a throttle that was asked for is under way.
+    /// Removes the replication throttle of this topic, once every throttled reassignment that was requested has
+    /// started.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     lift_throttle: Option<String>,
-    /// The partitions of a topic are given back to the first of their replicas.
+    /// Elects the preferred leader, the first replica, for each partition of this topic.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     elect_preferred: Option<String>,
-    /// Partitions of a topic that have no leader are given to a replica that was not in sync. What it lacks is lost, so the claims must
-    /// allow an unclean election.
+    /// Elects an out-of-sync replica for each partition of this topic that has no leader. Records that it lacks are
+    /// lost, so the claims must allow an unclean election.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     elect_unclean: Option<String>,
-    /// All records of this topic go that are committed by then, where somebody leads who can be asked.
+    /// Deletes all committed records of this topic, in the partitions whose leader is reachable.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     delete_records: Option<String>,
-    /// An operator looks at this topic, and at everything else that the cluster tells of itself. Nothing changes.
+    /// Describes this topic and everything else that the cluster reports about itself. Changes nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     inspect: Option<String>,
-    /// A client of this topic sends legal requests with empty names, and with the longest that the protocol allows.
+    /// A client of this topic sends valid requests with empty names and with the longest names that the protocol
+    /// allows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     extreme_requests: Option<String>,
-    /// This node, by number, votes on the metadata from then on.
+    /// Adds the node with this number to the voters of the metadata quorum.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     add_voter: Option<u32>,
-    /// This node, by number, votes on the metadata no more; it runs on.
+    /// Removes the node with this number from the voters. The node keeps running.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     remove_voter: Option<u32>,
-    /// This broker, by number, is registered no more, until it comes back.
+    /// Unregisters the broker with this number. It registers again when it comes back.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     unregister_broker: Option<u32>,
-    /// The metadata is brought to this level: up when every node knows it, or down without loss.
+    /// Sets `metadata.version` to this level. An upgrade needs support from every node, and a downgrade must be
+    /// lossless.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     update_features: Option<u16>,
     /// The cluster must refuse the change.
@@ -168,9 +172,9 @@ impl TryFrom<ChangeFile> for Change {
         let help = "write one of delete_topic, remake_topic, add_partitions, alter_topic, reassign, cancel_reassignment, \
                     lift_throttle, elect_preferred, elect_unclean, delete_records, inspect, extreme_requests, add_voter, \
                     remove_voter, unregister_broker and update_features";
-        let kind = kinds.next().ok_or_else(|| WordError::new("nothing says what changes", help).pack())?;
+        let kind = kinds.next().ok_or_else(|| WordError::new("the change has no action", help).pack())?;
         if kinds.next().is_some() {
-            return Err(WordError::new("two things change at once", help).pack());
+            return Err(WordError::new("the change has more than one action", help).pack());
         }
         let kind = if file.refused { ChangeKind::Refused(Box::new(kind)) } else { kind };
         Ok(Change { at: file.at, kind })
@@ -274,29 +278,29 @@ impl std::fmt::Display for Change {
             ChangeKind::Refused(kind) => {
                 write!(f, "{} (must be refused)", Change { at: self.at, kind: (**kind).clone() })
             }
-            ChangeKind::DeleteTopic(topic) => write!(f, "topic {topic} is deleted"),
-            ChangeKind::RemakeTopic(topic) => write!(f, "topic {topic} is deleted and made again"),
+            ChangeKind::DeleteTopic(topic) => write!(f, "delete topic {topic}"),
+            ChangeKind::RemakeTopic(topic) => write!(f, "delete and recreate topic {topic}"),
             ChangeKind::Reassign(reassign) => {
                 let to: Vec<String> = reassign.to.iter().map(ToString::to_string).collect();
-                write!(f, "topic {} moves to brokers {}", reassign.topic, to.join(", "))?;
-                reassign.throttle.map_or(Ok(()), |rate| write!(f, " at {rate} at most"))
+                write!(f, "reassign topic {} to brokers {}", reassign.topic, to.join(", "))?;
+                reassign.throttle.map_or(Ok(()), |rate| write!(f, ", throttled to {rate}"))
             }
-            ChangeKind::CancelReassignment(topic) => write!(f, "topic {topic} stays where it was"),
-            ChangeKind::LiftThrottle(topic) => write!(f, "topic {topic} moves as fast as it can"),
-            ChangeKind::ElectPreferred(topic) => write!(f, "topic {topic} is given back to its preferred leaders"),
-            ChangeKind::ElectUnclean(topic) => write!(f, "topic {topic} is given to whoever is left"),
-            ChangeKind::DeleteRecords(topic) => write!(f, "the records of topic {topic} are deleted"),
-            ChangeKind::Inspect(topic) => write!(f, "an operator looks at topic {topic} and everything else"),
-            ChangeKind::ExtremeRequests(topic) => write!(f, "a client of topic {topic} sends extreme requests"),
-            ChangeKind::AddVoter(node) => write!(f, "node {node} votes on the metadata"),
-            ChangeKind::RemoveVoter(node) => write!(f, "node {node} votes on the metadata no more"),
-            ChangeKind::UnregisterBroker(broker) => write!(f, "broker {broker} is registered no more"),
-            ChangeKind::UpdateFeatures(level) => write!(f, "the metadata is brought to version {level}"),
-            ChangeKind::AddPartitions(more) => write!(f, "topic {} gets {} partitions", more.topic, more.to),
+            ChangeKind::CancelReassignment(topic) => write!(f, "cancel the reassignment of topic {topic}"),
+            ChangeKind::LiftThrottle(topic) => write!(f, "remove the throttle of topic {topic}"),
+            ChangeKind::ElectPreferred(topic) => write!(f, "elect the preferred leaders of topic {topic}"),
+            ChangeKind::ElectUnclean(topic) => write!(f, "hold an unclean election for topic {topic}"),
+            ChangeKind::DeleteRecords(topic) => write!(f, "delete the records of topic {topic}"),
+            ChangeKind::Inspect(topic) => write!(f, "describe topic {topic} and the cluster"),
+            ChangeKind::ExtremeRequests(topic) => write!(f, "send extreme requests for topic {topic}"),
+            ChangeKind::AddVoter(node) => write!(f, "add node {node} as a voter"),
+            ChangeKind::RemoveVoter(node) => write!(f, "remove node {node} as a voter"),
+            ChangeKind::UnregisterBroker(broker) => write!(f, "unregister broker {broker}"),
+            ChangeKind::UpdateFeatures(level) => write!(f, "set the metadata version to {level}"),
+            ChangeKind::AddPartitions(more) => write!(f, "grow topic {} to {} partitions", more.topic, more.to),
             ChangeKind::AlterTopic(alter) => {
                 let settings: Vec<String> =
                     alter.settings.iter().map(|(name, value)| format!("{name} = {value}")).collect();
-                write!(f, "topic {} is set to {}", alter.topic, settings.join(", "))
+                write!(f, "configure topic {} with {}", alter.topic, settings.join(", "))
             }
         }
     }

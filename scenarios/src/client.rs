@@ -12,50 +12,51 @@ use crate::words::{Chance, Range, Rate, WordError};
 #[serde(deny_unknown_fields)]
 pub struct Producer {
     pub topic: String,
-    /// What an answer promises.
+    /// What an acknowledgement guarantees.
     #[serde(default)]
     pub acks: Acks,
-    /// A retry never appears twice.
+    /// A retry never creates a duplicate.
     #[serde(default, skip_serializing_if = "is_false")]
     pub idempotent: bool,
     #[serde(default = "hundred_a_second")]
     pub rate: Rate,
-    /// The only phase in which it sends; `starts` counts from the phase's begin.
+    /// Sends only during this phase; `starts` counts from the start of the phase.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub during: Option<String>,
-    /// How long after the run begins.
+    /// Time from the start of the run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub starts: Option<Range>,
-    /// How long it sends; without it, to the end of the run.
+    /// How long it sends. Default: until the end of the run.
     #[serde(default, rename = "for", skip_serializing_if = "Option::is_none")]
     pub lasts: Option<Range>,
-    /// How often a failed send is tried again; without it, as often as the client does by itself.
+    /// How many times a failed send is retried. Default: the client's own limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retries: Option<u32>,
-    /// So many different keys choose the partition; without keys and partition, all partitions take turns.
+    /// The number of distinct keys; the key selects the partition. Without `keys` and `partition`, records go
+    /// round-robin.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1))]
     pub keys: Option<u32>,
-    /// One record in so many deletes its key: it has no value, and compaction drops it in the end. Needs `keys`.
+    /// One in this many records is a tombstone, which deletes its key under compaction. Needs `keys`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1))]
     pub tombstones: Option<u32>,
     /// The only partition to send to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub partition: Option<u32>,
-    /// How it compresses what it sends; without it, not at all.
+    /// The compression codec. Default: none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub compression: Option<Codec>,
-    /// So many of its records are some kilobytes long rather than some bytes; without it, one in ten.
+    /// The share of records that are a few kilobytes long instead of a few bytes. Default: 10%.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub large: Option<Chance>,
-    /// So many clients like this one.
+    /// The number of identical clients.
     #[serde(default = "one", skip_serializing_if = "is_one")]
     #[schemars(range(min = 1, max = 100))]
     pub count: u32,
 }
 
-/// A codec of batches.
+/// A compression codec.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Codec {
@@ -65,7 +66,7 @@ pub enum Codec {
     Zstd,
 }
 
-/// When a broker answers a producer.
+/// When the broker acknowledges a write.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, JsonSchema)]
 pub enum Acks {
     /// When every in-sync replica has the records.
@@ -99,7 +100,7 @@ impl std::str::FromStr for Acks {
             "1" => Ok(Acks::One),
             "0" => Ok(Acks::Zero),
             _ => Err(WordError::new(
-                format!("\"{text}\" is no promise that a broker can give"),
+                format!("\"{text}\" is not a valid acks value"),
                 "write acks = \"all\", \"1\" or \"0\"",
             )),
         }
@@ -134,61 +135,62 @@ impl<'de> Deserialize<'de> for Acks {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Consumer {
-    /// The group that shares the topics; without it, this client reads every partition itself.
+    /// The consumer group. Without it, this client reads every partition itself.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub group: Option<String>,
-    /// By which protocol it speaks to its group, where that is not the group's own.
+    /// The group protocol of this member, if it differs from the group's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub protocol: Option<GroupProtocol>,
     pub topics: Vec<String>,
-    /// Where it stands: one of the cluster's `racks`.
+    /// Its rack: one of the cluster's `racks`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rack: Option<String>,
-    /// Where it begins.
+    /// Where it starts to read.
     #[serde(default)]
     pub from: ReadFrom,
-    /// The only phase in which it reads; `starts` counts from the phase's begin.
+    /// Reads only during this phase; `starts` counts from the start of the phase.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub during: Option<String>,
-    /// How long after the run begins.
+    /// Time from the start of the run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub starts: Option<Range>,
-    /// How long it reads; without it, until it has read everything after the run.
+    /// How long it reads. Default: until it has read everything after the run.
     #[serde(default, rename = "for", skip_serializing_if = "Option::is_none")]
     pub lasts: Option<Range>,
-    /// How long a member of a group works on what one poll brings, its heartbeats going on; without it, a tenth of a second.
+    /// How long a group member processes the records of one poll, while its heartbeats continue. Default: 100ms.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub works: Option<Range>,
-    /// So many bytes of a partition it takes at a time, or one batch that is larger; without it, as many as clients usually take.
+    /// The most bytes per partition in one fetch; a larger batch is still returned. Default: the usual limit of
+    /// clients.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1))]
     pub fetch_bytes: Option<u32>,
-    /// So often it asks where one of its partitions begins and ends, while it reads.
+    /// The interval at which it looks up the start and end offsets of one of its partitions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub looks: Option<Range>,
-    /// The laptop lid closes.
+    /// Suspends the consumer, as when a laptop's lid is closed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sleeps: Option<Sleep>,
-    /// So many clients like this one.
+    /// The number of identical clients.
     #[serde(default = "one", skip_serializing_if = "is_one")]
     #[schemars(range(min = 1, max = 100))]
     pub count: u32,
 }
 
-/// Where a consumer begins.
+/// Where a consumer starts to read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ReadFrom {
-    /// At the first record that the log has.
+    /// At the log start offset.
     #[default]
     Earliest,
-    /// After the last one.
+    /// At the end of the log.
     Latest,
-    /// At any offset that the log has by then, another one in each partition.
+    /// At a random offset of the log, chosen per partition.
     Anywhere,
 }
 
-/// When a client stands still, and for how long.
+/// When a client is suspended, and for how long.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "SleepFile", into = "SleepFile")]
 #[schemars(with = "SleepFile")]
@@ -202,10 +204,10 @@ pub enum Sleep {
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "Sleep")]
 struct SleepFile {
-    /// Once, so long after the run begins.
+    /// Once, at this time from the start of the run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     at: Option<Range>,
-    /// Again and again, so long after the start or the last sleep.
+    /// Repeatedly, this long after the start or the previous sleep.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     every: Option<Range>,
     #[serde(rename = "for")]
@@ -220,8 +222,8 @@ impl TryFrom<SleepFile> for Sleep {
         match (file.at, file.every) {
             (Some(at), None) => Ok(Sleep::Once { at, lasts }),
             (None, Some(every)) => Ok(Sleep::Repeated { every, lasts }),
-            (None, None) => Err(WordError::new("nothing says when the sleep begins", HOW_TO_SLEEP).pack()),
-            (Some(_), Some(_)) => Err(WordError::new("a sleep is either once or repeated", HOW_TO_SLEEP).pack()),
+            (None, None) => Err(WordError::new("the sleep has neither `at` nor `every`", HOW_TO_SLEEP).pack()),
+            (Some(_), Some(_)) => Err(WordError::new("a sleep cannot have both `at` and `every`", HOW_TO_SLEEP).pack()),
         }
     }
 }

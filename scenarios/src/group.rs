@@ -3,11 +3,11 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// What all members of a group have in common. A group that has no table of its own is as one that says nothing.
+/// Settings shared by all members of a group. A group without a table has the defaults.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Group {
-    /// As its consumers say it.
+    /// The name that its consumers give as `group`.
     pub name: String,
     #[serde(default)]
     pub protocol: GroupProtocol,
@@ -18,28 +18,28 @@ pub struct Group {
     pub static_members: bool,
 }
 
-/// How partitions are shared out, and change hands.
+/// How partitions are assigned and rebalanced.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum GroupProtocol {
-    /// By one of the members, while all stand still.
+    /// Eager rebalancing: one member assigns the partitions while all members stop reading.
     #[default]
     Classic,
-    /// By one of the members, while each reads on what it keeps (KIP-429).
+    /// Cooperative rebalancing: one member assigns, and each keeps reading the partitions that it retains (KIP-429).
     Cooperative,
-    /// By the coordinator (KIP-848).
+    /// The coordinator assigns the partitions (KIP-848).
     Consumer,
 }
 
-/// When a member commits what it has read.
+/// When a member commits its offsets.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Commits {
-    /// Once it is processed: what was under way when the member died is processed twice.
+    /// After processing: records in progress when the member crashes are processed twice.
     #[default]
     After,
-    /// Before it is processed: what was under way is lost to the group.
+    /// Before processing: records in progress when the member crashes are never processed.
     Before,
-    /// Now and then, with the next poll.
+    /// Auto-commit: periodically, during a poll.
     ByItself,
 }

@@ -111,10 +111,10 @@ fn brackets(text: &str, span: &Range<usize>, message: &str) -> Option<Mistake> {
     let name = header.trim_matches(['[', ']']);
     match message.strip_prefix("invalid type: ")?.split_once(", expected ")? {
         ("map", "a sequence") if header.starts_with('[') => {
-            Some(Mistake::new(format!("there may be several {name}"), format!("write [[{name}]]")))
+            Some(Mistake::new(format!("`{name}` is an array of tables"), format!("write [[{name}]]")))
         }
         ("sequence" | "map", _) if header.starts_with("[[") => {
-            Some(Mistake::new(format!("there is one {name}"), format!("write [{name}]")))
+            Some(Mistake::new(format!("`{name}` is a single table"), format!("write [{name}]")))
         }
         _ => None,
     }
@@ -176,11 +176,11 @@ pub(crate) fn translate(message: &str) -> Mistake {
         return unknown(format!("unknown key `{word}`"), &word, "keys", quoted);
     }
     if message.starts_with("unknown variant") {
-        return unknown(format!("unknown word \"{word}\""), &word, "words", quoted);
+        return unknown(format!("unknown value \"{word}\""), &word, "values", quoted);
     }
     if message.starts_with("missing field") {
         let mistake = Mistake::new(format!("`{word}` is missing"), format!("add {word} = …"));
-        return Mistake { label: "in here".into(), ..mistake };
+        return Mistake { label: "in this table".into(), ..mistake };
     }
     if let Some((found, expected)) =
         message.strip_prefix("invalid type: ").and_then(|rest| rest.split_once(", expected "))
@@ -190,17 +190,17 @@ pub(crate) fn translate(message: &str) -> Mistake {
             "a sequence" => "a list, such as [1, 2]",
             other => other,
         };
-        return Mistake::new(format!("{found} does not fit here"), format!("write {expected}"));
+        return Mistake::new(format!("unexpected {found}"), format!("write {expected}"));
     }
     if message == "duplicate key" {
-        return Mistake::new("this key is there twice", "keep one of the two");
+        return Mistake::new("duplicate key", "remove one of the two");
     }
-    Mistake::new(message.replace('\n', "; "), "check the TOML around here: key = value, and texts in quotes")
+    Mistake::new(message.replace('\n', "; "), "check the TOML syntax here: key = value, with strings in quotes")
 }
 
 fn unknown<'a>(message: String, word: &str, what: &str, known: impl Iterator<Item = &'a str>) -> Mistake {
     let known: Vec<&str> = known.collect();
-    let list = format!("{what} that fit here: {}", known.join(", "));
+    let list = format!("valid {what}: {}", known.join(", "));
     let help = match nearest(word, known) {
         Some(meant) => format!("did you mean `{meant}`? ({list})"),
         None => list,

@@ -12,40 +12,42 @@ use crate::words::{Chance, Range, Span};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Pipeline {
-    /// The group that its copies share the topic in; their transactional ids begin with it.
+    /// The consumer group of its instances, and the prefix of their transactional ids.
     pub name: String,
     /// The topic that it reads.
     pub from: String,
     /// The topic that it writes to.
     pub to: String,
-    /// Results and offsets are committed together; without it, the results first.
+    /// Results and offsets are committed in one transaction. If false, the results are written first.
     #[serde(default = "yes", skip_serializing_if = "is_true")]
     pub transactions: bool,
-    /// 1: all its transactions have one epoch, and it names their partitions first, as clients before Kafka 4 do; without it, 2.
+    /// With 1, all transactions share one epoch and the client adds their partitions explicitly, as before Kafka 4.
+    /// Default: 2.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 2))]
     pub transaction_version: Option<u8>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub protocol: Option<GroupProtocol>,
-    /// How long each transaction takes, besides what brokers need for it; without it, a tenth of a second.
+    /// The processing time of each transaction, not counting the brokers' time. Default: 100ms.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub works: Option<Range>,
-    /// So many transactions it aborts, and does the same work again.
+    /// The share of transactions that it aborts and redoes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub aborts: Option<Chance>,
-    /// After this the cluster aborts a transaction that is still open; without it, after ten seconds.
+    /// The transaction timeout, after which the cluster aborts an open transaction. Default: 10s.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timeout: Option<Span>,
-    /// All copies have one transactional id: whoever begins last fences the others.
+    /// All instances share one transactional id, so the last one to start fences the others.
     #[serde(default, skip_serializing_if = "is_false")]
     pub shares_id: bool,
-    /// The only phase in which it works; `starts` counts from the phase's begin.
+    /// Runs only during this phase; `starts` counts from the start of the phase.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub during: Option<String>,
     /// How long after the run begins.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub starts: Option<Range>,
-    /// After this it dies for good, with a transaction open; without it, it works until it has processed everything after the run.
+    /// After this time it crashes permanently, with a transaction open. Default: it runs until it has processed
+    /// everything after the run.
     #[serde(default, rename = "for", skip_serializing_if = "Option::is_none")]
     pub lasts: Option<Range>,
     /// So many clients like this one.

@@ -5,16 +5,16 @@ use serde::{Deserialize, Serialize};
 
 use crate::words::{Selector, Span};
 
-/// After the workload the faults end. What is left broken stays so while the rest, the core, must serve and agree again; then it is
-/// healed as well, and all of the cluster must.
+/// The recovery phase after the workload. Faults end, but some nodes can be left broken while the healthy nodes must
+/// converge and serve clients. Then those nodes are healed too, and the whole cluster must converge.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Quiet {
-    /// Who is left broken: down, standing still, or cut off. Whoever the rest cannot do without is healed all the same: a majority of
-    /// voters, and `min_insync_replicas` of each partition.
+    /// The nodes that are left broken: down, paused or cut off. Nodes that the rest needs are healed anyway: a majority
+    /// of voters, and `min_insync_replicas` of each partition.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub leave: Vec<Selector>,
-    /// How soon each of the two must have come about; a minute, if nothing is said.
+    /// The deadline for each of the two steps. Default: 1min.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub within: Option<Span>,
 }

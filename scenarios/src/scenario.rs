@@ -19,7 +19,10 @@ use crate::words::{Range, Selector, WordError};
 /// The world, who works in it, what goes wrong, and what must come of it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[schemars(title = "Scenario", description = "One tale of a replicated log under trial.")]
+#[schemars(
+    title = "Scenario",
+    description = "A simulated run: the cluster, its clients, the faults and the expected outcome."
+)]
 pub struct Scenario {
     /// The version of this format: 1.
     #[serde(default, skip_serializing_if = "Format::goes_without_saying")]
@@ -28,12 +31,12 @@ pub struct Scenario {
     pub title: String,
     /// What the scenario teaches, in one or two sentences.
     pub teaches: String,
-    /// The one seed that the scenario is about; without it, any seed tells it.
+    /// Pins the seed. Without it, the scenario works with any seed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seed: Option<u64>,
     #[serde(default)]
     pub cluster: Cluster,
-    /// One after the other, from the begin of the run.
+    /// Consecutive phases, from the start of the run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub phases: Vec<Phase>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -44,15 +47,15 @@ pub struct Scenario {
     pub consumers: Vec<Consumer>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pipelines: Vec<Pipeline>,
-    /// How the members of a group read and commit, where that is not the usual.
+    /// Consumer groups whose settings differ from the defaults.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub groups: Vec<Group>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub faults: Vec<Fault>,
-    /// What an administrator changes meanwhile.
+    /// Admin requests during the run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub changes: Vec<Change>,
-    /// What the cluster claims, where it is not what clients and topics say.
+    /// The cluster's guarantees, where they differ from what the client and topic settings imply.
     #[serde(default, skip_serializing_if = "Claims::is_empty")]
     pub claims: Claims,
     #[serde(default, skip_serializing_if = "Quiet::is_usual")]
@@ -61,12 +64,12 @@ pub struct Scenario {
     pub expect: Expect,
 }
 
-/// A part of the run with a name, for faults and clients to say when.
+/// A named part of the run that faults and clients can refer to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Phase {
     pub name: String,
-    /// How long until the next one begins, or the run ends.
+    /// The time until the next phase starts or the run ends.
     #[serde(rename = "for")]
     pub lasts: Range,
 }
@@ -86,8 +89,8 @@ impl Format {
     /// Why another version is not read.
     pub(crate) fn unknown(version: impl std::fmt::Display) -> WordError {
         WordError::new(
-            format!("format {version} is not known here"),
-            "this program reads format = 1: write that, or use the program that the file was written for",
+            format!("unsupported format {version}"),
+            "this program reads format = 1: write that, or use the release that the file was written for",
         )
     }
 }

@@ -24,12 +24,12 @@ impl FromStr for Setting {
 
     fn from_str(text: &str) -> Result<Setting, WordError> {
         let wrong = |message: String| {
-            let help =
-                "write keys with dots between them, =, and a value, such as cluster.brokers=5 or producers.0.rate=50/s";
+            let help = "write a dotted key, = and a value, such as cluster.brokers=5 or producers.0.rate=50/s";
             WordError::new(message, help)
         };
-        let (path, value) = text.split_once('=').ok_or_else(|| wrong(format!("\"{text}\" sets nothing")))?;
-        let keys = toml_edit::Key::parse(path.trim()).map_err(|_| wrong(format!("\"{path}\" is no key")))?;
+        let (path, value) =
+            text.split_once('=').ok_or_else(|| wrong(format!("\"{text}\" is not of the form key=value")))?;
+        let keys = toml_edit::Key::parse(path.trim()).map_err(|_| wrong(format!("\"{path}\" is not a valid key")))?;
         let keys = keys.into_iter().map(|key| key.get().to_owned()).collect();
         Ok(Setting { keys, value: value.trim().to_owned() })
     }
@@ -53,7 +53,7 @@ impl Setting {
             ScenarioError::new(file_name, text, span.unwrap_or(0..0), Mistake::new(message, help))
         };
         let mut document = text.parse::<DocumentMut>().map_err(|error| {
-            let help = "check the TOML around here: key = value, and texts in quotes";
+            let help = "check the TOML syntax here: key = value, with strings in quotes";
             refuse(error.span(), error.message().replace('\n', "; "), help.into())
         })?;
         self.put(document.as_item_mut()).map_err(|WordError { message, help }| refuse(None, message, help))?;
@@ -84,7 +84,10 @@ impl Setting {
         };
         let Some(length) = length else {
             if matches!(here, Item::Value(value) if !value.is_inline_table()) {
-                return Err(nowhere(format!("nothing is inside the value before {key}"), "name its key alone".into()));
+                return Err(nowhere(
+                    format!("the value before {key} is not a table or a list"),
+                    "set that value itself".into(),
+                ));
             }
             let is_new = here.get(key).is_none();
             let place = &mut here[key];
@@ -96,10 +99,10 @@ impl Setting {
         match key.parse::<usize>() {
             Ok(index) if index < length => Ok(&mut here[index]),
             Ok(index) => {
-                let help = if length == 0 { "it is empty".into() } else { format!("write 0 to {}", length - 1) };
+                let help = if length == 0 { "the list is empty".into() } else { format!("write 0 to {}", length - 1) };
                 Err(nowhere(format!("there is no item {index}"), help))
             }
-            Err(_) => Err(nowhere(format!("{key} is no place in a list"), "write a number, from 0".into())),
+            Err(_) => Err(nowhere(format!("{key} is not a list index"), "write a number, starting at 0".into())),
         }
     }
 
@@ -132,11 +135,11 @@ mod tests {
 
     #[test]
     fn a_place_that_is_not_there_is_named() {
-        assert_eq!(set("cluster.brokers").unwrap_err(), "\"cluster.brokers\" sets nothing");
-        assert_eq!(set("=3").unwrap_err(), "\"\" is no key");
+        assert_eq!(set("cluster.brokers").unwrap_err(), "\"cluster.brokers\" is not of the form key=value");
+        assert_eq!(set("=3").unwrap_err(), "\"\" is not a valid key");
         assert_eq!(set("producers.4.rate=1/s").unwrap_err(), "--set producers.4.rate=1/s: there is no item 4");
-        assert_eq!(set("producers.first=1").unwrap_err(), "--set producers.first=1: first is no place in a list");
-        assert_eq!(set("title.x=1").unwrap_err(), "--set title.x=1: nothing is inside the value before x");
+        assert_eq!(set("producers.first=1").unwrap_err(), "--set producers.first=1: first is not a list index");
+        assert_eq!(set("title.x=1").unwrap_err(), "--set title.x=1: the value before x is not a table or a list");
         assert_eq!(set("cluster=1").unwrap_err(), "--set cluster=1: cluster is a table");
     }
 }

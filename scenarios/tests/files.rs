@@ -45,7 +45,7 @@ fn refusal(text: &str) -> String {
 
 /// Replaces one line's text and shows what is said about it.
 fn spoiled(good: &str, bad: &str) -> String {
-    assert_eq!(GOOD.matches(good).count(), 1, "{good} is not in the good tale once");
+    assert_eq!(GOOD.matches(good).count(), 1, "{good} is not in the valid scenario exactly once");
     refusal(&GOOD.replace(good, bad))
 }
 
@@ -153,7 +153,7 @@ fn a_whole_number_may_have_a_point() {
 fn a_mistake_says_its_line_and_column() {
     let error = Scenario::parse("tale.toml", &GOOD.replace("at = \"4s\"", "at = \"4\"")).unwrap_err();
     assert_eq!(error.place(), (21, 6));
-    assert_eq!(error.to_string(), "tale.toml:21:6: \"4\" is not a span of time");
+    assert_eq!(error.to_string(), "tale.toml:21:6: \"4\" is not a duration");
 }
 
 #[test]
@@ -206,16 +206,17 @@ fn a_scenario_is_written_as_people_write_it() {
 }
 
 #[test]
-fn the_short_form_of_a_promise_means_the_promise() {
+fn the_short_name_of_an_invariant_means_the_invariant() {
     let text = GOOD.replace("reach = [\"leader changed\"]", "broken = [\"acked records survive\"]");
     assert_eq!(Scenario::parse("tale.toml", &text).unwrap().expect.broken, ["acknowledged records survive"]);
 }
 
 #[test]
 fn a_run_is_as_long_as_its_longest_client() {
-    let file = |from: &str, to: &str| Scenario::parse("tale.toml", &GOOD.replace(from, to)).unwrap().length().as_secs();
-    assert_eq!(file("", ""), 30);
-    assert_eq!(file("duration = \"30s\"", ""), 30);
+    let length =
+        |from: &str, to: &str| Scenario::parse("tale.toml", &GOOD.replace(from, to)).unwrap().length().as_secs();
+    assert_eq!(length("", ""), 30);
+    assert_eq!(length("duration = \"30s\"", ""), 30);
     let text =
         GOOD.replace("duration = \"30s\"", "").replace("\"200/s\"", "\"1/s\"\nstarts = \"2s\"\nfor = \"9s..11s\"");
     assert_eq!(Scenario::parse("tale.toml", &text).unwrap().length().as_secs(), 13);

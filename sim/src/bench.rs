@@ -61,7 +61,7 @@ pub fn our_echo(round_trips: u32) -> Result<Duration, String> {
 }
 
 /// How long `body` takes on a thread of its own.
-#[expect(clippy::disallowed_methods, reason = "it measures the real machine, outside every world")]
+#[expect(clippy::disallowed_methods, reason = "it measures the real machine, outside any simulation")]
 fn timed(body: impl FnOnce() -> io::Result<()> + Send + 'static) -> Result<Duration, String> {
     let thread = std::thread::Builder::new().spawn(move || {
         let begin = Instant::now();

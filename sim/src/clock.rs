@@ -267,7 +267,7 @@ impl Future for Housekeeper {
 }
 
 /// Waits until a deadline. Dropping it calls the wait off.
-#[must_use = "a wait does nothing unless awaited"]
+#[must_use = "a sleep does nothing unless awaited"]
 pub struct Sleep<C: Borrow<Clock> + Unpin = Clock> {
     clock: C,
     deadline: Time,

@@ -30,7 +30,7 @@ const NOBODY: usize = 0;
 /// Gives it back when it is dropped. It stays on its thread.
 pub struct Taken<'a, T>(&'a Confined<T>, PhantomData<*const ()>);
 
-#[allow(unsafe_code, reason = "no other thread than the first gets at anything but `thread`, which changes once")]
+#[allow(unsafe_code, reason = "only the first thread accesses any field but `thread`, which changes once")]
 unsafe impl<T: Send> Sync for Confined<T> {}
 
 impl<T> Confined<T> {
@@ -49,9 +49,9 @@ impl<T> Confined<T> {
         let here = here();
         if self.thread.load(Ordering::Relaxed) != here {
             let first = self.thread.compare_exchange(NOBODY, here, Ordering::Relaxed, Ordering::Relaxed);
-            assert!(first.is_ok(), "a world is one thread's alone");
+            assert!(first.is_ok(), "a simulation can be used from only one thread");
         }
-        assert!(!self.is_taken.replace(true), "what is taken is taken again");
+        assert!(!self.is_taken.replace(true), "the value is already locked");
         Taken(self, PhantomData)
     }
 }
@@ -66,7 +66,7 @@ impl<T> Deref for Taken<'_, T> {
     type Target = T;
 
     #[inline]
-    #[allow(unsafe_code, reason = "there is one `Taken` at most, and it is on the thread of what it took")]
+    #[allow(unsafe_code, reason = "there is at most one `Taken`, and it stays on the owning thread")]
     fn deref(&self) -> &T {
         unsafe { &*self.0.value.get() }
     }
@@ -74,7 +74,7 @@ impl<T> Deref for Taken<'_, T> {
 
 impl<T> DerefMut for Taken<'_, T> {
     #[inline]
-    #[allow(unsafe_code, reason = "there is one `Taken` at most, and it is on the thread of what it took")]
+    #[allow(unsafe_code, reason = "there is at most one `Taken`, and it stays on the owning thread")]
     fn deref_mut(&mut self) -> &mut T {
         unsafe { &mut *self.0.value.get() }
     }

@@ -72,11 +72,11 @@ kinds! {
     /// Connection, nothing.
     Accepted = "accepted",
     /// Connection, length.
-    Sent = "sent on connection bytes",
+    Sent = "sent (connection, bytes)",
     /// When what was sent last arrives, nothing.
-    Arrives = "what was sent arrives at",
+    Arrives = "scheduled delivery at",
     /// Connection, length.
-    Received = "received on connection bytes",
+    Received = "received (connection, bytes)",
     /// Connection, nothing: nothing more will be sent.
     Finished = "finished",
     /// Connection, nothing.
@@ -84,20 +84,20 @@ kinds! {
     /// Connection, nothing: the peer will be told that there is no such connection.
     Reset = "reset",
     /// Links to this node are blocked: from node, identity of the fault.
-    Blocked = "no longer hears node",
+    Blocked = "is cut off from node",
     /// Links to this node are free again: from node, identity of the fault.
-    Unblocked = "hears again node",
+    Unblocked = "is no longer cut off from node",
     /// Other settings of the links to this node: from node, nothing.
-    LinkSet = "has a new link from node",
+    LinkSet = "has new link settings from node",
 
     /// Hash of the path, nothing.
     DiskOpened = "opened",
     /// Hash of the path, nothing.
     DiskCreated = "created",
     /// Position, length.
-    DiskRead = "read at bytes",
+    DiskRead = "read (position, bytes)",
     /// Position, length.
-    DiskWrote = "wrote at bytes",
+    DiskWrote = "wrote (position, bytes)",
     /// File, new length.
     DiskLength = "set the length of",
     /// File, bytes made safe.
@@ -113,18 +113,18 @@ kinds! {
     /// What a loss of power left: sectors kept, sectors lost.
     DiskTorn = "kept and lost sectors",
     /// An operation that a fault made fail: kind of fault, position.
-    DiskFailed = "failed on disk",
+    DiskFailed = "had a disk error",
     /// A device stands still (1) or not (0), how many times slower it is.
     DiskStalled = "stalls or is slow",
     /// Stored bytes were hurt: hash of the path, position. The page cache forgets, damage is undone: nothing, which of them.
-    DiskHurt = "was hurt on disk",
+    DiskHurt = "had its disk corrupted",
 
     /// Another bandwidth of its network card: bytes a second, nothing.
-    CardSet = "has a network card of bytes a second",
+    CardSet = "has a bandwidth (bytes/s) of",
     /// Connection, how.
     Severed = "lost a connection to a fault",
     /// Connection, nothing: nobody answered for too long.
-    GivenUp = "gave up connection",
+    GivenUp = "timed out on connection",
 }
 
 /// Where events are charged. Cheap to clone.
@@ -302,7 +302,7 @@ impl fmt::Display for Difference {
         let side = |side: &Option<String>| side.clone().unwrap_or_else(|| "(the run has ended)".to_owned());
         write!(
             f,
-            "the runs part at event {}:\n  one:   {}\n  other: {}",
+            "the runs diverge at event {}:\n  one:   {}\n  other: {}",
             self.index,
             side(&self.one),
             side(&self.other)
@@ -329,7 +329,7 @@ mod tests {
         assert_eq!(one.first_difference(&one.clone()), None);
         let difference = one.first_difference(&recording(&[1, 5, 3])).unwrap();
         assert_eq!(difference.index, 1);
-        assert_eq!(difference.other.as_deref(), Some("0.000000005 broker-1 sent on connection bytes 3 35"));
+        assert_eq!(difference.other.as_deref(), Some("0.000000005 broker-1 sent (connection, bytes) 3 35"));
     }
 
     #[test]

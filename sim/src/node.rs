@@ -94,7 +94,7 @@ impl Node {
         F: Fn(SimHost) -> P + Send + Sync + 'static,
         P: Future<Output = Result<(), String>> + Send + 'static,
     {
-        assert!(!self.is_running(), "{} runs already: crash it first", self.name());
+        assert!(!self.is_running(), "{} is already running: crash it first", self.name());
         self.state.machine.lock().program = Some(Arc::new(move |host| Box::pin(program(host))));
         self.launch();
     }

@@ -71,7 +71,7 @@ impl Options {
             observer: Box::new(|_| ControlFlow::Continue(())),
             patience: Duration::from_secs(30),
             stuck: Box::new(|seed| {
-                eprintln!("watchdog: the run of seed {seed} makes no progress: a task never waits");
+                eprintln!("watchdog: the run of seed {seed} makes no progress: a task never yields");
                 std::process::exit(4);
             }),
         }
@@ -119,9 +119,9 @@ impl Outcome<()> {
 pub enum Reason {
     #[error("panicked: {0}")]
     Panicked(String),
-    #[error("was not done after {0:?} of world time")]
+    #[error("did not finish within {0:?} of simulated time")]
     TimeLimit(Duration),
-    #[error("made no progress for {0:?}: a task never waits")]
+    #[error("made no progress for {0:?}: a task never yields")]
     Stuck(Duration),
 }
 
@@ -191,7 +191,7 @@ where
     let thread = match thread {
         Ok(thread) => thread,
         Err(error) => {
-            let reason = Reason::Panicked(format!("no thread: {error}"));
+            let reason = Reason::Panicked(format!("cannot start a thread: {error}"));
             return Err(Failure { reason, outcome: empty(Time::ZERO) });
         }
     };
@@ -284,7 +284,10 @@ where
     drop((core, runtime));
     match result {
         Ok(value) => {
-            debug_assert!(ghost.is_none_or(|ghost| ghost.strong_count() == 0), "a world that is over is still held");
+            debug_assert!(
+                ghost.is_none_or(|ghost| ghost.strong_count() == 0),
+                "a finished simulation is still referenced"
+            );
             let Outcome { seed, value: (), digest, events, world_time, entries, points, tally, recording } = left;
             Ok(Outcome { seed, value, digest, events, world_time, entries, points, tally, recording })
         }

@@ -40,7 +40,7 @@ impl Stream {
 
     /// A number below `end`, which is not zero. (Bias below 2^-32 for the small ranges in use.)
     pub fn below(&mut self, end: u64) -> u64 {
-        assert!(end > 0, "nothing is below zero");
+        assert!(end > 0, "the upper bound must be above zero");
         ((u128::from(self.bits()) * u128::from(end)) >> 64) as u64
     }
 

@@ -30,7 +30,7 @@ use crate::streams::Stream;
 const STRETCH_MAX: u64 = 16;
 
 /// A waker has room for two numbers.
-const _: () = assert!(usize::BITS == 64, "a world needs a machine of 64 bits");
+const _: () = assert!(usize::BITS == 64, "the simulator needs a 64-bit target");
 
 /// All tasks of one world. Cheap to clone.
 #[derive(Clone)]
@@ -153,7 +153,7 @@ impl Tasks {
         }
     }
 
-    #[allow(unsafe_code, reason = "the functions of the table take a number, and nothing for a place in memory")]
+    #[allow(unsafe_code, reason = "the vtable functions treat the pointer as a number and never dereference it")]
     fn waker(&self, birth: u32) -> Waker {
         let number = u64::from(self.0.world) << 32 | u64::from(birth);
         unsafe { Waker::new(without_provenance(number as usize), &BY_NUMBER) }

@@ -144,7 +144,7 @@ fn the_first_differing_event_of_two_runs_has_a_name() {
     let recordings = [1, 2].map(|seed| busy(seed, true).recording.unwrap());
     let difference = recordings[0].first_difference(&recordings[1]).unwrap();
     let text = difference.to_string();
-    assert!(text.starts_with("the runs part at event "), "{text}");
+    assert!(text.starts_with("the runs diverge at event "), "{text}");
     let copy = sim::Recording::from_bytes(&recordings[0].to_bytes()).unwrap();
     assert_eq!(copy, recordings[0]);
 }

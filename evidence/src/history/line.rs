@@ -24,8 +24,8 @@ pub(super) struct Line<'a> {
     pub(super) table: &'a mut Table,
 }
 
-const SHAPE: &str = "a line of a history: {\"index\":…,\"process\":…,\"type\":…,\"f\":…,\"value\":…}, and perhaps time, \
-                     error and rebalance_log; or {\"holes\":{…}}";
+const SHAPE: &str = "a history line: {\"index\":…,\"process\":…,\"type\":…,\"f\":…,\"value\":…} with optional \
+                     time, error and rebalance_log; or {\"holes\":{…}}";
 
 impl<'de> DeserializeSeed<'de> for Line<'_> {
     type Value = Said;
@@ -51,7 +51,7 @@ impl<'de> Visitor<'de> for Line<'_> {
         let mut later: Option<&RawValue> = None;
         while let Some(field) = map.next_key_seed(FieldName)? {
             if seen & (1 << field as u16) != 0 {
-                return Err(A::Error::custom(format_args!("{} stands twice in the line", field.name())));
+                return Err(A::Error::custom(format_args!("{} appears twice in the line", field.name())));
             }
             seen |= 1 << field as u16;
             match field {
@@ -76,7 +76,7 @@ impl<'de> Visitor<'de> for Line<'_> {
         if seen & (1 << Field::Holes as u16) != 0 {
             return match seen == 1 << Field::Holes as u16 {
                 true => Ok(Said::Holes),
-                false => Err(A::Error::custom("a line of holes has the field holes and no other")),
+                false => Err(A::Error::custom("a line with holes cannot have other fields")),
             };
         }
         let (Some(index), Some(kind), Some(outcome), Some(_)) = (index, kind, draft.outcome, &draft.process) else {
@@ -209,7 +209,7 @@ impl Visitor<'_> for ProcessSeed {
     type Value = Process;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a process: a number from zero on, or a name")
+        f.write_str("a process: a non-negative number or a name")
     }
 
     fn visit_u64<E>(self, number: u64) -> Result<Process, E> {
@@ -233,7 +233,7 @@ fn shape(kind: Kind) -> &'static str {
         }
         Kind::Commit | Kind::Committed => "commit and committed take {\"group\":…,\"offsets\":{key:offset}}",
         Kind::End => "the value of end is {key:[start,end]}",
-        Kind::Delete => "the value of delete is {key:offset}, null for all that is committed",
+        Kind::Delete => "the value of delete is {key:offset}, with null for all committed records",
         Kind::Crash => "a crash has no value: write null",
     }
 }
@@ -469,8 +469,12 @@ impl<'de> Visitor<'de> for Micro<'_> {
         let Micro { kind, draft, table } = self;
         let wrong = || A::Error::custom(shape(kind));
         match (list.next_element_seed(MicroName)?, kind) {
-            (Some(Step::Send), Kind::Poll) => return Err(A::Error::custom("a poll that sends: write f txn")),
-            (Some(Step::Poll), Kind::Send) => return Err(A::Error::custom("a send that polls: write f txn")),
+            (Some(Step::Send), Kind::Poll) => {
+                return Err(A::Error::custom("a poll cannot contain a send: set f to txn"));
+            }
+            (Some(Step::Poll), Kind::Send) => {
+                return Err(A::Error::custom("a send cannot contain a poll: set f to txn"));
+            }
             (Some(Step::Send), _) => {
                 let key = list.next_element_seed(KeySeed(&mut table.keys))?.ok_or_else(wrong)?;
                 let value: &RawValue = list.next_element()?.ok_or_else(wrong)?;
@@ -500,7 +504,7 @@ fn told(records: &mut Records, key: u32, what: &RawValue) -> Result<(u32, i64), 
     {
         return match offset.unwrap_or(-1) {
             offset @ -1.. => Ok((records.json(key, offset, value.get()).map_err(|error| error.to_string())?, offset)),
-            offset => Err(format!("offset {offset}: offsets are whole numbers from zero on")),
+            offset => Err(format!("invalid offset {offset}: offsets are non-negative integers")),
         };
     }
     Ok((records.json(key, -1, json).map_err(|error| error.to_string())?, -1))
@@ -561,7 +565,9 @@ impl<'de> Visitor<'de> for RecordList<'_> {
     fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<(), A::Error> {
         while let Some((offset, value)) = list.next_element::<(i64, &RawValue)>()? {
             if offset < 0 {
-                return Err(A::Error::custom(format_args!("offset {offset}: offsets are whole numbers from zero on")));
+                return Err(A::Error::custom(format_args!(
+                    "invalid offset {offset}: offsets are non-negative integers"
+                )));
             }
             self.into.push((offset, self.records.json(self.key, offset, value.get()).map_err(A::Error::custom)?));
         }
@@ -591,7 +597,9 @@ impl<'de> Visitor<'de> for Holes<'_> {
         while let Some(key) = map.next_key_seed(KeySeed(&mut self.0.keys))? {
             let ranges: Vec<(i64, i64)> = map.next_value()?;
             if let Some((from, to)) = ranges.iter().find(|(from, to)| *from < 0 || to < from) {
-                return Err(A::Error::custom(format_args!("hole [{from},{to}]: write [from,to], to exclusive")));
+                return Err(A::Error::custom(format_args!(
+                    "invalid hole [{from},{to}]: write [from,to] with 0 <= from <= to; to is exclusive"
+                )));
             }
             self.0.holes.entry(key).or_default().extend(ranges);
         }

@@ -17,7 +17,7 @@ pub const LINE_BYTES_MAX: usize = 64 << 20;
 /// Why a history could not be read: where, counted from one, and what to do.
 #[derive(Debug, Error)]
 pub enum HistoryError {
-    #[error("the history is empty: its first line is {{\"history\":1,\"claims\":{{…}}}}")]
+    #[error("the history is empty: its first line must be {{\"history\":1,\"claims\":{{…}}}}")]
     Empty,
     #[error("line {line}: {why}")]
     Line { line: usize, why: String },
@@ -108,7 +108,7 @@ fn header(text: &str) -> Result<Claims, serde_json::Error> {
     use serde::de::Error;
     let Header { history, claims } = serde_json::from_str(text)?;
     if history != VERSION {
-        return Err(serde_json::Error::custom(format_args!("version {history} is unknown, and {VERSION} is known")));
+        return Err(serde_json::Error::custom(format_args!("unsupported version {history}, expected {VERSION}")));
     }
     Ok(claims)
 }
@@ -145,7 +145,7 @@ impl<R: BufRead> Lines<R> {
             Err(error) => Err(HistoryError::Column {
                 line: self.number,
                 column: error.valid_up_to() + 1,
-                why: "this is no text, and a history is lines of JSON".into(),
+                why: "invalid UTF-8: a history has one JSON object per line".into(),
             }),
         }
     }

@@ -38,8 +38,8 @@ impl Recorder {
     /// If the process still waits for an answer, or had an `info`: the contract forbids both.
     pub fn invoke(&self, time: Time, process: u64, action: Action) -> u64 {
         let mut state = self.state();
-        assert!(!state.ended.contains(&process), "process {process} acts after its info: take a new one");
-        assert!(state.pending.insert(process), "process {process} asks while it waits for an answer");
+        assert!(!state.ended.contains(&process), "process {process} is used after its info: use a new process");
+        assert!(state.pending.insert(process), "process {process} invokes an operation while another is pending");
         state.push(time, process, Outcome::Invoke, action, None)
     }
 
@@ -62,7 +62,7 @@ impl Recorder {
 
     /// What befalls a client without its asking: an assignment, a revocation, its death.
     pub fn notice(&self, time: Time, process: u64, action: Action) -> u64 {
-        assert!(action.is_notice(), "{} is asked for: invoke it", action.name());
+        assert!(action.is_notice(), "{} is an operation, not a notice: use invoke", action.name());
         let mut state = self.state();
         if action == Action::Crash {
             state.ended.insert(process);
@@ -84,7 +84,7 @@ impl Recorder {
 
     fn answer(&self, time: Time, process: u64, outcome: Outcome, action: Action, error: Option<String>) -> u64 {
         let mut state = self.state();
-        assert!(state.pending.remove(&process), "process {process} is answered and never asked");
+        assert!(state.pending.remove(&process), "process {process} completes an operation that it never invoked");
         state.push(time, process, outcome, action, error)
     }
 
@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    #[should_panic(expected = "acts after its info")]
+    #[should_panic(expected = "is used after its info")]
     fn a_process_never_acts_after_its_info() {
         let recorder = Recorder::new(Claims::default());
         let process = recorder.process();

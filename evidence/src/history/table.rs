@@ -238,10 +238,10 @@ impl Table {
         }
         self.index = Some(draft.index);
         if (NONE as usize) < self.reads.len() + draft.reads.len() + 1 || NONE as usize <= self.sends.len() + 1 {
-            return Err(format!("more than {NONE} records: cut the history into parts"));
+            return Err(format!("more than {NONE} records: split the history"));
         }
         self.is_timed &= draft.time.is_some();
-        let Some(process) = draft.process.take() else { return Err("a line needs its process".into()) };
+        let Some(process) = draft.process.take() else { return Err("process is missing".into()) };
         let process = self.processes.insert_full(process).0;
         if process == self.states.len() {
             self.states.push(State::default());
@@ -250,7 +250,7 @@ impl Table {
         let name = |table: &Table| table.processes[process].to_string();
         if state.is_over {
             return Err(format!(
-                "process {} acts after its end: give a client a new process after each info and each crash",
+                "process {} has already ended: give a client a new process after each info and each crash",
                 name(self)
             ));
         }
@@ -265,7 +265,7 @@ impl Table {
             ));
         }
         state.time = draft.time.or(state.time);
-        let Some(outcome) = draft.outcome else { return Err("a line needs its type".into()) };
+        let Some(outcome) = draft.outcome else { return Err("type is missing".into()) };
         let kind = draft.kind;
         let pending = state.pending.filter(|&asked| self.rows[asked as usize].kind == kind);
         match (outcome, pending) {
@@ -274,7 +274,10 @@ impl Table {
                 if let Some(asked) = state.pending {
                     let asked = self.rows[asked as usize].kind.name();
                     let name = name(self);
-                    return Err(format!("process {name} asks while its {asked} waits for an answer: write that first"));
+                    return Err(format!(
+                        "process {name} invokes an operation while its {asked} is pending: write the ok, fail or info \
+                         of that one first"
+                    ));
                 }
                 state.pending = Some(self.ask(process as u32, moment, draft)?);
             }
@@ -291,7 +294,9 @@ impl Table {
             (_, None) => {
                 let (name, word) = (name(self), kind.name());
                 let outcome = outcome.name();
-                return Err(format!("{word} {outcome} of process {name} answers nothing: write its invoke first"));
+                return Err(format!(
+                    "{word} {outcome} of process {name} has no matching invoke: write its invoke first"
+                ));
             }
         }
         self.states[process] = state;
@@ -354,7 +359,7 @@ impl Table {
             let sender = &mut self.records.senders[record as usize];
             if *sender != NONE && (is_asked || *sender != operation) {
                 return Err(format!(
-                    "{} is sent to {} a second time: give each record of a key a value of its own",
+                    "{} is sent to {} a second time: values must be unique within a key",
                     self.records.told(record),
                     self.keys.get(self.records.key(record))
                 ));

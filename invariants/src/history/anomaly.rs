@@ -41,19 +41,19 @@ macro_rules! invariants {
 
 invariants! {
     SURVIVE = "acknowledged records survive", by "acknowledged records";
-    ORDER = "order within a partition", by "offsets and steps of clients";
+    ORDER = "order within a partition", by "offsets and client operations";
     INVENTED = "no invented or altered record", by "records read";
     DUPLICATE = "no duplicate when nothing was retried", by "records read";
     REFUSED = "refused records stay away", by "records read";
     OFFSETS = "acknowledged offsets are true", by "acknowledged records that were read";
     REAL_TIME = "appends keep real-time order", by "pairs of adjacent records";
-    ENDS = "the end of a log is never stale", by "look-ups of end offsets";
-    DELETED = "deleted records stay deleted", by "reads and look-ups after a deletion";
+    ENDS = "the end of a log is never stale", by "end offset lookups";
+    DELETED = "deleted records stay deleted", by "reads and lookups after a deletion";
     WHOLE = "transactions are whole", by "transactions";
-    RESULTS = "each input has one result", by "inputs of pipelines";
+    RESULTS = "each input has one result", by "pipeline inputs";
     CIRCLES = "transactions never depend on each other in a circle", by "transactions that wrote";
-    COMMITS = "committed offsets stay committed", by "answers after a commit";
-    OWNER = "a partition has one owner in its group", by "assignments of partitions";
+    COMMITS = "committed offsets stay committed", by "offset lookups after a commit";
+    OWNER = "a partition has one owner in its group", by "partition assignments";
 }
 
 /// Invariants that only transactions, group members or administrators give evidence for.
@@ -198,10 +198,10 @@ impl Terms {
     /// Why an acknowledged record may be gone.
     pub(crate) fn excuse(self) -> Option<&'static str> {
         match self.acks {
-            Acks::Leader => Some("acks=1 does not survive the leader"),
-            Acks::None => Some("acks=0 promises nothing"),
+            Acks::Leader => Some("acks=1 does not survive the loss of the leader"),
+            Acks::None => Some("acks=0 guarantees nothing"),
             Acks::All if self.unclean_election => Some("the claims allow an unclean election"),
-            Acks::All if self.beyond_crashes => Some("there were as many crashes as replicas in sync"),
+            Acks::All if self.beyond_crashes => Some("there were at least as many crashes as in-sync replicas"),
             Acks::All => None,
         }
     }
@@ -212,7 +212,7 @@ impl Terms {
             Acks::Leader => Some("acks=1"),
             Acks::None => Some("acks=0"),
             Acks::All if self.unclean_election => Some("an unclean election"),
-            Acks::All if self.beyond_crashes => Some("the loss of power of every in-sync replica"),
+            Acks::All if self.beyond_crashes => Some("a power loss on every in-sync replica"),
             Acks::All => None,
         }
     }

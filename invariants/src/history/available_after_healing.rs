@@ -133,7 +133,7 @@ impl Calm {
                     let length = spell.to - spell.from;
                     if longest.as_ref().is_none_or(|(most, _)| *most < length) {
                         let text = format!(
-                            "{key} went {:.3} s without an acknowledgement while it was asked for, from {:.3} s on (bound {:.3} s)",
+                            "{key} acknowledged no write for {:.3} s, starting at {:.3} s (limit {:.3} s)",
                             length.as_secs_f64(),
                             seconds(spell.from),
                             bound.as_secs_f64()
@@ -144,7 +144,7 @@ impl Calm {
             }
         }
         let (outcome, detail) = match longest {
-            None => (crate::Outcome::Unknown, "nobody sent anything while no fault was going on".into()),
+            None => (crate::Outcome::Unknown, "no producer sent a record during a fault-free period".into()),
             Some((length, text)) if bound < length => (crate::Outcome::Broken, text),
             Some((_, text)) => (crate::Outcome::Kept, text),
         };

@@ -1,4 +1,4 @@
-//! The case: a history with all that promises look up in it, and what they have found so far.
+//! The case: a history with all that invariants look up in it, and what they have found so far.
 
 use std::collections::BTreeMap;
 
@@ -195,11 +195,11 @@ fn verdict(invariant: &Invariant, tally: &Tally, findings: &[&Finding]) -> Verdi
             told.push(format!("And {more} more like these"));
         }
     } else if *judged == 0 && *unjudged == 0 {
-        told.push("the history holds nothing to judge it by".into());
+        told.push("no evidence in this history".into());
     } else {
         told.push(format!("{judged} {}", invariant.evidence));
         if 0 < *unjudged {
-            told.push(format!("{unjudged} that nobody tried to read afterwards"));
+            told.push(format!("{unjudged} not checked, because no consumer tried to read them afterwards"));
         }
     }
     Verdict { promise: invariant.name, outcome, detail: told.join(". "), at: None }

@@ -102,7 +102,7 @@ fn check(case: &mut Case<'_>, group: u32, key: u32, register: Register) {
         case.find(Anomaly::CommitRegression, key, |case| {
             let (group, key) = (case.table.groups.get(group), case.key(key));
             let told = if answer.offset < 0 { "none".to_owned() } else { answer.offset.to_string() };
-            let why = format!("group {group} had committed offset {offset} of {key}, and later was told {told}");
+            let why = format!("group {group} committed offset {offset} of {key}, but a later lookup returned {told}");
             (case.lines([by, answer.operation]), why)
         });
     }

@@ -289,11 +289,11 @@ fn tell(case: &mut Case<'_>, deeds: &Deeds, anomaly: Anomaly, circle: &[u32]) {
         let more = operations.len().saturating_sub(NAMED_MAX);
         let more = if 0 < more { format!(" and {more} more") } else { String::new() };
         let how = match anomaly {
-            Anomaly::G0 => "each wrote behind the one before",
-            Anomaly::G1c { by_order_of_writes: true } => "each read what the one before wrote, or wrote behind it",
-            _ => "each read what the one before wrote, so that each was committed before the other",
+            Anomaly::G0 => "each wrote after the previous one",
+            Anomaly::G1c { by_order_of_writes: true } => "each read what the previous one wrote, or wrote after it",
+            _ => "each read what the previous one wrote, so each committed before the other",
         };
-        let why = format!("the transactions of lines {names}{more} depend on each other in a circle: {how}");
+        let why = format!("the transactions at lines {names}{more} form a dependency cycle: {how}");
         (case.lines(operations.iter().copied()), why)
     });
 }

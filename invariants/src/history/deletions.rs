@@ -58,8 +58,10 @@ pub(super) fn judge(case: &mut Case<'_>) {
                     case.judged(&DELETED, 1);
                     if let Some(read) = reads.iter().find(|read| read.offset < gone.below) {
                         let (offset, value) = (read.offset, case.value(read.record));
-                        let what =
-                            format!("{value} was read at offset {offset} of {}, by one who began", case.key(key));
+                        let what = format!(
+                            "{value} was read at offset {offset} of {} by a consumer that started",
+                            case.key(key)
+                        );
                         back(case, key, gone, operation, &what);
                     }
                 }
@@ -70,7 +72,13 @@ pub(super) fn judge(case: &mut Case<'_>) {
                     let Some(gone) = deletions.before(key, begun) else { continue };
                     case.judged(&DELETED, 1);
                     if start < gone.below {
-                        back(case, key, gone, operation, &format!("{} was said to start at {start}", case.key(key)));
+                        back(
+                            case,
+                            key,
+                            gone,
+                            operation,
+                            &format!("a lookup of {} returned start offset {start}", case.key(key)),
+                        );
                     }
                 }
             }

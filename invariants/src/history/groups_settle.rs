@@ -66,8 +66,8 @@ pub(crate) fn judge(calm: &Calm, table: &Table) -> Verdict {
     }
     let (outcome, detail) = match broken {
         Some(why) => (crate::Outcome::Broken, why),
-        None if judged == 0 => (crate::Outcome::Unknown, "no group was left alone for long enough".into()),
-        None => (crate::Outcome::Kept, format!("{judged} times that a group was at rest")),
+        None if judged == 0 => (crate::Outcome::Unknown, "no group was undisturbed for long enough".into()),
+        None => (crate::Outcome::Kept, format!("{judged} periods in which a group was undisturbed")),
     };
     Verdict { promise: NAME, outcome, detail, at: None }
 }
@@ -83,9 +83,7 @@ fn disturbed<'a>(
         let (at, _) = member.had.iter().find(|(at, _)| settled < *at && *at < end)?;
         let (process, group) = (table.process(*process), table.groups.get(group));
         let at = (*at - Time::ZERO).as_secs_f64();
-        Some(format!(
-            "process {process} of group {group} was told at {at:.3} s to read something else, and nothing had happened"
-        ))
+        Some(format!("the assignment of process {process} in group {group} changed at {at:.3} s without a cause"))
     })
 }
 
@@ -104,15 +102,15 @@ fn unowned<'a>(
     }
     let lacking = wanted.difference(&had).next()?;
     let last = last_owner(members, group, *lacking).map_or_else(
-        || "no member was ever given it".into(),
+        || "it was never assigned to a member".into(),
         |(process, until, gave_up)| {
             let (process, until) = (table.process(process), (until - Time::ZERO).as_secs_f64());
-            let what = if gave_up { "gave it up" } else { "was heard last" };
-            format!("process {process} had had it, and {what} at {until:.1} s")
+            let what = if gave_up { "gave it up" } else { "was last seen" };
+            format!("process {process} owned it and {what} at {until:.1} s")
         },
     );
     let (key, group, rest) = (table.keys.get(*lacking), table.groups.get(group), SETTLED.as_secs());
-    Some(format!("nobody in group {group} had {key}, {rest} s after the last that had happened: {last}"))
+    Some(format!("{key} had no owner in group {group} {rest} s after the last disturbance: {last}"))
 }
 
 /// Who had a key last, until when, and whether it gave it up or was heard no more.

@@ -226,15 +226,18 @@ fn gone(case: &mut Case<'_>, operation: u32, sent: Sent, fate: &Fate) {
         let place = sent.offset().map_or("an unknown offset".into(), |offset| format!("offset {offset}"));
         let (others, what) = match *fate {
             Fate::Lost { highest, reader } => {
-                (vec![reader], format!("is lost: readers read up to offset {highest} and did not get it"))
+                (vec![reader], format!("is lost: consumers read up to offset {highest} and did not get it"))
             }
             Fate::Unseen { lookup, reader, end } => (
                 [Some(lookup), reader].into_iter().flatten().collect(),
                 format!(
-                    "never seen: the log was said to end at {end}, and readers who asked for all of it did not get it"
+                    "was never read: a lookup returned end offset {end}, and consumers that read to the end did not \
+                     get it"
                 ),
             ),
-            Fate::Cut { lookup, end } => (vec![lookup], format!("never seen: later the log was said to end at {end}")),
+            Fate::Cut { lookup, end } => {
+                (vec![lookup], format!("was never read: a later lookup returned end offset {end}"))
+            }
             Fate::Gone | Fate::Unread => (Vec::new(), String::new()),
         };
         let whereabouts = sent.offset().and_then(|offset| (case.whereabouts)(&case.table.keys.key(key), offset));
@@ -259,7 +262,7 @@ fn torn(case: &mut Case<'_>, operation: u32, seen: u32, missing: &[Sent]) {
             .map(|sent| format!("{} of {}", case.value(sent.record), case.key(case.table.records.key(sent.record))))
             .collect();
         let why = format!(
-            "a transaction wrote {all} records, and readers saw some of them and never {}: it was not all or nothing",
+            "a transaction of {all} records was not atomic: consumers read some of them, but never {}",
             names.join(", ")
         );
         let mut lines = case.lines([operation]);

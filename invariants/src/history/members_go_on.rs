@@ -61,15 +61,16 @@ pub(crate) fn judge(case: &Case<'_>, remade: &BTreeSet<String>) -> Verdict {
             let (group, key) = (case.table.groups.get(beginning.group), case.key(beginning.key));
             let (process, offset) = (case.table.process(beginning.process), beginning.offset);
             broken = Some(format!(
-                "process {process} of group {group} was given {key} and began at offset {offset}, though the group had committed {}",
+                "process {process} of group {group} was assigned {key} and started at offset {offset}, but the \
+                 committed offset was {}",
                 last.offset
             ));
         }
     }
     let (outcome, detail) = match broken {
         Some(why) => (crate::Outcome::Broken, why),
-        None if judged == 0 => (crate::Outcome::Unknown, "no member went on for another".into()),
-        None => (crate::Outcome::Kept, format!("{judged} keys that members went on with")),
+        None if judged == 0 => (crate::Outcome::Unknown, "no member resumed from a committed offset".into()),
+        None => (crate::Outcome::Kept, format!("{judged} partitions resumed from a committed offset")),
     };
     Verdict { promise: NAME, outcome, detail, at: None }
 }

@@ -155,7 +155,7 @@ fn both_hold(case: &mut Case<'_>, group: u32, key: u32, generation: i64, [first,
         let (group, key) = (case.table.groups.get(group), case.key(key));
         let [one, other] = [first, second].map(|operation| case.table.process(case.row(operation).process).to_string());
         let why = format!(
-            "generation {generation} of group {group} gave {key} to process {other} while process {one} held it"
+            "generation {generation} of group {group} assigned {key} to process {other} while process {one} owned it"
         );
         (case.lines([first, second]), why)
     });
@@ -166,7 +166,8 @@ fn stale_commit(case: &mut Case<'_>, key: u32, own: Hold, newer: Hold, commit: u
         let process = case.table.process(case.row(commit).process);
         let other = case.table.process(case.row(newer.operation).process);
         let why = format!(
-            "process {process}, of generation {}, committed for {} and was answered ok, though generation {} had given it to process {other}",
+            "process {process} of generation {} successfully committed an offset for {}, although generation {} had \
+             assigned it to process {other}",
             own.generation,
             case.key(key),
             newer.generation

@@ -152,12 +152,14 @@ fn out_of_order(case: &mut Case<'_>, key: u32, item: Item, later: Item) {
         let (name, below, offset) = (case.key(key), case.value(record), later.place / 2);
         let why = match item.what {
             What::Append(first) => format!(
-                "{} was acknowledged at offset {} of {name} before {below} was sent, which stands below it, at offset {offset}",
+                "{} was acknowledged at offset {} of {name} before {below} was sent, but {below} has the lower offset \
+                 {offset}",
                 case.value(first),
                 item.place / 2
             ),
             What::LookUp | What::Read => format!(
-                "{name} was said to end at {} before {below} was sent, which stands below that, at offset {offset}",
+                "a lookup of {name} returned end offset {} before {below} was sent, but {below} has the lower offset \
+                 {offset}",
                 item.place / 2
             ),
         };
@@ -172,10 +174,10 @@ fn stale(case: &mut Case<'_>, key: u32, item: Item, later: Item) {
         let (name, end, place) = (case.key(key), later.place / 2, item.place / 2);
         let known = match item.what {
             What::Append(record) => format!("{} had been acknowledged at offset {place}", case.value(record)),
-            What::LookUp => format!("an end of {place} had been told"),
+            What::LookUp => format!("an earlier lookup had returned {place}"),
             What::Read => format!("offset {place} had been read"),
         };
-        let why = format!("{name} was said to end at {end} although {known} before anybody asked");
+        let why = format!("a lookup of {name} returned end offset {end}, although {known} before it started");
         (case.lines([item.operation, later.operation]), why)
     });
 }

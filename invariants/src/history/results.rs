@@ -122,7 +122,7 @@ fn twice(case: &mut Case<'_>, by: &str, source: u32, input: i64, results: [u32; 
             case.logs.place(record).map_or(key.to_owned(), |offset| format!("{key} at offset {offset}"))
         };
         let why = format!(
-            "{by} has two results of offset {input} of {}: one in {}, one in {}",
+            "pipeline {by} wrote two results for offset {input} of {}: one in {}, one in {}",
             case.key(source),
             place(results[0]),
             place(results[1])
@@ -136,7 +136,7 @@ fn missing(case: &mut Case<'_>, by: &str, source: u32, input: i64) {
         let log = case.logs.of(source);
         let witness = log.at(input).and_then(|record| case.logs.reader(record).or(case.table.records.sender(record)));
         let why = format!(
-            "{by} has no result of offset {input} of {}, and has some of those before and after it",
+            "pipeline {by} wrote no result for offset {input} of {}, but has results for earlier and later offsets",
             case.key(source)
         );
         (witness.map(|operation| case.row(operation).last_line()).into_iter().collect(), why)

@@ -214,7 +214,7 @@ fn between(case: &mut Case<'_>, row: &Row, key: u32, last: (i64, u32), next: (i6
             let process = case.table.process(row.process);
             let (last, since) = last;
             let why = format!(
-                "process {process} read offset {} of {} in a poll after it had come to offset {last}",
+                "process {process} read offset {} of {} after an earlier poll had reached offset {last}",
                 next.0,
                 case.key(key)
             );
@@ -245,9 +245,9 @@ fn passed_over(
     case.find(anomaly, key, |case| {
         let process = case.table.process(row.process);
         let stands = case.logs.of(key).at(skipped);
-        let value = stands.map_or(String::new(), |record| format!(", where {} stands", case.value(record)));
+        let value = stands.map_or(String::new(), |record| format!(", which holds {}", case.value(record)));
         let why = format!(
-            "process {process} read offset {} of {} right after offset {}, and passed over offset {skipped}{value}",
+            "process {process} read offset {} of {} right after offset {}, skipping offset {skipped}{value}",
             next.0,
             case.key(key),
             last.0
@@ -282,7 +282,8 @@ fn sends(case: &mut Case<'_>, session: &mut Session, here: &mut [Here], operatio
                 case.find(Anomaly::IntSendSkip, key, |case| {
                     let process = case.table.process(row.process);
                     let why = format!(
-                        "others wrote to {} between offsets {last} and {offset}, which process {process} sent together",
+                        "other producers wrote to {} between offsets {last} and {offset}, which process {process} \
+                         sent in one operation",
                         case.key(key)
                     );
                     (vec![row.last_line()], why)
@@ -301,7 +302,8 @@ fn sends(case: &mut Case<'_>, session: &mut Session, here: &mut [Here], operatio
                     let process = case.table.process(row.process);
                     let (value, key) = (case.value(sent.record), case.key(key));
                     let why = format!(
-                        "process {process} had read offset {highest} of {key} before it sent {value}, which stands below, at offset {offset}"
+                        "process {process} read offset {highest} of {key} and then sent {value}, which has the lower \
+                         offset {offset}"
                     );
                     (vec![case.row(reader).last_line(), row.asked.index, row.last_line()], why)
                 });
@@ -334,7 +336,8 @@ fn sent_backwards(
     case.find(anomaly, key, |case| {
         let (process, value, key) = (case.table.process(row.process), case.value(sent.record), case.key(key));
         let why = format!(
-            "process {process} sent {value} to {key} after a record that stands at offset {last}, and it stands at offset {offset}"
+            "process {process} sent {value} to {key} after the record at offset {last}, but it was written at offset \
+             {offset}"
         );
         let reader = case.logs.reader(sent.record).filter(|_| sent.offset().is_none());
         let others = since.into_iter().chain(reader).map(|operation| case.row(operation).last_line());
@@ -358,8 +361,8 @@ impl LookUp {
         let sent = place.acknowledged.filter(|_| !self.is_stable);
         let known = [
             (place.highest.map(|(offset, by)| (offset.saturating_add(1), by)), "had read", false),
-            (place.told.map(|(_, end, by)| (end, by)), "had been told of", false),
-            (sent.map(|(offset, by)| (offset.saturating_add(1), by)), "had been acknowledged", true),
+            (place.told.map(|(_, end, by)| (end, by)), "had looked up", false),
+            (sent.map(|(offset, by)| (offset.saturating_add(1), by)), "had written", true),
         ];
         case.judged(&ENDS, u64::from(known.iter().any(|(known, ..)| known.is_some())));
         let stale = known.into_iter().find_map(|(known, how, acknowledged)| {
@@ -368,14 +371,18 @@ impl LookUp {
         if let Some(((end, by), how, by_acknowledgement)) = stale {
             self.find(case, by, by_acknowledgement, |process, key| {
                 let LookUp { end: told, .. } = self;
-                format!("process {process} {how} {key} up to offset {end}, and then was told that it ends at {told}")
+                format!(
+                    "process {process} {how} {key} up to offset {end}, but a later lookup returned end offset {told}"
+                )
             });
             return true;
         }
         if let Some((start, _, by)) = place.told.filter(|(start, ..)| self.start < *start) {
             self.find(case, by, false, |process, key| {
                 let LookUp { start: told, .. } = self;
-                format!("process {process} was told that {key} begins at {start}, and then that it begins at {told}")
+                format!(
+                    "process {process} looked up start offset {start} for {key}, but a later lookup returned {told}"
+                )
             });
             return true;
         }
@@ -400,7 +407,8 @@ fn committed(case: &mut Case<'_>, place: Option<&Place>, operation: u32, key: u3
             let row = case.row(operation);
             let (process, key) = (case.table.process(row.process), case.key(key));
             let why = format!(
-                "process {process} committed offset {offset} of {key} having read up to {last}: were it to die now, offset {skipped} would never be processed"
+                "process {process} committed offset {offset} of {key} after reading only up to {last}: if it crashed \
+                 now, offset {skipped} would never be processed"
             );
             (vec![case.row(since).last_line(), row.last_line()], why)
         });

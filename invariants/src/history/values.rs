@@ -67,7 +67,7 @@ fn one_offset_a_record(case: &mut Case<'_>) -> Moved {
             let readers = case.logs.reader(record).into_iter().chain(others.values().copied());
             let lines = sent.into_iter().chain(readers.map(|reader| case.row(reader).last_line()));
             let (value, key) = (case.value(record), case.key(key));
-            let why = format!("{value} stands {} times in {key}, at offsets {}", places.len(), places.join(", "));
+            let why = format!("{value} appears {} times in {key}, at offsets {}", places.len(), places.join(", "));
             (lines.collect(), why)
         });
     }
@@ -90,7 +90,8 @@ fn acknowledged_offsets(case: &mut Case<'_>, moved: &Moved) {
             case.find(Anomaly::ToldElsewhere, key, |case| {
                 let reader = case.logs.reader(sent.record).unwrap_or(operation);
                 let (value, key) = (case.value(sent.record), case.key(key));
-                let why = format!("{value} was acknowledged at offset {offset} of {key} and is read at {place}");
+                let why =
+                    format!("{value} was acknowledged at offset {offset} of {key}, but was read at offset {place}");
                 (vec![row.last_line(), case.row(reader).last_line()], why)
             });
         }
@@ -118,7 +119,7 @@ fn sent_and_not_refused(case: &mut Case<'_>, record: u32) {
                         format!("{read_at}, but was sent to {other}"),
                     )
                 }
-                None => (vec![read.last_line()], format!("{read_at}, and nobody ever sent it")),
+                None => (vec![read.last_line()], format!("{read_at}, but was never sent")),
             }
         });
     };
@@ -129,16 +130,15 @@ fn sent_and_not_refused(case: &mut Case<'_>, record: u32) {
     {
         case.find(Anomaly::InventedRecord, key, |case| {
             let (value, offset) = (case.value(record), case.logs.place(record).unwrap_or_default());
-            let why = format!("{value} was read at offset {offset} of {} before anybody sent it", case.key(key));
+            let why = format!("{value} was read at offset {offset} of {} before it was sent", case.key(key));
             (vec![sent.asked.index, read.last_line()], why)
         });
     }
     if sent.outcome == Outcome::Fail {
         case.find(Anomaly::AbortedRead { in_transaction: sent.kind == Kind::Txn }, key, |case| {
             let (value, offset) = (case.value(record), case.logs.place(record).unwrap_or_default());
-            let what =
-                if sent.kind == Kind::Txn { "was written by a transaction that was refused" } else { "was refused" };
-            let why = format!("{value} {what}, and yet was read at offset {offset} of {}", case.key(key));
+            let what = if sent.kind == Kind::Txn { "belongs to a failed transaction" } else { "was rejected" };
+            let why = format!("{value} {what}, but was read at offset {offset} of {}", case.key(key));
             (vec![sent.last_line(), read.last_line()], why)
         });
     }
@@ -153,7 +153,7 @@ fn own_reads(case: &mut Case<'_>) {
         let key = case.table.records.key(record);
         case.find(Anomaly::PrecommittedRead, key, |case| {
             let (value, key) = (case.value(record), case.key(key));
-            let why = format!("a transaction read {value} at offset {offset} of {key} while it was still writing it");
+            let why = format!("a transaction read its own uncommitted record {value} at offset {offset} of {key}");
             (case.lines([sender]), why)
         });
     }

@@ -20,17 +20,17 @@ pub(super) fn of_being_out_of_sync(
     let led = world.replica_of(partition, leader)?;
     let epoch = led.leading?;
     let Some(replica) = world.replica_of(partition, member) else {
-        return Some(format!("broker {member} has opened no log of it"));
+        return Some(format!("broker {member} has not opened its log"));
     };
     if replica.following != Some(epoch) {
         return Some(format!(
-            "broker {member} does not follow broker {leader}, which has led in epoch {epoch} since {}",
+            "broker {member} does not follow broker {leader}, which has been the leader in epoch {epoch} since {}",
             at(led.took_its_part_at)
         ));
     }
     if replica.end < led.end {
         return Some(format!(
-            "broker {member} follows since {}, and stopped at offset {} of {} at {}",
+            "broker {member} has been a follower since {}, but stopped at offset {} of {} at {}",
             at(replica.took_its_part_at),
             replica.end,
             led.end,
@@ -41,11 +41,13 @@ pub(super) fn of_being_out_of_sync(
     let asked = led.proposed.as_ref().filter(|(_, members)| members.contains(&member));
     Some(match asked {
         Some((asked, _)) => format!(
-            "broker {member} has had everything since {since}; broker {leader} asked at {} to have it in sync, and the controller did not",
+            "broker {member} has been caught up since {since}; broker {leader} proposed at {} to add it to the \
+             in-sync set, but the controller did not add it",
             at(*asked)
         ),
         None => format!(
-            "broker {member} has had everything since {since}, and broker {leader} never asked to have it in sync"
+            "broker {member} has been caught up since {since}, but broker {leader} never proposed to add it to the \
+             in-sync set"
         ),
     })
 }
@@ -61,7 +63,8 @@ pub(super) fn of_having_no_leader(
     let one = in_sync.intersection(members).next()?;
     let since = world.started_at(world.node_of(*one)?);
     Some(format!(
-        "broker {one} is in sync and has run since {}, and {controller}, which controls, elected nobody",
+        "broker {one} is in sync and has been running since {}, but the active controller, {controller}, elected no \
+         leader",
         at(since)
     ))
 }

@@ -93,11 +93,11 @@ impl ConvergesAfterHealing {
 
     fn metadata_stall(&self, whole: &BTreeSet<NodeId>, world: &World) -> Option<String> {
         let Some((_, controller)) = self.controller.filter(|(_, node)| whole.contains(node)) else {
-            return Some("no node of the core is the controller".into());
+            return Some("no healthy node is the active controller".into());
         };
         let newest = self.applied.get(&controller);
         let behind = whole.iter().find(|node| self.applied.get(node) != newest)?;
-        Some(format!("{} has other metadata than the controller", world.name(*behind)))
+        Some(format!("the metadata of {} differs from the controller's", world.name(*behind)))
     }
 
     fn partition_stall(
@@ -114,39 +114,41 @@ impl ConvergesAfterHealing {
         let Some(leader) = state.leader.filter(|leader| members.contains(leader)) else {
             let controller = self.controller.map(|(_, controller)| controller);
             let cause = cause::of_having_no_leader(&state.in_sync, &members, controller, world);
-            return Some(format!("{name} has no leader in the core{}", told(cause)));
+            return Some(format!("{name} has no healthy leader{}", told(cause)));
         };
         if state.in_sync != members {
             let missing = members.difference(&state.in_sync).next();
             let cause = missing.and_then(|member| cause::of_being_out_of_sync(partition, leader, *member, world));
             let (in_sync, members) = (brokers(&state.in_sync), brokers(&members));
-            return Some(format!("{name} has {in_sync} in sync, not {members}{}", told(cause)));
+            return Some(format!("{name} has {in_sync} in sync instead of {members}{}", told(cause)));
         }
         if !state.adding.is_empty() && state.adding.is_subset(&members) {
             let coming = brokers(&state.adding);
             return Some(format!(
-                "{name} is still on its way to {coming}, though all of its new replicas are in the core"
+                "the reassignment of {name} to {coming} has not finished, although all new replicas are healthy"
             ));
         }
         // Brokers alone write there, when a group or a transaction has something to say.
         let is_of = |name: &&str| world.topics_by_name().get(*name) == Some(&partition.topic);
         let is_for_clients = !DECISIONS.iter().any(is_of);
         if is_for_clients && !self.has_strangers && !quiet.acked.contains(&partition) {
-            return Some(format!("{name} took no record"));
+            return Some(format!("{name} acknowledged no record"));
         }
         let Some(led) = world.replica_of(partition, leader) else {
-            return Some(format!("broker {leader} leads {name} and holds nothing of it"));
+            return Some(format!("broker {leader} leads {name}, but has no log for it"));
         };
         for &member in &members {
             let Some(replica) = world.replica_of(partition, member) else {
-                return Some(format!("broker {member} holds nothing of {name}"));
+                return Some(format!("broker {member} has no log for {name}"));
             };
             if replica.end != led.end || replica.log.conflict(&led.log, Offset::ZERO, led.end).is_some() {
-                return Some(format!("broker {member} holds another log of {name} than its leader, broker {leader}"));
+                return Some(format!(
+                    "the log of {name} on broker {member} differs from that of its leader, broker {leader}"
+                ));
             }
             if replica.high_watermark != led.end {
                 return Some(format!(
-                    "broker {member} knows {name} to be committed up to {}, and it ends at {}",
+                    "broker {member}'s high watermark for {name} is {}, but the log ends at {}",
                     replica.high_watermark, led.end
                 ));
             }
@@ -169,7 +171,8 @@ impl ConvergesAfterHealing {
             return state.replicas.iter().find_map(|id| {
                 let (since, reason) = self.gave_up.get(&world.node_of(*id)?)?;
                 let is_new = self.now.since(*since) < NOTICED;
-                (are_too_few || is_new).then(|| format!("broker {id}, which holds {name}, gave up: {reason}"))
+                (are_too_few || is_new)
+                    .then(|| format!("broker {id}, a replica of {name}, stopped with an error: {reason}"))
             });
         }
         let left = if state.in_sync.len() == 1 { "which is left broken" } else { "which are left broken" };
@@ -182,7 +185,7 @@ impl ConvergesAfterHealing {
         let running = voters.iter().filter(|node| whole.contains(node)).count();
         let (gone, (_, reason)) = self.gave_up.iter().find(|(node, _)| voters.contains(node))?;
         (running <= voters.len() / 2)
-            .then(|| format!("no majority of voters is left: {} gave up: {reason}", world.name(*gone)))
+            .then(|| format!("the quorum has lost its majority: {} stopped with an error: {reason}", world.name(*gone)))
     }
 
     fn end(&mut self, before: &World) -> Result<(), String> {
@@ -291,5 +294,5 @@ fn told(cause: Option<String>) -> String {
 
 fn brokers(ids: &BTreeSet<BrokerId>) -> String {
     let words: Vec<String> = ids.iter().map(|id| format!("broker {id}")).collect();
-    if words.is_empty() { "nobody".into() } else { words.join(" and ") }
+    if words.is_empty() { "no broker".into() } else { words.join(" and ") }
 }

@@ -34,21 +34,21 @@ pub(crate) fn whereabouts(world: &World, partition: PartitionId, offset: Offset)
                 holders += 1;
                 format!("{name} holds {batch} there")
             }
-            (None, _) if offset < replica.start => format!("the log of {name} begins at {}", replica.start),
+            (None, _) if offset < replica.start => format!("the log of {name} starts at {}", replica.start),
             (None, _) if replica.end <= offset => format!("the log of {name} ends at {}", replica.end),
-            (None, _) => format!("{name} told nothing of what it holds there"),
+            (None, _) => format!("the trace does not show what {name} holds there"),
         });
     }
     let cuts: Vec<&Cut> = state.cuts.iter().filter(|cut| cut.to <= offset && offset < cut.from).collect();
     let high_watermark = state.high_watermark;
     let fate = match holders {
-        0 if !retained => "it lies below the log's start: retention took it".into(),
-        0 if cuts.is_empty() => "it is on no replica, and nobody cut it".into(),
+        0 if !retained => "it is below the log start offset: retention deleted it".into(),
+        0 if cuts.is_empty() => "it is on no replica, and no replica truncated it".into(),
         0 => format!("it is on no replica: it was truncated. {}", told(&cuts, world)),
         _ if offset < high_watermark => {
-            format!("it is there, below the high watermark {high_watermark}: it was not delivered")
+            format!("it is in the log, below the high watermark {high_watermark}, but was not delivered")
         }
-        _ => format!("it is there, not below the high watermark {high_watermark}, which is stuck"),
+        _ => format!("it is in the log, but the high watermark is stuck at {high_watermark}"),
     };
     Some(format!("{fate}; {}", parts.join(", ")))
 }
@@ -60,11 +60,11 @@ fn told(cuts: &[&Cut], world: &World) -> String {
         let name = world.name(cut.node);
         let seconds = cut.time.0 as f64 / 1e9;
         let _ = match cut.why {
-            CutWhy::Recovery => write!(text, "{name} recovered with {} of {}", cut.to, cut.from),
+            CutWhy::Recovery => write!(text, "{name} recovered its log only up to {} of {}", cut.to, cut.from),
             CutWhy::Following(Some(epoch)) => {
-                write!(text, "{name} cut its log from {} to {} to follow epoch {epoch}", cut.from, cut.to)
+                write!(text, "{name} truncated its log from {} to {} to follow epoch {epoch}", cut.from, cut.to)
             }
-            CutWhy::Following(None) => write!(text, "{name} cut its log from {} to {}", cut.from, cut.to),
+            CutWhy::Following(None) => write!(text, "{name} truncated its log from {} to {}", cut.from, cut.to),
         };
         let _ = write!(text, " at {seconds:.3} s (entry {}), ", cut.at);
     }

@@ -1,4 +1,4 @@
-//! A run, told by hand: the events of a few brokers, and what the invariants say of them.
+//! Builds a trace by hand: the events of a few brokers, and the verdicts of the invariants on them.
 
 pub(crate) mod ordered;
 
@@ -13,7 +13,7 @@ use model::{
 
 pub(crate) const P: PartitionId = PartitionId { topic: TopicId(7), index: 0 };
 
-/// A run, told by hand. Everything is of one partition; `n` are broker numbers.
+/// A handwritten trace. All events are of one partition; `n` are broker numbers.
 pub(crate) struct TraceBuilder {
     pub(crate) watch: Watch,
     pub(crate) index: u64,
@@ -260,7 +260,7 @@ impl TraceBuilder {
         self.says(n, Event::HighWatermarkAdvanced { partition: P, epoch: LeaderEpoch(epoch), to: Offset(to) })
     }
 
-    /// A batch of the producer of [`Tale::numbers`] leaves a gap after what `n` knows of it.
+    /// A batch of the producer of [`TraceBuilder::numbers`] leaves a gap after what `n` knows of it.
     pub(crate) fn questions(self, n: i32, expected: i32) -> TraceBuilder {
         let ProducerStamp { id: producer, epoch: producer_epoch, .. } = stamp(expected);
         self.says(n, Event::SequenceQuestioned { partition: P, producer, producer_epoch, expected, question: 3 })

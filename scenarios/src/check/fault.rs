@@ -25,8 +25,8 @@ pub(super) fn fault(scenario: &Scenario, place: usize, fault: &Fault) -> Checked
     }
     some_time(here("for"), fault.lasts)?;
     if fault.kind.is_instant() && fault.lasts.is_some() {
-        let message = format!("`{}` is over as soon as it is done", fault.kind.key());
-        return wrong(here("for"), message, "leave `for` out, or use `every` to do it again and again");
+        let message = format!("`{}` is instantaneous and has no duration", fault.kind.key());
+        return wrong(here("for"), message, "remove `for`, or use `every` to repeat the fault");
     }
     let key = fault.kind.key();
     for (inner, one) in fault.kind.selectors() {
@@ -40,8 +40,8 @@ pub(super) fn fault(scenario: &Scenario, place: usize, fault: &Fault) -> Checked
         FaultKind::Network(_) | FaultKind::Clock(_) => false,
     };
     if fault.moment == Some(Moment::WritesInFlight) && !has_disk {
-        let message = format!("`{key}` here strikes no disk, so no writes are in flight on it");
-        return wrong(here("when"), message, "leave `when` out, or strike a broker or its disk");
+        let message = format!("this `{key}` affects no disk, so it cannot wait for writes in flight");
+        return wrong(here("when"), message, "remove `when`, or target a broker or its disk");
     }
     match &fault.kind {
         FaultKind::Node(fault) => node(here(key), fault),
@@ -56,7 +56,7 @@ fn node(mut path: Vec<Step>, fault: &NodeFault) -> Checked {
     match fault {
         NodeFault::PowerLoss(clients) if clients.means_clients() => no_disk(path, clients),
         NodeFault::Restart(clients) if clients.means_clients() => {
-            wrong(path, "clients do not stop in order", "let the client crash or pause")
+            wrong(path, "clients cannot be restarted", "use `crash` or `pause` for a client")
         }
         NodeFault::Reconfigure(Reconfigure { of, .. }) if of.means_clients() => {
             path.push("of".into());
@@ -65,7 +65,7 @@ fn node(mut path: Vec<Step>, fault: &NodeFault) -> Checked {
         NodeFault::Reconfigure(Reconfigure { with, .. }) => {
             path.push("with".into());
             if with.is_empty() {
-                return wrong(path, "nothing is configured", "name a key and its value, or write `restart`");
+                return wrong(path, "`with` is empty", "set at least one key, or use `restart`");
             }
             config(&path, with)
         }
@@ -102,8 +102,8 @@ fn log_dir(scenario: &Scenario, path: Vec<Step>, log_dir: &LogDir, is_wiped: boo
     let most = scenario.cluster.log_dirs;
     match log_dir {
         LogDir::Number(1) if is_wiped => {
-            let help = "leave `log_dir` out to wipe the whole disk, or name another directory";
-            wrong(path, "the first log directory has the metadata", help)
+            let help = "remove `log_dir` to wipe the whole disk, or name another directory";
+            wrong(path, "the first log directory holds the metadata and cannot be wiped alone", help)
         }
         LogDir::Number(number) if most < *number => {
             let help = format!("write {}, or give brokers more with log_dirs in [cluster]", up_to(most));
@@ -119,15 +119,17 @@ fn log_dir(scenario: &Scenario, path: Vec<Step>, log_dir: &LogDir, is_wiped: boo
 
 fn clock(path: Vec<Step>, fault: &ClockFault) -> Checked {
     match fault {
-        ClockFault::Wrong(Clock { offset: None, drift: None, .. }) => {
-            wrong(path, "the clock is right", "write an offset such as \"+3s\", a drift such as \"+200ppm\", or both")
-        }
+        ClockFault::Wrong(Clock { offset: None, drift: None, .. }) => wrong(
+            path,
+            "the clock fault has no offset and no drift",
+            "write an offset such as \"+3s\", a drift such as \"+200ppm\", or both",
+        ),
         ClockFault::Wrong(_) => Ok(()),
     }
 }
 
 fn no_disk(path: Vec<Step>, clients: &Selector) -> Checked {
-    wrong(path, format!("{clients} has no disk"), "name a broker, or let the client crash or pause")
+    wrong(path, format!("{clients} has no disk"), "name a broker, or use `crash` or `pause` for a client")
 }
 
 fn network(scenario: &Scenario, mut path: Vec<Step>, fault: &NetworkFault) -> Checked {
@@ -137,17 +139,19 @@ fn network(scenario: &Scenario, mut path: Vec<Step>, fault: &NetworkFault) -> Ch
             if cut.from.is_none() && matches!(cut.split, Selector::AllBrokers | Selector::AllNodes) =>
         {
             path.push("split".into());
-            let help = "name some of them, or say from whom they are cut with `from`";
-            wrong(path, format!("{} on one side leave nobody on the other", cut.split), help)
+            let help = "select only some of them, or name the other side with `from`";
+            wrong(path, format!("splitting off {} leaves no node on the other side", cut.split), help)
         }
         NetworkFault::Bridge(clients) | NetworkFault::Ring(clients) if clients.means_clients() => {
-            wrong(path, format!("{clients} is no server"), "name brokers, or the controller")
+            wrong(path, format!("{clients} is not a broker or controller"), "name brokers, or the controller")
         }
-        NetworkFault::Bridge(_) if nodes < BRIDGE_MIN => {
-            wrong(path, format!("{nodes} nodes are too few for a bridge"), "write brokers = 3 or more")
-        }
+        NetworkFault::Bridge(_) if nodes < BRIDGE_MIN => wrong(
+            path,
+            format!("a bridge needs at least 3 nodes, but the cluster has {nodes}"),
+            "write brokers = 3 or more",
+        ),
         NetworkFault::Ring(_) if nodes < RING_MIN => {
-            let message = format!("in a ring of {nodes} nodes everybody hears everybody");
+            let message = format!("a ring of {nodes} nodes cuts no link");
             wrong(path, message, "write brokers = 4 or more, or use `partition` with `from` to cut one link")
         }
         NetworkFault::Flap(flap) => {
@@ -187,7 +191,7 @@ fn one_selector(scenario: &Scenario, path: Vec<Step>, selector: &Selector) -> Ch
             return Ok(());
         }
         let help = if there == 0 {
-            format!("add one, or leave the {noun} out")
+            format!("add a {noun}, or select something else")
         } else {
             format!("write {noun} {}", up_to(there))
         };
@@ -196,8 +200,8 @@ fn one_selector(scenario: &Scenario, path: Vec<Step>, selector: &Selector) -> Ch
     match selector {
         Selector::Broker(number) => there("broker", *number, scenario.cluster.brokers),
         Selector::AnyBrokers(count) if !(1..=scenario.cluster.brokers).contains(count) => {
-            let (message, most) = (format!("there are not {count} brokers to draw"), scenario.cluster.brokers);
-            wrong(path, message, format!("write \"any 1 brokers\" to \"any {most} brokers\", or give the cluster more"))
+            let (message, most) = (format!("cannot select {count} brokers"), scenario.cluster.brokers);
+            wrong(path, message, format!("write \"any 1 brokers\" to \"any {most} brokers\", or add brokers"))
         }
         Selector::Producer(number) => there("producer", *number, producers),
         Selector::Consumer(number) => there("consumer", *number, consumers),
@@ -212,7 +216,7 @@ fn one_selector(scenario: &Scenario, path: Vec<Step>, selector: &Selector) -> Ch
             wrong(path, format!("there is no pipeline \"{name}\""), help)
         }
         Selector::RandomMinority | Selector::RandomMajority if scenario.cluster.brokers < 3 => {
-            let message = format!("{} brokers have no minority", scenario.cluster.brokers);
+            let message = format!("a cluster of {} brokers has no minority", scenario.cluster.brokers);
             wrong(path, message, "write brokers = 3 or more, or name a broker")
         }
         _ => Ok(()),

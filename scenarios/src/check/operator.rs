@@ -12,7 +12,7 @@ use crate::words::Selector;
 pub(super) fn operator(scenario: &Scenario, path: Vec<Step>, fault: &OperatorFault) -> Checked {
     let here = |key: &str| [&path[..], &[key.into()]].concat();
     if fault.of().means_clients() {
-        return wrong(path, format!("{} is no server", fault.of()), "name brokers, or the controller");
+        return wrong(path, format!("{} is not a broker or controller", fault.of()), "name brokers, or the controller");
     }
     match fault {
         OperatorFault::Roll(Roll { with, voters, log_dirs, .. }) => {
@@ -89,7 +89,8 @@ fn retire(scenario: &Scenario, path: Vec<Step>, of: &Selector) -> Checked {
 
 fn enough_brokers(scenario: &Scenario, path: Vec<Step>, brokers: u32, when: &str) -> Checked {
     let Some(topic) = scenario.topics.iter().find(|topic| brokers < topic.replicas) else { return Ok(()) };
-    let message = format!("topic \"{}\" has {} replicas, and {brokers} brokers {when}", topic.name, topic.replicas);
+    let message =
+        format!("topic \"{}\" has {} replicas, but only {brokers} brokers {when}", topic.name, topic.replicas);
     wrong(path, message, "give the topic fewer replicas, or the cluster more brokers")
 }
 

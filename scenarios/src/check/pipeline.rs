@@ -12,7 +12,7 @@ pub(super) fn pipeline(scenario: &Scenario, place: usize, pipeline: &Pipeline) -
     let is_legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
     if name.is_empty() || !name.chars().all(is_legal) {
         let help = "use letters, digits, dots, underscores and dashes, such as \"copier\"";
-        return wrong(here("name"), format!("\"{name}\" cannot be a pipeline's name"), help);
+        return wrong(here("name"), format!("\"{name}\" is not a valid pipeline name"), help);
     }
     let earlier = &scenario.pipelines[..place];
     let does_the_same = |other: &Pipeline| {
@@ -20,39 +20,39 @@ pub(super) fn pipeline(scenario: &Scenario, place: usize, pipeline: &Pipeline) -
             == (&pipeline.from, &pipeline.to, pipeline.protocol, pipeline.transactions)
     };
     if earlier.iter().any(|other| other.name == name && !does_the_same(other)) {
-        let message = format!("the pipelines \"{name}\" do not do the same work");
+        let message = format!("two pipelines are named \"{name}\", but their settings differ");
         return wrong(
             here("name"),
             message,
-            "give each a name of its own, or the same `from`, `to`, `protocol` and `transactions`",
+            "use different names, or the same `from`, `to`, `protocol` and `transactions`",
         );
     }
     if scenario.consumers.iter().any(|consumer| consumer.group.as_deref() == Some(name)) {
-        return wrong(here("name"), format!("there are two groups \"{name}\""), "give the pipeline a name of its own");
+        return wrong(
+            here("name"),
+            format!("a consumer group is also named \"{name}\""),
+            "rename the pipeline or the group",
+        );
     }
     for (key, topic) in [("from", &pipeline.from), ("to", &pipeline.to)] {
         known_topic(scenario, here(key), topic)?;
         if let Some(change) =
             scenario.changes.iter().position(|change| change.loses_topic() && change.topic() == Some(topic))
         {
-            let message = format!("topic \"{topic}\" is deleted, and a pipeline works with it");
-            return wrong(path!["changes", change], message, "delete another topic, or leave the pipeline out");
+            let message = format!("topic \"{topic}\" is deleted, but a pipeline uses it");
+            return wrong(path!["changes", change], message, "delete another topic, or remove the pipeline");
         }
     }
     // In the end each pipeline is waited for in turn: what it reads must be complete by then.
     if pipeline.from == pipeline.to || earlier.iter().any(|other| other.from == pipeline.to) {
-        let message = format!("what is written to \"{}\" would be read there again, without end", pipeline.to);
-        return wrong(
-            here("to"),
-            message,
-            "write to another topic, or put the pipeline that comes first in the stream first",
-        );
+        let message = format!("writing to \"{}\" feeds this pipeline or an earlier one", pipeline.to);
+        return wrong(here("to"), message, "write to another topic, or list the upstream pipeline first");
     }
     if let Some(Span(timeout)) = pipeline.timeout.filter(|timeout| timeout.0.is_zero()) {
         return wrong(
             here("timeout"),
-            format!("no transaction is over in {}", Span(timeout)),
-            "write a span such as \"10s\"",
+            format!("a transaction timeout of {} is too short", Span(timeout)),
+            "write a duration such as \"10s\"",
         );
     }
     if !pipeline.transactions {
@@ -63,8 +63,12 @@ pub(super) fn pipeline(scenario: &Scenario, place: usize, pipeline: &Pipeline) -
             ("transaction_version", pipeline.transaction_version.is_some()),
         ];
         if let Some((key, _)) = needs.iter().find(|(_, is_there)| *is_there) {
-            let help = format!("leave `{key}` out, or `transactions`");
-            return wrong(here(key), format!("`{key}` is about transactions, and the pipeline has none"), help);
+            let help = format!("remove `{key}`, or set transactions = true");
+            return wrong(
+                here(key),
+                format!("`{key}` needs transactions, but the pipeline has transactions = false"),
+                help,
+            );
         }
     }
     between(

@@ -24,10 +24,10 @@ pub enum ClockFault {
 #[serde(deny_unknown_fields)]
 pub struct Clock {
     pub of: Selector,
-    /// Ahead of the truth (+) or behind it (-); drawn for each node.
+    /// Ahead of the true time (+) or behind it (-); chosen per node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub offset: Option<ClockOffset>,
-    /// Too fast (+) or too slow (-); drawn for each node.
+    /// Too fast (+) or too slow (-); chosen per node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drift: Option<ClockDrift>,
 }

@@ -54,33 +54,33 @@ pub enum DiskFault {
     Wiped(Wiped),
 }
 
-/// Operations that fail.
+/// Disk operations that fail.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DiskError {
-    /// Whose disk.
+    /// The nodes whose disks are affected.
     pub of: Selector,
-    /// Only of files in this log directory.
+    /// Only for files in this log directory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub log_dir: Option<LogDir>,
     pub on: Operation,
-    /// How likely each of them fails, for as long as the fault lasts; without it, the next one fails for sure.
+    /// The probability that an operation fails while the fault lasts. Without it, only the next operation fails.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub chance: Option<Chance>,
 }
 
-/// A disk on which nothing works.
+/// A disk on which every operation fails.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DeadDisk {
-    /// Whose disk.
+    /// The nodes whose disks are affected.
     pub of: Selector,
-    /// Only the one that has this log directory.
+    /// Only the disk with this log directory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub log_dir: Option<LogDir>,
 }
 
-/// What a disk is asked to do.
+/// A disk operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Operation {
@@ -89,27 +89,27 @@ pub enum Operation {
     Sync,
 }
 
-/// A disk that works, late.
+/// A slow disk.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SlowDisk {
-    /// Whose disk.
+    /// The nodes whose disks are affected.
     pub of: Selector,
     /// How many times longer a sync takes.
     #[schemars(range(min = 2, max = 100_000))]
     pub times: u32,
 }
 
-/// Stored sectors that are hurt, once.
+/// Stored sectors that are damaged once.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Sectors {
-    /// Whose disk.
+    /// The nodes whose disks are affected.
     pub of: Selector,
     /// Only in the logs of this topic, which may be an internal one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub topic: Option<String>,
-    /// How many, of 512 bytes each.
+    /// The number of 512-byte sectors.
     #[serde(default = "crate::cluster::one")]
     #[schemars(range(min = 1, max = 1000))]
     pub sectors: u32,
@@ -117,13 +117,13 @@ pub struct Sectors {
     pub atlas: Atlas,
 }
 
-/// A disk that lies about what it wrote.
+/// A disk that reports success for writes that it loses or misplaces.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Lies {
-    /// Whose disk.
+    /// The nodes whose disks are affected.
     pub of: Selector,
-    /// How likely it lies about a sector of 512 bytes.
+    /// The probability for each 512-byte sector.
     pub chance: Chance,
     #[serde(default, skip_serializing_if = "Atlas::is_on")]
     pub atlas: Atlas,
@@ -133,20 +133,20 @@ pub struct Lies {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Wiped {
-    /// Whose disk.
+    /// The nodes whose disks are affected.
     pub of: Selector,
-    /// Only the one that has this log directory, which is not the first.
+    /// Only the disk with this log directory, which cannot be the first.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub log_dir: Option<LogDir>,
     #[serde(default, skip_serializing_if = "Atlas::is_on")]
     pub atlas: Atlas,
 }
 
-/// Whether enough copies are spared.
+/// Whether the fault leaves enough replicas intact for the data to survive.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Atlas {
-    /// Enough copies are spared.
+    /// Enough replicas stay intact.
     #[default]
     On,
     /// Anything may be destroyed.
@@ -160,7 +160,7 @@ impl Atlas {
 }
 
 impl DiskFault {
-    /// Whose disk.
+    /// The nodes whose disks are affected.
     pub fn of(&self) -> &Selector {
         match self {
             DiskFault::Full(of) | DiskFault::Quota(of) | DiskFault::NoInodes(of) | DiskFault::Stalled(of) => of,
@@ -233,8 +233,8 @@ impl fmt::Display for DiskFault {
             }
             DiskFault::Dead(_) => write!(f, "dead disk of {of}"),
             DiskFault::Stalled(_) => write!(f, "stalled disk of {of}"),
-            DiskFault::Slow(slow) => write!(f, "disk of {of} slower by {} times", slow.times),
-            DiskFault::Rot(rot) => write!(f, "rot in {} sectors of {of}", rot.sectors),
+            DiskFault::Slow(slow) => write!(f, "disk of {of} {} times slower", slow.times),
+            DiskFault::Rot(rot) => write!(f, "bit rot in {} sectors of {of}", rot.sectors),
             DiskFault::Unreadable(latent) => write!(f, "{} unreadable sectors of {of}", latent.sectors),
             DiskFault::LostWrites(lies) => write!(f, "{} of writes lost on the disk of {of}", lies.chance),
             DiskFault::MisdirectedWrites(lies) => {

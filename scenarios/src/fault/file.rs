@@ -18,19 +18,19 @@ macro_rules! kinds {
         #[serde(deny_unknown_fields, default)]
         #[schemars(rename = "Fault")]
         pub(super) struct FaultFile {
-            /// The phase from whose begin all times count; without `at` and `every` it begins with the phase.
+            /// Times count from the start of this phase. Without `at` and `every`, the fault starts with the phase.
             #[serde(skip_serializing_if = "Option::is_none")]
             during: Option<String>,
-            /// Once, so long after the run begins.
+            /// Once, at this time from the start of the run.
             #[serde(skip_serializing_if = "Option::is_none")]
             at: Option<Range>,
-            /// Again and again, so long after the last one began.
+            /// Repeatedly, this long after the previous occurrence started.
             #[serde(skip_serializing_if = "Option::is_none")]
             every: Option<Range>,
-            /// From when to when, with `every`.
+            /// The time window for `every`.
             #[serde(skip_serializing_if = "Option::is_none")]
             between: Option<Range>,
-            /// What to wait for then.
+            /// A condition to wait for before the fault starts.
             #[serde(skip_serializing_if = "Option::is_none")]
             when: Option<Moment>,
             $(
@@ -38,7 +38,7 @@ macro_rules! kinds {
                 #[serde(skip_serializing_if = "Option::is_none")]
                 $key: Option<$value>,
             )+
-            /// How long until it is undone; without it, to the end of its phase, or of the run.
+            /// How long the fault lasts. Default: until the end of its phase, or of the run.
             #[serde(rename = "for", skip_serializing_if = "Option::is_none")]
             lasts: Option<Range>,
         }
@@ -67,75 +67,75 @@ macro_rules! kinds {
 }
 
 kinds! {
-    /// The process dies.
+    /// The process is killed.
     crash: Selector => Node(NodeFault::Crash),
-    /// The machine goes dark.
+    /// The machine loses power.
     power_loss: Selector => Node(NodeFault::PowerLoss),
-    /// An orderly stop, and a start after `for`.
+    /// A clean shutdown, and a start after `for`.
     restart: Selector => Node(NodeFault::Restart),
-    /// An orderly stop, and a start with another configuration after `for`.
+    /// A clean shutdown, and a start with a changed configuration after `for`.
     reconfigure: Reconfigure => Node(NodeFault::Reconfigure),
-    /// The node stands still.
+    /// The process is suspended.
     pause: Selector => Node(NodeFault::Pause),
-    /// No bytes pass.
+    /// A network partition: no bytes pass.
     partition: Cut => Network(NetworkFault::Partition),
-    /// The others fall into two halves that do not hear each other, and both hear these.
+    /// The other nodes are split into two halves that can reach the selected nodes, but not each other.
     bridge: Selector => Network(NetworkFault::Bridge),
-    /// Each of these hears its neighbours in a ring, a majority, and no two the same one.
+    /// The selected nodes form a ring. Each reaches only its neighbours, so each sees a different majority.
     ring: Selector => Network(NetworkFault::Ring),
     /// Nodes are cut off one by one, and healed in another order.
     swizzle: Swizzle => Network(NetworkFault::Swizzle),
-    /// Links come and go.
+    /// Links go up and down.
     flap: Flap => Network(NetworkFault::Flap),
-    /// Bytes wait, and arrive in one burst.
+    /// Traffic is held back, and then delivered in one burst.
     hold: Cut => Network(NetworkFault::Hold),
-    /// Bytes take longer.
+    /// Links have a higher latency.
     slow: Slow => Network(NetworkFault::Slow),
-    /// Packets are lost and sent again.
+    /// Packets are lost and retransmitted.
     lossy: Lossy => Network(NetworkFault::Lossy),
-    /// So many bytes a second and no more.
+    /// Bandwidth is limited.
     bandwidth: Bandwidth => Network(NetworkFault::Bandwidth),
-    /// Requests for a connection are refused at once.
+    /// Connection attempts are refused at once.
     refuse: Requests => Network(NetworkFault::Refuse),
-    /// Requests for a connection are lost.
+    /// Connection attempts are dropped.
     ignore: Requests => Network(NetworkFault::Ignore),
-    /// Connections end at both ends, once.
+    /// Open connections are reset at both ends, once.
     reset: Connections => Network(NetworkFault::Reset),
     /// One side forgets its connections, once.
     half_open: Connections => Network(NetworkFault::HalfOpen),
-    /// Nothing passes any more on connections, and nobody is told.
+    /// Open connections silently stop passing traffic.
     strand: Connections => Network(NetworkFault::Strand),
     /// The wall clock is wrong.
     clock: Clock => Clock(ClockFault::Wrong),
-    /// No byte more can be written.
+    /// The disk is full.
     full_disk: Selector => Disk(DiskFault::Full),
-    /// No byte more can be written, while free space is reported.
+    /// Writes fail as on a full disk, but free space is still reported.
     disk_quota: Selector => Disk(DiskFault::Quota),
     /// No more files or directories can be created.
     no_inodes: Selector => Disk(DiskFault::NoInodes),
-    /// Operations of the disk fail.
+    /// Disk operations fail.
     disk_error: DiskError => Disk(DiskFault::Error),
-    /// Nothing works on the disk.
+    /// Every disk operation fails.
     dead_disk: DeadDisk => Disk(DiskFault::Dead),
-    /// No sync ends.
+    /// Syncs never complete.
     stalled_disk: Selector => Disk(DiskFault::Stalled),
     /// Syncs take longer.
     slow_disk: SlowDisk => Disk(DiskFault::Slow),
-    /// Bits flip in what was stored.
+    /// Bits flip in stored data.
     bit_rot: Sectors => Disk(DiskFault::Rot),
     /// Sectors cannot be read until they are written again.
     unreadable_sectors: Sectors => Disk(DiskFault::Unreadable),
-    /// What the disk calls written is not there.
+    /// The disk reports writes as successful, but loses them.
     lost_writes: Lies => Disk(DiskFault::LostWrites),
-    /// What the disk calls written is in the place of something else.
+    /// The disk reports writes as successful, but puts them in the wrong place.
     misdirected_writes: Lies => Disk(DiskFault::MisdirectedWrites),
-    /// The machine goes dark, and comes back with an empty disk.
+    /// The machine loses power, and comes back with an empty disk.
     wiped_disk: Wiped => Disk(DiskFault::Wiped),
     /// Nodes are restarted one at a time; the operator waits for `/ready`.
     roll: Roll => Operator(OperatorFault::Roll),
     /// These brokers start only now, and become voters if brokers vote.
     grow: Selector => Operator(OperatorFault::Grow),
-    /// These brokers hand over their partitions and their vote, and are removed for good.
+    /// These brokers hand over their partitions and their vote, and are removed permanently.
     retire: Selector => Operator(OperatorFault::Retire),
     /// Nodes get an empty disk, one at a time; the operator waits until each is in sync and votes again.
     replace_disk: Selector => Operator(OperatorFault::ReplaceDisk),
@@ -162,23 +162,24 @@ impl TryFrom<FaultFile> for Fault {
 
     fn try_from(file: FaultFile) -> Result<Fault, String> {
         let wrong = |message: String, help: &str| Err(WordError::new(message, help).pack());
-        let how = "write at = \"4s\" for one, or every = \"3s..8s\" (with between = \"5s..18s\" if you like) for many";
+        let how = "write at = \"4s\" for one fault, or every = \"3s..8s\" (optionally with \
+                   between = \"5s..18s\") to repeat it";
         let when = match (file.at, file.every, file.between) {
             (Some(at), None, None) => When::At(at),
             (None, Some(every), between) => When::Every { every, between },
             (Some(_), None, Some(_)) => return wrong("`between` goes with `every`, not with `at`".into(), how),
-            (Some(_), Some(_), _) => return wrong("a fault comes either once or again and again".into(), how),
+            (Some(_), Some(_), _) => return wrong("a fault cannot have both `at` and `every`".into(), how),
             (None, None, None) if file.during.is_some() => When::At(Range::default()),
-            (None, None, _) => return wrong("nothing says when the fault begins".into(), how),
+            (None, None, _) => return wrong("the fault has neither `at` nor `every`".into(), how),
         };
         let (lasts, moment, during) = (file.lasts, file.when, file.during.clone());
         let mut kinds = file.kinds();
         match (kinds.next(), kinds.next()) {
             (Some(kind), None) => Ok(Fault { when, moment, kind, lasts, during }),
-            (None, _) => wrong("nothing says what goes wrong".into(), &format!("write one of: {}", KEYS.join(", "))),
+            (None, _) => wrong("the fault has no kind".into(), &format!("write one of: {}", KEYS.join(", "))),
             (Some(one), Some(other)) => wrong(
                 format!("one fault has two kinds, `{}` and `{}`", one.key(), other.key()),
-                "write each kind as a [[faults]] of its own",
+                "write a separate [[faults]] for each kind",
             ),
         }
     }

@@ -38,7 +38,7 @@ pub use operator::{Backup, LostVoters, Misconfigure, OldDisk, OperatorFault, Rol
 
 use crate::words::{Range, Selector};
 
-/// One fault, or one that comes again and again.
+/// A fault that occurs once or repeatedly.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "FaultFile", into = "FaultFile")]
 #[schemars(with = "FaultFile")]
@@ -64,13 +64,13 @@ pub enum When {
     },
 }
 
-/// A moment at which a fault does most harm. It is waited for, for some seconds at most.
+/// A moment at which a fault does the most damage. The fault waits a few seconds for it at most.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Moment {
-    /// Whom it strikes has written something that is not synced yet.
+    /// The target has written data that is not synced yet.
     #[serde(rename = "writes in flight")]
     WritesInFlight,
-    /// A partition has just got another leader, which has written little or nothing yet.
+    /// A partition has just changed its leader, which has written little or nothing yet.
     #[serde(rename = "a leader is new")]
     LeaderIsNew,
 }

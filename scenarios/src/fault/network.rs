@@ -46,101 +46,101 @@ pub enum NetworkFault {
     Strand(Connections),
 }
 
-/// Nodes that are cut off from everybody, one by one, and healed in another order.
+/// Nodes that are isolated one by one, and healed in another order.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Swizzle {
     pub of: Selector,
-    /// From one to the next, cutting and healing.
+    /// The time between two nodes, both when cutting and when healing.
     pub step: Range,
 }
 
-/// Links that come and go.
+/// Links that go up and down.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Flap {
-    /// Whose links.
+    /// The nodes whose links are affected.
     pub of: Selector,
-    /// Only those to these; without it, to everybody.
+    /// Only the links to these nodes. Default: all links.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<Selector>,
-    /// How long they are there,
+    /// How long the links stay up.
     pub up: Range,
-    /// and how long they are not.
+    /// How long the links stay down.
     pub down: Range,
     #[serde(default)]
     pub direction: Direction,
 }
 
-/// A network card, or a link, that carries no more than so much.
+/// A bandwidth limit on a network card or on links.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Bandwidth {
-    /// Whose card, shared by all its links.
+    /// The nodes whose network card is limited. All links of a node share the limit.
     pub of: Selector,
-    /// Each link to these instead, by itself.
+    /// Limits each link to these nodes separately, instead of the card.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<Selector>,
     pub rate: Throughput,
 }
 
-/// Requests for a connection.
+/// Connection attempts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Requests {
-    /// Of whom a connection is asked.
+    /// The nodes that the attempts are made to.
     pub of: Selector,
-    /// Only by these; without it, by everybody.
+    /// Only attempts from these nodes. Default: from all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<Selector>,
 }
 
-/// Connections that are there when the fault begins.
+/// Connections that are open when the fault starts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Connections {
-    /// Whose.
+    /// The nodes whose connections are affected.
     pub of: Selector,
-    /// Only those with these; without it, with everybody.
+    /// Only connections with these nodes. Default: all connections.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<Selector>,
 }
 
-/// A cut through the network: `split` on one side, everybody else (or `from`) on the other.
+/// A network partition: `split` on one side, all other nodes (or `from`) on the other.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Cut {
     pub split: Selector,
-    /// Only from these, of whom `split` is none; without it, from all other brokers and controllers.
+    /// Cuts only from these nodes, excluding those in `split`. Default: from all other brokers and controllers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<Selector>,
     #[serde(default)]
     pub direction: Direction,
-    /// What the cut means for clients, who are on neither side. Of no effect with `from`, or if `split` means clients.
+    /// Which side clients can reach. Has no effect with `from`, or if `split` selects clients.
     #[serde(default, skip_serializing_if = "Clients::reach_both")]
     pub clients: Clients,
 }
 
-/// Which way is cut, as `split` sees it.
+/// The affected direction, as seen from `split`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Direction {
     #[default]
     Both,
-    /// `split` hears nothing.
+    /// `split` receives nothing.
     In,
-    /// `split` is not heard.
+    /// Nothing that `split` sends arrives.
     Out,
 }
 
-/// Whom clients reach during a cut.
+/// Which side clients can reach during a network partition.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Clients {
-    /// Clients reach both sides, and may meet a leader that no broker hears.
+    /// Clients reach both sides, including a leader that no other broker can reach.
     #[default]
     #[serde(rename = "reach both sides")]
     ReachBoth,
-    /// Clients are with the others: the split side is cut off from them too.
+    /// Clients stay with the other nodes, so the split side is cut off from them too.
     #[serde(rename = "stay with the others")]
     StayWithOthers,
 }
@@ -151,16 +151,16 @@ impl Clients {
     }
 }
 
-/// Links that take longer.
+/// Links with a higher latency.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Slow {
-    /// Whose links.
+    /// The nodes whose links are affected.
     pub of: Selector,
-    /// Only those to these; without it, to everybody.
+    /// Only the links to these nodes. Default: all links.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<Selector>,
-    /// One way, in place of the usual; drawn for each message.
+    /// The one-way latency, instead of the usual one; chosen per message.
     pub latency: Range,
     #[serde(default)]
     pub direction: Direction,
@@ -170,12 +170,12 @@ pub struct Slow {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Lossy {
-    /// Whose links.
+    /// The nodes whose links are affected.
     pub of: Selector,
-    /// Only those to these; without it, to everybody.
+    /// Only the links to these nodes. Default: all links.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<Selector>,
-    /// How likely a message is lost and sent again.
+    /// The probability that a message is lost and retransmitted.
     pub loss: Chance,
     #[serde(default)]
     pub direction: Direction,
@@ -217,8 +217,8 @@ impl fmt::Display for NetworkFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let way = |direction: &Direction| match direction {
             Direction::Both => "",
-            Direction::In => ", inward",
-            Direction::Out => ", outward",
+            Direction::In => ", inbound",
+            Direction::Out => ", outbound",
         };
         let other = |word, selector: &Option<Selector>| {
             selector.as_ref().map_or(String::new(), |selector| format!(" {word} {selector}"))
@@ -229,7 +229,7 @@ impl fmt::Display for NetworkFault {
             }
             NetworkFault::Bridge(selector) => write!(f, "bridge over {selector}"),
             NetworkFault::Ring(selector) => write!(f, "ring of {selector}"),
-            NetworkFault::Swizzle(swizzle) => write!(f, "swizzle of {}, one each {}", swizzle.of, swizzle.step),
+            NetworkFault::Swizzle(swizzle) => write!(f, "swizzle of {}, one every {}", swizzle.of, swizzle.step),
             NetworkFault::Flap(flap) => {
                 let (to, way) = (other("to", &flap.to), way(&flap.direction));
                 write!(f, "flapping links of {}{to}{way}: up {}, down {}", flap.of, flap.up, flap.down)
@@ -249,10 +249,10 @@ impl fmt::Display for NetworkFault {
                 write!(f, "bandwidth of {}{}: {}", bandwidth.of, other("to", &bandwidth.to), bandwidth.rate)
             }
             NetworkFault::Refuse(requests) => {
-                write!(f, "requests of {} refused{}", requests.of, other("from", &requests.from))
+                write!(f, "connection attempts to {} refused{}", requests.of, other("from", &requests.from))
             }
             NetworkFault::Ignore(requests) => {
-                write!(f, "requests of {} lost{}", requests.of, other("from", &requests.from))
+                write!(f, "connection attempts to {} dropped{}", requests.of, other("from", &requests.from))
             }
             NetworkFault::Reset(lost) => write!(f, "reset of connections of {}{}", lost.of, other("with", &lost.to)),
             NetworkFault::HalfOpen(lost) => {

@@ -28,12 +28,12 @@ pub enum NodeFault {
     Pause(Selector),
 }
 
-/// A restart with another configuration.
+/// A restart with a changed configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Reconfigure {
     pub of: Selector,
-    /// Keys of the node's configuration, each name in quotes; the others stay as they are.
+    /// Configuration keys, in quotes, and their new values. Other keys are unchanged.
     pub with: BTreeMap<String, ConfigValue>,
 }
 

@@ -49,7 +49,7 @@ pub enum OperatorFault {
 #[serde(deny_unknown_fields)]
 pub struct Roll {
     pub of: Selector,
-    /// Keys of the configuration, each name in quotes.
+    /// Configuration keys, in quotes, and their new values.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub with: BTreeMap<String, ConfigValue>,
     /// `controller.quorum.voters`, as node ids.

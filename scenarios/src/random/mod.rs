@@ -88,7 +88,7 @@ pub fn random(seed: u64, profile: Profile) -> Scenario {
     let chance = TestRng::from_seed(RngAlgorithm::ChaCha, &key);
     let mut runner = TestRunner::new_with_rng(Config { failure_persistence: None, ..Config::default() }, chance);
     let drawn = scenarios(profile).new_tree(&mut runner);
-    let mut scenario = drawn.unwrap_or_else(|reason| panic!("a strategy rejects: {reason}")).current();
+    let mut scenario = drawn.unwrap_or_else(|reason| panic!("a strategy rejected its value: {reason}")).current();
     scenario.title = format!("Random scenario {seed} of the {profile} profile");
     scenario.seed = Some(seed);
     scenario
@@ -117,7 +117,7 @@ pub fn scenarios(profile: Profile) -> impl Strategy<Value = Scenario> {
                 groups: Vec::new(),
                 pipelines: Vec::new(),
                 title: format!("A random scenario of the {profile} profile"),
-                teaches: "Whatever the world does, the promises hold.".into(),
+                teaches: "The invariants hold under any combination of faults.".into(),
                 format: Format,
                 seed: None,
                 cluster: retention.of(cluster.clone()),

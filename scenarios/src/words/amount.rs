@@ -72,7 +72,7 @@ const RATE_MAX: u32 = 100_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Throughput(pub u64);
 
-word!(Throughput, "bytes in a second such as \"1MB/s\" or \"64KB/s\"", r"^[0-9]+(B|KB|MB|GB)/s$");
+word!(Throughput, "a bandwidth such as \"1MB/s\" or \"64KB/s\"", r"^[0-9]+(B|KB|MB|GB)/s$");
 
 const SIZES: [(&str, u64); 4] = [("GB", 1_000_000_000), ("MB", 1_000_000), ("KB", 1_000), ("B", 1)];
 
@@ -100,7 +100,7 @@ impl FromStr for Throughput {
         let size = SIZES.iter().find(|(name, _)| *name == unit).ok_or_else(wrong)?.1;
         let number: u64 = number.parse().ok().filter(|number| *number > 0).ok_or_else(wrong)?;
         number.checked_mul(size).filter(|bytes| *bytes <= THROUGHPUT_MAX).map(Throughput).ok_or_else(|| {
-            WordError::new(format!("\"{text}\" is more than any link carries"), "write at most \"1000GB/s\"")
+            WordError::new(format!("the bandwidth \"{text}\" is too high"), "write at most \"1000GB/s\"")
         })
     }
 }
@@ -109,13 +109,13 @@ impl FromStr for Throughput {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Chance(u32);
 
-word!(Chance, "a chance such as \"5%\" or \"0.25%\"", r"^[0-9]{1,3}(\.[0-9]{1,4})?%$");
+word!(Chance, "a probability such as \"5%\" or \"0.25%\"", r"^[0-9]{1,3}(\.[0-9]{1,4})?%$");
 
 impl Chance {
     /// # Panics
     /// Above 100.
     pub fn percent(percent: u32) -> Chance {
-        assert!(percent <= 100, "nothing is more than certain");
+        assert!(percent <= 100, "a probability is at most 100%");
         Chance(percent * 10_000)
     }
 
@@ -142,7 +142,7 @@ impl FromStr for Chance {
     fn from_str(text: &str) -> Result<Chance, WordError> {
         let wrong = || {
             WordError::new(
-                format!("\"{text}\" is not a chance"),
+                format!("\"{text}\" is not a probability"),
                 "write a percentage from 0% to 100% with at most four decimals, such as \"5%\" or \"0.25%\"",
             )
         };
@@ -168,7 +168,7 @@ pub struct ClockOffset {
 
 word!(
     ClockOffset,
-    "a clock's offset such as \"+3s\", \"-250ms\" or \"-5s..+5s\"",
+    "a clock offset such as \"+3s\", \"-250ms\" or \"-5s..+5s\"",
     r"^[+-]?[0-9]+(ns|us|ms|s|min|h)(\.\.[+-]?[0-9]+(ns|us|ms|s|min|h))?$"
 );
 
@@ -209,13 +209,13 @@ impl FromStr for ClockOffset {
             let span = read_span(span).ok().and_then(|span| i64::try_from(span.as_nanos()).ok());
             let help = "write a sign, a whole number and a unit, such as \"+3s\" or \"-5s..+5s\"";
             span.map(|span| sign * span)
-                .ok_or_else(|| WordError::new(format!("\"{text}\" is not a clock's offset"), help))
+                .ok_or_else(|| WordError::new(format!("\"{text}\" is not a clock offset"), help))
         };
         let (from, to) = text.split_once("..").unwrap_or((text, text));
         let (from, to) = (one(from)?, one(to)?);
         if to < from {
             let turned = ClockOffset { from: to, to: from };
-            let message = format!("the range \"{text}\" goes backward");
+            let message = format!("the range \"{text}\" ends before it starts");
             return Err(WordError::new(message, format!("write \"{turned}\"")));
         }
         Ok(ClockOffset { from, to })
@@ -231,7 +231,7 @@ pub struct ClockDrift {
 
 word!(
     ClockDrift,
-    "a clock's drift such as \"+200ppm\" or \"-50ppm..+50ppm\"",
+    "a clock drift such as \"+200ppm\" or \"-50ppm..+50ppm\"",
     r"^[+-]?[0-9]{1,6}ppm(\.\.[+-]?[0-9]{1,6}ppm)?$"
 );
 
@@ -253,14 +253,14 @@ impl FromStr for ClockDrift {
             let number = text.strip_suffix("ppm").and_then(|number| number.parse().ok());
             number.filter(|ppm: &i64| ppm.abs() <= DRIFT_MAX).ok_or_else(|| {
                 let help = format!("write a sign, a whole number up to {DRIFT_MAX} and ppm, such as \"+200ppm\"");
-                WordError::new(format!("\"{text}\" is not a clock's drift"), help)
+                WordError::new(format!("\"{text}\" is not a clock drift"), help)
             })
         };
         let (from, to) = text.split_once("..").unwrap_or((text, text));
         let (from, to) = (one(from)?, one(to)?);
         if to < from {
             let turned = ClockDrift { from: to, to: from };
-            let message = format!("the range \"{text}\" goes backward");
+            let message = format!("the range \"{text}\" ends before it starts");
             return Err(WordError::new(message, format!("write \"{turned}\"")));
         }
         Ok(ClockDrift { from, to })

@@ -14,7 +14,7 @@ pub enum LogDir {
     Of(PartitionName),
 }
 
-word!(LogDir, "a log directory, as \"2\" or \"of orders/0\"", "^([1-9][0-9]*|of [^ ]+/[0-9]+)$");
+word!(LogDir, "a log directory such as \"2\" or \"of orders/0\"", "^([1-9][0-9]*|of [^ ]+/[0-9]+)$");
 
 impl FromStr for LogDir {
     type Err = WordError;
@@ -26,8 +26,8 @@ impl FromStr for LogDir {
         match text.parse() {
             Ok(number) if 0 < number => Ok(LogDir::Number(number)),
             _ => Err(WordError::new(
-                format!("{text:?} is no log directory"),
-                "write its number, from \"1\", or \"of orders/0\"",
+                format!("{text:?} is not a log directory"),
+                "write its number, starting at \"1\", or \"of orders/0\"",
             )),
         }
     }

@@ -57,7 +57,7 @@ pub enum Selector {
 
 word!(
     Selector,
-    "nodes in words, such as \"leader of orders/0\", \"broker 2\", \"controller\" or \"random minority\"",
+    "a selector such as \"leader of orders/0\", \"broker 2\", \"controller\" or \"random minority\"",
     r"^((leader|followers?|followers? in sync|replicas) of [A-Za-z0-9._-]+/[0-9]+|(transaction )?coordinator of [A-Za-z0-9._-]+|(broker|producer|consumer|pipeline) [0-9]+|any [0-9]+ brokers|controller|random (broker|minority|majority|client)|all (brokers|nodes|clients))( and ((leader|followers?|followers? in sync|replicas) of [A-Za-z0-9._-]+/[0-9]+|(transaction )?coordinator of [A-Za-z0-9._-]+|(broker|producer|consumer|pipeline) [0-9]+|any [0-9]+ brokers|controller|random (broker|minority|majority|client)|all (brokers|nodes|clients)))*$"
 );
 
@@ -190,7 +190,7 @@ impl FromStr for Selector {
         let numbered = text.split_once(' ').and_then(|(noun, number)| Some((noun, number.parse::<u32>().ok()?)));
         match numbered {
             Some(("broker" | "producer" | "consumer" | "pipeline", 0)) => {
-                Err(WordError::new(format!("\"{text}\" does not exist"), "they are counted from 1"))
+                Err(WordError::new(format!("\"{text}\" does not exist"), "numbers start at 1"))
             }
             Some(("broker", number)) => Ok(Selector::Broker(number)),
             Some(("producer", number)) => Ok(Selector::Producer(number)),
@@ -202,7 +202,7 @@ impl FromStr for Selector {
 }
 
 fn unknown(text: &str) -> WordError {
-    let message = format!("\"{text}\" selects nobody");
+    let message = format!("\"{text}\" is not a selector");
     let partition = text.rsplit(' ').next().filter(|last| last.contains('/')).unwrap_or("orders/0");
     let digits: String = text.chars().filter(char::is_ascii_digit).collect();
     let number = if digits.is_empty() { "1" } else { digits.as_str() };
@@ -216,7 +216,8 @@ fn unknown(text: &str) -> WordError {
         None => "write one of: \"leader of orders/0\", \"follower of orders/0\", \"followers of orders/0\", \
                  \"replicas of orders/0\", \"follower in sync of orders/0\", \"followers in sync of orders/0\", \"coordinator of billing\", \"transaction coordinator of copier\", \"controller\", \"broker 2\", \
                  \"any 2 brokers\", \"random broker\", \"random minority\", \"random majority\", \"all brokers\", \"all nodes\", \
-                 \"producer 1\", \"consumer 1\", \"pipeline 1\", \"random client\", \"all clients\"; or several, with \" and \" between them"
+                 \"producer 1\", \"consumer 1\", \"pipeline 1\", \"random client\", \"all clients\"; \
+                 or join several with \" and \""
             .into(),
     };
     WordError::new(message, help)

@@ -26,10 +26,10 @@ pub struct Range {
     pub to: Duration,
 }
 
-word!(Span, "a span of time such as \"4s\" or \"250ms\"", r"^[0-9]+(ns|us|ms|s|min|h)$");
+word!(Span, "a duration such as \"4s\" or \"250ms\"", r"^[0-9]+(ns|us|ms|s|min|h)$");
 word!(
     Range,
-    "a span of time such as \"4s\", or a range such as \"5s..9s\"",
+    "a duration such as \"4s\", or a range such as \"5s..9s\"",
     r"^[0-9]+(ns|us|ms|s|min|h)(\.\.[0-9]+(ns|us|ms|s|min|h))?$"
 );
 
@@ -42,7 +42,7 @@ impl Range {
     /// # Panics
     /// If `to` is below `from`.
     pub fn between(from: Duration, to: Duration) -> Range {
-        assert!(from <= to, "a range goes forward");
+        assert!(from <= to, "a range cannot end before it starts");
         Range { from, to }
     }
 
@@ -76,14 +76,14 @@ pub(super) fn write_span(f: &mut fmt::Formatter<'_>, span: Duration) -> fmt::Res
 
 pub(super) fn read_span(text: &str) -> Result<Duration, WordError> {
     let help = "write a whole number and a unit (ns, us, ms, s, min, h), such as \"4s\" or \"250ms\"";
-    let wrong = || WordError::new(format!("\"{text}\" is not a span of time"), help);
+    let wrong = || WordError::new(format!("\"{text}\" is not a duration"), help);
     let digits = text.find(|c: char| !c.is_ascii_digit()).ok_or_else(wrong)?;
     let (number, unit) = text.split_at(digits);
     let size = UNITS.iter().find(|(name, _)| *name == unit).ok_or_else(wrong)?.1;
     let number: u64 = number.parse().map_err(|_| wrong())?;
     let nanos = number.checked_mul(size).filter(|nanos| *nanos <= SPAN_MAX);
     nanos.map(Duration::from_nanos).ok_or_else(|| {
-        WordError::new(format!("\"{text}\" is longer than any run"), "write a span of at most 10000h, such as \"90s\"")
+        WordError::new(format!("the duration \"{text}\" is too long"), "write at most 10000h, such as \"90s\"")
     })
 }
 
@@ -125,7 +125,7 @@ impl FromStr for Range {
         let (from, to) = (read_span(from)?, read_span(to)?);
         if to < from {
             let (from, to) = (Span(from), Span(to));
-            let message = format!("the range \"{text}\" goes backward");
+            let message = format!("the range \"{text}\" ends before it starts");
             return Err(WordError::new(message, format!("write \"{to}..{from}\"")));
         }
         Ok(Range { from, to })

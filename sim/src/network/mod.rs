@@ -58,7 +58,7 @@ pub(crate) enum Bar {
 }
 
 /// A fault of links in force: give it to [`Network::lift`].
-#[must_use = "a fault that nobody can lift lasts"]
+#[must_use = "a fault that is dropped can never be lifted"]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Fault(u32);
 

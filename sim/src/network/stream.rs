@@ -59,7 +59,7 @@ impl Fabric {
         let (to, port) = {
             let state = &mut *self.state();
             let to = state.resolve(node, &endpoint.host).ok_or_else(|| {
-                io::Error::new(io::ErrorKind::NotFound, format!("no node is called \"{}\"", endpoint.host))
+                io::Error::new(io::ErrorKind::NotFound, format!("unknown host \"{}\"", endpoint.host))
             })?;
             state.charge(Kind::Connecting, node, u64::from(to.0), u64::from(endpoint.port));
             (to, state.free_port(node))

@@ -66,15 +66,17 @@ impl LeadersAreGivenBack {
             if is_rescue {
                 if led.leader.is_none() && led.since < given.asked {
                     return Err(format!(
-                        "{topic}/{index}: it was said to be given to whoever is left, and nobody leads it"
+                        "{topic}/{index}: an unclean election was reported as done, but the partition has no leader"
                     ));
                 }
                 continue;
             }
             if !led.is_right() && led.last.is_none_or(|last| last < given.asked) {
-                let preferred = led.preferred.map_or("nobody".into(), |broker| format!("broker {broker}"));
+                let preferred =
+                    led.preferred.map_or("the preferred leader".into(), |broker| format!("broker {broker}"));
                 return Err(format!(
-                    "{topic}/{index}: it was said to be given back to {preferred}, which has not led it since that was asked"
+                    "{topic}/{index}: a preferred leader election was reported as done, but {preferred} has not been \
+                     the leader since the request"
                 ));
             }
         }
@@ -135,7 +137,7 @@ impl Invariant for LeadersAreGivenBack {
         for (broker, (count, elsewhere)) in own {
             if let Some(one) = elsewhere.first().filter(|_| count < 10 * elsewhere.len()) {
                 return Err(format!(
-                    "{}: broker {broker} is in sync and is to lead it, and another one has done so for {} s",
+                    "{}: preferred leader {broker} is in sync, but another broker has been the leader for {} s",
                     world.words(*one),
                     world.now.since(self.partitions[one].since).as_secs()
                 ));

@@ -35,7 +35,7 @@ impl Invariant for LevelsAreAsOrdered {
                 let last = self.applied[..since].last().map(|(_, level)| *level);
                 if last != Some(level) && !self.applied[since..].iter().any(|(_, applied)| *applied == level) {
                     return Err(format!(
-                        "an operator was told that the metadata are of version {level}, and no node has applied that"
+                        "the update to metadata version {level} was reported as done, but no node has applied it"
                     ));
                 }
             }

@@ -50,7 +50,7 @@ impl Invariant for LiftedThrottlesHoldNobodyBack {
                     && SOON < entry.time.since(since)
                 {
                     return Err(format!(
-                        "{words}: {} holds back broker {replica}, and the throttle was lifted {} s ago",
+                        "{words}: {} still throttles broker {replica}, {} s after the throttle was removed",
                         before.name(node),
                         entry.time.since(lifted.unwrap_or_default()).as_secs()
                     ));

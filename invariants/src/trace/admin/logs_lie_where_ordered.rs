@@ -47,12 +47,12 @@ fn judge((topic, index): (&str, i32), holders: &Holders, here: &[&Kept], world: 
         Holders::Unknown => Ok(()),
         Holders::These(ordered) => {
             if let Some(missing) = ordered.difference(&on).find(|broker| !is_troubled(broker)) {
-                return Err(format!(
-                    "{topic}/{index}: broker {missing} is to hold it, and has nothing of it on its disk"
-                ));
+                return Err(format!("{topic}/{index}: broker {missing} is assigned a replica, but has no log on disk"));
             }
             match on.difference(ordered).find(|broker| !is_troubled(broker)) {
-                Some(one) => Err(format!("{topic}/{index}: broker {one} is not to hold it, and has it on its disk")),
+                Some(one) => {
+                    Err(format!("{topic}/{index}: broker {one} is not assigned a replica, but has a log on disk"))
+                }
                 None => Ok(()),
             }
         }
@@ -61,7 +61,7 @@ fn judge((topic, index): (&str, i32), holders: &Holders, here: &[&Kept], world: 
             let are_all_seen = world.servers().all(|node| is_seen(node, world));
             if on.len() < *replicas && !has_trouble && are_all_seen {
                 return Err(format!(
-                    "{topic}/{index}: it is to have {replicas} replicas, and lies on {} disks",
+                    "{topic}/{index}: the replication factor is {replicas}, but only {} brokers have a log on disk",
                     on.len()
                 ));
             }
@@ -117,7 +117,7 @@ impl Invariant for LogsLieWhereOrdered {
             let Some(delay) = delay.map(Duration::from_millis) else { continue };
             if delay + SLACK < world.now.since(given_up) && world.runs_since(left.node, given_up) {
                 return Err(format!(
-                    "{}/{}: {} gave it up {} s ago, and its files are still there",
+                    "{}/{}: {} removed its replica {} s ago, but the files still exist",
                     left.name,
                     left.partition.index,
                     world.name(left.node),
@@ -142,7 +142,7 @@ impl Invariant for LogsLieWhereOrdered {
             let is_left = |kept: &&Kept| !is_troubled(kept) && (made.is_none() || kept.partition.is_none());
             if let Some(left) = of_topic().filter(is_left).find(|left| world.runs_since(left.node, given.asked)) {
                 let (name, index) = (world.name(left.node), left.name.1);
-                return Err(format!("{topic}/{index}: {name} has it on its disk, and the topic was deleted"));
+                return Err(format!("{topic}/{index}: the topic was deleted, but {name} still has its log on disk"));
             }
             let Some((partitions, replicas)) = made else { continue };
             let grown = world.orders.in_force(|order| match order {

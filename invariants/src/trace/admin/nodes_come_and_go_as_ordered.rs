@@ -48,14 +48,16 @@ impl NodesComeAndGoAsOrdered {
                 self.judged += 1;
                 let is_so = world.voters().iter().any(|voter| world.broker(*voter) == Some(node)) == votes;
                 if !is_so && !is_new(self.voted.get(&(node, votes))) {
-                    let (said, is) = if votes { ("votes", "does not") } else { ("does not vote", "does") };
-                    return Err(format!("an operator was told that node {node} {said} on the metadata, and it {is}"));
+                    let is = if votes { "is not" } else { "is still" };
+                    return Err(format!("a voter change was reported as done, but node {node} {is} a voter"));
                 }
             }
             Order::Unregister { broker } => {
                 self.judged += 1;
                 if !is_new(self.unregistered.get(&broker)) {
-                    return Err(format!("an operator was told that broker {broker} is registered no more, and it is"));
+                    return Err(format!(
+                        "unregistering broker {broker} was reported as done, but it is still registered"
+                    ));
                 }
             }
             _ => {}

@@ -70,7 +70,7 @@ impl Invariant for RestoresReuseNothing {
                 self.current.first_batches.insert(id, batch.crc);
                 if self.before_restore.first_batches.get(&id).is_some_and(|crc| *crc != batch.crc) {
                     let name = before.words(partition);
-                    return Err(format!("{name}: producer id {producer} was given out again after a restore"));
+                    return Err(format!("{name}: producer id {producer} was reused after a restore"));
                 }
             }
             _ => {}

@@ -25,7 +25,10 @@ impl Invariant for CoordinatorsKnowTheirLog {
         if are_equal || is_hurt {
             return Ok(());
         }
-        Err(format!("{partition}: {} knows other groups, or other offsets of theirs, than its log", before.name(node)))
+        Err(format!(
+            "{partition}: the groups or offsets in the coordinator on {} differ from its log",
+            before.name(node)
+        ))
     }
 
     fn judged(&self) -> u64 {

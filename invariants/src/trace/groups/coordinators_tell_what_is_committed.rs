@@ -26,7 +26,8 @@ impl Invariant for CoordinatorsTellWhatIsCommitted {
             return Ok(());
         }
         Err(format!(
-            "{partition}: {} answers a group by decisions up to {end}, but the high watermark is {high_watermark}",
+            "{partition}: the coordinator on {} sent a response that depends on records up to {end}, but the high \
+             watermark is {high_watermark}",
             before.name(node)
         ))
     }

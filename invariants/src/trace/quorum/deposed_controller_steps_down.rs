@@ -76,7 +76,7 @@ impl Invariant for DeposedControllerStepsDown {
             let late = self.leaders.iter().find(|(_, leader)| leader.until.is_some_and(|until| until < entry.time));
             if let Some((late, leader)) = late {
                 return Err(format!(
-                    "{} still leads epoch {} of the quorum, {} fetch timeouts after a later one began",
+                    "{} still leads quorum epoch {}, {} fetch timeouts after a later epoch began",
                     before.name(*late),
                     leader.epoch,
                     PATIENCE

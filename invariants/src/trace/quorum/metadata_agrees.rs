@@ -35,7 +35,7 @@ impl MetadataAgrees {
         if let Some(last) = self.applied.insert(node, end)
             && end < last
         {
-            return Err(format!("{} had metadata up to {last} and now has it up to {end}", before.name(node)));
+            return Err(format!("the applied metadata offset of {} went back from {last} to {end}", before.name(node)));
         }
         self.image(node, end, digest, before)
     }
@@ -46,7 +46,7 @@ impl MetadataAgrees {
             return Ok(());
         }
         Err(format!(
-            "at metadata offset {end} the image of {} is {digest:016x}, that of {} was {first:016x}",
+            "metadata images differ at offset {end}: {} has {digest:016x}, {} had {first:016x}",
             before.name(node),
             before.name(owner)
         ))
@@ -66,7 +66,7 @@ impl MetadataAgrees {
             return Ok(());
         }
         Err(format!(
-            "state {epoch} of {partition} is \"{told}\" to {} and was \"{first}\" to {}",
+            "{partition}: partition epoch {epoch} is \"{told}\" on {}, but was \"{first}\" on {}",
             before.name(teller),
             before.name(first.teller)
         ))

@@ -57,8 +57,8 @@ impl Invariant for MetadataIsUnderstood {
                 let finalized = self.by_node.entry(node).or_default().level;
                 if finalized < *level {
                     return Err(format!(
-                        "{} applies a record of metadata version {level}, and the finalized one is {finalized}: a node of the release before \
-                         misreads it",
+                        "{} applies a record of metadata version {level}, but the finalized version is {finalized}: a \
+                         node of the previous release cannot read it",
                         before.name(node)
                     ));
                 }
@@ -72,7 +72,8 @@ impl Invariant for MetadataIsUnderstood {
                 let level = known.level;
                 if let Some((broker, versions)) = known.brokers.iter().find(|(_, versions)| !versions.contains(level)) {
                     return Err(format!(
-                        "below offset {end} metadata is of version {level}, and broker {broker}, which is registered, reads {versions}"
+                        "the metadata version at offset {end} is {level}, but registered broker {broker} supports \
+                         only {versions}"
                     ));
                 }
             }

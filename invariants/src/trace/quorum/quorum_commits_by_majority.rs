@@ -33,14 +33,16 @@ impl QuorumCommitsByMajority {
         let majority = voters.len() / 2 + 1;
         if having < majority {
             return Err(format!(
-                "{name}, leader of epoch {epoch}, commits metadata up to {to}, but {having} of {} voters have it on disk",
+                "{name}, leader of epoch {epoch}, commits metadata up to {to}, but only {having} of {} voters have it \
+                 on disk",
                 voters.len()
             ));
         }
         match replica.log.holding(to.plus(-1)).filter(|last| last.epoch < epoch) {
             None => Ok(()),
             Some(last) => Err(format!(
-                "{name} commits metadata up to {to} as leader of epoch {epoch}, and the last of it is {last}: nothing of its own epoch"
+                "{name}, leader of epoch {epoch}, commits metadata up to {to}, but the last batch is from an earlier \
+                 epoch: {last}"
             )),
         }
     }

@@ -30,7 +30,7 @@ impl SnapshotsStandForTheCommitted {
             return Ok(());
         }
         Err(format!(
-            "the snapshot of metadata below {} has other bytes on {} than on {}",
+            "the metadata snapshot at offset {} differs between {} and {}",
             id.0,
             world.name(node),
             world.name(owner)
@@ -44,7 +44,7 @@ impl SnapshotsStandForTheCommitted {
             return Ok(());
         }
         let name = world.name(node);
-        Err(format!("{name} has a snapshot of metadata below {end}, and only what is below {committed} is committed"))
+        Err(format!("{name} has a metadata snapshot at offset {end}, but the high watermark is {committed}"))
     }
 
     fn witnessed(&mut self, event: &Event, node: NodeId, world: &World) -> Result<(), String> {
@@ -69,7 +69,7 @@ impl SnapshotsStandForTheCommitted {
                     return Ok(());
                 }
                 let name = world.name(node);
-                Err(format!("{name} lets go of metadata below {to}, and its snapshots stand for what is below {safe}"))
+                Err(format!("{name} deletes metadata below offset {to}, but its newest snapshot is at offset {safe}"))
             }
             Event::QuorumJoined { .. } => {
                 let (safe, found) = (self.safe.get(&node).copied().flatten(), self.found.get(&node));
@@ -77,7 +77,9 @@ impl SnapshotsStandForTheCommitted {
                     (Some(safe), found) if found < Some(&safe) => {
                         let found = found.copied().unwrap_or_default();
                         let name = world.name(node);
-                        Err(format!("{name} had a snapshot of metadata below {safe}, and comes back with {found}"))
+                        Err(format!(
+                            "{name} had a metadata snapshot at offset {safe}, but restarts from offset {found}"
+                        ))
                     }
                     _ => Ok(()),
                 }

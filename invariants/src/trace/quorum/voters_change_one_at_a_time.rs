@@ -33,8 +33,8 @@ impl VotersChangeOneAtATime {
         let committed = replica.high_watermark;
         if committed <= replica.leading_from {
             return Err(format!(
-                "{name}, leader of epoch {epoch}, changes the voters before anything of its own epoch is committed: that begins at {}, \
-                 and metadata is committed up to {committed}",
+                "{name}, leader of epoch {epoch}, changes the voters before it has committed a record of its own \
+                 epoch (epoch starts at {}, high watermark {committed})",
                 replica.leading_from
             ));
         }
@@ -42,7 +42,8 @@ impl VotersChangeOneAtATime {
         match last.filter(|(of, end)| *of == epoch && committed < *end) {
             None => Ok(()),
             Some((_, end)) => Err(format!(
-                "{name} changes the voters again before its last change, which ends at {end}, is committed: that is up to {committed}"
+                "{name} changes the voters again before its previous change is committed (change ends at {end}, high \
+                 watermark {committed})"
             )),
         }
     }

@@ -35,7 +35,7 @@ impl AcksAreHonest {
         let high_watermark = world.high_watermark(partition);
         if high_watermark < end {
             return Err(format!(
-                "{partition}: {} says that {base}..{end} is on every in-sync replica, but the high watermark is {high_watermark}",
+                "{partition}: {} acknowledges {base}..{end} with acks=all, but the high watermark is {high_watermark}",
                 world.name(node)
             ));
         }
@@ -50,7 +50,7 @@ impl AcksAreHonest {
         }
         if !replica.in_sync.is_empty() && replica.in_sync.len() < replica.in_sync_min {
             return Err(format!(
-                "{partition}: {} acknowledges {base}..{end} with {} in sync, where min.insync.replicas is {}",
+                "{partition}: {} acknowledges {base}..{end} with {} in sync, but min.insync.replicas is {}",
                 world.name(node),
                 replica.in_sync.len(),
                 replica.in_sync_min
@@ -64,7 +64,8 @@ impl AcksAreHonest {
             // Who is out of the set already may have begun anew before the leader hears of it.
             if let Some(on_disk) = on_disk.filter(|&on_disk| on_disk < end && !world.has_let_go(partition, broker)) {
                 return Err(format!(
-                    "{partition}: {base}..{end} is acknowledged, but in-sync broker {broker} has only what is below {on_disk} on its disk"
+                    "{partition}: {base}..{end} is acknowledged, but in-sync broker {broker} has synced only up to \
+                     {on_disk}"
                 ));
             }
         }
@@ -84,7 +85,7 @@ impl AcksAreHonest {
         match replica.on_disk.filter(|&on_disk| self.flush_on_commit && on_disk < end) {
             None => Ok(()),
             Some(on_disk) => Err(format!(
-                "{partition}: {} acknowledges records up to {end}, but has only what is below {on_disk} on its disk",
+                "{partition}: {} acknowledges records up to {end}, but has synced only up to {on_disk}",
                 world.name(node)
             )),
         }
@@ -116,7 +117,7 @@ impl Invariant for AcksAreHonest {
         let witnessed = base == end || there.is_some_and(|batch| !batch.is_compacted());
         if witnessed && replica.log.starting_at(base).is_none() {
             return Err(format!(
-                "{partition}: {} acknowledges {base}..{end}, but no batch of its log begins at {base}",
+                "{partition}: {} acknowledges {base}..{end}, but no batch in its log starts at {base}",
                 before.name(node)
             ));
         }

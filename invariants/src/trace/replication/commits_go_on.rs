@@ -56,7 +56,8 @@ impl CommitsGoOn {
             return Ok(());
         }
         Err(format!(
-            "{}: nothing was committed for {} ms, though records waited, all who are in sync were there, and no fault went on",
+            "{}: nothing was committed for {} ms, although records were waiting, all in-sync replicas were up and no \
+             fault was active",
             world.words(partition),
             pause.as_millis()
         ))

@@ -60,7 +60,8 @@ impl ElectedLeaderIsComplete {
                 world.name(node)
             ),
             None => format!(
-                "{} leads {partition} in epoch {epoch} with a log that ends at {log_end}, but everything below {required} was committed",
+                "{} leads {partition} in epoch {epoch} with a log that ends at {log_end}, but everything below \
+                 {required} was committed",
                 world.name(node)
             ),
         })
@@ -109,7 +110,7 @@ impl Invariant for ElectedLeaderIsComplete {
         let (unclean, lost) = (self.unclean, self.lost);
         (0 < unclean).then(|| {
             let elections = if unclean == 1 { "election" } else { "elections" };
-            format!("{unclean} unclean {elections} gave up {lost} committed offsets")
+            format!("{unclean} unclean {elections} lost {lost} committed offsets")
         })
     }
 }

@@ -34,13 +34,13 @@ impl EpochsNeverFall {
             && epoch < voted
         {
             return Err(format!(
-                "{} is in epoch {epoch} of the quorum after it voted for broker {candidate} in epoch {voted}",
+                "{} is in quorum epoch {epoch} after it voted for broker {candidate} in epoch {voted}",
                 before.name(node)
             ));
         }
         match self.quorum.insert(node, epoch) {
             Some(last) if epoch < last => {
-                Err(format!("{} fell from epoch {last} of the quorum to {epoch}", before.name(node)))
+                Err(format!("the quorum epoch of {} went back from {last} to {epoch}", before.name(node)))
             }
             _ => Ok(()),
         }
@@ -68,7 +68,7 @@ impl EpochsNeverFall {
             _ if is_over => Ok(()),
             Some(&vote) if vote == (epoch, candidate) => Ok(()),
             _ => Err(format!(
-                "{} tells broker {candidate} of a vote in epoch {epoch} that is not on its disk",
+                "{} granted broker {candidate} a vote in epoch {epoch} before it was on disk",
                 before.name(node)
             )),
         }
@@ -77,10 +77,9 @@ impl EpochsNeverFall {
     fn kept(&mut self, node: NodeId, epoch: LeaderEpoch, before: &World) -> Result<(), String> {
         self.judged += 1;
         match self.kept.insert(node, epoch) {
-            Some(last) if epoch < last => Err(format!(
-                "{} has epoch {epoch} of the quorum on its disk, where epoch {last} was before",
-                before.name(node)
-            )),
+            Some(last) if epoch < last => {
+                Err(format!("the quorum epoch on the disk of {} went back from {last} to {epoch}", before.name(node)))
+            }
             _ => Ok(()),
         }
     }
@@ -89,7 +88,7 @@ impl EpochsNeverFall {
         self.judged += 1;
         match self.roles.insert((node, partition), epoch) {
             Some(last) if epoch < last => Err(format!(
-                "{} took a role in epoch {epoch} of {partition} after one in epoch {last}",
+                "{partition}: {} became leader or follower in epoch {epoch} after epoch {last}",
                 before.name(node)
             )),
             _ => Ok(()),
@@ -141,7 +140,8 @@ impl Invariant for EpochsNeverFall {
                 let now = (leader_epoch, partition_epoch);
                 match self.states.insert((node, partition), now) {
                     Some(last) if now.0 < last.0 || now.1 < last.1 => Err(format!(
-                        "metadata of {} about {partition} fell from leader epoch {}, state {} to leader epoch {}, state {}",
+                        "{partition}: the metadata of {} went back from leader epoch {}, partition epoch {} to leader \
+                         epoch {}, partition epoch {}",
                         before.name(node),
                         last.0,
                         last.1,

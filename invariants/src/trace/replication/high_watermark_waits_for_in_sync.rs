@@ -51,13 +51,15 @@ impl HighWatermarkWaitsForInSync {
             // One that metadata has let go is gone with its log before its leader hears of it.
             if world.knows_broker(broker) && reached < to && !world.has_let_go(partition, broker) {
                 return Err(format!(
-                    "{partition}: leader {name} moves the high watermark to {to}, but the log of in-sync broker {broker} ends at {reached}"
+                    "{partition}: leader {name} moves the high watermark to {to}, but the log of in-sync broker \
+                     {broker} ends at {reached}"
                 ));
             }
         }
         if replica.in_sync.len() < replica.in_sync_min {
             return Err(format!(
-                "{partition}: leader {name} moves the high watermark to {to} with {} in sync, where min.insync.replicas is {}",
+                "{partition}: leader {name} moves the high watermark to {to} with {} in sync, but min.insync.replicas \
+                 is {}",
                 replica.in_sync.len(),
                 replica.in_sync_min
             ));
@@ -85,7 +87,8 @@ impl HighWatermarkWaitsForInSync {
             self.judged += 1;
             if replica.reached < state.high_watermark {
                 return Err(format!(
-                    "{partition}: broker {broker} joins the in-sync set with a log that ends at {}, below the high watermark {}",
+                    "{partition}: broker {broker} joins the in-sync set with a log that ends at {}, below the high \
+                     watermark {}",
                     replica.reached, state.high_watermark
                 ));
             }

@@ -71,15 +71,17 @@ impl InSyncSetIsSane {
         self.judged += 1;
         let members: BTreeSet<BrokerId> = in_sync.iter().copied().collect();
         if members.is_empty() || members.len() != in_sync.len() {
-            return Err(format!("{partition}: the in-sync set is {{{}}}", list(in_sync)));
+            return Err(format!("{partition}: the in-sync set {{{}}} is empty or lists a broker twice", list(in_sync)));
         }
         if let Some(leader) = leader.filter(|leader| !members.contains(leader)) {
-            return Err(format!("{partition}: broker {leader} leads, but {{{}}} are in sync", list(in_sync)));
+            return Err(format!("{partition}: leader {leader} is not in the in-sync set {{{}}}", list(in_sync)));
         }
         let replicas = self.images.get(&node).and_then(|image| image.replicas.get(&partition));
         let stranger = replicas.and_then(|replicas| members.difference(replicas).next());
         match stranger {
-            Some(stranger) => Err(format!("{partition}: broker {stranger} is in sync and holds no replica")),
+            Some(stranger) => {
+                Err(format!("{partition}: broker {stranger} is in the in-sync set, but is not a replica"))
+            }
             None => Ok(()),
         }
     }
@@ -102,7 +104,7 @@ impl InSyncSetIsSane {
                 && asked.all(|asked| asked.is_some() && asked != registered)
             {
                 return Err(format!(
-                    "{partition}: broker {joining} is taken for in sync, but the process that fetched is not the one that is registered"
+                    "{partition}: broker {joining} joins the in-sync set, but it fetched under an outdated broker epoch"
                 ));
             }
         }
@@ -115,12 +117,15 @@ impl InSyncSetIsSane {
         image.is_changed = false;
         for (partition, (leader, in_sync)) in &image.partitions {
             if let Some(leader) = leader.filter(|leader| image.is_fenced(*leader)) {
-                return Err(format!("{partition}: broker {leader} leads, and is fenced"));
+                return Err(format!("{partition}: broker {leader} is fenced, but is the leader"));
             }
             let fenced = in_sync.iter().find(|member| image.is_fenced(**member));
             // Without a leader nobody is made to wait: the set stays until one of it is back.
             if let Some(fenced) = fenced.filter(|_| leader.is_some()) {
-                return Err(format!("{partition}: broker {fenced} is fenced, and in sync with {{{}}}", list(in_sync)));
+                return Err(format!(
+                    "{partition}: broker {fenced} is fenced, but is in the in-sync set {{{}}}",
+                    list(in_sync)
+                ));
             }
         }
         Ok(())
@@ -141,7 +146,7 @@ fn is_waited_for(
     match missed.filter(|_| !replica.in_sync_at_most.is_empty()) {
         None => Ok(()),
         Some(missed) => Err(format!(
-            "{partition}: broker {missed} is in sync by the metadata, but leader {leader} waits for {{{}}} only",
+            "{partition}: the metadata lists broker {missed} as in sync, but leader {leader} waits only for {{{}}}",
             list(&replica.in_sync_at_most)
         )),
     }
@@ -158,7 +163,8 @@ fn has_reached_the_start(partition: PartitionId, members: &Members, node: NodeId
         let reached = follower.map(|replica| replica.reached);
         if let Some(reached) = reached.filter(|&reached| reached < leader.leading_from) {
             return Err(format!(
-                "{partition}: {} asks for broker {member} in sync, whose log ends at {reached}, before {} where its own epoch began",
+                "{partition}: {} proposes broker {member} for the in-sync set, but its log ends at {reached}, before \
+                 the leader's epoch starts at {}",
                 world.name(node),
                 leader.leading_from
             ));
@@ -246,7 +252,8 @@ impl Invariant for InSyncSetIsSane {
                     && let Some(forgotten) = asked.iter().find(|member| !at_most.contains(member))
                 {
                     return Err(format!(
-                        "{partition}: {} asked for broker {forgotten} in sync, cannot know whether it got it, and waits for {{{}}} only",
+                        "{partition}: {} proposed broker {forgotten} for the in-sync set and does not know the \
+                         outcome, but waits only for {{{}}}",
                         before.name(node),
                         list(at_most)
                     ));
@@ -257,7 +264,8 @@ impl Invariant for InSyncSetIsSane {
                 match newest.members.iter().find(|member| !at_most.contains(member)) {
                     None => Ok(()),
                     Some(missed) => Err(format!(
-                        "{partition}: {} leads and waits for {{{}}}, but broker {missed} is in sync by the metadata too",
+                        "{partition}: leader {} waits for {{{}}}, but the metadata also lists broker {missed} as in \
+                         sync",
                         before.name(node),
                         list(at_most)
                     )),
@@ -270,7 +278,7 @@ impl Invariant for InSyncSetIsSane {
                 match newest.filter(|newest| newest.members.iter().any(is_counted_on)) {
                     None => Ok(()),
                     Some(newest) => Err(format!(
-                        "{partition}: {} gives up its log, and {{{}}} are in sync",
+                        "{partition}: {} discards its log while it is in the in-sync set {{{}}}",
                         before.name(node),
                         list(&newest.members)
                     )),

@@ -38,12 +38,15 @@ impl LeadersCountWhatFollowersHave {
         let Some(replica) = world.replica_of(partition, follower) else { return Ok(()) };
         self.judged += 1;
         if replica.leading == Some(epoch) {
-            return Err(format!("{partition}: {leader} counts broker {follower}, which leads epoch {epoch} itself"));
+            return Err(format!(
+                "{partition}: {leader} counts broker {follower} as a follower, but that broker leads epoch {epoch}"
+            ));
         }
         let has_followed = self.followed.get(&(partition, follower)).is_some_and(|epochs| epochs.contains(&epoch));
         if !has_followed {
             return Err(format!(
-                "{partition}: {leader} counts broker {follower} in epoch {epoch}, which that broker does not follow"
+                "{partition}: {leader} counts broker {follower} as a follower in epoch {epoch}, but it never followed \
+                 that epoch"
             ));
         }
         if replica.following != Some(epoch) {
@@ -51,7 +54,7 @@ impl LeadersCountWhatFollowersHave {
         }
         if replica.reached < end {
             return Err(format!(
-                "{partition}: {leader} counts broker {follower} up to {end}, but its log ends at {}",
+                "{partition}: {leader} counts broker {follower} as replicated up to {end}, but its log ends at {}",
                 replica.reached
             ));
         }
@@ -61,12 +64,14 @@ impl LeadersCountWhatFollowersHave {
             && !theirs.agrees_with(ours)
         {
             return Err(format!(
-                "{partition}: {leader} counts broker {follower} up to {end}, which has {theirs} where the leader has {ours}"
+                "{partition}: {leader} counts broker {follower} as replicated up to {end}, but it has {theirs} where \
+                 the leader has {ours}"
             ));
         }
         if self.flush_on_commit && replica.reached_safely < end {
             return Err(format!(
-                "{partition}: {leader} counts broker {follower} up to {end}, which has only what is below {} on its disk",
+                "{partition}: {leader} counts broker {follower} as replicated up to {end}, but it has synced only up \
+                 to {}",
                 replica.reached_safely
             ));
         }

@@ -52,7 +52,9 @@ impl Invariant for NothingComesFromNowhere {
             What::Witnessed(Event::BatchRecompressed { partition, sent, crc }) => {
                 if !self.was_sent(before, partition, sent) {
                     let node = before.name(node);
-                    return Err(format!("{partition}: {node} packs a batch (crc {sent:08x}) that no client has sent"));
+                    return Err(format!(
+                        "{partition}: {node} recompresses a batch (crc {sent:08x}) that no client has sent"
+                    ));
                 }
                 self.sent.entry(partition).or_default().insert(crc);
                 Ok(())

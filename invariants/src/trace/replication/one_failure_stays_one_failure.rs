@@ -44,7 +44,7 @@ impl OneFailureStaysOneFailure {
         if !is_one_failure || now.since(*asked.max(crashed)) < LIMIT || world.voters().len() < 3 {
             return Ok(());
         }
-        Err(format!("only {} is down, and partitions could not be added for {} s", world.name(*node), LIMIT.as_secs()))
+        Err(format!("only {} is down, but partitions could not be added for {} s", world.name(*node), LIMIT.as_secs()))
     }
 
     fn offsets_are_replicated(&mut self, now: Time, world: &World) -> Result<(), String> {

@@ -33,7 +33,7 @@ impl Invariant for ThrottlesSpareThoseInSync {
                 match in_sync.filter(|in_sync| in_sync.contains(replica)) {
                     None => Ok(()),
                     Some(_) => Err(format!(
-                        "{}: {} lets a throttle hold back broker {replica}, which is in sync",
+                        "{}: {} throttles broker {replica}, which is in sync",
                         before.words(*partition),
                         before.name(node)
                     )),

@@ -36,7 +36,7 @@ impl TruncationSparesCommitted {
         };
         if let Some(epoch) = replica.leading {
             return Err(format!(
-                "{partition}: {} cuts its log from {from} to {to} while it leads epoch {epoch}",
+                "{partition}: {} truncates its log from {from} to {to} while it leads epoch {epoch}",
                 before.name(node)
             ));
         }
@@ -47,7 +47,8 @@ impl TruncationSparesCommitted {
         match committed.filter(|_| !replica.is_hurt) {
             None => Ok(()),
             Some(batch) => Err(format!(
-                "{partition}: {} cuts its log from {from} to {to} and loses {batch}, which is committed (high watermark {})",
+                "{partition}: {} truncates its log from {from} to {to} and loses {batch}, which is committed (high \
+                 watermark {})",
                 before.name(node),
                 state.high_watermark
             )),
@@ -92,7 +93,8 @@ impl Invariant for TruncationSparesCommitted {
                 match following.filter(|&following| following != leader_epoch) {
                     None => Ok(()),
                     Some(following) => Err(format!(
-                        "{partition}: {} follows epoch {following} and takes the word of epoch {leader_epoch} that the logs part",
+                        "{partition}: {} follows epoch {following}, but acts on a log divergence reported in epoch \
+                         {leader_epoch}",
                         before.name(node)
                     )),
                 }

@@ -22,7 +22,7 @@ impl Invariant for MemoryStaysWithinBudget {
         let What::Witnessed(Event::MemoryUsed { peak, budget, .. }) = entry.what else { return Ok(()) };
         self.judged += 1;
         if budget < peak {
-            return Err(format!("{} held {peak} bytes of memory, and its budget is {budget}", before.name(node)));
+            return Err(format!("{} used {peak} bytes of memory, but its budget is {budget}", before.name(node)));
         }
         Ok(())
     }

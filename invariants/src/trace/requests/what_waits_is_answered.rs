@@ -61,11 +61,16 @@ impl Invariant for WhatWaitsIsAnswered {
                 let is_over =
                     self.over_at.is_some_and(|over_at| LOOKED <= entry.time.since(over_at.max(self.written_at)));
                 if is_over && self.core.contains(&node) && 0 < answers {
-                    return Err(format!("in the end {} still owes {answers} answers to producers", before.name(node)));
+                    return Err(format!(
+                        "at the end of the run, {} still has {answers} produce requests without a response",
+                        before.name(node)
+                    ));
                 }
                 if WAITING_MAX < answers.max(fetches) {
                     let name = before.name(node);
-                    return Err(format!("{answers} answers and {fetches} fetches wait on {name}"));
+                    return Err(format!(
+                        "too many requests are waiting on {name}: {answers} produce requests and {fetches} fetches"
+                    ));
                 }
             }
             What::Witnessed(Event::TransactionAppended { .. } | Event::TransactionMarked { .. }) => {
@@ -105,7 +110,7 @@ impl Invariant for WhatWaitsIsAnswered {
             });
             if let Some((partition, replica)) = unsafe_log {
                 return Err(format!(
-                    "{partition}: in the end the log of {} reaches {}, and nobody brings it to the disk",
+                    "{partition}: at the end of the run, the log of {} ends at {}, but its tail was never synced",
                     world.name(node),
                     replica.end
                 ));

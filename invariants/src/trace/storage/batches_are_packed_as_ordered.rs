@@ -74,7 +74,7 @@ impl BatchesArePackedAsOrdered {
             if usize::try_from(codec) != Ok(wanted) {
                 let is = usize::try_from(codec).ok().and_then(|codec| CODECS.get(codec)).unwrap_or(&"unknown");
                 return Err(format!(
-                    "{}: the batch at {} is {is}, where {SETTING} is {}",
+                    "{}: the batch at offset {} is {is}, but {SETTING} is {}",
                     world.words(partition),
                     batch.base,
                     CODECS[wanted]

@@ -67,7 +67,7 @@ impl Invariant for CompactionActsInTime {
             let files = kept.segments.iter().filter(|segment| FILE_BYTES_MIN <= segment.bytes).count();
             if is_due && !is_excused && FILES_MIN <= files && !self.compacted.contains(&(partition, kept.node)) {
                 let ((topic, index), name) = (&kept.name, world.name(kept.node));
-                return Err(format!("{topic}/{index}: {name} has {files} files of it, and has compacted none"));
+                return Err(format!("{topic}/{index}: {name} has {files} segments and has compacted none"));
             }
         }
         Ok(())

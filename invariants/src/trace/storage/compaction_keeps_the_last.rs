@@ -123,12 +123,12 @@ impl Keys {
             return None;
         }
         if !record.is_tombstone {
-            return Some("the last one of its key");
+            return Some("which is the latest for its key");
         }
         let mut passed =
             self.compactions.iter().filter(|compaction| compaction.from <= offset && offset < compaction.to);
         let is_old = passed.any(|first| first.now.0.saturating_add(first.delete_retention_ms) <= now.0);
-        (!is_old).then_some("a tombstone that was to stay for delete.retention.ms")
+        (!is_old).then_some("which is a tombstone younger than delete.retention.ms")
     }
 }
 
@@ -149,7 +149,7 @@ impl CompactionKeepsTheLast {
         let (from, to, now) = (compaction.from, compaction.to, compaction.now);
         if high_watermark < to {
             return Err(format!(
-                "{partition}: {name} compacts {from}..{to}, and only what is below {high_watermark} is committed"
+                "{partition}: {name} compacts {from}..{to}, but the high watermark is {high_watermark}"
             ));
         }
         let keys = self.logs.entry(partition).or_default();
@@ -157,7 +157,9 @@ impl CompactionKeepsTheLast {
             let mut kept = batch.offsets;
             kept.sort_unstable();
             if let Some(strange) = kept.iter().find(|&&offset| offset < batch.base || batch.end <= offset) {
-                return Err(format!("{partition}: {name} keeps a record at {strange}, outside of its batch"));
+                return Err(format!(
+                    "{partition}: compaction on {name} keeps a record at offset {strange}, outside its batch"
+                ));
             }
             for at in keys.first_from(batch.base)..keys.first_from(batch.end) {
                 let record = &keys.records[at];
@@ -170,7 +172,9 @@ impl CompactionKeepsTheLast {
                     continue;
                 }
                 if let Some(why) = keys.must_stay(record, now, &committed) {
-                    return Err(format!("{partition}: {name} takes the record at offset {offset} away, {why}"));
+                    return Err(format!(
+                        "{partition}: compaction on {name} removes the record at offset {offset}, {why}"
+                    ));
                 }
                 keys.records[at].is_gone = true;
             }

@@ -40,7 +40,7 @@ impl Invariant for DamageStaysWithItsLog {
             What::NodeStopped { error: Some(error) } if !self.failed.contains(&node) => {
                 if let Some(partition) = self.damaged.get(&node) {
                     let name = before.name(node);
-                    return Err(format!("{partition}: {name} found this one log damaged, and stopped: {error}"));
+                    return Err(format!("{partition}: {name} stopped although only this log was damaged: {error}"));
                 }
             }
             _ => {}

@@ -75,7 +75,8 @@ impl DeletionNeedsAnOrder {
             let mut required = acknowledged.batches.iter().filter(must_exist);
             if let Some(lost) = required.find(|batch| !now.iter().any(|log| holds(log, batch))) {
                 return Err(format!(
-                    "{}: the acknowledged batch {lost} was on the disk of {} and is on no disk now; no deletion was ordered",
+                    "{}: the acknowledged batch {lost} was on the disk of {} and is on no disk now; no deletion was \
+                     requested",
                     world.words(partition),
                     earlier.node
                 ));

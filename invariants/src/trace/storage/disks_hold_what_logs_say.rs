@@ -70,13 +70,13 @@ impl DisksHoldWhatLogsSay {
         let (words, name) = (world.words(partition), world.name(node));
         if stored.start < replica.start {
             return Err(format!(
-                "{words}: on the disk of {name} the log begins at {}, and {name} said at {}",
+                "{words}: the log on the disk of {name} starts at {}, but the broker reported {}",
                 stored.start, replica.start
             ));
         }
         if end != replica.end {
             return Err(format!(
-                "{words}: on the disk of {name} the log ends at {end}, and {name} said at {}",
+                "{words}: the log on the disk of {name} ends at {end}, but the broker reported {}",
                 replica.end
             ));
         }
@@ -85,7 +85,7 @@ impl DisksHoldWhatLogsSay {
         let whole = |batch: &&Batch| stored.start <= batch.base;
         let first = stored.log.overlapping(stored.start, end).filter(whole).find_map(differs);
         if let Some((found, witnessed)) = first {
-            return Err(format!("{words}: on the disk of {name} stands {found}, and {name} wrote {witnessed}"));
+            return Err(format!("{words}: the disk of {name} has {found}, but the broker wrote {witnessed}"));
         }
         self.stored.entry(partition).or_default().push(stored);
         Ok(())
@@ -122,7 +122,7 @@ impl Invariant for DisksHoldWhatLogsSay {
                     return Ok(());
                 }
                 let (words, name) = (before.words(partition), before.name(node));
-                return Err(format!("{words}: {file} on the disk of {name} is wrong at byte {position}: {reason}"));
+                return Err(format!("{words}: {file} on the disk of {name} is invalid at byte {position}: {reason}"));
             }
             What::LogStored { directory, start, end, batches } => {
                 let mut log = Shadow::default();
@@ -150,7 +150,7 @@ impl Invariant for DisksHoldWhatLogsSay {
                     let (words, one, another) =
                         (world.words(partition), world.name(first.node), world.name(other.node));
                     return Err(format!(
-                        "{words}: on the disk of {one} stands {ours}, on that of {another} {theirs}, and both count it as committed"
+                        "{words}: committed batches differ on disk: {one} has {ours}, {another} has {theirs}"
                     ));
                 }
             }

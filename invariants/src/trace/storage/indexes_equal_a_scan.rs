@@ -32,7 +32,8 @@ impl Invariant for IndexesEqualAScan {
                     return Ok(());
                 }
                 Err(format!(
-                    "{partition}: {} opened its log, and an index or the leader epochs differ from its batches, or one of these is torn",
+                    "{partition}: after {} opened its log, an index or the leader epochs differ from the batches, or \
+                     a batch is torn",
                     before.name(node)
                 ))
             }

@@ -47,12 +47,14 @@ impl Invariant for OffsetsKeepTheirOrder {
                 self.judged += 1;
                 let last = self.starts.insert((partition, node), log_start);
                 if log_end < log_start {
-                    return Err(format!("{partition}: the log of {name} begins at {log_start} and ends at {log_end}"));
+                    return Err(format!(
+                        "{partition}: the log of {name} starts at {log_start}, after its end at {log_end}"
+                    ));
                 }
                 match last.filter(|&last| log_start < last) {
                     None => Ok(()),
                     Some(last) => {
-                        Err(format!("{partition}: the log of {name} began at {last}, and now at {log_start}"))
+                        Err(format!("{partition}: the log start offset of {name} went back from {last} to {log_start}"))
                     }
                 }
             }
@@ -86,7 +88,7 @@ impl Invariant for OffsetsKeepTheirOrder {
             }
             Event::Synced { partition, end: synced } => match end(partition).filter(|&end| end < synced) {
                 None => Ok(()),
-                Some(end) => Err(format!("{partition}: {name} has synced up to {synced} of a log that ends at {end}")),
+                Some(end) => Err(format!("{partition}: {name} has synced up to {synced}, but its log ends at {end}")),
             },
             _ => Ok(()),
         }

@@ -27,7 +27,8 @@ impl Invariant for ReadersGetPastWhatIsGone {
         if *records == 0 && to < high_watermark {
             let (words, name) = (before.words(*partition), before.name(node));
             return Err(format!(
-                "{words}: {name} asked for offset {from}, and was given batches without a record up to {to}, though {high_watermark} is committed"
+                "{words}: {name} fetched from offset {from} and got only empty batches up to {to}, although the high \
+                 watermark is {high_watermark}"
             ));
         }
         Ok(())

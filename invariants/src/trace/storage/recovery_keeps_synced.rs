@@ -44,7 +44,10 @@ impl Invariant for RecoveryKeepsSynced {
                 if self.hurt.contains(&node) {
                     return Ok(());
                 }
-                Err(format!("{partition}: the log of {} is damaged, and nobody hurt its disk", before.name(node)))
+                Err(format!(
+                    "{partition}: the log of {} is damaged, but no fault was injected into its disk",
+                    before.name(node)
+                ))
             }
             What::Witnessed(Event::Recovered { partition, log_end, .. }) => {
                 self.judged += 1;
@@ -54,7 +57,7 @@ impl Invariant for RecoveryKeepsSynced {
                         return Ok(());
                     }
                     return Err(format!(
-                        "{partition}: {name} finds a log up to {log_end} where it never wrote a record"
+                        "{partition}: {name} recovers a log that ends at {log_end}, but never wrote to it"
                     ));
                 };
                 if replica.is_hurt {
@@ -62,10 +65,11 @@ impl Invariant for RecoveryKeepsSynced {
                 }
                 match replica.synced {
                     Some(synced) if log_end < synced => Err(format!(
-                        "{partition}: the log of {name} ends at {log_end} after recovery, but all below {synced} was synced"
+                        "{partition}: the log of {name} ends at {log_end} after recovery, but was synced up to {synced}"
                     )),
                     _ if log_end < replica.end && !replica.lost_power => Err(format!(
-                        "{partition}: the log of {name} ends at {log_end} after recovery, but ended at {} when the process died, and the machine kept its power",
+                        "{partition}: the log of {name} ends at {log_end} after recovery, but ended at {} when the \
+                         process crashed, and there was no power loss",
                         replica.end
                     )),
                     _ => Ok(()),

@@ -46,7 +46,7 @@ fn overdue(kept: &Kept, partition: PartitionId, every: Duration, world: &World) 
         let bytes: u64 = kept.segments.iter().map(|segment| segment.bytes).sum();
         if most + first.bytes <= bytes && is_due(since) {
             return Some(format!(
-                "keeps {bytes} bytes, {} of them in the first file, where retention.bytes is {most}",
+                "keeps {bytes} bytes, {} of them in the oldest segment, but retention.bytes is {most}",
                 first.bytes
             ));
         }
@@ -54,7 +54,7 @@ fn overdue(kept: &Kept, partition: PartitionId, every: Duration, world: &World) 
     let (most, since) = mildest(world, topic, "retention.ms")?;
     let age = u64::try_from(kept.clock.0.saturating_sub(first.latest.0)).ok().filter(|_| 0 < first.latest.0)?;
     let limit = u64::try_from((every + SKEW).as_millis()).unwrap_or(u64::MAX).saturating_add(most);
-    (limit < age && is_due(since)).then(|| format!("keeps records for {age} ms, where retention.ms is {most}"))
+    (limit < age && is_due(since)).then(|| format!("keeps records that are {age} ms old, but retention.ms is {most}"))
 }
 
 impl Invariant for RetentionActsInTime {
@@ -84,7 +84,7 @@ impl Invariant for RetentionActsInTime {
             }
             if let Some(why) = overdue(kept, partition, every, world) {
                 let (topic, index) = &kept.name;
-                return Err(format!("{topic}/{index}: {} {why}, and looks every {every:?}", world.name(kept.node)));
+                return Err(format!("{topic}/{index}: {} {why} (checked every {every:?})", world.name(kept.node)));
             }
         }
         Ok(())

@@ -46,32 +46,32 @@ impl RetentionTakesWhatItMay {
         let refuse =
             |why: String| Err(format!("{partition}: {} deletes its records below {to}, {why}", world.name(node)));
         if high_watermark < to && !has_given_up(partition, world) {
-            return refuse(format!("and only those below {high_watermark} are committed"));
+            return refuse(format!("but the high watermark is {high_watermark}"));
         }
         let start = self.starts.entry((partition, node)).or_default();
         if to < *start {
-            return refuse(format!("where it had deleted those below {start}"));
+            return refuse(format!("but its log start offset was already {start}"));
         }
         *start = to;
         let led = self.led.entry(partition).or_default();
         match reason {
             LogStartReason::Leader | LogStartReason::BehindLeader if *led < to => {
-                return refuse(format!("because its leader did, and no leader deleted more than those below {led}"));
+                return refuse(format!("to follow its leader, but no leader's log started above {led}"));
             }
             LogStartReason::Leader | LogStartReason::BehindLeader => return Ok(()),
             LogStartReason::Age { latest, now, retention_ms } if now.0 - latest.0 <= retention_ms => {
                 return refuse(format!(
-                    "the latest of which is {} ms old, where retention.ms is {retention_ms}",
+                    "but the newest of them is {} ms old and retention.ms is {retention_ms}",
                     now.0 - latest.0
                 ));
             }
             LogStartReason::Size { kept_bytes, retention_bytes } if kept_bytes < retention_bytes => {
-                return refuse(format!("keeps {kept_bytes} bytes, where retention.bytes is {retention_bytes}"));
+                return refuse(format!("which leaves {kept_bytes} bytes, but retention.bytes is {retention_bytes}"));
             }
             LogStartReason::Asked => {
                 let asked = self.asked.get(&partition).copied().unwrap_or_default();
                 if asked < to {
-                    return refuse(format!("and clients asked for those below {asked}"));
+                    return refuse(format!("but clients requested deletion only below {asked}"));
                 }
             }
             LogStartReason::Age { .. } | LogStartReason::Size { .. } | LogStartReason::Snapshot => {}
@@ -91,13 +91,13 @@ fn why_not_give_up(
 ) -> Option<String> {
     let (state, replica) = (world.partition(partition)?, world.replica(partition, node)?);
     if !state.has_given_up_by(epoch) {
-        return Some(format!("and no unclean election had given up what was committed by epoch {epoch}"));
+        return Some(format!("but no unclean election up to epoch {epoch} lost committed records"));
     }
     if replica.following != Some(epoch) {
-        return Some(format!("by the word of the leader of epoch {epoch}, which it does not follow"));
+        return Some(format!("because of a response from epoch {epoch}, which it does not follow"));
     }
     let (_, leader) = world.leader_of(partition, epoch)?;
-    (leader.start < to).then(|| format!("where the leader's log begins at {}", leader.start))
+    (leader.start < to).then(|| format!("but the leader's log starts at {}", leader.start))
 }
 
 fn has_given_up(partition: PartitionId, world: &World) -> bool {
@@ -123,7 +123,8 @@ impl Invariant for RetentionTakesWhatItMay {
             What::Witnessed(Event::DeletionAsked { partition, below }) => {
                 if let Some(meant) = self.meant.get(partition).filter(|meant| *meant < below) {
                     return Err(format!(
-                        "{partition}: {} deletes the records below {below}, and clients meant those below {meant}",
+                        "{partition}: {} deletes the records below {below}, but clients requested deletion only below \
+                         {meant}",
                         before.name(node)
                     ));
                 }
@@ -137,7 +138,7 @@ impl Invariant for RetentionTakesWhatItMay {
                 match why_not_give_up(*partition, *leader_epoch, *to, node, before) {
                     None => Ok(()),
                     Some(why) => Err(format!(
-                        "{partition}: {} gives up all of its log, to begin at {to}, {why}",
+                        "{partition}: {} discards its whole log to restart at offset {to}, {why}",
                         before.name(node)
                     )),
                 }
@@ -152,7 +153,8 @@ impl Invariant for RetentionTakesWhatItMay {
                 let is_known = before.is_seen_from_start(node);
                 if is_known && self.given_up.get(&(*partition, node)) != Some(to) {
                     return Err(format!(
-                        "{partition}: the log of {} began at {start}, and begins anew at {to}, where it was not given up",
+                        "{partition}: the log of {} started at {start} and is reset to {to}, but the broker did not \
+                         report discarding it",
                         before.name(node)
                     ));
                 }
@@ -179,7 +181,8 @@ impl Invariant for RetentionTakesWhatItMay {
                 }
                 if *log_start < last {
                     return Err(format!(
-                        "{partition}: the log of {} begins at {log_start} after a start, and its records below {last} were deleted",
+                        "{partition}: the log of {} starts at {log_start} after a restart, but its records below \
+                         {last} were deleted",
                         before.name(node)
                     ));
                 }
@@ -187,7 +190,8 @@ impl Invariant for RetentionTakesWhatItMay {
                 let is_past = high_watermark < *log_start && !has_given_up(*partition, before);
                 if is_past && before.is_seen_from_start(node) {
                     return Err(format!(
-                        "{partition}: the log of {} begins at {log_start} after a start, and only what is below {high_watermark} was committed",
+                        "{partition}: the log of {} starts at {log_start} after a restart, but the high watermark is \
+                         {high_watermark}",
                         before.name(node)
                     ));
                 }

@@ -54,7 +54,8 @@ impl Invariant for ATransactionHasOneDecision {
                 if before.is_some_and(|before| before.is_commit != is_commit && !may_differ(&before)) {
                     let (now, then) = (word(is_commit), word(!is_commit));
                     return Err(format!(
-                        "{name} decides that epoch {epoch} of producer {producer} is {now}, and it was {then} before"
+                        "{name} decides that the transaction of producer {producer}, epoch {epoch}, is {now}, but it \
+                         was already {then}"
                     ));
                 }
             }
@@ -79,11 +80,12 @@ impl Invariant for ATransactionHasOneDecision {
                         decided.is_told = true;
                         return Ok(());
                     }
-                    Some(decided) => format!("it is {}", word(decided.is_commit)),
-                    None => "nobody has decided that".into(),
+                    Some(decided) => format!("the coordinator decided that it is {}", word(decided.is_commit)),
+                    None => "no coordinator has decided that".into(),
                 };
                 return Err(format!(
-                    "{partition}: the log of {name} is told that epoch {epoch} of producer {producer} is {}, and {why}",
+                    "{partition}: a marker on {name} says that the transaction of producer {producer}, epoch {epoch}, \
+                     is {}, but {why}",
                     word(is_commit)
                 ));
             }

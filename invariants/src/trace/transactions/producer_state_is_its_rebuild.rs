@@ -258,7 +258,8 @@ impl Invariant for ProducerStateIsItsRebuild {
                 if !comes_before(last, expected) {
                     let name = before.name(node);
                     return Err(format!(
-                        "{partition}: {name} tells a producer that sequence {expected} comes next, but all up to {last} was acknowledged before"
+                        "{partition}: {name} rejects a batch and expects sequence {expected}, but sequences up to \
+                         {last} were already acknowledged"
                     ));
                 }
             }
@@ -293,7 +294,7 @@ impl Invariant for ProducerStateIsItsRebuild {
                 if rebuilt.digest() != digest {
                     let name = before.name(node);
                     return Err(format!(
-                        "{partition}: {name} knows other producers than its log, which has {start}..{end}, tells of"
+                        "{partition}: the producer state of {name} differs from its log (offsets {start}..{end})"
                     ));
                 }
             }

@@ -26,10 +26,10 @@ impl TransactionsAreDecidedInTime {
     /// Who held up a transaction that began at `since`.
     fn fate(&self, producer: ProducerId, since: Time, world: &World) -> String {
         let of_it = self.decided.get(&producer).and_then(|all| all.iter().find(|(at, ..)| since <= *at));
-        let Some((at, node, is_commit)) = of_it else { return "no coordinator has decided".into() };
+        let Some((at, node, is_commit)) = of_it else { return "no coordinator has committed or aborted it".into() };
         let (coordinator, at) = (world.name(*node), at.0 as f64 / 1e9);
         let what = if *is_commit { "committed" } else { "aborted" };
-        format!("{coordinator} decided at {at:.1} s that it is {what}, and this log was never told")
+        format!("{coordinator} {what} it at {at:.1} s, but this log never got the marker")
     }
 }
 
@@ -49,13 +49,16 @@ impl Invariant for TransactionsAreDecidedInTime {
                 self.is_over = true;
                 return before.partitions().try_for_each(|partition| {
                     let leaders = before.replicas(partition).filter(|(_, replica)| replica.leading.is_some());
-                    let Some((node, leader)) = leaders.max_by_key(|(_, replica)| replica.leading) else { return Ok(()) };
+                    let Some((node, leader)) = leaders.max_by_key(|(_, replica)| replica.leading) else {
+                        return Ok(());
+                    };
                     let Some(told) = leader.transactions.told().filter(|_| !leader.is_hurt) else { return Ok(()) };
                     let is_late = |(_, (_, since)): &(_, &(_, Time))| LIMIT <= entry.time.since(*since);
                     match told.open.iter().find(is_late) {
                         None => Ok(()),
                         Some((producer, (first, since))) => Err(format!(
-                            "{}: in the log of {} the transaction of producer {producer} from offset {first} on has been open for {} s: {}",
+                            "{}: on {}, the transaction of producer {producer} that starts at offset {first} has been \
+                             open for {} s: {}",
                             before.words(partition),
                             before.name(node),
                             entry.time.since(*since).as_secs(),

@@ -37,9 +37,11 @@ impl Invariant for TransactionsAreWhatTheLogTells {
         let really: BTreeSet<(ProducerId, Offset)> = really.collect();
         let name = before.name(node);
         if let Some((producer, first)) = known.symmetric_difference(&really).next() {
-            let (says, is) = if known.contains(&(*producer, *first)) { ("open", "not") } else { ("not open", "open") };
+            let (says, is) =
+                if known.contains(&(*producer, *first)) { ("open", "not open") } else { ("not open", "open") };
             return Err(format!(
-                "{partition}: to {name} the transaction of producer {producer} from offset {first} on is {says}, and by its log, which has {start}..{end}, it is {is}"
+                "{partition}: {name} treats the transaction of producer {producer} at offset {first} as {says}, but \
+                 in its log it is {is} (offsets {start}..{end})"
             ));
         }
         let inside = |list: &[(ProducerId, Offset, Offset)]| -> BTreeSet<(ProducerId, Offset, Offset)> {
@@ -48,7 +50,8 @@ impl Invariant for TransactionsAreWhatTheLogTells {
         if let Some((producer, first, marker)) = inside(aborted).symmetric_difference(&inside(&told.aborted)).next() {
             let says = if aborted.contains(&(*producer, *first, *marker)) { "was" } else { "was not" };
             return Err(format!(
-                "{partition}: to {name} the transaction of producer {producer} from offset {first} to {marker} {says} aborted, and its log says otherwise"
+                "{partition}: according to {name}, the transaction of producer {producer} from offset {first} to \
+                 {marker} {says} aborted, but its log says otherwise"
             ));
         }
         Ok(())

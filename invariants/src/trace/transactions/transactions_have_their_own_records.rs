@@ -29,12 +29,13 @@ impl Invariant for TransactionsHaveTheirOwnRecords {
         self.judged += 1;
         let (epoch, offset) = (last.epoch, last.offset);
         let why = match last.is_marker() {
-            true if producer_epoch < epoch => "which a marker had ended",
-            false if producer_epoch != epoch => "while another one was open",
+            true if producer_epoch < epoch => "after a marker of",
+            false if producer_epoch != epoch => "inside an open transaction of",
             _ => return Ok(()),
         };
         Err(format!(
-            "{partition}: {} has at offset {base} a record of producer {producer}, epoch {producer_epoch}, {why}: of epoch {epoch}, at offset {offset}",
+            "{partition}: {} appends a record of producer {producer}, epoch {producer_epoch}, at offset {base}, {why} \
+             epoch {epoch} (offset {offset})",
             before.name(node)
         ))
     }
