@@ -72,12 +72,17 @@ impl Watch {
         Watch::of(invariants, expectations)
     }
 
-    /// The same where others than the clients of the scenario write and give orders, of whom nobody tells.
+    /// The earlier name of [`Watch::with_external_clients`].
     pub fn among_strangers(expectations: Expectations) -> Watch {
+        Watch::with_external_clients(expectations)
+    }
+
+    /// For a run in which external clients, which emit no trace events, also produce and send admin requests.
+    pub fn with_external_clients(expectations: Expectations) -> Watch {
         let mut invariants = invariants(&expectations);
         invariants.retain(|invariant| !invariant.needs_all_clients());
         let mut watch = Watch::of(invariants, expectations);
-        watch.convergence.invariant.has_strangers = true;
+        watch.convergence.invariant.has_external_clients = true;
         watch
     }
 

@@ -40,8 +40,8 @@ pub(crate) struct ConvergesAfterHealing {
     now: Time,
     quiet: Option<Quiet>,
     allowed: BTreeSet<String>,
-    /// There are topics that nobody told of, and to which nobody writes when the others are asked for a record.
-    pub(crate) has_strangers: bool,
+    /// External clients may have created topics that get no record during the quiet phase.
+    pub(crate) has_external_clients: bool,
     judged: u64,
 }
 
@@ -131,7 +131,7 @@ impl ConvergesAfterHealing {
         // Brokers alone write there, when a group or a transaction has something to say.
         let is_of = |name: &&str| world.topics_by_name().get(*name) == Some(&partition.topic);
         let is_for_clients = !DECISIONS.iter().any(is_of);
-        if is_for_clients && !self.has_strangers && !quiet.acked.contains(&partition) {
+        if is_for_clients && !self.has_external_clients && !quiet.acked.contains(&partition) {
             return Some(format!("{name} acknowledged no record"));
         }
         let Some(led) = world.replica_of(partition, leader) else {
