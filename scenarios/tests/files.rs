@@ -5,7 +5,7 @@ use scenarios::{Scenario, catalogue, schema};
 
 use crate::schema_check;
 
-/// The tale that every mistake below spoils in one place.
+/// The scenario that every mistake below spoils in one place.
 const GOOD: &str = r#"title = "A tale"
 teaches = "A lesson."
 
@@ -45,7 +45,7 @@ fn refusal(text: &str) -> String {
 
 /// Replaces one line's text and shows what is said about it.
 fn spoiled(good: &str, bad: &str) -> String {
-    assert_eq!(GOOD.matches(good).count(), 1, "{good} is not in the good tale once");
+    assert_eq!(GOOD.matches(good).count(), 1, "{good} is not in the valid scenario exactly once");
     refusal(&GOOD.replace(good, bad))
 }
 
@@ -153,16 +153,16 @@ fn a_whole_number_may_have_a_point() {
 fn a_mistake_says_its_line_and_column() {
     let error = Scenario::parse("tale.toml", &GOOD.replace("at = \"4s\"", "at = \"4\"")).unwrap_err();
     assert_eq!(error.place(), (21, 6));
-    assert_eq!(error.to_string(), "tale.toml:21:6: \"4\" is not a span of time");
+    assert_eq!(error.to_string(), "tale.toml:21:6: \"4\" is not a duration");
 }
 
 #[test]
 fn every_tale_of_the_catalogue_reads_and_reads_back_what_it_writes() {
-    for tale in catalogue() {
-        let scenario = tale.scenario().unwrap_or_else(|error| panic!("{error}"));
+    for file in catalogue() {
+        let scenario = file.scenario().unwrap_or_else(|error| panic!("{error}"));
         let text = scenario.to_toml();
-        assert_eq!(Scenario::parse(tale.path, &text).unwrap(), scenario, "{text}");
-        assert!(!scenario.expect.reach.is_empty(), "{} may prove nothing", tale.path);
+        assert_eq!(Scenario::parse(file.path, &text).unwrap(), scenario, "{text}");
+        assert!(!scenario.expect.reach.is_empty(), "{} may prove nothing", file.path);
     }
 }
 
@@ -178,7 +178,7 @@ fn every_file_is_in_the_catalogue() {
             }
         }
     }
-    let mut listed: Vec<String> = catalogue().iter().map(|tale| tale.path.to_string()).collect();
+    let mut listed: Vec<String> = catalogue().iter().map(|file| file.path.to_string()).collect();
     files.sort();
     listed.sort();
     assert_eq!(files, listed);
@@ -206,16 +206,17 @@ fn a_scenario_is_written_as_people_write_it() {
 }
 
 #[test]
-fn the_short_form_of_a_promise_means_the_promise() {
+fn the_short_name_of_an_invariant_means_the_invariant() {
     let text = GOOD.replace("reach = [\"leader changed\"]", "broken = [\"acked records survive\"]");
     assert_eq!(Scenario::parse("tale.toml", &text).unwrap().expect.broken, ["acknowledged records survive"]);
 }
 
 #[test]
 fn a_run_is_as_long_as_its_longest_client() {
-    let tale = |from: &str, to: &str| Scenario::parse("tale.toml", &GOOD.replace(from, to)).unwrap().length().as_secs();
-    assert_eq!(tale("", ""), 30);
-    assert_eq!(tale("duration = \"30s\"", ""), 30);
+    let length =
+        |from: &str, to: &str| Scenario::parse("tale.toml", &GOOD.replace(from, to)).unwrap().length().as_secs();
+    assert_eq!(length("", ""), 30);
+    assert_eq!(length("duration = \"30s\"", ""), 30);
     let text =
         GOOD.replace("duration = \"30s\"", "").replace("\"200/s\"", "\"1/s\"\nstarts = \"2s\"\nfor = \"9s..11s\"");
     assert_eq!(Scenario::parse("tale.toml", &text).unwrap().length().as_secs(), 13);

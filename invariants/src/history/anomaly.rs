@@ -1,4 +1,4 @@
-//! The anomalies: their names, the promises they speak of, and what the claims make of them.
+//! The anomalies: their names, the invariants they speak of, and what the claims make of them.
 //!
 //! | claim | what it allows |
 //! |---|---|
@@ -17,46 +17,46 @@ use serde::Serialize;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Gravity {
-    /// Worth knowing; no promise speaks of it.
+    /// Worth knowing; no invariant speaks of it.
     Informational,
     /// The claims permit it.
     Allowed,
     Broken,
 }
 
-/// A promise over the history: its sentence, and what is counted as evidence for it.
+/// An invariant over the history: its sentence, and what is counted as evidence for it.
 #[derive(Debug)]
-pub(crate) struct Promise {
+pub(crate) struct Invariant {
     pub(crate) name: &'static str,
     pub(crate) evidence: &'static str,
 }
 
-macro_rules! promises {
+macro_rules! invariants {
     ($($ident:ident = $name:literal, by $evidence:literal;)+) => {
-        $(pub(crate) static $ident: Promise = Promise { name: $name, evidence: $evidence };)+
+        $(pub(crate) static $ident: Invariant = Invariant { name: $name, evidence: $evidence };)+
         /// All of them, in the order in which they are reported.
-        pub(crate) static PROMISES: &[&Promise] = &[$(&$ident,)+];
+        pub(crate) static INVARIANTS: &[&Invariant] = &[$(&$ident,)+];
     };
 }
 
-promises! {
+invariants! {
     SURVIVE = "acknowledged records survive", by "acknowledged records";
-    ORDER = "order within a partition", by "offsets and steps of clients";
+    ORDER = "order within a partition", by "offsets and client operations";
     INVENTED = "no invented or altered record", by "records read";
     DUPLICATE = "no duplicate when nothing was retried", by "records read";
     REFUSED = "refused records stay away", by "records read";
     OFFSETS = "acknowledged offsets are true", by "acknowledged records that were read";
     REAL_TIME = "appends keep real-time order", by "pairs of adjacent records";
-    ENDS = "the end of a log is never stale", by "look-ups of end offsets";
-    DELETED = "deleted records stay deleted", by "reads and look-ups after a deletion";
+    ENDS = "the end of a log is never stale", by "end offset lookups";
+    DELETED = "deleted records stay deleted", by "reads and lookups after a deletion";
     WHOLE = "transactions are whole", by "transactions";
-    RESULTS = "each input has one result", by "inputs of pipelines";
+    RESULTS = "each input has one result", by "pipeline inputs";
     CIRCLES = "transactions never depend on each other in a circle", by "transactions that wrote";
-    COMMITS = "committed offsets stay committed", by "answers after a commit";
-    OWNER = "a partition has one owner in its group", by "assignments of partitions";
+    COMMITS = "committed offsets stay committed", by "offset lookups after a commit";
+    OWNER = "a partition has one owner in its group", by "partition assignments";
 }
 
-/// Promises that only transactions, group members or administrators give evidence for.
+/// Invariants that only transactions, group members or administrators give evidence for.
 pub const NEEDS_MORE_THAN_SENDS_AND_POLLS: &[&str] =
     &[DELETED.name, WHOLE.name, RESULTS.name, CIRCLES.name, COMMITS.name, OWNER.name];
 
@@ -134,7 +134,7 @@ impl Anomaly {
         }
     }
 
-    pub(crate) fn promise(self) -> &'static Promise {
+    pub(crate) fn invariant(self) -> &'static Invariant {
         match self {
             Anomaly::LostWrite | Anomaly::Unseen => &SURVIVE,
             Anomaly::Duplicate => &DUPLICATE,
@@ -198,10 +198,10 @@ impl Terms {
     /// Why an acknowledged record may be gone.
     pub(crate) fn excuse(self) -> Option<&'static str> {
         match self.acks {
-            Acks::Leader => Some("acks=1 does not survive the leader"),
-            Acks::None => Some("acks=0 promises nothing"),
+            Acks::Leader => Some("acks=1 does not survive the loss of the leader"),
+            Acks::None => Some("acks=0 guarantees nothing"),
             Acks::All if self.unclean_election => Some("the claims allow an unclean election"),
-            Acks::All if self.beyond_crashes => Some("there were as many crashes as replicas in sync"),
+            Acks::All if self.beyond_crashes => Some("there were at least as many crashes as in-sync replicas"),
             Acks::All => None,
         }
     }
@@ -212,7 +212,7 @@ impl Terms {
             Acks::Leader => Some("acks=1"),
             Acks::None => Some("acks=0"),
             Acks::All if self.unclean_election => Some("an unclean election"),
-            Acks::All if self.beyond_crashes => Some("the loss of power of every in-sync replica"),
+            Acks::All if self.beyond_crashes => Some("a power loss on every in-sync replica"),
             Acks::All => None,
         }
     }
