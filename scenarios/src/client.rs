@@ -68,6 +68,7 @@ pub enum Codec {
 
 /// When the broker acknowledges a write.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, JsonSchema)]
+#[schemars(transform = also_as_number)]
 pub enum Acks {
     /// When every in-sync replica has the records.
     #[default]
@@ -79,6 +80,12 @@ pub enum Acks {
     /// Never: the producer does not wait.
     #[serde(rename = "0")]
     Zero,
+}
+
+fn also_as_number(schema: &mut schemars::Schema) {
+    if let Some(choices) = schema.get_mut("oneOf").and_then(serde_json::Value::as_array_mut) {
+        choices.push(serde_json::json!({ "description": "As in Kafka: -1 means all.", "enum": [-1, 1, 0] }));
+    }
 }
 
 impl std::fmt::Display for Acks {
@@ -96,7 +103,7 @@ impl std::str::FromStr for Acks {
 
     fn from_str(text: &str) -> Result<Acks, WordError> {
         match text {
-            "all" => Ok(Acks::All),
+            "all" | "-1" => Ok(Acks::All),
             "1" => Ok(Acks::One),
             "0" => Ok(Acks::Zero),
             _ => Err(WordError::new(
@@ -126,8 +133,12 @@ impl<'de> Deserialize<'de> for Acks {
             fn visit_str<E: serde::de::Error>(self, text: &str) -> Result<Acks, E> {
                 text.parse().map_err(|error: WordError| E::custom(error.pack()))
             }
+
+            fn visit_i64<E: serde::de::Error>(self, number: i64) -> Result<Acks, E> {
+                self.visit_str(&number.to_string())
+            }
         }
-        deserializer.deserialize_str(Visitor)
+        deserializer.deserialize_any(Visitor)
     }
 }
 

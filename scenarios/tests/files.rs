@@ -150,6 +150,16 @@ fn a_whole_number_may_have_a_point() {
 }
 
 #[test]
+fn acks_may_be_a_number_as_in_kafka() {
+    for (number, word) in [("-1", "all"), ("1", "1"), ("0", "0")] {
+        let with = |acks: &str| GOOD.replace("rate = ", &format!("acks = {acks}\nrate = "));
+        let parse = |text: String| Scenario::parse("first.toml", &text).unwrap();
+        assert_eq!(parse(with(number)), parse(with(&format!("\"{word}\""))));
+        schema_check::check(&schema(), &toml::from_str(&with(number)).unwrap()).unwrap();
+    }
+}
+
+#[test]
 fn a_mistake_says_its_line_and_column() {
     let error = Scenario::parse("tale.toml", &GOOD.replace("at = \"4s\"", "at = \"4\"")).unwrap_err();
     assert_eq!(error.place(), (21, 6));
