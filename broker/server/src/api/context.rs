@@ -50,7 +50,8 @@ impl ListenerScope {
             own_voter.is_some_and(|voter| ports.contains(&voter.endpoint.port))
         };
         let is_inter_broker = listener.name == config.listener_name;
-        // A node without a controller listener, and a voter that was added later, is reached by its inter-broker address.
+        // A node without a controller listener, or a voter that was added later, is reached at its inter-broker
+        // address.
         let uses_controller_listener = config.listeners().any(|one| is_for_controllers(&one) && has_voter_port(&one));
         let advertised_name = if is_for_controllers(listener) { &config.listener_name } else { &listener.name };
         ListenerScope {

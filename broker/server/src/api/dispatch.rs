@@ -1,6 +1,7 @@
 //! The dispatcher: every request passes through it, from its frame to its handler.
 //!
-//! It refuses what the listener does not serve, and decides whether a request may start before the one before it is done.
+//! It refuses what the listener does not serve, and decides whether a request may start before the previous one is
+//! done.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! What the active controller decides: here, if it is this node; otherwise the request is passed on to it as it came.
+//! Submits a command if this node is the active controller, and otherwise forwards the request to the controller.
 
 use std::time::Duration;
 
@@ -12,13 +12,14 @@ use crate::cluster::controller_channel::ControllerError;
 use crate::cluster::errors::{submit_code, submit_message};
 use crate::cluster::metadata::SubmitError;
 
-/// An error of the whole request: its code, and what to do about it.
+/// An error that applies to a whole request.
 pub(crate) struct Undecided {
     pub(crate) code: i16,
     pub(crate) message: String,
 }
 
-/// The answer to `request`, which says the same as `command`; `version` is what it is passed on in.
+/// Submits `command` and converts the reply with `to_response`. If this node is not the active controller, it forwards
+/// the equivalent `request` in `version` instead.
 pub(crate) async fn decide<H: Host, R: RequestMessage + Sync>(
     cluster: &Cluster<H>,
     version: i16,
@@ -36,7 +37,7 @@ pub(crate) async fn decide<H: Host, R: RequestMessage + Sync>(
     }
 }
 
-/// The controller's answer to `request`, which is passed on to it as it came.
+/// Forwards `request` unchanged to the active controller, and returns its response.
 pub(crate) async fn pass_on<H: Host, R: RequestMessage + Sync>(
     cluster: &Cluster<H>,
     version: i16,
@@ -52,7 +53,7 @@ pub(crate) async fn pass_on<H: Host, R: RequestMessage + Sync>(
     })
 }
 
-/// Waits until this node has applied what was decided: whoever asks it next should find it here.
+/// Waits until this node has applied a metadata change, so that the client's next request to it sees the change.
 pub(crate) async fn wait_until_applied<H: Host>(
     cluster: &Cluster<H>,
     wait_max: Duration,
@@ -65,7 +66,7 @@ pub(crate) async fn wait_until_applied<H: Host>(
     }
 }
 
-/// How long a client is willing to wait.
+/// The `timeout_ms` field of a request. A negative value counts as zero.
 pub(crate) fn patience(timeout_ms: i32) -> Duration {
     Duration::from_millis(u64::try_from(timeout_ms).unwrap_or(0))
 }

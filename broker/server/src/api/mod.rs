@@ -74,7 +74,7 @@ impl<H: Host> Services<H> {
     }
 }
 
-/// A broker's id as the wire says it; -1 for none.
+/// A broker id for the protocol; -1 for none.
 fn wire_id(id: Option<BrokerId>) -> messages::BrokerId {
     messages::BrokerId(id.map_or(-1, |id| id.0))
 }

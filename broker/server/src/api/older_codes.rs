@@ -1,10 +1,10 @@
-//! Error codes for clients that are older than a code.
+//! Replaces error codes that the client's API version does not know.
 
 use protocol::ErrorCode;
 use protocol::messages::ApiKey;
 
-/// Codes that came later than the first versions of their APIs: up to which version clients may not know one, and what they are told in its
-/// place. Both have a client look for the leader, and try again; of a code that it does not know it would make an error for its user.
+/// Codes that are newer than their API: the API, the last version without the code, the code, and its replacement. Both
+/// make a client refresh its metadata and retry, whereas an unknown code would be an error for the application.
 const NEWER_CODES: [(ApiKey, i16, ErrorCode, ErrorCode); 4] = [
     (ApiKey::Produce, 3, ErrorCode::KafkaStorageError, ErrorCode::NotLeaderOrFollower),
     (ApiKey::Fetch, 5, ErrorCode::KafkaStorageError, ErrorCode::NotLeaderOrFollower),
@@ -12,7 +12,7 @@ const NEWER_CODES: [(ApiKey, i16, ErrorCode, ErrorCode); 4] = [
     (ApiKey::DeleteRecords, 1, ErrorCode::OffsetNotAvailable, ErrorCode::LeaderNotAvailable),
 ];
 
-/// `code` in words that clients know which ask in this version.
+/// `code`, or its replacement if clients of this version may not know it.
 pub(crate) fn known_to(api: ApiKey, version: i16, code: i16) -> i16 {
     let is_newer = |&&(of, last, newer, _): &&(ApiKey, i16, ErrorCode, ErrorCode)| {
         of == api && version <= last && newer.code() == code

@@ -38,7 +38,7 @@ impl CoordinatorError<transaction::Refusal> {
     }
 }
 
-/// The refusals of a group's coordinator, by Kafka's name for each.
+/// Kafka's error code for a refusal of the group coordinator.
 pub(crate) fn group_code(refusal: &group::Refusal) -> i16 {
     use group::Refusal;
 
@@ -67,7 +67,7 @@ pub(crate) fn group_code(refusal: &group::Refusal) -> i16 {
     .code()
 }
 
-/// The refusals of a coordinator of transactions, by Kafka's name for each. Clients of before KIP-588 know another word for a fenced one.
+/// Kafka's error code for a refusal of the transaction coordinator. Clients before KIP-588 lack PRODUCER_FENCED.
 fn transaction_code(refusal: &transaction::Refusal, knows_fenced: bool) -> i16 {
     use transaction::Refusal;
 

@@ -169,20 +169,21 @@ impl<H: Host, R: Role> AnyShards<H> for Shards<R> {
     }
 }
 
-/// The partition of an internal topic whose leader coordinates this group, or this transactional id; none while there is no such topic.
+/// The partition of an internal topic whose leader coordinates this group id or transactional id. `None` until the
+/// topic exists.
 pub(crate) fn partition_of(image: &Image, topic: &str, name: &str) -> Option<PartitionId> {
     let topic = image.topics.get(image.topic_ids.get(topic)?)?;
     let index = partition_of_group(name, i32::try_from(topic.partitions.len()).ok()?)?;
     Some(PartitionId { topic: topic.id, index })
 }
 
-/// Which of so many partitions of `__consumer_offsets` has a group, as with Kafka; none if there are none.
+/// The partition of `__consumer_offsets` for a group, computed as in Kafka. `None` unless `partitions` is positive.
 pub fn partition_of_group(group: &str, partitions: i32) -> Option<i32> {
     let count = u32::try_from(partitions).ok().filter(|count| 0 < *count)?;
     i32::try_from(hash(group) % count).ok()
 }
 
-/// Java's hash of a string, of which Kafka drops the sign.
+/// Java's `String.hashCode`, without its sign, as Kafka uses it.
 fn hash(text: &str) -> u32 {
     let hash = text.encode_utf16().fold(0_i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)));
     hash.unsigned_abs() & 0x7fff_ffff
@@ -194,7 +195,7 @@ mod tests {
 
     #[test]
     fn a_group_lies_where_kafka_has_it() {
-        // `"payments".hashCode()` and so on, as Java gives them.
+        // The values of Java's `hashCode`.
         assert_eq!(hash(""), 0);
         assert_eq!(hash("a"), 97);
         assert_eq!(hash("ab"), 3105);

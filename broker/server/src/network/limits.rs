@@ -1,9 +1,9 @@
-//! Who is connected, and who has to go: connections that are idle end, and where there are too many, a new one takes the place of another.
+//! Connection limits: idle connections are closed, and at `max.connections` a new connection evicts an existing one.
 //!
-//! A broker that cannot reach the others is lost to its cluster, and an operator who cannot get in cannot help. So a newcomer is
-//! let in whoever he is, and what goes is what is needed least: a client that never said anything, then the client that is idle for longest.
-//! Where all are at work, one of the last that came goes, so that most work on. Connections of other nodes are kept; only where
-//! there are no others is a newcomer turned away.
+//! A broker must stay reachable for the other nodes and for an operator, so a new connection is admitted from any peer.
+//! The evicted connection is a client that never sent a request, or else the client that has been idle longest. If all
+//! clients are busy, one of the newest is evicted, so that most keep working. Connections from other nodes are never
+//! evicted; a new connection is refused only if all existing ones are from nodes.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -20,10 +20,10 @@ use tokio::sync::oneshot;
 use crate::counters::Count;
 use crate::memory::{Account, Memory, STALL_CHECK_INTERVAL, Stalls};
 
-/// Where all clients are at work, so many of them that came last make room for each other; the others are left alone.
+/// If all clients are busy, only this many of the newest connections are candidates for eviction.
 const LATEST: usize = 16;
 
-/// Idle connections are looked for so many times while one becomes idle, at most.
+/// The maximum number of checks for idle connections per `connections.max.idle.ms`.
 const LOOKS: u32 = 16;
 
 pub(crate) struct Connections {
@@ -37,21 +37,21 @@ pub(crate) struct Connections {
 #[derive(Default)]
 struct Open {
     next: u64,
-    /// In the order in which they came. Whoever is taken out of here ends.
+    /// In the order of arrival. Removing an entry closes its connection.
     places: BTreeMap<u64, (Arc<InUse>, oneshot::Sender<Infallible>)>,
 }
 
-/// What a connection is used for.
+/// The activity of one connection, which decides whether it is evicted.
 #[derive(Default)]
 pub(crate) struct InUse {
-    /// When something was last read or answered.
+    /// The time of the last read or response.
     last: AtomicU64,
-    /// A request waits for its answer.
+    /// A request is waiting for its response or for memory.
     is_waiting: AtomicBool,
     has_spoken: AtomicBool,
-    /// It speaks as only nodes of the cluster do.
+    /// It has sent a request that only nodes of the cluster send.
     is_of_a_node: AtomicBool,
-    /// What it holds of the memory budget.
+    /// Its share of the memory budget.
     pub(crate) account: OnceLock<Arc<Account>>,
 }
 
@@ -65,7 +65,7 @@ impl InUse {
         self.is_waiting.store(is_waiting, Ordering::Relaxed);
     }
 
-    /// A request came.
+    /// Records that a request has arrived.
     pub(crate) fn says(&self, is_of_a_node: bool) {
         self.has_spoken.store(true, Ordering::Relaxed);
         if is_of_a_node {
@@ -86,7 +86,7 @@ impl InUse {
     }
 }
 
-/// The place of one connection, which is free again when this is dropped.
+/// One connection's slot under `max.connections`. Dropping it frees the slot.
 pub(crate) struct Place {
     number: u64,
     pub(crate) in_use: Arc<InUse>,
@@ -95,7 +95,7 @@ pub(crate) struct Place {
 }
 
 impl Place {
-    /// Returns when the connection has to go.
+    /// Returns when the connection must be closed.
     pub(crate) async fn is_taken(&mut self) {
         match (&mut self.taken).await {
             Ok(never) => match never {},
@@ -119,7 +119,8 @@ impl Connections {
         self.open.lock().places.len()
     }
 
-    /// A place for a new connection, unless other nodes have them all; and whether there was none free.
+    /// Returns a slot for a new connection, unless other nodes hold all of them, and whether the limit had been
+    /// reached.
     pub(crate) fn enter(self: &Arc<Connections>, now: Time) -> (Option<Place>, bool) {
         let mut open = self.open.lock();
         let is_full = self.max <= open.places.len();
@@ -137,7 +138,7 @@ impl Connections {
         (Some(Place { number, in_use, taken, connections: self.clone() }), is_full)
     }
 
-    /// Ends the connections that are idle for too long. Gives when the next one may be.
+    /// Closes the connections that have been idle for too long. Returns the time of the next check.
     fn end_idle(&self, now: Time) -> Time {
         let mut next = now + self.idle_max;
         self.open.lock().places.retain(|_, (in_use, _)| {
@@ -182,7 +183,7 @@ impl Open {
     }
 }
 
-/// Closes connections that are idle for too long (`connections.max.idle.ms`), and those that stall while others wait for memory.
+/// Closes connections that exceed `connections.max.idle.ms`, and those that stall while others wait for memory.
 pub(crate) async fn close_inactive<H: Host>(host: H, connections: Arc<Connections>, memory: Arc<Memory>) {
     let idle = async {
         loop {
@@ -201,8 +202,8 @@ pub(crate) async fn close_inactive<H: Host>(host: H, connections: Arc<Connection
     futures_util::future::join(idle, stalled).await;
 }
 
-/// True if a request that begins with these bytes comes from another node, by the client id that nodes of every release send. The
-/// request itself cannot tell before it has been read: a follower's id is at the very end of its fetch.
+/// True if a request that starts with these bytes has the client id that nodes of every release send. The body cannot
+/// be used before it has been read completely: a follower's id is at the very end of its fetch.
 pub(crate) fn begins_as_of_a_node(request: &[u8]) -> bool {
     // API key, version, correlation id, length of the client id.
     let Some((header, rest)) = request.split_first_chunk::<10>() else { return false };

@@ -1,4 +1,4 @@
-//! IncrementalAlterConfigs and AlterConfigs: settings of topics and of the whole cluster, changed while everything runs.
+//! IncrementalAlterConfigs and AlterConfigs: dynamic changes to the configuration of topics and brokers.
 
 use host::Host;
 use protocol::messages::alter_configs_response::AlterConfigsResourceResponse;
@@ -16,18 +16,18 @@ use crate::api::forward::decide;
 use crate::api::{Handler, RequestContext};
 use crate::cluster::errors::controller_code;
 
-/// What forwarded requests are spoken in.
+/// The versions in which requests are forwarded.
 const INCREMENTAL_VERSION: i16 = 1;
 const WHOLE_VERSION: i16 = 2;
 
-/// One resource of a request: as the wire names it, and what is to become of it, or why nothing can.
+/// One resource of a request: its type and name, and its changes or the reason why they are invalid.
 struct Asked {
     kind: i8,
     name: StrBytes,
     change: Result<(ConfigResource, ConfigChanges), (i16, String)>,
 }
 
-/// What became of one: type, name, error code, message.
+/// The result for one resource: type, name, error code, error message.
 type Outcome = (i8, StrBytes, i16, Option<StrBytes>);
 
 impl Handler for IncrementalAlterConfigsRequest {
@@ -97,7 +97,7 @@ fn operations(configs: &[AlterableConfig]) -> Result<Vec<(String, ConfigOperatio
     configs.iter().map(operation).collect()
 }
 
-/// What the controller is to decide: of that which can be understood.
+/// The controller command for the resources that are valid.
 fn command(asked: &[Asked], validate_only: bool) -> Command {
     let resources = asked.iter().filter_map(|asked| asked.change.as_ref().ok().cloned()).collect();
     Command::AlterConfigs(AlterConfigs { resources, validate_only })

@@ -1,7 +1,7 @@
-//! Topics that somebody asked the metadata of and that are not there (`auto.create.topics.enable`). Whoever asked asks again.
+//! Creates missing topics that a Metadata request names (`auto.create.topics.enable`). The client retries.
 //!
-//! One request may name thousands, and names them anew until they are there. So each is asked for once, many by one decision, and one
-//! decision after the other: whatever else the controller has to do comes between them.
+//! One request may name thousands of topics, and the client repeats it until they exist. So names are deduplicated and
+//! created in batches, one batch at a time, which lets the controller do other work in between.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,9 +13,9 @@ use protocol::messages::{TopicName, topic_name};
 use super::create_topics::create_by_default;
 use crate::api::Services;
 
-/// Topics of one decision: the controller does nothing else meanwhile.
+/// Topics per controller command. The controller does nothing else while it processes one.
 const TOGETHER_MAX: usize = 200;
-/// Names that wait. Whoever wants more is not refused: he asks again.
+/// Names that can be queued. Further names are dropped without an error, because the client retries.
 const WAITING_MAX: usize = 10_000;
 
 #[derive(Default)]
@@ -24,7 +24,7 @@ pub(crate) struct AutoCreate(Mutex<Wanted>);
 #[derive(Default)]
 struct Wanted {
     waiting: BTreeSet<TopicName>,
-    /// Those that are being made; none: nobody is at it.
+    /// The batch that is being created; empty if no background task is running.
     under_way: BTreeSet<TopicName>,
 }
 
@@ -32,20 +32,20 @@ impl Wanted {
     fn add(&mut self, names: Vec<TopicName>) {
         for name in names {
             if self.waiting.len() < WAITING_MAX && !self.under_way.contains(&name) {
-                // A copy, since the name is a slice of its request.
+                // Copied, because the name is a slice of its request.
                 self.waiting.insert(topic_name(&name));
             }
         }
     }
 
-    /// Those that were under way are done. Gives the next ones.
+    /// Finishes the current batch and returns the next one.
     fn go_on(&mut self) -> BTreeSet<TopicName> {
         self.under_way = std::iter::from_fn(|| self.waiting.pop_first()).take(TOGETHER_MAX).collect();
         self.under_way.clone()
     }
 }
 
-/// Has these topics made.
+/// Queues these topics for creation.
 pub(crate) fn create<H: Host>(services: &Arc<Services<H>>, names: Vec<TopicName>) {
     let mut next = {
         let mut wanted = services.auto_create.0.lock();

@@ -1,4 +1,4 @@
-//! Whose settings a request speaks of, in the words of the wire.
+//! Config resources and config sources, as the protocol encodes them.
 
 use model::BrokerId;
 use protocol::ErrorCode;
@@ -7,7 +7,7 @@ use roles::controller::{ConfigResource, Source, TopicSetting};
 pub(crate) const TOPIC: i8 = 2;
 pub(crate) const BROKER: i8 = 4;
 
-/// The settings of a resource, or why it has none.
+/// Parses the type and name of a resource. The error is a code and a message.
 pub(crate) fn resource(kind: i8, name: &str) -> Result<ConfigResource, (i16, String)> {
     match (kind, name) {
         (TOPIC, name) => Ok(ConfigResource::Topic(name.into())),
@@ -26,7 +26,7 @@ pub(crate) fn resource(kind: i8, name: &str) -> Result<ConfigResource, (i16, Str
     }
 }
 
-/// Who says a value, as the wire says it (KIP-226).
+/// The protocol's code for a config source (KIP-226).
 pub(crate) fn source_code(source: Source) -> i8 {
     match source {
         Source::Topic => 1,
@@ -37,7 +37,7 @@ pub(crate) fn source_code(source: Source) -> i8 {
     }
 }
 
-/// What a setting is called where this source says it.
+/// The name of a setting in this source.
 pub(crate) fn name_in(source: Source, setting: &TopicSetting) -> &'static str {
     match source {
         Source::Topic => setting.name,

@@ -1,4 +1,4 @@
-//! CreatePartitions: decided by the active controller; any other node passes the request on, and answers once it knows them itself.
+//! CreatePartitions. Other nodes forward it to the active controller, and respond once they have applied the result.
 
 use host::Host;
 use model::BrokerId;
@@ -12,7 +12,7 @@ use crate::api::forward::{decide, patience, wait_until_applied};
 use crate::api::{Handler, RequestContext};
 use crate::cluster::errors::controller_code;
 
-/// What a forwarded request is spoken in.
+/// The version in which the request is forwarded.
 const VERSION: i16 = 3;
 
 impl Handler for CreatePartitionsRequest {

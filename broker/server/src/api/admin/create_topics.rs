@@ -1,4 +1,4 @@
-//! CreateTopics: decided by the active controller; any other node passes the request on, and answers once it knows the topics itself.
+//! CreateTopics. Other nodes forward it to the active controller, and respond once they have applied the result.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,7 +19,7 @@ use crate::api::{Handler, RequestContext, Services};
 use crate::cluster::errors::controller_code;
 use crate::coordinator::{InternalTopic, kind_of};
 
-/// What a forwarded request is spoken in.
+/// The version in which the request is forwarded.
 const VERSION: i16 = 7;
 
 impl Handler for CreateTopicsRequest {
@@ -32,7 +32,7 @@ impl Handler for CreateTopicsRequest {
     }
 }
 
-/// Creates topics as the configuration has them, by one decision, and returns when this node knows them.
+/// Creates topics with the configured defaults in one controller command, and waits until this node has them.
 pub(crate) async fn create_by_default<H: Host>(services: &Services<H>, names: impl Iterator<Item = TopicName>) {
     let topic = |name: TopicName| {
         let topic = match kind_of(&name) {
@@ -87,7 +87,8 @@ async fn create<H: Host>(services: &Services<H>, mut request: CreateTopicsReques
     response
 }
 
-/// Takes out the topics of which this broker could not open its share: the others are taken to be like it.
+/// Removes the topics whose share of replicas would exceed this broker's open file limit, and returns their errors. The
+/// other brokers are assumed to have the same limit.
 async fn refuse_too_many_files<H: Host>(
     services: &Services<H>,
     request: &mut CreateTopicsRequest,
@@ -164,7 +165,7 @@ fn refuse_all(request: &CreateTopicsRequest, undecided: &Undecided) -> CreateTop
     CreateTopicsResponse::default().with_topics(request.topics.iter().map(refused).collect())
 }
 
-/// The controller has the topics; whoever asks this node next should find them here too, each with its leaders.
+/// Waits until this node has the created topics and their leaders, so that the client's next request finds them.
 async fn wait_until_known<H: Host>(services: &Services<H>, response: &CreateTopicsResponse, wait_max: Duration) {
     let ids: Vec<TopicId> = created(response).map(|topic| topic_id(topic.topic_id)).collect();
     wait_until_applied(&services.cluster, wait_max, |image| ids.iter().all(|id| image.topics.contains_key(id))).await;
@@ -174,7 +175,7 @@ fn created(response: &CreateTopicsResponse) -> impl Iterator<Item = &CreatableTo
     response.topics.iter().filter(|topic| topic.error_code == NO_ERROR && !topic.topic_id.is_nil())
 }
 
-/// Tells of each topic that was made which settings it has (KIP-525).
+/// Adds the configuration of each created topic (KIP-525).
 fn with_settings<H: Host>(services: &Services<H>, mut response: CreateTopicsResponse) -> CreateTopicsResponse {
     let image = services.cluster.image();
     for topic in &mut response.topics {
@@ -190,7 +191,7 @@ fn with_settings<H: Host>(services: &Services<H>, mut response: CreateTopicsResp
     response
 }
 
-/// Older versions cannot say everything.
+/// Clears the fields that older versions do not have.
 fn in_version(version: i16, mut response: CreateTopicsResponse) -> CreateTopicsResponse {
     if version < 5 {
         for topic in &mut response.topics {

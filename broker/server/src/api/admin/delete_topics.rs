@@ -1,4 +1,4 @@
-//! DeleteTopics: decided by the active controller; any other node passes the request on, and answers once it has given them up itself.
+//! DeleteTopics. Other nodes forward it to the active controller, and respond once they have applied the result.
 
 use host::Host;
 use model::TopicId;
@@ -14,10 +14,10 @@ use crate::api::{Handler, RequestContext};
 use crate::cluster::Cluster;
 use crate::cluster::errors::controller_code;
 
-/// What a forwarded request is spoken in.
+/// The version in which the request is forwarded.
 const VERSION: i16 = 6;
 
-/// A topic as a request names it: by its name, or by its id.
+/// A topic in a request: its name or its id.
 type Named = (Option<TopicName>, Uuid);
 
 impl Handler for DeleteTopicsRequest {
@@ -93,7 +93,7 @@ fn outcome((name, id): &Named, result: Result<(TopicId, String), Refusal>) -> De
     }
 }
 
-/// Older versions cannot say everything: they know topics by name alone, and the oldest only codes.
+/// Adapts the response to older versions: before 6 there are no topic ids, and before 5 no error messages.
 fn in_version(version: i16, mut response: DeleteTopicsResponse) -> DeleteTopicsResponse {
     for topic in &mut response.responses {
         if version < 6 {

@@ -1,4 +1,4 @@
-//! DescribeConfigs: what holds for a topic or a broker, and who says so (KIP-133, KIP-226, KIP-569).
+//! DescribeConfigs: the effective configuration of a topic or broker, with its sources (KIP-133, KIP-226, KIP-569).
 
 use host::Host;
 use model::BrokerId;
@@ -48,7 +48,7 @@ impl Handler for DescribeConfigsRequest {
     }
 }
 
-/// What CreateTopics answers of the settings of a topic that was just made.
+/// The configuration of a new topic, for the CreateTopics response.
 pub(crate) fn describe_topic(config: &Config, image: &Image, topic: &Topic) -> Vec<DescribeConfigsResourceResult> {
     let request = DescribeConfigsRequest::default();
     let asked = Asked { config, image, request: &request };
@@ -95,7 +95,7 @@ impl Asked<'_> {
         }
     }
 
-    /// A setting of a topic, under the name by which it was asked for.
+    /// Describes a topic setting under the name that the request used.
     fn setting(&self, name: &str, setting: &TopicSetting, topic: Option<&Topic>) -> DescribeConfigsResourceResult {
         let sources = setting.sources(self.image, topic, &self.config.topic_defaults);
         let sources: Vec<_> =
@@ -104,7 +104,7 @@ impl Asked<'_> {
         said(result, &sources, self.request.include_synonyms)
     }
 
-    /// A setting of brokers, for one of them or for all.
+    /// Describes a dynamic broker setting, of one broker or as the cluster-wide default.
     fn of_broker(&self, setting: &'static BrokerSetting, broker: Option<BrokerId>) -> DescribeConfigsResourceResult {
         let sources = setting.sources(self.image, broker);
         let sources: Vec<_> = sources.into_iter().map(|(source, value)| (setting.name, source, value)).collect();
@@ -112,7 +112,7 @@ impl Asked<'_> {
         said(result, &sources, self.request.include_synonyms)
     }
 
-    /// One of this node's keys.
+    /// Describes a key of this node's static configuration.
     fn key(&self, key: &Key) -> DescribeConfigsResourceResult {
         let kind = match key.shape {
             Shape::Topics(setting) => return self.setting(key.name, setting, None),
@@ -142,7 +142,7 @@ impl Asked<'_> {
     }
 }
 
-/// A setting with its value: what the first source says holds, and all of them are synonyms.
+/// Sets the value from the first source, which takes precedence. Every source is listed as a synonym.
 fn said(
     result: DescribeConfigsResourceResult,
     sources: &[(&str, Source, &str)],

@@ -1,4 +1,4 @@
-//! DescribeLogDirs: what this broker keeps on its disks, by directory and partition (KIP-113, KIP-827). Each broker is asked for its own.
+//! DescribeLogDirs: this broker's disk usage, by log directory and partition (KIP-113, KIP-827).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -34,7 +34,7 @@ fn with_space(result: DescribeLogDirsResult, space: Space) -> DescribeLogDirsRes
     result.with_total_bytes(bytes(space.total)).with_usable_bytes(bytes(space.free))
 }
 
-/// What is in one directory of what is asked for; no topics at all ask for everything.
+/// The requested partitions in one directory. A null list of topics requests all of them.
 fn topics<H: Host>(
     services: &Arc<Services<H>>,
     directory: usize,

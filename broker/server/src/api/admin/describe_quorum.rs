@@ -1,4 +1,4 @@
-//! DescribeQuorum: answered by the leader of the metadata quorum; any other node passes the request on.
+//! DescribeQuorum: served by the leader of the metadata quorum. Other nodes forward it.
 
 use host::Host;
 use protocol::ErrorCode;
@@ -7,9 +7,9 @@ use protocol::messages::{DescribeQuorumRequest, DescribeQuorumResponse, director
 use crate::api::{Handler, RequestContext};
 use crate::cluster::controller_channel::ControllerError;
 
-/// What a forwarded request is spoken in.
+/// The version in which the request is forwarded.
 const VERSION: i16 = 2;
-/// From here on the answer says where the voters listen, and on which disk each replica is.
+/// First version whose response has the voters' listeners and the replicas' directory ids.
 const NODES_VERSION: i16 = 2;
 
 impl Handler for DescribeQuorumRequest {

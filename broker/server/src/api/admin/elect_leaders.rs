@@ -1,4 +1,4 @@
-//! ElectLeaders: decided by the active controller; any other node passes the request on, and answers once it knows the leaders itself.
+//! ElectLeaders. Other nodes forward it to the active controller, and respond once they have applied the result.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ use crate::api::{Handler, RequestContext};
 use crate::cluster::Cluster;
 use crate::cluster::errors::controller_code;
 
-/// What a forwarded request is spoken in.
+/// The version in which the request is forwarded.
 const VERSION: i16 = 2;
 
 const PREFERRED: i8 = 0;
@@ -35,7 +35,7 @@ impl Handler for ElectLeadersRequest {
             .await;
         }
         if version == 0 {
-            // It has no code of its own.
+            // Version 0 has no top-level error code.
             response.error_code = NO_ERROR;
         }
         response

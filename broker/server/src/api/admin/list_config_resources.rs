@@ -1,4 +1,6 @@
-//! ListConfigResources: what has settings (KIP-1142). Version 0 asked for client metrics alone, of which there are none.
+//! ListConfigResources: the resources that have a configuration (KIP-1142).
+//!
+//! Version 0 lists only client metrics subscriptions, and there are none.
 
 use host::Host;
 use protocol::ErrorCode;

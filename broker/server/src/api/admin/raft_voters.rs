@@ -1,5 +1,7 @@
-//! AddRaftVoter, RemoveRaftVoter and UpdateRaftVoter (KIP-853): who votes on the metadata changes, one at a time, or where a voter listens. Done by
-//! the leader of the quorum, which is the active controller; any other node passes the request on, but for what a voter says of itself.
+//! AddRaftVoter, RemoveRaftVoter and UpdateRaftVoter (KIP-853): change one voter of the metadata quorum at a time.
+//!
+//! The quorum's leader, which is the active controller, makes the change. Other nodes forward AddRaftVoter and
+//! RemoveRaftVoter, but not UpdateRaftVoter, which a voter sends about itself.
 
 use host::Host;
 use model::{BrokerId, Bug, Endpoint, LeaderEpoch};
@@ -18,7 +20,7 @@ use crate::api::{Handler, RequestContext};
 use crate::cluster::Cluster;
 use crate::cluster::own_voter::KRAFT_VERSION;
 
-/// What a forwarded request is spoken in.
+/// The version in which the request is forwarded.
 const VERSION: i16 = 0;
 
 impl Handler for AddRaftVoterRequest {
@@ -45,7 +47,7 @@ impl Handler for AddRaftVoterRequest {
     }
 }
 
-/// The others will look for it where it is said to listen: somebody must.
+/// Checks first that a node responds at the new voter's endpoint, because the other voters will connect to it there.
 async fn add<H: Host>(
     cluster: &Cluster<H>,
     request: &AddRaftVoterRequest,
@@ -77,7 +79,7 @@ impl Handler for RemoveRaftVoterRequest {
 }
 
 impl Handler for UpdateRaftVoterRequest {
-    /// A voter that came back elsewhere says where, to whom it takes for the leader.
+    /// A voter that restarted at another endpoint reports it to the node that it believes to be the leader.
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> UpdateRaftVoterResponse {
         let cluster = &context.services.cluster;
         let epoch = cluster.metadata.epoch();
@@ -127,7 +129,7 @@ async fn updated<H: Host>(
     }
 }
 
-/// None once the change is committed; the answer of whoever leads, if that is another node.
+/// Returns `None` once the change is committed, or the leader's response if the request was forwarded.
 async fn change<H: Host, R: RequestMessage + Sync>(
     cluster: &Cluster<H>,
     cluster_id: Option<&StrBytes>,

@@ -1,5 +1,6 @@
-//! AlterPartitionReassignments and ListPartitionReassignments: partitions move to other brokers (KIP-455). Moves are decided by the
-//! active controller; any node lists those that it knows of.
+//! AlterPartitionReassignments and ListPartitionReassignments: move partitions to other brokers (KIP-455).
+//!
+//! The active controller decides on reassignments. Any node lists those in its own metadata.
 
 use host::Host;
 use model::BrokerId;
@@ -22,13 +23,13 @@ use crate::api::wire_ids;
 use crate::api::{Handler, RequestContext};
 use crate::cluster::errors::controller_code;
 
-/// What a forwarded request is spoken in.
+/// The version in which the request is forwarded.
 const VERSION: i16 = 1;
 
 impl Handler for AlterPartitionReassignmentsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, mut request: Self) -> AlterPartitionReassignmentsResponse {
         let (cluster, version) = (&context.services.cluster, context.version);
-        // Version 0 could not forbid it.
+        // Version 0 always allows it.
         request.allow_replication_factor_change |= version == 0;
         let partitions = request.topics.iter().flat_map(reassignments).collect();
         let allows_other_factor = request.allow_replication_factor_change;
@@ -58,7 +59,7 @@ impl Handler for AlterPartitionReassignmentsRequest {
             .await;
         }
         if version == 0 {
-            // It has no such field.
+            // Version 0 does not have this field.
             response.allow_replication_factor_change = true;
         }
         response
@@ -73,12 +74,12 @@ fn reassignments(topic: &ReassignableTopic) -> impl Iterator<Item = Reassignment
     })
 }
 
-/// Of each partition, whether it was accepted.
+/// For each partition, whether its reassignment was accepted.
 fn accepted(response: &AlterPartitionReassignmentsResponse) -> impl Iterator<Item = bool> {
     response.responses.iter().flat_map(|topic| &topic.partitions).map(|partition| partition.error_code == NO_ERROR)
 }
 
-/// True once metadata here says what was asked for.
+/// True once this node's metadata reflects the reassignment.
 fn is_known(image: &Image, asked: &Reassignment) -> bool {
     let index = usize::try_from(asked.index).unwrap_or(usize::MAX);
     let partition = image.topic_by_name(&asked.topic).and_then(|topic| topic.partitions.get(index));
@@ -117,7 +118,7 @@ impl Handler for ListPartitionReassignmentsRequest {
     }
 }
 
-/// The partitions of a topic that move, of those that were asked about; none if none does.
+/// The requested partitions of a topic that are being reassigned, if there are any.
 fn ongoing(topic: &Topic, is_asked: impl Fn(i32) -> bool) -> Option<OngoingTopicReassignment> {
     let moving = (0..).zip(&topic.partitions).filter(|(index, partition)| is_asked(*index) && partition.is_moving());
     let partitions: Vec<_> = moving

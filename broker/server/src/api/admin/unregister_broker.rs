@@ -1,4 +1,4 @@
-//! UnregisterBroker: a broker that is not to come back leaves the cluster. Decided by the active controller.
+//! UnregisterBroker: the active controller removes a broker from the cluster permanently.
 
 use host::Host;
 use model::BrokerId;
@@ -8,7 +8,7 @@ use roles::controller::{Command, Reply};
 use crate::api::forward::decide;
 use crate::api::{Handler, RequestContext};
 
-/// What a forwarded request is spoken in.
+/// The version in which the request is forwarded.
 const VERSION: i16 = 0;
 
 impl Handler for UnregisterBrokerRequest {

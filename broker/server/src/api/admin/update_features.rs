@@ -1,5 +1,6 @@
-//! UpdateFeatures (KIP-584, KIP-778): the level of the metadata is raised or lowered. Done by the active controller, which first asks the
-//! other voters what they know; any other node passes the request on.
+//! UpdateFeatures (KIP-584, KIP-778): upgrades or downgrades `metadata.version`.
+//!
+//! The active controller first asks the other voters which versions they support. Other nodes forward the request.
 
 use host::Host;
 use model::{BrokerId, MetadataVersion, MetadataVersions};
@@ -15,7 +16,7 @@ use crate::api::forward::{Undecided, decide};
 use crate::api::{Handler, RequestContext};
 use crate::cluster::Cluster;
 
-/// What a forwarded request is spoken in.
+/// The version in which the request is forwarded.
 const VERSION: i16 = 1;
 
 const RAISE: i8 = 1;
@@ -30,7 +31,7 @@ impl Handler for UpdateFeaturesRequest {
         let answer = UpdateFeaturesResponse::default().with_error_message(None);
         match updated {
             Ok(answer) if version <= VERSION => answer,
-            // Since version 2 the answer has no word for each feature.
+            // From version 2, the response has no per-feature results.
             Ok(answer) => match answer.results.iter().find(|result| result.error_code != NO_ERROR).cloned() {
                 Some(refused) => UpdateFeaturesResponse::default()
                     .with_error_code(refused.error_code)
@@ -50,7 +51,7 @@ impl Handler for UpdateFeaturesRequest {
     }
 }
 
-/// True of what says nothing of a feature: ask again, or elsewhere.
+/// True for an error that is not about the feature: the client should retry, or use another node.
 fn is_of_the_request(code: i16) -> bool {
     code != ErrorCode::InvalidUpdateVersion.code()
 }
@@ -59,7 +60,7 @@ fn result(feature: protocol::messages::StrBytes, code: i16) -> UpdatableFeatureR
     UpdatableFeatureResult::default().with_feature(feature).with_error_code(code).with_error_message(None)
 }
 
-/// Before version 1 a request only said whether a level may be lowered; and Kafka's tools have other numbers for levels.
+/// Converts Kafka's level numbers to ours, and the `allow_downgrade` flag of version 0 to an upgrade type.
 fn in_newer_words(version: i16, mut request: UpdateFeaturesRequest) -> UpdateFeaturesRequest {
     for update in &mut request.feature_updates {
         update.max_version_level = kafka_levels::understood(update.max_version_level);
@@ -112,7 +113,8 @@ fn invalid(message: String) -> Undecided {
     Undecided { code: ErrorCode::InvalidRequest.code(), message }
 }
 
-/// What each voter but this one says of itself. Brokers said it when they registered; a controller that is none is asked.
+/// The metadata versions that each other voter supports. Brokers report theirs when they register, but a dedicated
+/// controller must be asked.
 async fn what_voters_know<H: Host>(cluster: &Cluster<H>) -> Result<Vec<(BrokerId, MetadataVersions)>, Undecided> {
     let voters = cluster.metadata.voters();
     let others = voters.iter().filter(|voter| voter.id != cluster.config.node_id);

@@ -1,4 +1,4 @@
-//! AllocateProducerIds: a broker asks the active controller for producer ids to hand out (KIP-730).
+//! AllocateProducerIds: a broker requests a block of producer ids from the active controller (KIP-730).
 
 use host::Host;
 use model::{BrokerEpoch, BrokerId};

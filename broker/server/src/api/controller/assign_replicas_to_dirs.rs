@@ -1,4 +1,4 @@
-//! AssignReplicasToDirs: a broker says in which of its log directories its replicas lie (KIP-858).
+//! AssignReplicasToDirs: a broker reports which log directory holds each of its replicas (KIP-858).
 
 use host::Host;
 use model::{BrokerEpoch, BrokerId, DirectoryId, PartitionId};
@@ -39,7 +39,7 @@ fn replicas(request: &AssignReplicasToDirsRequest) -> Vec<(PartitionId, Director
     replicas
 }
 
-/// The results in the shape of the request.
+/// Groups the results by directory and topic, as in the request.
 fn told(request: &AssignReplicasToDirsRequest, results: &[Result<(), Refusal>]) -> Vec<DirectoryData> {
     let mut codes = results.iter().map(|result| result.as_ref().map_or_else(controller_code, |()| NO_ERROR));
     let directories = request.directories.iter().map(|directory| {

@@ -1,4 +1,4 @@
-//! BrokerHeartbeat: a broker keeps its session, asks to be unfenced, or to stop in order (KIP-631).
+//! BrokerHeartbeat: a broker renews its session, and may request unfencing or a controlled shutdown (KIP-631).
 
 use host::Host;
 use model::{BrokerEpoch, BrokerId, Offset};

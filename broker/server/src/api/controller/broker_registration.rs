@@ -1,4 +1,4 @@
-//! BrokerRegistration: a broker's process makes itself known to the active controller (KIP-631).
+//! BrokerRegistration: a broker process registers with the active controller (KIP-631).
 
 use host::Host;
 use model::{BrokerEpoch, BrokerId, Endpoint, MetadataVersion, MetadataVersions};

@@ -1,4 +1,4 @@
-//! ApiVersions: what we speak, and which features we know and the cluster has (KIP-584).
+//! ApiVersions: the supported API versions, and the supported and finalized features (KIP-584).
 
 use client::CallError;
 use host::Host;
@@ -12,12 +12,12 @@ use crate::api::{Handler, RequestContext};
 use crate::cluster::Cluster;
 use crate::cluster::dialer::Purpose;
 
-/// From here on a request says who asks, and an answer tells features.
+/// First version with the client's software name in the request and features in the response.
 const FEATURES_VERSION: i16 = 3;
 
-/// By this feature clients know how transactions go (KIP-890).
+/// The feature by which clients choose their transaction protocol (KIP-890).
 const TRANSACTION_VERSION: &str = "transaction.version";
-/// A producer has a new epoch for each of them.
+/// The level at which the producer epoch is bumped with every transaction.
 const EPOCH_BY_TRANSACTION: i16 = 2;
 
 impl Handler for ApiVersionsRequest {
@@ -31,7 +31,7 @@ impl Handler for ApiVersionsRequest {
         if version < FEATURES_VERSION {
             return served;
         }
-        // KIP-511: a client says who it is in words that fit into metrics.
+        // KIP-511: the software name and version must be usable as metric tags.
         if !(is_word(&request.client_software_name) && is_word(&request.client_software_version)) {
             let refused = ApiVersionsResponse::default().with_error_code(ErrorCode::InvalidRequest.code());
             return refused;
@@ -49,7 +49,7 @@ impl Handler for ApiVersionsRequest {
         let answer = served.with_supported_features(vec![supported, transactions]);
         let image = cluster.image();
         if image.end.0 == 0 {
-            // Nobody has told this node what the cluster has.
+            // This node has no metadata yet, so it does not know the finalized features.
             return answer;
         }
         let level = told(image.metadata_version());
@@ -66,13 +66,13 @@ impl Handler for ApiVersionsRequest {
     }
 }
 
-/// The metadata that a node says it knows.
+/// The metadata versions that a node supports, according to its response.
 pub(crate) fn versions_told(answer: &ApiVersionsResponse) -> MetadataVersions {
     let told = answer.supported_features.iter().find(|feature| feature.name.as_str() == MetadataVersion::FEATURE);
     told.and_then(|feature| versions(feature.min_version, feature.max_version)).unwrap_or_default()
 }
 
-/// Asks the node that listens at `endpoint` what it speaks and knows.
+/// Sends ApiVersions to the node at `endpoint`.
 pub(crate) async fn ask<H: Host>(cluster: &Cluster<H>, endpoint: &Endpoint) -> Result<ApiVersionsResponse, CallError> {
     let wait_max = cluster.config.request_timeout;
     let request = ApiVersionsRequest::default()
@@ -82,13 +82,13 @@ pub(crate) async fn ask<H: Host>(cluster: &Cluster<H>, endpoint: &Endpoint) -> R
     channel.call(FEATURES_VERSION, &request, wait_max).await
 }
 
-/// What stands on the wire, if it is a range of levels.
+/// Decodes a range of levels; `None` if either end is negative.
 pub(crate) fn versions(min: i16, max: i16) -> Option<MetadataVersions> {
     let level = |level: i16| u16::try_from(level).ok().map(MetadataVersion);
     Some(MetadataVersions { oldest: level(min)?, newest: level(max)? })
 }
 
-/// A level as the wire says it.
+/// Encodes a level for the protocol.
 pub(crate) fn on_the_wire(level: MetadataVersion) -> i16 {
     i16::try_from(level.0).unwrap_or(i16::MAX)
 }

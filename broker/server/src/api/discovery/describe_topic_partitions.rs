@@ -1,4 +1,4 @@
-//! DescribeTopicPartitions: topics page by page, so that no answer grows with the cluster (KIP-966).
+//! DescribeTopicPartitions: topics in pages, so that the size of a response does not grow with the cluster (KIP-966).
 
 use host::Host;
 use protocol::messages::describe_topic_partitions_response::{
@@ -13,7 +13,7 @@ use crate::api::{Handler, RequestContext};
 use crate::api::{wire_id, wire_ids};
 use crate::coordinator::is_internal;
 
-/// Partitions in one answer, whatever the request says (`max.request.partition.size.limit`).
+/// Upper limit on the partitions in one response (`max.request.partition.size.limit`).
 const PARTITIONS_MAX: usize = 2000;
 
 impl Handler for DescribeTopicPartitionsRequest {

@@ -1,24 +1,24 @@
-//! Levels of the metadata in Kafka's numbers, for programs that know no others.
+//! Translates `metadata.version` levels to and from Kafka's numbers.
 //!
-//! Ours count from 1, and say nothing to Kafka's tools, which print the release that each of theirs came with and know none of those first
-//! numbers any more. So everybody but our own programs is told the level of Kafka whose metadata can do as much:
+//! Our levels start at 1. Kafka's tools print the release that introduced a level, and no longer recognize such low
+//! numbers. So every program except our own sees the Kafka level with the same capabilities:
 //!
 //! ```text
 //!  ours  Kafka's
-//!   1    19, 3.7-IV4    voters are those that are configured
-//!   2    21, 3.9-IV0    voters come and go (KIP-853)
+//!   1    19, 3.7-IV4    static voters
+//!   2    21, 3.9-IV0    dynamic voters (KIP-853)
 //!   3    22, 4.0-IV0    and so on
 //! ```
-//! The two do not overlap, so whoever asks for another level may say either.
+//! The two ranges do not overlap, so an UpdateFeatures request may use either.
 
-/// The first of Kafka's that we have a name for, and the one that stands for our second.
+/// The Kafka levels that correspond to our levels 1 and 2.
 const FIRST: i16 = 19;
 const SECOND: i16 = 21;
 
-/// How our own programs name themselves (KIP-511): clients, and controllers that ask what voters know.
+/// The software names (KIP-511) of our own client, and of a controller that queries the voters.
 const OURS: [&str; 2] = ["client", "broker"];
 
-/// Which number a program of this name is told.
+/// The number that is reported for `level` to a client with this software name.
 pub(crate) fn told_to(software: &str, level: i16) -> i16 {
     match level {
         _ if OURS.contains(&software) => level,
@@ -27,7 +27,7 @@ pub(crate) fn told_to(software: &str, level: i16) -> i16 {
     }
 }
 
-/// Our number for a level, in whosever words it is.
+/// Our number for a level that is given in either numbering.
 pub(crate) fn understood(level: i16) -> i16 {
     match level {
         ..FIRST => level,

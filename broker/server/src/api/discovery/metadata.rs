@@ -1,4 +1,4 @@
-//! Metadata: which brokers there are, and who leads what.
+//! Metadata: the live brokers, and the leader and replicas of each partition.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,8 +16,8 @@ use crate::api::{wire_id, wire_ids};
 use crate::cluster::Cluster;
 use crate::coordinator::is_internal;
 
-/// How long a client is held that comes while the cluster starts, or this broker: told of no brokers, it would not ask again for long; told
-/// of what was when this broker went down, it would look for leaders and topics that are others by now.
+/// How long a request waits while the cluster or this broker is starting. After a response without brokers a client
+/// would not retry for a long time, and metadata from before the restart would give it stale leaders and topics.
 const START_WAIT_MAX: Duration = Duration::from_secs(5);
 
 impl Handler for MetadataRequest {
@@ -39,11 +39,11 @@ fn has_live_broker(image: &Image) -> bool {
     image.brokers.values().any(|registration| !registration.fenced)
 }
 
-/// The cluster as those see it who came by one listener.
+/// The cluster as the clients of one listener see it.
 struct View<'a> {
     image: &'a Image,
     listener: &'a str,
-    /// For a leader that has no such listener: older clients do not know that word.
+    /// The error for a leader that lacks this listener. Older clients do not know LISTENER_NOT_FOUND.
     unreachable: ErrorCode,
 }
 
@@ -56,7 +56,7 @@ fn answer<H: Host>(
     let image = services.cluster.image();
     let unreachable = if version < 6 { ErrorCode::LeaderNotAvailable } else { ErrorCode::ListenerNotFound };
     let view = View { image: &image, listener, unreachable };
-    // Before version 1 there was no null: an empty list asked for everything (KIP-4).
+    // Version 0 has no null list: an empty one requests all topics (KIP-4).
     let all = request.topics.is_none() || (version == 0 && request.topics.as_ref().is_some_and(Vec::is_empty));
     let topics = if all {
         image.topics.values().map(|topic| view.topic(topic)).collect()
@@ -96,14 +96,15 @@ fn answer<H: Host>(
         .with_topics(topics)
 }
 
-/// Whom clients should send administrative requests to: any live broker forwards them, this one with the fewest steps.
+/// The broker that clients should send admin requests to. Any live broker forwards them, but the controller saves a
+/// hop.
 pub(crate) fn some_live_broker<H: Host>(cluster: &Cluster<H>, image: &Image) -> Option<BrokerId> {
     let controller = cluster.metadata.leader().map(|(id, _)| id);
     let is_live = |id: &BrokerId| image.brokers.get(id).is_some_and(|registration| !registration.fenced);
     controller.filter(is_live).or_else(|| image.brokers.keys().copied().find(is_live))
 }
 
-/// `wanted` takes the name of a topic that is to be made; none: whoever asks wants none made.
+/// A missing topic is added to `to_create`, which is `None` if auto-creation is not allowed.
 fn by_name<H: Host>(
     services: &Services<H>,
     view: &View<'_>,
@@ -156,7 +157,7 @@ impl View<'_> {
     }
 }
 
-/// Who holds a replica and is not there, or whose disk that had it is not.
+/// The replicas whose broker is fenced or unregistered, or whose log directory is offline.
 pub(crate) fn offline_replicas(image: &Image, partition: &Partition) -> Vec<BrokerId> {
     let is_offline = |id: &BrokerId| {
         let is_gone = image.brokers.get(id).is_none_or(|registration| registration.fenced);

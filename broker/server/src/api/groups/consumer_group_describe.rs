@@ -1,4 +1,4 @@
-//! ConsumerGroupDescribe: consumer groups with their members, what these have and what they are to have.
+//! ConsumerGroupDescribe: consumer groups, their members, and each member's current and target assignment.
 
 use futures_util::future::join_all;
 use host::Host;
@@ -15,7 +15,7 @@ use super::{name, wire};
 use crate::api::{Handler, RequestContext};
 use crate::coordinator::CoordinatorError;
 
-/// From here on an answer says by which protocol a member speaks.
+/// First version whose response says which protocol a member uses.
 const MEMBER_TYPE: i16 = 1;
 const OF_CLASSIC_PROTOCOL: i8 = 0;
 const OF_CONSUMER_PROTOCOL: i8 = 1;

@@ -1,4 +1,4 @@
-//! ConsumerGroupHeartbeat: a member of a consumer group lives, says what it has, and is told what it is to have next (KIP-848).
+//! ConsumerGroupHeartbeat: a member renews its session, reports its partitions and gets its next assignment (KIP-848).
 
 use std::time::Duration;
 
@@ -28,7 +28,7 @@ impl Handler for ConsumerGroupHeartbeatRequest {
             }
             owned
         });
-        // Whoever does not choose its identity is given one (version 0).
+        // In version 0 the broker generates the member id if the client sends none.
         let member = match request.member_id.as_str() {
             "" => format!("{:016x}{:016x}", services.host.entropy(), services.host.entropy()).into(),
             member => Name::from(member),
@@ -77,7 +77,7 @@ fn refused(why: &CoordinatorError) -> ConsumerGroupHeartbeatResponse {
     response
 }
 
-/// What Kafka refuses before it looks for the group.
+/// The checks that Kafka makes before it looks up the group.
 fn check(request: &ConsumerGroupHeartbeatRequest) -> Result<(), Refusal> {
     let is_blank = |text: Option<&StrBytes>| text.is_some_and(|text| text.trim().is_empty());
     let wrong = |why| Err(Refusal::InvalidRequest(why));

@@ -1,4 +1,4 @@
-//! DeleteGroups: groups without members, and all that is known of them.
+//! DeleteGroups: deletes empty groups and their committed offsets.
 
 use futures_util::future::join_all;
 use host::Host;

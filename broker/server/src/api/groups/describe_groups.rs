@@ -12,7 +12,7 @@ use super::{name, wire};
 use crate::api::{Handler, RequestContext};
 use crate::coordinator::CoordinatorError;
 
-/// Before this a group that is not there is a dead one (KIP-1043).
+/// First version with GROUP_ID_NOT_FOUND. Earlier ones describe a missing group as Dead (KIP-1043).
 const KNOWS_MISSING_GROUPS: i16 = 6;
 
 impl Handler for DescribeGroupsRequest {

@@ -1,4 +1,4 @@
-//! FindCoordinator: who coordinates a group, or the transactions of a producer. The first question makes the topic that the decisions are kept in.
+//! FindCoordinator: the coordinator of a group or transactional id. The first request creates the internal topic.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ use crate::coordinator::{GROUPS_TOPIC, KINDS, partition_of};
 
 /// The key types that Kafka has: groups, transactions (KIP-98) and share groups (KIP-932).
 const KEY_TYPES: std::ops::RangeInclusive<i8> = 0..=2;
-/// From here on one request asks for many.
+/// First version with several keys in one request.
 const MANY: i16 = 4;
 
 impl Handler for FindCoordinatorRequest {

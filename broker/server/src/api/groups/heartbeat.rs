@@ -1,4 +1,4 @@
-//! Heartbeat: a member of a classic group lives, and hears whether the group meets anew.
+//! Heartbeat: a member of a classic group renews its session, and learns whether the group is rebalancing.
 
 use host::Host;
 use protocol::NO_ERROR;
@@ -24,8 +24,8 @@ impl Handler for HeartbeatRequest {
     }
 }
 
-/// A coordinator that has not taken in its groups yet cannot tell who is a member, and keeps nobody waiting: it answers as Kafka's does. Some
-/// clients, such as kafka-python, know no other answer.
+/// A coordinator that is still loading cannot check membership. Like Kafka's, it responds with success at once, because
+/// some clients, such as kafka-python, do not handle COORDINATOR_LOAD_IN_PROGRESS here.
 fn code(why: &CoordinatorError) -> i16 {
     if matches!(why, CoordinatorError::Loading) { NO_ERROR } else { why.code() }
 }

@@ -1,4 +1,4 @@
-//! JoinGroup: answered once the group's members have met.
+//! JoinGroup: the response is sent when the join phase of the rebalance completes.
 
 use std::time::Duration;
 
@@ -13,10 +13,10 @@ use crate::api::{Handler, RequestContext};
 use crate::coordinator::CoordinatorError;
 use crate::coordinator::group::records::subscription;
 
-/// Who asks in an older version does not know that it must come again with an identity.
+/// First version in which a client handles MEMBER_ID_REQUIRED by rejoining with the given id.
 const IDENTITY_FIRST: i16 = 4;
 const SKIPS_ASSIGNMENT: i16 = 9;
-/// An older answer needs a protocol, also beside an error.
+/// First version with a nullable protocol name. Earlier ones need a name even in an error response.
 const MAY_HAVE_NO_PROTOCOL: i16 = 7;
 
 impl Handler for JoinGroupRequest {
@@ -30,7 +30,7 @@ impl Handler for JoinGroupRequest {
             let (topics, owned) = said.map(|said| (said.topics, said.owned)).unzip();
             Protocol {
                 name: name(&protocol.name),
-                // A copy: it stays when the request is gone.
+                // Copied, because it outlives the request.
                 metadata: protocol.metadata.to_vec().into(),
                 topics: topics.map(|topics| topics.into_iter().map(Name::from).collect()),
                 owned: owned.unwrap_or_default(),

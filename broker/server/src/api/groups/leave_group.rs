@@ -1,4 +1,4 @@
-//! LeaveGroup: members go, or are sent away by an operator.
+//! LeaveGroup: members leave a group, or an operator removes them.
 
 use host::Host;
 use protocol::messages::leave_group_request::MemberIdentity;
@@ -11,7 +11,7 @@ use super::{name, name_or_none};
 use crate::api::{Handler, RequestContext};
 use crate::coordinator::errors::group_code;
 
-/// From here on one request names many.
+/// First version with several members in one request.
 const MANY: i16 = 3;
 
 impl Handler for LeaveGroupRequest {

@@ -1,4 +1,4 @@
-//! ListGroups: the groups that this broker coordinates. Whoever wants all asks every broker.
+//! ListGroups: the groups that this broker coordinates. To list all groups, a client sends it to every broker.
 
 use futures_util::future::join_all;
 use host::Host;
@@ -22,7 +22,7 @@ impl Handler for ListGroupsRequest {
             match answer {
                 Ok(Answer::Listed(listed)) => groups.extend(listed),
                 Ok(_) => {}
-                // Some groups are missing, which whoever asked must know.
+                // The list is incomplete, and the client must know that.
                 Err(why) => error_code = why.code(),
             }
         }
@@ -43,7 +43,7 @@ impl Handler for ListGroupsRequest {
     }
 }
 
-/// Kafka's names.
+/// Kafka's name for a group state.
 pub(crate) fn state(state: State) -> &'static str {
     match state {
         State::Empty => "Empty",

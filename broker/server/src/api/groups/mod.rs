@@ -1,4 +1,4 @@
-//! The requests about groups: each goes to the coordinator of its group, which is here or says where else to ask.
+//! Group requests. Each goes to the group's coordinator, or fails with NOT_COORDINATOR if that is another broker.
 
 pub(crate) mod consumer_group_describe;
 pub(crate) mod consumer_group_heartbeat;
@@ -23,12 +23,13 @@ use roles::group::{CommittedPartition, Name};
 
 use crate::cluster::Cluster;
 
-/// What whoever commits offsets is told of a topic that the metadata does not have. A node that cannot know is no coordinator yet.
+/// The error code for an offset commit to a topic or partition that is not in the metadata. A node that has not caught
+/// up cannot be sure of that, so it returns NOT_COORDINATOR.
 pub(crate) fn unknown<H: Host>(cluster: &Cluster<H>, image: &Image, error: ErrorCode) -> i16 {
     if cluster.is_caught_up(image) { error.code() } else { ErrorCode::NotCoordinator.code() }
 }
 
-/// An offset of the wire as the coordinator has it.
+/// Converts an offset in a request to the coordinator's type.
 pub(crate) fn committed(
     topic: &Name,
     partition: i32,
@@ -40,7 +41,7 @@ pub(crate) fn committed(
     CommittedPartition { topic: topic.clone(), partition, offset, leader_epoch, metadata }
 }
 
-/// A name of the wire as roles have it: a copy, since it stays when its request is gone.
+/// Copies a name out of a request, because the coordinator keeps it longer than the request.
 pub(crate) fn name(text: &StrBytes) -> Name {
     text.as_str().into()
 }

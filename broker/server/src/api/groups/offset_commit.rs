@@ -1,4 +1,4 @@
-//! OffsetCommit: how far a group has read.
+//! OffsetCommit: stores a group's offsets.
 
 use std::time::Duration;
 
@@ -14,9 +14,9 @@ use crate::api::{EagerHandler, Handled, RequestContext};
 use crate::coordinator::CoordinatorError;
 use crate::coordinator::errors::group_code;
 
-/// Before this nobody knew that a group may not be there.
+/// First version with GROUP_ID_NOT_FOUND.
 const KNOWS_MISSING_GROUPS: i16 = 9;
-/// From here on topics have no names.
+/// First version that identifies topics by id.
 const BY_ID: i16 = 10;
 
 impl EagerHandler for OffsetCommitRequest {

@@ -1,4 +1,4 @@
-//! OffsetDelete: a group forgets how far it has read.
+//! OffsetDelete: deletes committed offsets of a group.
 
 use host::Host;
 use protocol::messages::offset_delete_response::{OffsetDeleteResponsePartition, OffsetDeleteResponseTopic};

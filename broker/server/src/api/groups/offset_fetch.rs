@@ -1,4 +1,4 @@
-//! OffsetFetch: how far groups have read.
+//! OffsetFetch: the committed offsets of groups.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,12 +21,12 @@ use crate::api::{Handler, RequestContext, Services};
 use crate::coordinator::errors::group_code;
 use crate::coordinator::{CoordinatorError, GROUPS_TOPIC, partition_of};
 
-/// From here on one request asks for many groups.
+/// First version with several groups in one request.
 const MANY: i16 = 8;
-/// Before this an error is said of each partition.
+/// First version with a top-level error code. Earlier ones report the error for each partition.
 const HAS_ERROR: i16 = 2;
 const HAS_EPOCH: i16 = 5;
-/// From here on topics have no names.
+/// First version that identifies topics by id.
 const BY_ID: i16 = 10;
 
 impl Handler for OffsetFetchRequest {
@@ -61,7 +61,7 @@ impl Handler for OffsetFetchRequest {
     }
 }
 
-/// A topic that is not there keeps its id alone.
+/// Resolves topic ids to names. An unknown topic keeps only its id.
 fn with_names(mut group: OffsetFetchRequestGroup, image: &Image) -> OffsetFetchRequestGroup {
     for topic in group.topics.iter_mut().flatten() {
         if let Some(known) = image.topics.get(&topic_id(topic.topic_id)) {
@@ -71,7 +71,7 @@ fn with_names(mut group: OffsetFetchRequestGroup, image: &Image) -> OffsetFetchR
     group
 }
 
-/// Of topics that are gone nothing is told but to whoever asked for them.
+/// Resolves topic names to ids. A deleted topic is left out unless the request named it.
 fn with_ids(mut group: OffsetFetchResponseGroup, image: &Image) -> OffsetFetchResponseGroup {
     group.topics.retain_mut(|topic| {
         if !topic.topic_id.is_nil() {
@@ -115,7 +115,7 @@ fn one<H: Host>(
                 .with_partitions(topic.partition_indexes.iter().map(partition).collect())
         };
         let mut answer = answer.await;
-        // Members of a group go on from there.
+        // Group members resume from these offsets, so they must not come from a stale coordinator.
         if only_stable && answer.is_ok() && !coordinates(&services, partition_of_group).await {
             answer = Err(CoordinatorError::NotCoordinator);
         }
@@ -126,7 +126,7 @@ fn one<H: Host>(
             }
             Ok(_) => response.with_error_code(ErrorCode::UnknownServerError.code()),
             Err(why) => {
-                // Whoever cannot read the error beside the topics finds it in each of them.
+                // Older clients have no top-level error, so every partition has it too.
                 let topics =
                     group.topics.into_iter().flatten().chain(gone).map(|topic| refused(topic, why.code())).collect();
                 response.with_error_code(why.code()).with_topics(topics)
@@ -135,7 +135,7 @@ fn one<H: Host>(
     }
 }
 
-/// Is it certain that nobody else had coordinated the group when this was asked?
+/// True if it is certain that no other broker had become the group's coordinator when the request arrived.
 async fn coordinates<H: Host>(services: &Arc<Services<H>>, partition: Option<PartitionId>) -> bool {
     let Ok(partition) = services.replicas.held(partition) else { return false };
     let Ok(certain) = partition.make_certain() else { return false };
@@ -153,7 +153,7 @@ fn by_topic(offsets: Vec<(Name, i32, Result<Option<Committed>, Refusal>)>) -> Ve
     topics.into_iter().map(topic).collect()
 }
 
-/// -1 where nothing was committed.
+/// The offset is -1 if none was committed.
 fn partition(index: i32, committed: Result<Option<Committed>, Refusal>) -> OffsetFetchResponsePartitions {
     let answer = OffsetFetchResponsePartitions::default().with_partition_index(index);
     match committed {

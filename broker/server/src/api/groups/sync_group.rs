@@ -1,4 +1,4 @@
-//! SyncGroup: what a member is to read, once the group's leader has said it.
+//! SyncGroup: a member's assignment, sent once the group leader has provided it.
 
 use host::Host;
 use protocol::ErrorCode;

@@ -1,4 +1,4 @@
-//! Keeps the order of one producer's batches while the coordinator of its transaction is asked about the first of them.
+//! Keeps a producer's batches in order while the transaction coordinator verifies the first of them.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -10,14 +10,14 @@ use tokio::sync::oneshot;
 
 type Key = (PartitionId, ProducerId);
 
-/// The number of one who waits, and where it says that it is done.
+/// The number of a permit, and a channel that closes when the permit is dropped.
 type Waiting = (u64, oneshot::Receiver<Infallible>);
 
-/// Of each producer that has somebody waiting, the last one.
+/// The last permit of each partition and producer that has appends queued.
 #[derive(Clone, Default)]
 pub(crate) struct AppendOrder(Arc<Mutex<BTreeMap<Key, Waiting>>>);
 
-/// The right to go next, once whoever was before is done. Dropping it lets the next one go.
+/// The right to append after all earlier permits have been dropped. Dropping it unblocks the next one.
 pub(crate) struct Turn {
     key: Key,
     number: u64,
@@ -31,7 +31,7 @@ impl AppendOrder {
         !self.0.lock().contains_key(&key)
     }
 
-    /// Takes a place behind all who have one.
+    /// Queues behind all existing permits for this key.
     pub(crate) fn take(&self, key: Key) -> Turn {
         let (done, is_done) = oneshot::channel();
         let mut turns = self.0.lock();
@@ -43,7 +43,7 @@ impl AppendOrder {
 }
 
 impl Turn {
-    /// Returns when nobody is before this one any more.
+    /// Returns when the previous permit has been dropped.
     pub(crate) async fn comes(&mut self) {
         if let Some(before) = self.before.take() {
             match before.await {

@@ -1,4 +1,4 @@
-//! DeleteRecords: a log begins later from now on, on every in-sync replica.
+//! DeleteRecords: advances the log start offset on every in-sync replica.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,7 +17,7 @@ use crate::api::{Handler, RequestContext, Services};
 use crate::replication::errors::refusal_code;
 use crate::replication::partition::Partition;
 
-/// One partition of the request: set about, or refused.
+/// One partition of the request: the offset to delete up to, or an error code.
 struct Deletion<H: Host> {
     index: i32,
     admitted: Result<(Arc<Partition<H>>, Offset), i16>,
@@ -51,7 +51,7 @@ fn begin<H: Host>(services: &Arc<Services<H>>, topic: Option<TopicId>, asked: &D
     let index = asked.partition_index;
     let id = topic.map(|topic| PartitionId { topic, index });
     let admitted = match services.replicas.held(id) {
-        // What is only compacted is for ever.
+        // Records cannot be deleted from a topic that is only compacted.
         Ok(partition) if !partition.settings().log.cleanup_policy.deletes() => Err(ErrorCode::PolicyViolation.code()),
         Ok(partition) => {
             let below = partition.admit_deletion(Offset(asked.offset));
@@ -62,7 +62,7 @@ fn begin<H: Host>(services: &Arc<Services<H>>, topic: Option<TopicId>, asked: &D
     Deletion { index, admitted }
 }
 
-/// Waits until no in-sync replica has any of the records, or the time is up.
+/// Waits until every in-sync replica has deleted the records, or until the deadline.
 async fn finish<H: Host>(host: &H, deletion: Deletion<H>, deadline: Time) -> DeleteRecordsPartitionResult {
     let answer = DeleteRecordsPartitionResult::default().with_partition_index(deletion.index).with_low_watermark(-1);
     let (partition, below) = match deletion.admitted {
@@ -71,7 +71,7 @@ async fn finish<H: Host>(host: &H, deletion: Deletion<H>, deadline: Time) -> Del
     };
     let changed = Arc::new(Notify::new());
     loop {
-        // Watch first, then look: a change in between is not missed.
+        // Subscribe before checking, so that a change in between is not missed.
         partition.watch_start(&changed);
         match partition.delete_below(below) {
             Ok(Some(low_watermark)) => return answer.with_low_watermark(low_watermark.0),

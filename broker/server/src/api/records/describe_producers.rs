@@ -1,4 +1,4 @@
-//! DescribeProducers: who writes to a partition, as this replica's log tells it (KIP-664).
+//! DescribeProducers: the active producers of a partition, according to this replica's log (KIP-664).
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! ListOffsets: where a partition begins and ends, and where it was at a given time.
+//! ListOffsets: the earliest and latest offsets of a partition, and the offset for a timestamp.
 
 use std::sync::Arc;
 
@@ -18,9 +18,9 @@ const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
 /// The record with the highest timestamp (KIP-734), from version 7.
 const MAX_TIMESTAMP: i64 = -3;
-/// The earliest on local disks (KIP-405), from version 8: we have no others.
+/// The earliest local offset (KIP-405), from version 8. Without tiered storage it is the earliest offset.
 const EARLIEST_LOCAL: i64 = -4;
-/// The latest on remote storage (KIP-1005), from version 9: there is none.
+/// The latest offset in tiered storage (KIP-1005), from version 9. There is none.
 const LATEST_TIERED: i64 = -5;
 
 impl Handler for ListOffsetsRequest {

@@ -1,5 +1,6 @@
-//! OffsetForLeaderEpoch: where an epoch ends in the leader's log. A consumer whose leader changed learns from it whether what it
-//! has read is still there (KIP-320).
+//! OffsetForLeaderEpoch: the end offset of an epoch in the leader's log.
+//!
+//! After a leader change, a consumer uses it to detect whether records that it has read were truncated (KIP-320).
 
 use std::sync::Arc;
 
@@ -39,7 +40,7 @@ fn one<H: Host>(
     };
     match found {
         Ok(Some((epoch, end))) => answer.with_leader_epoch(epoch.0).with_end_offset(end.0),
-        // No error: it names no epoch.
+        // An undefined epoch and offset are not an error.
         Ok(None) => answer,
         Err(code) => answer.with_error_code(code),
     }

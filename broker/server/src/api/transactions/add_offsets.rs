@@ -1,4 +1,4 @@
-//! AddOffsetsToTxn: a transaction is about to commit offsets of a group.
+//! AddOffsetsToTxn: adds a group's partition of `__consumer_offsets` to a transaction.
 
 use host::Host;
 use protocol::messages::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse, topic_name};

@@ -1,4 +1,4 @@
-//! AddPartitionsToTxn: a transaction is about to write to partitions; or does it, a leader asks.
+//! AddPartitionsToTxn: adds partitions to a transaction, or verifies for a leader that they have been added.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ use roles::transaction::{Answer, Ask, Transactions};
 use super::{KNOWS_FENCED, writer};
 use crate::api::{Handler, RequestContext, Services};
 
-/// From here on a request may speak of many transactions.
+/// First version with several transactions in one request.
 const MANY: i16 = 4;
 
 impl Handler for AddPartitionsToTxnRequest {
@@ -62,7 +62,7 @@ fn one<H: Host>(
     let answer = is_whole.then(|| services.coordinators.send::<Transactions>(ask));
     async move {
         let mut codes: Vec<i16> = match answer {
-            // All of them or none.
+            // If any partition is unknown, none is added.
             None => {
                 let code = |is_unknown| if is_unknown { missing } else { ErrorCode::OperationNotAttempted.code() };
                 unknown.into_iter().map(code).collect()

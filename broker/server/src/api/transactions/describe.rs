@@ -1,4 +1,4 @@
-//! DescribeTransactions: all that is known of transactional ids (KIP-664).
+//! DescribeTransactions: the state of transactional ids (KIP-664).
 
 use std::collections::BTreeMap;
 

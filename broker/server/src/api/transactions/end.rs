@@ -1,4 +1,4 @@
-//! EndTxn: a transaction is to be committed or aborted.
+//! EndTxn: commits or aborts a transaction.
 
 use host::Host;
 use protocol::NO_ERROR;
@@ -8,7 +8,7 @@ use roles::transaction::{Answer, Ask, Transactions};
 use super::{KNOWS_FENCED, writer};
 use crate::api::{Handler, RequestContext};
 
-/// From here on a producer gets another epoch with each transaction (KIP-890).
+/// First version in which the producer epoch is bumped with every transaction (KIP-890).
 const BUMPS_EPOCH: i16 = 5;
 
 impl Handler for EndTxnRequest {

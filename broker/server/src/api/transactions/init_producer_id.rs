@@ -1,5 +1,6 @@
-//! InitProducerId: an idempotent producer begins, and gets an id that nobody else has (KIP-98). One with a transactional id gets the id that
-//! belongs to that, and puts an end to whoever had it before.
+//! InitProducerId: gives an idempotent producer a unique producer id (KIP-98).
+//!
+//! A transactional producer gets the producer id of its transactional id, which fences the previous instance.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +13,7 @@ use roles::transaction::{Answer, Ask, Transactions};
 
 use crate::api::{Handler, RequestContext, Services};
 
-/// Since KIP-588 clients know that they can be fenced.
+/// First version with PRODUCER_FENCED (KIP-588).
 const KNOWS_FENCED: i16 = 4;
 
 impl Handler for InitProducerIdRequest {
@@ -32,7 +33,7 @@ async fn begin<H: Host>(
     request: InitProducerIdRequest,
 ) -> Result<(ProducerId, i16), i16> {
     let spare = services.cluster.next_producer_id().await?;
-    // What a producer of before was called does not matter without transactions: it gets another id.
+    // Without a transactional id, the previous producer id does not matter: the producer gets a new one.
     let Some(id) = request.transactional_id else { return Ok((spare, 0)) };
     if id.is_empty() {
         return Err(ErrorCode::InvalidRequest.code());

@@ -1,4 +1,4 @@
-//! What producers with a transactional id ask, and brokers of each other for their sake (KIP-98, KIP-890).
+//! Requests of transactional producers, and those that brokers send each other on their behalf (KIP-98, KIP-890).
 
 pub(crate) mod add_offsets;
 pub(crate) mod add_partitions;
@@ -16,7 +16,7 @@ use roles::transaction::Writer;
 
 pub(crate) use self::verification::join;
 
-/// Since KIP-588 clients know that they can be fenced; before, they were told that their epoch was not valid.
+/// First version with PRODUCER_FENCED (KIP-588). Earlier ones get INVALID_PRODUCER_EPOCH.
 const KNOWS_FENCED: i16 = 2;
 
 fn writer(id: &TransactionalId, producer: WireProducerId, epoch: i16) -> Writer {

@@ -1,4 +1,4 @@
-//! TxnOffsetCommit: how far a group will have read once a producer's transaction is committed.
+//! TxnOffsetCommit: stores a group's offsets, which take effect when the producer's transaction commits.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use crate::api::{Handler, RequestContext, Services};
 use crate::coordinator::errors::group_code;
 use crate::coordinator::{CoordinatorError, GROUPS_TOPIC, partition_of};
 
-/// From here on nobody has said before that the group's partition belongs to the transaction (KIP-890).
+/// First version in which the producer does not send AddOffsetsToTxn first (KIP-890).
 const ADDS: i16 = 5;
 
 impl Handler for TxnOffsetCommitRequest {
@@ -58,7 +58,7 @@ async fn commit<H: Host>(
     TxnOffsetCommitResponse::default().with_topics(topics)
 }
 
-/// The code of each partition.
+/// Stages the offsets in the group coordinator. Returns the error code of each partition.
 async fn stage<H: Host>(
     services: &Arc<Services<H>>,
     version: i16,
@@ -68,7 +68,7 @@ async fn stage<H: Host>(
     let not_here = ErrorCode::NotCoordinator.code();
     let of_group = partition_of(&services.cluster.image(), GROUPS_TOPIC, &request.group_id).ok_or(not_here)?;
     let (producer, epoch) = (ProducerId(request.producer_id.0), request.producer_epoch);
-    // Asked each time: an open transaction may be that of whoever has taken this producer's place.
+    // Verified every time: an open transaction may belong to a newer instance that has fenced this producer.
     let writer = writer(&request.transactional_id, request.producer_id, epoch);
     join(services, &writer, (GROUPS_TOPIC.into(), of_group.index), ADDS <= version)
         .await
@@ -86,13 +86,13 @@ async fn stage<H: Host>(
             Ok(results.into_iter().map(|one| one.map_or_else(|why| group_code(&why), |()| NO_ERROR)).collect())
         }
         Ok(_) => Err(ErrorCode::UnknownServerError.code()),
-        // Producers do not know that a group may not be there.
+        // Producers do not handle GROUP_ID_NOT_FOUND.
         Err(CoordinatorError::Refused(Refusal::GroupIdNotFound)) => Err(ErrorCode::IllegalGeneration.code()),
         Err(why) => Err(why.code()),
     }
 }
 
-/// What a producer is told that commits offsets, for what one is told that writes records.
+/// Converts an error code for Produce to the equivalent for TxnOffsetCommit.
 fn in_words_of_groups(code: i16) -> i16 {
     if code == ErrorCode::NotEnoughReplicas.code() { ErrorCode::CoordinatorLoadInProgress.code() } else { code }
 }

@@ -1,5 +1,6 @@
-//! A leader asks the coordinator before it takes the first batch of a transaction: one that comes late would begin another, which nobody
-//! would ever end (KIP-890).
+//! Before a leader appends the first batch of a transaction, it verifies the partition with the coordinator (KIP-890).
+//!
+//! Otherwise a delayed batch could open a transaction that no coordinator would ever end.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,14 +17,14 @@ use crate::coordinator::{TRANSACTIONS_TOPIC, partition_of};
 
 const VERSION: i16 = 4;
 const PAUSE: Duration = Duration::from_millis(20);
-/// How long a producer waits here at most; then it comes again.
+/// How long the leader retries. After that, the producer gets a retriable error.
 const PATIENCE: Duration = Duration::from_secs(2);
 
-/// Makes sure that a transaction has this partition. Producers of the first generation have said so before; for the others, `adds`, the
-/// partition joins now.
+/// Ensures that the transaction includes this partition. With `adds` the partition is added now; without it, the
+/// producer must already have sent AddPartitionsToTxn.
 ///
 /// # Errors
-/// The code for the producer.
+/// The error code for the producer.
 pub(crate) async fn join<H: Host>(
     services: &Arc<Services<H>>,
     writer: &Writer,
@@ -45,7 +46,7 @@ pub(crate) async fn join<H: Host>(
                 let is_fenced = code == ErrorCode::ProducerFenced.code();
                 return Err(if is_fenced { ErrorCode::InvalidProducerEpoch.code() } else { code });
             }
-            // All clients send again on this one.
+            // All clients retry after this error.
             _ if deadline <= services.host.now() => return Err(ErrorCode::NotEnoughReplicas.code()),
             _ => services.host.sleep(PAUSE).await,
         }

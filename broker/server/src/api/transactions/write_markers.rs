@@ -1,4 +1,4 @@
-//! WriteTxnMarkers: a coordinator has decided, and partitions hear of it.
+//! WriteTxnMarkers: a transaction coordinator has commit or abort markers written to partitions.
 
 use std::sync::Arc;
 

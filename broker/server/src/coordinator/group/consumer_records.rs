@@ -1,5 +1,7 @@
-//! The values of a consumer group's records (KIP-848), in the formats that Kafka has for them: lengths are numbers of variable size, one more than
-//! what they count so that zero says that there is nothing, and each structure ends with fields that have tags.
+//! The values of a consumer group's records (KIP-848), in Kafka's formats.
+//!
+//! They use the flexible encoding: a length is a varint of the length plus one, so that zero means null, and each
+//! structure ends with tagged fields.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -9,11 +11,11 @@ use model::TopicId;
 use roles::group::{ClassicProtocols, ConsumerMember, Current, GroupEpoch, Name, Partitions, Progress};
 
 const VERSION: i16 = 0;
-/// The tag of the hash of topics in a group's epoch.
+/// The tag of the metadata hash in a group epoch record.
 const TOPICS_HASH: u32 = 0;
-/// The tag of what a member says in the classic protocol.
+/// The tag of the metadata of a member that uses the classic protocol.
 const CLASSIC_PROTOCOLS: u32 = 0;
-/// What a structure begins with that may be missing.
+/// The first byte of a nullable structure that is not null.
 const IS_THERE: u8 = 1;
 
 pub(crate) fn put_epoch(out: &mut Vec<u8>, known: GroupEpoch) {
@@ -87,7 +89,7 @@ fn classic_protocols(mut field: Bytes) -> Result<Option<ClassicProtocols>, Strin
     for _ in 0..count(&mut field)? {
         let name = text(&mut field)?.unwrap_or_default();
         let size = count(&mut field)? as usize;
-        // A copy: the batch that it came in is not to stay for it.
+        // Copied, so that it does not keep its batch in memory.
         protocols.push((name, Bytes::copy_from_slice(&take(&mut field, size)?)));
         skip_tags(&mut field)?;
     }

@@ -1,4 +1,4 @@
-//! Groups as a role whose decisions `__consumer_offsets` keeps.
+//! The group coordinator as a [`Role`], with its state in `__consumer_offsets`.
 
 pub(crate) mod consumer_records;
 pub(crate) mod records;
@@ -33,7 +33,7 @@ impl Role for Groups {
     type Request = Ask;
     type Response = Answer;
     type Error = Refusal;
-    /// Topics that are no more.
+    /// The names of deleted topics.
     type Event = Vec<Name>;
     type Effect = Infallible;
     type ReplayState = records::Names;
@@ -63,7 +63,7 @@ impl Role for Groups {
         self.replay_marker(marker);
     }
 
-    /// What is lost makes a group rebalance or read again, never skip.
+    /// Lost records can make a group rebalance or read records again, but never skip any.
     fn replay_gap(&mut self) {}
 
     fn risks(&self) -> Vec<String> {

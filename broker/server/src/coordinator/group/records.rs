@@ -1,11 +1,17 @@
-//! The records of `__consumer_offsets`, in the formats that Kafka has for them: its own tools read them, and people's monitoring.
+//! The records of `__consumer_offsets`. They have Kafka's formats, because Kafka's tools and monitoring read them.
+//!
+//! A key is the record type (2 bytes) and the fields below. A value starts with its version (2 bytes), and a null value
+//! is a tombstone.
 //!
 //! ```text
-//!   key:    type of the record (2 bytes), then what it is about        value: version (2 bytes), then what holds; none: nothing does
-//!   1 offset    group, topic, partition                                3, or 1 where the client set an end to it
-//!   2 group     group                                                  3
-//!   3 epoch, 6 epoch of the target      group                          0: see `consumer_records.rs`
-//!   5 member, 7 its target, 8 where it is      group, member           0
+//!   type                         key fields                value version
+//!   1 offset                     group, topic, partition   3, or 1 if the client set a retention time
+//!   2 classic group              group                     3
+//!   3 group epoch                group                     0: see `consumer_records.rs`
+//!   5 member                     group, member             0
+//!   6 target assignment epoch    group                     0
+//!   7 target assignment          group, member             0
+//!   8 current assignment         group, member             0
 //! ```
 
 use std::time::Duration;
@@ -26,7 +32,7 @@ const TARGET_EPOCH: i16 = 6;
 const TARGET: i16 = 7;
 const CURRENT: i16 = 8;
 
-/// An offset whose client set an end to it says so in this version alone.
+/// The only value version that has an expiration timestamp.
 const OFFSET_WITH_END: i16 = 1;
 const OFFSET_VALUE: i16 = 3;
 const CLASSIC_VALUE: i16 = 3;
@@ -67,14 +73,14 @@ pub(crate) fn encode(record: &group::Record, clock: Timestamp) -> Record {
     Record { timestamp: clock, key: Some(key.into()), value: is_there.map(|()| value.into()), headers: Vec::new() }
 }
 
-/// Names that came last: most records speak of the group and the topic of the one before, and share them.
+/// The last names that were decoded. Most records have the group and topic of the previous one, and share the strings.
 #[derive(Default)]
 pub(crate) struct Names {
     group: Name,
     topic: Name,
 }
 
-/// A name, which may be the one that came last.
+/// Decodes a name, and reuses `last` if it is equal.
 fn name(from: &mut Bytes, last: &mut Name) -> Result<Name, String> {
     let text = piece(from)?.ok_or("a name is missing")?;
     let text = std::str::from_utf8(&text).map_err(|error| error.to_string())?;
@@ -84,13 +90,13 @@ fn name(from: &mut Bytes, last: &mut Name) -> Result<Name, String> {
     Ok(last.clone())
 }
 
-/// None: a record of a kind that is of no use here.
+/// Returns `None` for a record type that this broker does not use.
 pub(crate) fn decode(record: &Record, names: &mut Names) -> Result<Option<group::Record>, String> {
     let mut key = record.key.clone().unwrap_or_default();
     let value = record.value.clone();
     let read = |error: TryGetError| error.to_string();
     match key.try_get_i16().map_err(read)? {
-        // Zero is the same, as Kafka wrote it before there were versions of it.
+        // Type 0 is Kafka's older key for an offset, with the same fields.
         0 | OFFSET => {
             let (group, topic) = (name(&mut key, &mut names.group)?, name(&mut key, &mut names.topic)?);
             let partition = key.try_get_i32().map_err(read)?;
@@ -221,7 +227,7 @@ fn classic(mut value: Bytes) -> Result<ClassicState, String> {
     Ok(ClassicState { protocol_type, generation, protocol, leader, since, members })
 }
 
-/// What a member of a classic group wants and has, if it is a consumer and says so.
+/// Decodes the subscription of a classic group's member, if the group uses the consumer protocol.
 pub(crate) fn subscription(protocol_type: &str, said: &Bytes) -> Option<Subscription> {
     (protocol_type == "consumer").then(|| Subscription::decode(said)).flatten()
 }
@@ -234,7 +240,7 @@ fn duration(milliseconds: i32) -> Duration {
     Duration::from_millis(u64::try_from(milliseconds).unwrap_or(0))
 }
 
-/// No request has a longer name. One in a record that a client produced here, as earlier releases allowed, is cut.
+/// No request has a longer name. One from a record that a client produced, as earlier releases allowed, is truncated.
 fn put_text(out: &mut Vec<u8>, text: &str) {
     let text = &text[..text.floor_char_boundary(NAME_BYTES_MAX)];
     out.put_i16(text.len() as i16);
@@ -260,11 +266,11 @@ fn text(from: &mut Bytes) -> Result<Name, String> {
 fn text_or_null(from: &mut Bytes) -> Result<Option<Name>, String> {
     let Some(text) = piece(from)? else { return Ok(None) };
     let text = std::str::from_utf8(&text).map_err(|error| error.to_string())?;
-    // Nothing takes no memory.
+    // The empty name needs no allocation.
     Ok(Some(if text.is_empty() { Name::default() } else { text.into() }))
 }
 
-/// The bytes of a text; none if there is none.
+/// The bytes of a nullable string.
 fn piece(from: &mut Bytes) -> Result<Option<Bytes>, String> {
     let length = from.try_get_i16().map_err(|error| error.to_string())?;
     let Ok(length) = usize::try_from(length) else { return Ok(None) };
@@ -277,7 +283,7 @@ fn piece(from: &mut Bytes) -> Result<Option<Bytes>, String> {
 fn bytes(from: &mut Bytes) -> Result<Bytes, String> {
     let length = from.try_get_i32().map_err(|error| error.to_string())?;
     let length = usize::try_from(length).unwrap_or(0);
-    // A copy: the batch that it came in is not to stay for it.
+    // Copied, so that it does not keep its batch in memory.
     if from.len() < length {
         Err("bytes go past the end".into())
     } else {

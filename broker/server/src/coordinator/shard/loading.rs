@@ -1,7 +1,8 @@
 //! A coordinator rebuilds its state from its log.
 //!
-//! Fault model: any part of the log may be damaged. While another replica is in sync, this one leaves the in-sync set and that one takes
-//! over. The last in-sync replica waits a while for the others. Then it skips what it cannot read, and logs the offsets and what is at risk.
+//! Fault model: any part of the log may be damaged. If another replica is in sync, this one leaves the in-sync set and
+//! the other takes over. The last in-sync replica waits for the others for a limited time. Then it skips what it cannot
+//! read, and logs the offsets and what is at risk.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -18,21 +19,21 @@ use super::{Coordinator, Halt};
 use crate::coordinator::role::Role;
 use crate::replication::partition::{Changes, PartitionError};
 
-/// What is read of the log at once.
+/// Bytes per read of the log.
 const READ_BYTES_MAX: usize = 4 << 20;
-/// Up to the end of a log, wherever that is.
+/// An offset beyond the end of any log.
 const EVERYTHING: Offset = Offset(i64::MAX);
-/// How long the only replica reads a damaged log again: a read error may pass.
+/// How long the only replica rereads a damaged log, because a read error may be transient.
 const PATIENCE_ALONE: Duration = Duration::from_secs(1);
 /// How long the last in-sync replica waits for followers that are up. One that is behind the damage cannot catch up.
 const PATIENCE_FOR_FOLLOWERS: Duration = Duration::from_secs(30);
-/// How long it waits for a follower that is down, and may have the records: enough for a machine to restart.
+/// How long it waits for a follower that is down and may have the records: enough for a machine to restart.
 const PATIENCE_FOR_RESTART: Duration = Duration::from_secs(300);
 
-/// What a coordinator knows of damage in its log, from one attempt to load it to the next.
+/// What a coordinator remembers about damage in its log between attempts to load it.
 #[derive(Default)]
 pub(super) struct Damage {
-    /// Since when loading has failed on the last in-sync replica.
+    /// When loading first failed on the last in-sync replica.
     since: Option<Time>,
     /// What the last successful attempt skipped.
     skipped: Vec<Range<Offset>>,
@@ -56,7 +57,7 @@ enum Unread {
     Halt(Halt),
 }
 
-/// A role, as far as the log has been read.
+/// The state of a replay in progress.
 struct Replay<R: Role> {
     role: R,
     reading: R::ReplayState,
@@ -67,7 +68,8 @@ struct Replay<R: Role> {
 }
 
 impl<H: Host, R: Role> Coordinator<H, R> {
-    /// Reads the log, and waits until all of it is committed: nothing that is answered may be undone.
+    /// Replays the log, and waits until all of it is committed, so that no response depends on records that may be
+    /// lost.
     pub(super) async fn load(&self, damage: &mut Damage) -> Result<R, Halt> {
         let (began, planted) = (self.host.now(), self.host.planted());
         if planted.has(Bug::CoordinatorBeginsEmpty) {
@@ -105,7 +107,7 @@ impl<H: Host, R: Role> Coordinator<H, R> {
         Ok(role)
     }
 
-    /// The role as the whole log has it.
+    /// Replays the whole log into a new role, without skipping damage.
     pub(super) async fn read_intact_log(&self) -> Result<R, Halt> {
         match self.read_log(EVERYTHING, OnDamage::Stop).await {
             Ok(replay) => Ok(replay.role),
@@ -114,7 +116,7 @@ impl<H: Host, R: Role> Coordinator<H, R> {
         }
     }
 
-    /// How long to wait before damage is skipped; none while another replica is in sync, and will take over.
+    /// How long to wait before damage is skipped. `None` while another replica is in sync and can take over.
     fn patience(&self) -> Option<Duration> {
         let (cluster, own) = (self.cluster.borrow(), self.coordinators.config.node_id);
         let partition = cluster.partition(self.partition.id).filter(|partition| partition.in_sync == [own])?;
@@ -154,9 +156,9 @@ impl<H: Host, R: Role> Coordinator<H, R> {
         Ok(replay)
     }
 
-    /// The next batches of the log from `from` on; none at its end.
+    /// The next batches starting at `from`; empty at the end of the log.
     async fn read_some(&self, from: Offset) -> Result<Vec<(BatchHeader, Bytes)>, Unread> {
-        // What the disk does not give back as it was written is read once more by the log, which knows what to call it.
+        // If verification fails, read again with the log's own checks, which classify the error.
         for is_checked in [false, true] {
             let found = self.partition.read_decisions(self.epoch, from, READ_BYTES_MAX, is_checked);
             let bytes = match found.map_err(|error| self.unread(error))? {
@@ -227,7 +229,7 @@ impl<H: Host, R: Role> Coordinator<H, R> {
     }
 }
 
-/// The batches in `bytes`; none unless each is whole and begins where the one before it ends.
+/// Splits `bytes` into batches. `None` unless each is intact and starts where the previous one ends.
 fn verified(mut bytes: Bytes) -> Option<Vec<(BatchHeader, Bytes)>> {
     let mut batches: Vec<(BatchHeader, Bytes)> = Vec::new();
     while !bytes.is_empty() {

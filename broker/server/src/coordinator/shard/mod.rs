@@ -1,9 +1,11 @@
-//! One coordinator: the task that decides for one partition, as long as this broker leads it.
+//! A shard: the task that runs the coordinator of one partition while this broker leads it.
 //!
-//! What is asked is decided in the order in which it came, many at a time, and appended together. An answer leaves once all is committed that
-//! it rests on. Where an append fails, what was decided never was: the coordinator begins again with what the log has.
+//! Requests are processed in arrival order, and the records of all queued requests are appended together. A response is
+//! sent once all records that it depends on are committed. If an append fails, the coordinator discards its state and
+//! reloads it from the log.
 //!
-//! Fault model: leadership ends at any moment, and comes back; there may be no room, or too few replicas in sync, for long.
+//! Fault model: leadership can be lost at any time and regained. The disk may be full, or too few replicas may be in
+//! sync, for a long time.
 
 mod loading;
 
@@ -33,11 +35,11 @@ use super::role::{Decision, Moment, Role};
 use crate::replication::partition;
 use crate::replication::partition::{Partition, PartitionError};
 
-/// Questions that wait for one coordinator: whoever comes then asks again.
+/// Calls that can be queued for one shard. Further requests get a retriable error.
 const CALLS_MAX: usize = 10_000;
-/// What one decision begins, the next ones go into the same batch, up to so many bytes.
+/// Records are added to the same batch until it has this many bytes.
 const BATCH_BYTES_MAX: usize = 512 << 10;
-/// How soon something is tried again that cannot be done now.
+/// The delay before a failed load or a blocked tick is retried.
 const PAUSE: Duration = Duration::from_millis(200);
 
 pub(crate) type Outcome<R> = Result<<R as Role>::Response, CoordinatorError<<R as Role>::Error>>;
@@ -48,7 +50,7 @@ enum Call<R: Role> {
     Event(R::Event),
 }
 
-/// A coordinator as the rest of the node sees it. Dropping it ends its task.
+/// The handle of a running coordinator. Dropping it stops the task.
 pub(super) struct Shard<R: Role> {
     epoch: LeaderEpoch,
     calls: mpsc::Sender<Call<R>>,
@@ -82,7 +84,7 @@ impl<R: Role> Shard<R> {
         self.epoch
     }
 
-    /// Where the answer will come.
+    /// Queues a request, and returns the receiver of its response.
     pub(super) fn send(
         &self,
         request: R::Request,
@@ -95,7 +97,7 @@ impl<R: Role> Shard<R> {
         Ok(response)
     }
 
-    /// Tells it something that it need not hear of: whoever takes in its log will not know it either.
+    /// Queues an event, or drops it if the queue is full. A coordinator that reloads the log misses it too.
     pub(super) fn notify(&self, event: R::Event) {
         let _is_full = self.calls.try_send(Call::Event(event));
     }
@@ -104,21 +106,21 @@ impl<R: Role> Shard<R> {
 struct Coordinator<H: Host, R> {
     coordinators: Arc<Coordinators<H>>,
     host: H,
-    /// The log directory that the partition lies in.
+    /// The log directory of the partition.
     directory: String,
     partition: Arc<Partition<H>>,
-    /// The metadata that this node goes by.
+    /// This node's applied metadata.
     cluster: watch::Receiver<Arc<Image>>,
     epoch: LeaderEpoch,
     role: PhantomData<fn() -> R>,
     is_ready: Arc<AtomicBool>,
 }
 
-/// Why a coordinator does not go on as it is.
+/// Why a coordinator stops serving requests.
 enum Halt {
-    /// Another one decides from now on.
+    /// This broker no longer leads the partition in this epoch.
     Deposed,
-    /// What it knows is not what the log has.
+    /// The state in memory may differ from the log, and must be loaded from it again.
     BeginAgain,
 }
 
@@ -136,7 +138,7 @@ impl<H: Host, R: Role> Coordinator<H, R> {
                 Err(halt) => halt,
             };
             if let Halt::Deposed = halt {
-                // Whoever holds this will hear of it, and end it. Until then nobody else is asked to wait.
+                // The leadership change will drop the shard. Until then, new requests must fail instead of waiting.
                 calls.close();
                 return;
             }
@@ -150,7 +152,8 @@ impl<H: Host, R: Role> Coordinator<H, R> {
         }
     }
 
-    /// What an error of the log means for whoever decides. The node hears of it: no other would, if only groups write there.
+    /// Classifies a log error and reports it to the replica manager. Nothing else would report it if only coordinators
+    /// write to this log directory.
     fn halt(&self, error: PartitionError) -> Halt {
         tracing::debug!(partition = %self.partition.id, %error, "a coordinator's decisions are not in its log");
         self.coordinators.replicas.note(self.partition.id, &error);
@@ -165,7 +168,7 @@ impl<H: Host, R: Role> Coordinator<H, R> {
     }
 }
 
-/// A coordinator that knows what its log has.
+/// A coordinator that has loaded its log and serves requests.
 struct Deciding<'a, H: Host, R: Role> {
     of: &'a Coordinator<H, R>,
     role: R,
@@ -174,19 +177,19 @@ struct Deciding<'a, H: Host, R: Role> {
     replies: BTreeMap<Ticket, Reply<R>>,
     next_ticket: u64,
     decisions: Vec<Decision<R>>,
-    /// Batches that are not committed yet: where each ends, and where that is said.
+    /// Uncommitted batches: the end offset of each, and the receiver of its commit result.
     appended: VecDeque<(Offset, partition::Answer)>,
-    /// Of each name where its last record ends that is not committed yet.
+    /// For each key with uncommitted records, the end offset of the last one.
     uncommitted: BTreeMap<Name, Offset>,
-    /// Answers that rest on those, by where they end and in order.
+    /// Responses that wait for a commit, ordered by the end offset that they need and then by arrival.
     waiting: BTreeMap<(Offset, Ticket), Result<R::Response, R::Error>>,
-    /// Deeds that do.
+    /// Effects that wait for a commit, in the same order.
     to_do: BTreeMap<(Offset, u64), R::Effect>,
     under_way: FuturesUnordered<Pin<Box<dyn Future<Output = R::Event> + Send>>>,
     end: Offset,
 }
 
-/// Records on their way into one batch.
+/// The records that are being collected for one batch.
 #[derive(Default)]
 struct Draft {
     records: Vec<Record>,
@@ -241,7 +244,7 @@ impl<'a, H: Host, R: Role> Deciding<'a, H, R> {
                             self.step(|role, moment, out| role.tick(moment, out));
                             self.append()
                         }
-                        // Nobody's time is over while nobody could be told.
+                        // Timeouts are postponed while their results cannot be written.
                         Err(roles::replica::Refusal::NotEnoughReplicas) => {
                             not_before = self.of.host.now() + PAUSE;
                             Ok(())
@@ -264,7 +267,7 @@ impl<'a, H: Host, R: Role> Deciding<'a, H, R> {
         }
     }
 
-    /// The log is taken in, and nobody has asked yet.
+    /// Starts the role after loading, before the first request.
     fn begin(&mut self) {
         let host = &self.of.host;
         let cluster = self.of.cluster.borrow().clone();
@@ -272,7 +275,7 @@ impl<'a, H: Host, R: Role> Deciding<'a, H, R> {
         self.role.begin(moment, &mut self.decisions);
     }
 
-    /// Looks whether all that it knows is what its log tells, now that nothing is on its way there.
+    /// Traces whether the state equals a fresh replay of the log. No append may be in flight.
     async fn compare(&mut self) -> Result<(), Halt> {
         if self.has_gaps {
             return Ok(());
@@ -283,13 +286,13 @@ impl<'a, H: Host, R: Role> Deciding<'a, H, R> {
         Ok(())
     }
 
-    /// A deed is done.
+    /// Handles the completion of an effect.
     fn on_event(&mut self, event: R::Event) -> Result<(), Halt> {
         self.step(|role, moment, out| role.on_event(moment, event, out));
         self.append()
     }
 
-    /// Decides what is asked, and whatever else waits, and appends it together.
+    /// Processes this call and all that are queued, and appends their records together.
     fn take(&mut self, first: Call<R>, calls: &mut mpsc::Receiver<Call<R>>) -> Result<(), Halt> {
         let mut next = Some(first);
         while let Some(call) = next {
@@ -322,7 +325,8 @@ impl<'a, H: Host, R: Role> Deciding<'a, H, R> {
         act(&mut self.role, moment, &mut self.decisions);
     }
 
-    /// Appends what was decided, in as few batches as may be, and then answers and does what rests on nothing else.
+    /// Appends the pending decisions in as few batches as possible. Then it sends the responses and starts the effects
+    /// that do not depend on uncommitted records.
     fn append(&mut self) -> Result<(), Halt> {
         let mut draft = Draft::default();
         let (mut responses, mut effects) = (Vec::new(), Vec::new());
@@ -400,7 +404,7 @@ impl<'a, H: Host, R: Role> Deciding<'a, H, R> {
         Ok(())
     }
 
-    /// Everything below `end` is committed; none: nobody knows, since another broker leads.
+    /// Everything below `end` is committed. `None` means that the result is unknown because leadership was lost.
     fn committed(&mut self, end: Option<Offset>) -> Result<(), Halt> {
         let end = end.ok_or(Halt::Deposed)?;
         self.uncommitted.retain(|_, last| end < *last);
@@ -412,14 +416,14 @@ impl<'a, H: Host, R: Role> Deciding<'a, H, R> {
         Ok(())
     }
 
-    /// Begins the deeds that rest on nothing above `end`.
+    /// Starts the effects that depend on nothing above `end`.
     fn perform(&mut self, end: Offset) {
         while let Some(effect) = self.to_do.first_entry().filter(|first| first.key().0 <= end) {
             self.under_way.push(R::perform(self.of.coordinators.clone(), self.of.epoch, effect.remove()));
         }
     }
 
-    /// Answers what rests on the log below `end`; none: on nothing that is still on its way.
+    /// Sends a response that depends on the log below `end`, or on no uncommitted record if `end` is `None`.
     fn respond(&mut self, ticket: Ticket, end: Option<Offset>, response: Result<R::Response, R::Error>) {
         let Coordinator { host, partition, epoch, .. } = self.of;
         if let Some(end) = end {
@@ -431,7 +435,7 @@ impl<'a, H: Host, R: Role> Deciding<'a, H, R> {
     }
 }
 
-/// Up to where decisions are committed, once more of them are; never, while there are none on their way.
+/// Waits for the next commit and returns the committed end offset. Never returns if no batch is in flight.
 async fn next_commit(appended: &mut VecDeque<(Offset, partition::Answer)>) -> Option<Offset> {
     let Some((end, response)) = appended.front_mut() else { return std::future::pending().await };
     let (mut committed, mut is_known) = (*end, matches!(response.await, Ok(Ok(_))));

@@ -1,4 +1,4 @@
-//! Tells the partitions of a transaction what became of it: once it is decided, markers arrive whatever dies.
+//! Writes the commit or abort markers of a decided transaction to its partitions, retrying through any failure.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,10 +18,10 @@ use crate::coordinator::GROUPS_TOPIC;
 use crate::replication::errors::{error_code, refusal_code};
 
 const VERSION: i16 = 1;
-/// How long to wait before the partitions are told again that were not reached, at first and at most.
+/// The initial and maximum backoff before the remaining partitions are retried.
 const PAUSE: [Duration; 2] = [Duration::from_millis(20), Duration::from_secs(1)];
 
-/// Returns once every partition has its marker, or is no more.
+/// Returns once every partition has its marker or has been deleted.
 pub(crate) async fn write<H: Host>(coordinators: &Arc<Coordinators<H>>, epoch: LeaderEpoch, markers: &Markers) {
     let Markers { producer, epoch: producer_epoch, is_commit, partitions, .. } = markers;
     let marker =
@@ -45,7 +45,7 @@ pub(crate) async fn write<H: Host>(coordinators: &Arc<Coordinators<H>>, epoch: L
     }
 }
 
-/// The partitions that have a leader. Those that are no more need no marker.
+/// Groups the partitions that have a leader by that leader. Removes deleted partitions, which need no marker.
 fn by_leader<H: Host>(
     coordinators: &Coordinators<H>,
     left: &mut BTreeSet<(Name, i32)>,
@@ -64,7 +64,7 @@ fn by_leader<H: Host>(
     leaders
 }
 
-/// Those that have the marker now.
+/// Sends the marker to one leader. Returns the partitions that are done.
 async fn tell<H: Host>(
     coordinators: &Arc<Coordinators<H>>,
     leader: BrokerId,
@@ -97,7 +97,7 @@ async fn tell<H: Host>(
 }
 
 fn done(answers: impl Iterator<Item = ((Name, i32), i16)>) -> Vec<(Name, i32)> {
-    // Whoever has a later word of the producer, or of another coordinator, needs ours no more.
+    // A partition that has seen a newer producer epoch or coordinator epoch no longer needs this marker.
     let is_over = |code: i16| {
         code == NO_ERROR
             || code == ErrorCode::InvalidProducerEpoch.code()
@@ -106,7 +106,8 @@ fn done(answers: impl Iterator<Item = ((Name, i32), i16)>) -> Vec<(Name, i32)> {
     answers.filter(|(_, code)| is_over(*code)).map(|(partition, _)| partition).collect()
 }
 
-/// Ends a producer's transaction in one partition; returns once that is committed, or cannot be now.
+/// Writes a marker to one local partition. Returns an error code once the marker is committed or the attempt has
+/// failed.
 pub(crate) async fn write_locally<H: Host>(
     coordinators: &Arc<Coordinators<H>>,
     marker: Marker,

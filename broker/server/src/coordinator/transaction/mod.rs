@@ -1,4 +1,4 @@
-//! Transactions as a role whose decisions `__transaction_state` keeps.
+//! The transaction coordinator as a [`Role`], with its state in `__transaction_state`.
 
 pub(crate) mod markers;
 pub(crate) mod records;
@@ -34,7 +34,7 @@ impl Role for Transactions {
     type Request = Ask;
     type Response = Answer;
     type Error = Refusal;
-    /// Markers that are committed.
+    /// Markers that have been committed in all their partitions.
     type Event = Markers;
     type Effect = Markers;
     type ReplayState = ();

@@ -1,10 +1,10 @@
-//! The records of `__transaction_state`, in the formats that Kafka has for them.
+//! The records of `__transaction_state`, in Kafka's formats.
 //!
 //! ```text
 //!   key    version 0, transactional id
-//!   value  version 1: producer id and epoch, timeout, status, partitions by topic, last update, begin
-//!          tagged: 0 the producer id before, 1 the next one, 2 the generation of the client's protocol
-//!          version 0 is the same without tags, and with lengths of two and four bytes
+//!   value  version 1: producer id and epoch, timeout, status, partitions by topic, last update time, start time
+//!          tagged fields: 0 previous producer id, 1 next producer id, 2 the client's transaction version
+//!          version 0 is the same without tagged fields, and with lengths of two and four bytes
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,7 +21,7 @@ const VALUE: i16 = 1;
 const PREVIOUS: u32 = 0;
 const NEXT: u32 = 1;
 const GENERATION: u32 = 2;
-/// Clients that take a new epoch with each transaction (KIP-890).
+/// The transaction version of clients whose epoch is bumped with every transaction (KIP-890).
 const BUMPS_EPOCH: i16 = 2;
 
 pub(crate) fn encode(record: &transaction::Record, clock: Timestamp) -> Record {
@@ -67,7 +67,7 @@ fn put_state(state: &State) -> Vec<u8> {
     out
 }
 
-/// None: a record of a kind that is of no use here.
+/// Returns `None` for a record type that this broker does not use.
 pub(crate) fn decode(record: &Record) -> Result<Option<transaction::Record>, String> {
     let read = |error: TryGetError| error.to_string();
     let mut key = record.key.clone().unwrap_or_default();
@@ -134,7 +134,7 @@ fn tags(from: &mut Bytes) -> Result<BTreeMap<u32, Bytes>, String> {
     Ok(tags)
 }
 
-/// A length, and zero where there is nothing.
+/// Decodes a length. Null counts as zero.
 fn count(from: &mut Bytes, is_flexible: bool, width: usize) -> Result<usize, String> {
     let read = |error: TryGetError| error.to_string();
     let count = match (is_flexible, width) {
@@ -153,7 +153,7 @@ fn text(from: &mut Bytes, length: usize) -> Result<Name, String> {
     Ok(std::str::from_utf8(&text).map_err(|error| error.to_string())?.into())
 }
 
-/// Lengths are one more than they are: zero is for what is not there.
+/// A compact length is stored plus one, because zero means null.
 fn put_length(out: &mut Vec<u8>, length: usize) {
     put_varint(out, length as u32 + 1);
 }

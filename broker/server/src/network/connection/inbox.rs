@@ -1,4 +1,6 @@
-//! The bytes that a connection has received, cut into frames. A large frame is read only as far as it has memory of the budget.
+//! Splits the bytes that a connection receives into frames.
+//!
+//! A large frame is read only as far as it has been granted memory from the budget.
 
 use std::sync::Arc;
 
@@ -10,25 +12,27 @@ use super::Hangup;
 use crate::memory::{Account, Charge, Need, Waiting};
 use crate::network::limits::begins_as_of_a_node;
 
-/// A frame is charged once this much of it has arrived, so that a mere length takes nothing. It includes the request header.
+/// A frame is charged once this much of it has arrived, so that a length prefix alone reserves nothing. This includes
+/// the request header.
 const FIRST_BYTES: usize = 1 << 10;
 
 /// When memory is short, a frame gets at most this many times what has arrived of it.
 const GROWTH: usize = 4;
 
-/// Capacity beyond the charged bytes. With less free capacity than this, the real host's reader enlarges the buffer by itself.
+/// Capacity beyond the charged bytes. With less free capacity, the real host's reader enlarges the buffer by itself.
 const READ_AHEAD_BYTES: usize = 4 << 10;
 
-/// A frame up to this size is copied out of a buffer that is about to be released, which a waiting request would keep alive.
+/// A frame up to this size is copied out of a buffer that is about to be released. Otherwise a waiting request would
+/// keep the whole buffer alive.
 const COPIED_BYTES_MAX: usize = 2 << 10;
 
-/// A connection has made progress each time it has moved this much.
+/// A connection has made progress each time it has transferred this many bytes.
 pub(super) const PROGRESS_BYTES: usize = 2 << 20;
 
-/// A request, without its length.
+/// A request, without its length prefix.
 pub(super) struct Frame {
     pub(super) bytes: Bytes,
-    /// None if it is small.
+    /// `None` for a small frame.
     pub(super) charge: Option<Charge>,
 }
 
@@ -36,7 +40,7 @@ pub(super) struct Inbox {
     account: Arc<Account>,
     frame_bytes_max: usize,
     buffer: BytesMut,
-    /// For the first frame in the buffer.
+    /// The memory granted to the first frame in the buffer.
     charge: Option<Charge>,
     waiting: Option<Waiting>,
 }
@@ -50,7 +54,7 @@ impl Inbox {
         self.waiting.is_some()
     }
 
-    /// True if the next frame has memory, or a place in the queue for it.
+    /// True if the next frame has been granted memory, or is queued for it.
     pub(super) fn is_charged(&self) -> bool {
         self.charge.is_some() || self.waiting.is_some()
     }

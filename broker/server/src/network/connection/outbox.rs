@@ -42,9 +42,9 @@ impl Encoded {
 pub(super) struct Outbox<H: Host> {
     writer: <H::Connection as Connection>::Writer,
     account: Arc<Account>,
-    /// What leaves with the next write.
+    /// The buffers of the next write.
     parts: Vec<Bytes>,
-    /// The responses in it: API key, when the request came, and their memory.
+    /// The responses in it: API key, start time of the request, and memory charge.
     responses: Vec<(i16, Time, Option<Charge>)>,
 }
 
@@ -88,7 +88,7 @@ impl<H: Host> Outbox<H> {
         Ok(())
     }
 
-    /// A long write is divided, so that a peer that reads it steadily is seen to make progress.
+    /// A long write is split, so that a peer that reads it steadily is seen to make progress.
     async fn write(&mut self) -> Result<(), Hangup> {
         let (mut first, mut bytes) = (0, 0);
         for next in 0..self.parts.len() {
@@ -109,7 +109,7 @@ impl<H: Host> Outbox<H> {
     async fn send_file(&mut self, services: &Services<H>, reply: &Reply, number: usize) -> Result<(), Hangup> {
         let Some(range) = &reply.in_files[number] else { return Ok(()) };
         let Err(error) = self.writer.send_file(range).await else { return Ok(()) };
-        // Most clients that go in the middle say so, and nothing is wrong with the disk.
+        // These errors mean that the client disconnected during the transfer, not that the disk failed.
         if !matches!(error.kind(), ConnectionReset | BrokenPipe | ConnectionAborted | TimedOut) {
             fetch::look_why_unsent(services, &reply.response, number, range).await;
         }

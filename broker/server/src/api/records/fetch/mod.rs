@@ -1,4 +1,4 @@
-//! Fetch: committed batches to consumers, everything to followers; both may wait for more.
+//! Fetch: consumers read committed batches, followers read all batches. Both may wait for more data.
 
 mod partition_response;
 
@@ -25,18 +25,18 @@ use crate::memory::Charge;
 use crate::replication::errors::error_code;
 use crate::replication::partition::{Changes, Isolation, Partition, PartitionError, Read, Watcher};
 
-/// Bytes of records in one answer, whatever the request says.
+/// Upper limit on the record bytes in one response.
 const RESPONSE_BYTES_MAX: usize = 64 << 20;
 
-/// First version in which a consumer tells its rack, and may be sent to a follower there (KIP-392).
+/// First version in which a consumer sends its rack and can be redirected to a follower there (KIP-392).
 const FOLLOWERS_SERVE_SINCE: i16 = 11;
 
-/// Who asks.
+/// The sender of a fetch.
 #[derive(Clone, Copy)]
 enum Fetcher {
-    /// A consumer that only leaders serve: it cannot be sent to anybody else.
+    /// A consumer whose version cannot be redirected to a follower.
     Consumer,
-    /// A consumer that followers serve, too.
+    /// A consumer that may also fetch from followers.
     Roamer,
     Follower {
         replica: BrokerId,
@@ -110,7 +110,7 @@ fn fetcher(version: i16, request: &FetchRequest) -> Fetcher {
     }
 }
 
-/// The brokers that stand in the rack that a consumer names, if this node does not, and sends consumers to followers.
+/// The unfenced brokers in the consumer's rack. Empty if this node is in that rack, or never redirects consumers.
 fn near<H: Host>(services: &Services<H>, version: i16, request: &FetchRequest) -> Vec<BrokerId> {
     let Config { replica_selector, rack, .. } = &*services.config;
     let wanted = request.rack_id.as_str();
@@ -123,13 +123,13 @@ fn near<H: Host>(services: &Services<H>, version: i16, request: &FetchRequest) -
     image.brokers.iter().filter(|(_, known)| is_near(known)).map(|(&id, _)| id).collect()
 }
 
-/// One fetch, from its request to its answer.
+/// One fetch, from its request to its response.
 struct Fetch<H: Host> {
     services: Arc<Services<H>>,
     version: i16,
     fetcher: Fetcher,
     isolation: Isolation,
-    /// Who may serve a consumer in this node's place.
+    /// The brokers that the consumer may be redirected to.
     near: Vec<BrokerId>,
     sent_after: Option<Time>,
     context: Context,
@@ -137,11 +137,11 @@ struct Fetch<H: Host> {
     bytes_min: usize,
     bytes_max: usize,
     deadline: Time,
-    /// Of the partitions that had too little. None if the request does not wait.
+    /// Reports changes to the partitions that had too little data. `None` if the request does not wait.
     changes: Option<Arc<Changes>>,
 }
 
-/// One partition that is asked for.
+/// One requested partition, and its local replica.
 struct Wanted<H: Host> {
     number: usize,
     key: Key,
@@ -149,27 +149,27 @@ struct Wanted<H: Host> {
     found: Result<Arc<Partition<H>>, ErrorCode>,
 }
 
-/// A follower's word of what it has counts when its request comes, and not again when more is there for it.
+/// A follower's fetch offset is recorded when the request arrives, and not again when the fetch wakes up for new data.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Look {
     First,
     Again,
 }
 
-/// What is to be answered, as far as it was looked for.
+/// What has been read so far.
 struct Found {
-    /// As many as are wanted, in the same places.
+    /// In the same order as `Fetch::partitions`.
     answers: Vec<PartitionAnswer>,
-    /// Bytes of records in all of them.
+    /// Record bytes in all responses.
     bytes: usize,
-    /// Of these, the bytes in memory, and those of the lists of aborted transactions.
+    /// The record bytes that are in memory, plus the lists of aborted transactions.
     memory_bytes: usize,
     charge: Charge,
-    /// One of them must not wait for records.
+    /// At least one partition's response must be sent without waiting for records.
     is_urgent: bool,
 }
 
-/// Finds the partitions.
+/// Looks up the local replicas.
 fn resolve<H: Host>(services: &Services<H>, asks: impl IntoIterator<Item = Ask>) -> Vec<Wanted<H>> {
     let image = services.cluster.applied.borrow();
     let find = |key: &Key| {
@@ -185,7 +185,7 @@ fn resolve<H: Host>(services: &Services<H>, asks: impl IntoIterator<Item = Ask>)
 }
 
 impl<H: Host> Fetch<H> {
-    /// Looks again at what changed of what was asked for, until there is enough or the time is up.
+    /// Rereads the partitions that change, until there is enough data or the deadline passes.
     async fn until_there_is_enough(mut self, mut found: Found) -> Reply<FetchResponse> {
         let Some(changes) = self.changes.clone() else { return self.answer(found) };
         let places = (0..).zip(&self.wanted).map(|(place, wanted)| (wanted.number, place));
@@ -206,7 +206,7 @@ impl<H: Host> Fetch<H> {
         }
     }
 
-    /// True if there is enough.
+    /// Reads every partition. True if there is enough data.
     fn look(&self, found: &mut Found) -> bool {
         let room_max = self.room_max();
         found.answers.reserve(self.wanted.len());
@@ -217,7 +217,8 @@ impl<H: Host> Fetch<H> {
         self.is_enough(found)
     }
 
-    /// The same, after the partitions of these numbers changed. `places` tells which of them were looked at before, and where they are.
+    /// Reads the partitions whose numbers are in `changed`. True if there is enough data. `positions` maps the number
+    /// of each partition that was read before to its index in `self.partitions`.
     fn look_again(&mut self, found: &mut Found, places: &mut BTreeMap<usize, usize>, changed: BTreeSet<usize>) -> bool {
         let room_max = self.room_max();
         let unseen = changed.iter().filter(|number| !places.contains_key(number));
@@ -260,7 +261,7 @@ impl<H: Host> Fetch<H> {
         self.bytes_min <= found.bytes || found.is_urgent || asks_for_nothing
     }
 
-    /// How much a follower may have now that a throttle holds back; none: no throttle does.
+    /// The bytes that the replication throttle allows this follower now; `None` if it is not throttled.
     fn throttled_room(&self, partition: &Partition<H>, replica: BrokerId) -> Option<usize> {
         let room = self.services.replicas.throttles.leader.room(self.services.host.now())?;
         let is_held_back =
@@ -271,7 +272,7 @@ impl<H: Host> Fetch<H> {
         is_held_back.then_some(room)
     }
 
-    /// What a throttle lets pass is counted.
+    /// Counts the bytes that were sent against the replication throttle.
     fn count_throttled(&self, partition: &Partition<H>, bytes: usize) {
         let Fetcher::Follower { replica, .. } = self.fetcher else { return };
         if 0 < bytes && self.throttled_room(partition, replica).is_some() {
@@ -279,13 +280,14 @@ impl<H: Host> Fetch<H> {
         }
     }
 
-    /// Followers that serve consumers wait for a high watermark as for records: before they know it, nobody reads there what is
-    /// committed (KAFKA-9731).
+    /// A follower that serves consumers needs a new high watermark as promptly as new records: until it has it, its
+    /// consumers cannot read what is committed (KAFKA-9731).
     fn is_awaited(&self, wanted: &Wanted<H>, answer: &PartitionAnswer) -> bool {
         self.is_follower_that_serves() && self.context.is_new_high_watermark(&wanted.key, answer.high_watermark)
     }
 
-    /// A follower that does not hear its leader has nothing new for anybody, and does not know it: its readers are better off elsewhere.
+    /// True on a follower that has lost contact with its leader. Its log may be stale, so consumers should read
+    /// elsewhere.
     fn is_cut_off(&self, partition: &Partition<H>) -> bool {
         let is_cut_off = partition.follows().is_some_and(|leader| !self.services.replicas.has_heard(leader));
         if is_cut_off {
@@ -352,7 +354,7 @@ impl<H: Host> Fetch<H> {
         self.services.replicas.note(partition.id, error);
         let image = self.services.cluster.applied.borrow();
         let leader = image.partition(partition.id).map(|known| (known.leader, known.leader_epoch));
-        // Whoever follows must know where to go on.
+        // A follower needs the log start offset to know where to resume.
         let is_out_of_range = matches!(error, PartitionError::Refused(Refusal::OffsetOutOfRange));
         let log_start = match self.fetcher {
             Fetcher::Follower { .. } if is_out_of_range => partition.log_start(),
@@ -396,8 +398,8 @@ impl<H: Host> Fetch<H> {
     }
 }
 
-/// The records of the partition at this place of a response could not be sent from their file. If it was the disk,
-/// its broker must know, or the client would ask for them for ever.
+/// Called when the records of the partition at `position` in a response could not be sent from their file. Reads them
+/// again and reports a disk error to the replica manager, or else the client would retry forever.
 pub(crate) async fn look_why_unsent<H: Host>(
     services: &Services<H>,
     response: &Response,
@@ -419,7 +421,7 @@ pub(crate) async fn look_why_unsent<H: Host>(
     };
     let (directory, own) = (services.replicas.directories.path(partition.directory), range.clone());
     match on_disk(&services.host, directory, async move { own.read().map(|_| ()) }).await {
-        // What was cut off meanwhile is nobody's.
+        // A range that has been truncated in the meantime is not a disk error.
         Err(error) if error.kind() != std::io::ErrorKind::UnexpectedEof => {
             model::reached!("records could not be read while they were sent");
             let (file, position) = (format!("{directory}/{}", partition.id), range.position());
@@ -430,7 +432,7 @@ pub(crate) async fn look_why_unsent<H: Host>(
     }
 }
 
-/// Partitions that stand beside each other share their topic. Beside them, by partition, what is to be sent from its file.
+/// Groups adjacent partitions by topic. Also returns, by partition, the ranges to be sent directly from files.
 fn by_topic(answered: Vec<Answered>) -> (Vec<FetchableTopicResponse>, Vec<Option<FileRange>>) {
     let mut in_files = Vec::new();
     let mut topics: Vec<FetchableTopicResponse> = Vec::new();

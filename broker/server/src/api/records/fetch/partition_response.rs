@@ -1,4 +1,4 @@
-//! What a fetch is answered about one partition, before it takes the shape that the wire has for it.
+//! The fetch response for one partition, before it is converted to the protocol's type.
 
 use bytes::Bytes;
 use host::FileRange;
@@ -10,7 +10,7 @@ use storage::Records;
 
 use crate::api::wire_id;
 
-/// Offsets and error as the wire says them.
+/// Offsets and the error code have their protocol values.
 #[derive(Debug, Default)]
 pub(crate) struct PartitionAnswer {
     pub(crate) error_code: i16,
@@ -18,20 +18,20 @@ pub(crate) struct PartitionAnswer {
     pub(crate) stable_end: i64,
     pub(crate) log_start: i64,
     pub(crate) records: Records,
-    /// Aborted transactions among them: producer and first offset.
+    /// The aborted transactions among the records: producer id and first offset.
     pub(crate) aborted: Vec<(ProducerId, Offset)>,
-    /// The follower's log parts from the leader's, which ends this epoch here.
+    /// The follower's log diverges from the leader's, in which this epoch ends at this offset.
     pub(crate) parting: Option<(LeaderEpoch, Offset)>,
-    /// Who is to be asked instead: a follower in the consumer's rack (KIP-392).
+    /// A follower in the consumer's rack to fetch from instead (KIP-392).
     pub(crate) nearer: Option<BrokerId>,
-    /// Who leads, beside an error.
+    /// The current leader, sent with an error.
     pub(crate) leader: Option<(Option<BrokerId>, LeaderEpoch)>,
-    /// There is nothing for the fetcher, and the next change is told.
+    /// There is nothing to send, and the partition will report its next change.
     pub(crate) is_settled: bool,
 }
 
 impl PartitionAnswer {
-    /// Errors, a parting of logs, and who is to be asked instead: what must not wait for records.
+    /// Errors, a diverging epoch and a preferred read replica are sent without waiting for records.
     pub(crate) fn is_urgent(&self) -> bool {
         self.error_code != NO_ERROR || self.parting.is_some() || self.nearer.is_some()
     }
@@ -42,7 +42,7 @@ impl PartitionAnswer {
         records + self.aborted.len() * size_of::<AbortedTransaction>()
     }
 
-    /// What lies in a file is left out, and comes beside it.
+    /// Records that are in a file are left out of the data and returned separately.
     pub(crate) fn into_wire(self, partition: i32) -> (PartitionData, Option<FileRange>) {
         let (records, in_file) = match self.records {
             Records::InMemory(bytes) => (bytes, None),

@@ -1,8 +1,8 @@
-//! Of a follower's session, which partitions its next fetch must look at.
+//! Tracks which partitions of a follower's session its next fetch must read.
 //!
-//! Most of thousands have nothing new, and the follower said all it has to say of them. Such a partition is *settled*: it is not looked
-//! at again until it changes, which it tells, or its follower names it. Now and then all are looked at: to be heard of, if only in silence,
-//! is what keeps a follower in sync.
+//! A follower may fetch thousands of partitions, most of them with no new data and an unchanged fetch offset. Such a
+//! partition is *settled*: it is skipped until it reports a change or the follower names it. All partitions are still
+//! read periodically, because a follower stays in sync only if its fetches are recorded, even empty ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -15,13 +15,13 @@ use crate::replication::partition::Changes;
 #[derive(Debug)]
 pub(super) struct ChangedPartitions {
     follower: Follower,
-    /// What partitions tell, by their numbers here.
+    /// The changes that partitions report, by their numbers in `keys`.
     changes: Arc<Changes>,
     keys: BTreeMap<usize, Key>,
-    /// What is not settled.
+    /// The partitions that the next fetch must read.
     restless: BTreeSet<Key>,
     looked_at_all: Time,
-    /// A fetch is under way. If the next comes all the same, it was given up, and what it was told is lost.
+    /// A fetch is in progress. If the next one arrives anyway, this one was abandoned and the changes it took are lost.
     is_fetching: bool,
 }
 
@@ -37,14 +37,14 @@ impl ChangedPartitions {
         }
     }
 
-    /// The number of a partition that is new.
+    /// Assigns a number to a new partition.
     pub(super) fn number(&mut self, key: &Key) -> usize {
         let number = self.keys.last_key_value().map_or(0, |(last, _)| last + 1);
         self.keys.insert(number, key.clone());
         number
     }
 
-    /// There is something to be said of it.
+    /// Makes the next fetch read this partition.
     pub(super) fn unsettle(&mut self, key: Key) {
         self.restless.insert(key);
     }
@@ -62,7 +62,7 @@ impl ChangedPartitions {
         self.keys.get(&number)
     }
 
-    /// A fetch begins. All must be looked at if nobody did for so long as `look_interval`.
+    /// Begins a fetch. It reads all partitions if the last full scan was at least `scan_interval` ago.
     pub(super) fn begin(&mut self, now: Time, follower: Follower, look_interval: std::time::Duration) {
         let is_lost = std::mem::replace(&mut self.is_fetching, true);
         let is_another = std::mem::replace(&mut self.follower, follower) != follower;

@@ -1,16 +1,15 @@
-//! Fetch sessions (KIP-227): what each fetcher reads is kept here, so that its requests name only what changed, and answers only what
-//! is new.
+//! Fetch sessions (KIP-227): the broker caches each fetcher's partitions, so requests and responses carry only changes.
 //!
 //! ```text
-//!   epoch 0         everything is named, and kept under a new id; the session that the request names is over
-//!   epoch 1, 2, …   what changed is named, what is not read any more is forgotten; the rest is asked for as before
-//!   epoch -1        everything is named, nothing is kept: what a client sends that knows no sessions, or ends its own
+//!   epoch 0         full request: closes the session that it names, and creates a new one
+//!   epoch 1, 2, …   incremental request: lists changed and forgotten partitions; the rest are fetched as before
+//!   epoch -1        full request without a session: the client does not use sessions, or closes its own
 //! ```
-//! A request that comes a second time, too late, or after one that was lost has another epoch than is expected, and is refused:
-//! its sender believes that something is known here which may not be. A session belongs to nobody but who knows its id, which is
-//! drawn by chance; that it is a follower's word is told by each request itself.
+//! A request that is duplicated, is late or follows a lost one has an unexpected epoch and is refused, because its
+//! sender assumes state that the broker may not have. A session has no owner: its random id is all that is needed to
+//! use it, and each request says for itself whether it comes from a follower.
 //!
-//! What a fetch of a follower costs goes by what changed, not by how many partitions it follows: see `vigil.rs`.
+//! The cost of a follower's fetch depends on what changed, not on its number of partitions: see [`changed_partitions`].
 
 mod changed_partitions;
 mod session;
@@ -29,49 +28,51 @@ use self::session::Session;
 use super::fetch::PartitionAnswer;
 use crate::replication::partition::Changes;
 
-/// First version that names topics by id.
+/// First version that identifies topics by id.
 const TOPIC_IDS_SINCE: i16 = 13;
-/// Epoch of a request that names everything and begins a session.
+/// Epoch of a full request that creates a session.
 const FIRST_EPOCH: i32 = 0;
-/// Epoch of a request that names everything and begins none.
+/// Epoch of a full request that creates no session.
 const LAST_EPOCH: i32 = -1;
-/// No session has it.
+/// The session id that means "no session".
 const NO_SESSION: i32 = 0;
-/// A session that nobody used for so long makes room for any other, and one that is younger makes none for a consumer's. Kafka's.
+/// A session that is unused for this long can be evicted by any other. A session younger than this is not evicted for a
+/// consumer's. The value is Kafka's.
 const EVICTION_AGE: Duration = Duration::from_secs(120);
-/// Partitions that all sessions keep together, so that memory has a bound: some 60 MB of it.
+/// Partitions in all sessions together. This bounds their memory to about 60 MB.
 const PARTITIONS_MAX: usize = 200_000;
 
-/// All that a follower follows is looked at so often at least, though nothing changes: Kafka's wait of a fetch (`replica.fetch.wait.max.ms`).
+/// A follower's partitions are all read at least this often, even if none changed. The value is Kafka's default for
+/// `replica.fetch.wait.max.ms`.
 const LOOK_INTERVAL_MAX: Duration = Duration::from_millis(500);
-/// And so often before it would fall out of sync for having said nothing.
+/// They are also read at least this many times within `replica.lag.time.max.ms`, so an idle follower stays in sync.
 const LOOKS_BEFORE_LAG: u32 = 8;
 
-/// Who follows, and under which registration.
+/// A follower's broker id and the epoch of its registration.
 pub(crate) type Follower = (BrokerId, BrokerEpoch);
 
-/// A topic as the request names it.
+/// A topic as the request identifies it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Topic {
     Id(TopicId),
     Name(TopicName),
 }
 
-/// A partition as the request names it.
+/// A partition as the request identifies it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Key {
     pub(crate) topic: Topic,
     pub(crate) index: i32,
 }
 
-/// What is asked of a partition.
+/// The fetch parameters of one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Asked {
     pub(crate) offset: Offset,
     pub(crate) leader_epoch: LeaderEpoch,
-    /// Of the record before `offset`.
+    /// The leader epoch of the record before `offset`.
     pub(crate) last_epoch: LeaderEpoch,
-    /// Where a follower's log begins.
+    /// The follower's log start offset.
     pub(crate) log_start: Offset,
     pub(crate) bytes_max: i32,
 }
@@ -88,44 +89,44 @@ impl Asked {
     }
 }
 
-/// One partition that a fetch must look at.
+/// One partition that a fetch must read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Ask {
-    /// In its session, if that is a follower's; else in the fetch.
+    /// Its number in the session if that is a follower's, and otherwise its position in the fetch.
     pub(crate) number: usize,
     pub(crate) key: Key,
     pub(crate) asked: Asked,
 }
 
-/// A fetch that may be looked for.
+/// A fetch whose session has been resolved.
 #[derive(Debug)]
 pub(crate) struct Begun {
     pub(crate) context: Context,
     pub(crate) asks: Vec<Ask>,
-    /// What its partitions tell it, by their numbers; they tell it also what happens until the session's next fetch.
+    /// The changes that its partitions report, by number. They keep reporting until the session's next fetch.
     pub(crate) changes: Arc<Changes>,
 }
 
-/// What was asked of a partition, and what is answered.
+/// The fetch parameters of a partition, and its response.
 pub(crate) struct Answered {
     pub(crate) key: Key,
     pub(crate) asked: Asked,
     pub(crate) answer: PartitionAnswer,
 }
 
-/// What a request means for its session.
+/// How a request relates to a session.
 #[derive(Debug)]
 pub(crate) enum Context {
-    /// There is none.
+    /// The request uses no session.
     Sessionless,
-    /// One begins with the answer, if there is room.
+    /// A session is created with the response, if the cache has space.
     Full { follower: Option<Follower>, has_topic_ids: bool },
-    /// The session goes on; its epoch must still be this when the answer leaves.
+    /// The request continues a session, which must still have this epoch when the response is sent.
     Incremental { id: i32, session: Arc<Mutex<Session>>, epoch: i32 },
 }
 
 impl Context {
-    /// Would this high watermark be news to a fetcher that leaves unsaid what it was told?
+    /// True if the fetcher has a session and was last sent a different high watermark for this partition.
     pub(crate) fn is_new_high_watermark(&self, key: &Key, high_watermark: i64) -> bool {
         match self {
             Context::Sessionless | Context::Full { .. } => false,
@@ -133,7 +134,7 @@ impl Context {
         }
     }
 
-    /// What is asked of the partition of this number, which had been left out because nothing had happened to it.
+    /// The request for the partition with this number, which was skipped because it had not changed.
     pub(crate) fn ask(&self, number: usize) -> Option<Ask> {
         match self {
             Context::Sessionless | Context::Full { .. } => None,
@@ -141,13 +142,13 @@ impl Context {
         }
     }
 
-    /// True if the fetch waits for partitions that need not be looked at.
+    /// True if the fetch also waits for partitions that it did not have to read.
     pub(crate) fn keeps_partitions(&self) -> bool {
         matches!(self, Context::Incremental { .. })
     }
 }
 
-/// Every session of a node.
+/// The node's cache of fetch sessions.
 pub(crate) struct FetchSessions {
     planted: Planted,
     /// `max.incremental.fetch.session.cache.slots`
@@ -159,11 +160,11 @@ pub(crate) struct FetchSessions {
 #[derive(Default)]
 struct Slots {
     by_id: BTreeMap<i32, Slot>,
-    /// Over all sessions.
+    /// The total of all sessions.
     partitions: usize,
 }
 
-/// A session, and what decides whether it makes room for another.
+/// A session, and the values that decide whether it is evicted.
 struct Slot {
     is_followers: bool,
     size: usize,
@@ -173,17 +174,17 @@ struct Slot {
 }
 
 impl FetchSessions {
-    /// A follower that was not heard of for `lag_max` falls out of sync.
+    /// `lag_max` is the time after which a follower that has not fetched falls out of sync.
     pub(crate) fn new(slots_max: usize, lag_max: Duration, planted: Planted) -> FetchSessions {
         let look_interval = LOOK_INTERVAL_MAX.min(lag_max / LOOKS_BEFORE_LAG);
         FetchSessions { planted, slots_max, look_interval, slots: Mutex::default() }
     }
 
-    /// What `request` asks for, as far as it must be looked at, and what it means for its session.
+    /// Applies `request` to its session, and returns the partitions that must be read.
     ///
     /// # Errors
-    /// `FetchSessionIdNotFound`; `InvalidFetchSessionEpoch`; `FetchSessionTopicIdError` if a session that names topics by id is
-    /// gone on with by name, or the other way round.
+    /// `FetchSessionIdNotFound`; `InvalidFetchSessionEpoch`; `FetchSessionTopicIdError` if the request uses topic names
+    /// and its session uses topic ids, or the reverse.
     pub(crate) fn begin(
         &self,
         now: Time,
@@ -238,10 +239,10 @@ impl FetchSessions {
         Ok(Begun { context: Context::Incremental { id, session: shared, epoch }, asks, changes })
     }
 
-    /// Keeps what the session needs, and leaves in `answered` what must be told. Gives the session's id for the answer.
+    /// Updates the session, and keeps in `results` only what must be sent. Returns the session id for the response.
     ///
     /// # Errors
-    /// `InvalidFetchSessionEpoch` if another request of the session came meanwhile, and the session's id.
+    /// `InvalidFetchSessionEpoch` and the session id, if another request of the session has arrived in the meantime.
     pub(crate) fn end(
         &self,
         now: Time,
@@ -289,8 +290,9 @@ impl Slots {
         }
     }
 
-    /// Makes room for a session of `size` partitions, if it is worth more than one that is there: one that nobody uses goes first;
-    /// then consumers' for followers', and, once they are old enough, small ones for larger ones.
+    /// True if a session of `size` partitions fits, if necessary by evicting another. An unused session is evicted
+    /// first. Otherwise a follower's session evicts a consumer's, and a larger one evicts a smaller one that is old
+    /// enough.
     fn has_room(&mut self, now: Time, is_followers: bool, size: usize, slots_max: usize) -> bool {
         if PARTITIONS_MAX < self.partitions + size {
             return false;
@@ -313,7 +315,7 @@ impl Slots {
         evicted.is_some()
     }
 
-    /// Positive, and nobody's.
+    /// A random positive id that is not in use.
     fn free_id(&self, mut entropy: impl FnMut() -> u64) -> i32 {
         loop {
             let id = (entropy() >> 33) as i32;

@@ -1,4 +1,4 @@
-//! One fetch session: what its fetcher asks of each partition, and what it was told of it last.
+//! One fetch session: the fetch parameters of each partition, and the offsets that were last sent for it.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -13,18 +13,18 @@ use super::{Answered, Ask, Asked, Follower, Key};
 use crate::api::records::fetch::PartitionAnswer;
 use crate::replication::partition::Changes;
 
-/// What no partition's offsets are: the next answer speaks of it whatever it says.
+/// Differs from every real offset, so the next response includes the partition.
 const UNTOLD: i64 = -1;
 
 #[derive(Debug)]
 pub(crate) struct Session {
-    /// Of the next request.
+    /// The epoch that the next request must have.
     pub(super) epoch: i32,
     pub(super) has_topic_ids: bool,
     partitions: BTreeMap<Key, Kept>,
-    /// The last partition of which records were sent. Whoever comes behind it is first next time, so that none starves.
+    /// The last partition for which records were sent. The next fetch starts after it, so that no partition starves.
     served: Option<Key>,
-    /// Which partitions must be looked at: a follower's alone. Others' fetches look at all.
+    /// The partitions that must be read. Only a follower's session tracks them; other fetches read all partitions.
     changed_partitions: Option<ChangedPartitions>,
 }
 
@@ -33,12 +33,12 @@ struct Kept {
     asked: Asked,
     high_watermark: i64,
     log_start: i64,
-    /// In the vigil, if there is one.
+    /// Its number in [`ChangedPartitions`], if the session has them.
     number: usize,
 }
 
 impl Session {
-    /// From what a request asked for and what is answered to it.
+    /// Creates a session from the results of a full fetch.
     pub(super) fn new(epoch: i32, has_topic_ids: bool, follower: Option<Follower>, answered: &[Answered]) -> Session {
         let mut session =
             Session { epoch, has_topic_ids, partitions: BTreeMap::new(), served: None, changed_partitions: None };
@@ -60,7 +60,7 @@ impl Session {
         self.partitions.len()
     }
 
-    /// A fetch begins, of this follower if it is one's. All partitions must be looked at if nobody did for so long as `look_interval`.
+    /// Begins a fetch. It reads all partitions if the last full scan was at least `scan_interval` ago.
     pub(super) fn begin(&mut self, now: Time, follower: Option<Follower>, look_interval: Duration) {
         match (&mut self.changed_partitions, follower) {
             (Some(changed_partitions), Some(follower)) => changed_partitions.begin(now, follower, look_interval),
@@ -68,7 +68,7 @@ impl Session {
         }
     }
 
-    /// Takes what a request says anew.
+    /// Adds or updates the partitions that a request lists.
     pub(super) fn name(&mut self, named: impl Iterator<Item = (Key, Asked)>) {
         for (key, asked) in named {
             match self.partitions.get_mut(&key) {
@@ -96,7 +96,7 @@ impl Session {
         }
     }
 
-    /// All that must be looked at, that first which has waited longest.
+    /// The partitions that must be read, starting with the one that has waited longest.
     pub(super) fn asked(&self, planted: Planted) -> Vec<Ask> {
         let is_unfenced = planted.has(Bug::SessionWithoutEpoch);
         let ask = |(place, (key, kept)): (usize, (&Key, &Kept))| {
@@ -124,23 +124,23 @@ impl Session {
         }
     }
 
-    /// What is asked of the partition of this number, which had been left out.
+    /// The request for the partition with this number, which was skipped.
     pub(crate) fn ask(&self, number: usize) -> Option<Ask> {
         let key = self.changed_partitions.as_ref()?.key(number)?;
         Some(Ask { number, key: key.clone(), asked: self.partitions.get(key)?.asked })
     }
 
-    /// What partitions tell of what is asked of them, by these numbers.
+    /// The changes that the partitions report, by their numbers in this session.
     pub(super) fn changes(&self) -> Option<Arc<Changes>> {
         self.changed_partitions.as_ref().map(ChangedPartitions::changes)
     }
 
-    /// Has this partition's fetcher been told another high watermark than this?
+    /// True if the fetcher was last sent a different high watermark for this partition.
     pub(crate) fn is_new_high_watermark(&self, key: &Key, high_watermark: i64) -> bool {
         self.partitions.get(key).is_some_and(|kept| kept.high_watermark != high_watermark)
     }
 
-    /// Leaves the answers that say something new, and remembers that they were told.
+    /// Keeps only the results that have something new, and records them as sent.
     pub(super) fn retain_news(&mut self, answered: &mut Vec<Answered>) {
         if let Some(changed_partitions) = &mut self.changed_partitions {
             changed_partitions.end();
@@ -164,10 +164,10 @@ impl Kept {
         Kept { asked, high_watermark: UNTOLD, log_start: UNTOLD, number: 0 }
     }
 
-    /// True if `answer` must be told; then it is.
+    /// True if `response` must be sent. Records it as sent.
     fn is_news(&mut self, answer: &PartitionAnswer) -> bool {
         let has_moved = (self.high_watermark, self.log_start) != (answer.high_watermark, answer.log_start);
-        // What follows an error is told though nothing else has changed: the error is over.
+        // The response after an error is sent even if nothing else changed, to show that the error is over.
         let is_error = answer.error_code != NO_ERROR;
         self.high_watermark = if is_error { UNTOLD } else { answer.high_watermark };
         self.log_start = answer.log_start;

@@ -1,4 +1,4 @@
-//! The rules of fetch sessions, one by one.
+//! Tests of the fetch session cache.
 
 use bytes::Bytes;
 use protocol::messages::fetch_request::{FetchTopic, ForgottenTopic};
@@ -32,7 +32,7 @@ fn quiet(high_watermark: i64) -> PartitionAnswer {
     PartitionAnswer { high_watermark, ..PartitionAnswer::default() }
 }
 
-/// A cache whose ids count from one.
+/// A cache whose session ids count up from 1.
 struct World {
     sessions: FetchSessions,
     entropy: u64,
@@ -60,7 +60,7 @@ impl World {
         (ended, answered.iter().map(|answered| answered.key.index).collect())
     }
 
-    /// One fetch: its session's id, and the partitions that are answered.
+    /// Runs one fetch. Returns the session id and the partitions in the response.
     fn fetch(
         &mut self,
         now: Time,
@@ -244,7 +244,7 @@ fn settled(high_watermark: i64) -> PartitionAnswer {
 }
 
 impl World {
-    /// Which partitions a follower's fetch looks at, and what each is answered.
+    /// Runs a follower's fetch in which every partition is settled. Returns the partitions that it read.
     fn looks(&mut self, now: Time, follower: Follower, request: &FetchRequest) -> Vec<i32> {
         let begun = self.sessions.begin(now, BY_NAME, request, Some(follower)).unwrap();
         let looks = begun.asks.iter().map(|ask| ask.key.index).collect();
@@ -253,7 +253,7 @@ impl World {
     }
 }
 
-/// A follower's session of three partitions in which nothing happens.
+/// A follower's session with three idle partitions.
 fn settled_session() -> (World, i32) {
     let mut world = World::new(10);
     let (id, _) = world.fetch(at(0), &request(0, 0, &[(0, 0), (1, 0), (2, 0)]), true, |_| settled(0)).unwrap();

@@ -1,4 +1,4 @@
-//! Produce: a producer's batches into the logs that this broker leads.
+//! Produce: appends a producer's batches to the partitions that this broker leads.
 
 mod times;
 
@@ -32,7 +32,7 @@ use crate::replication::errors::{error_code, refusal_code};
 use crate::replication::partition::{Answer as Waiting, Partition, Transaction};
 use crate::topic_settings::TopicSettings;
 
-/// From here on a leader adds its partition to the transaction by itself.
+/// First version in which the leader adds the partition to the transaction (KIP-890).
 const ADDS_PARTITIONS: i16 = 12;
 
 /// One partition of the request, appended or refused.
@@ -41,30 +41,30 @@ struct Outcome {
     taken: Result<Taken, Refused>,
 }
 
-/// What all partitions of a request have in common.
+/// The parameters that all partitions of a request share.
 #[derive(Clone)]
 struct Asked {
     acks: Acks,
     /// `transactional.id`, if there is one.
     transactional_id: Option<Name>,
-    /// Nobody has said before that a partition belongs to the transaction (KIP-890).
+    /// The producer does not send AddPartitionsToTxn first (KIP-890).
     adds_partitions: bool,
 }
 
 type Later = Pin<Box<dyn Future<Output = Result<Written, Refused>> + Send>>;
 
-/// Records that are in the leader's log, or will be.
+/// Records that have been appended to the leader's log, or are queued for it.
 enum Taken {
     Now(Written),
-    /// The coordinator of their transaction is asked first.
+    /// The transaction coordinator must verify the partition first.
     Later(Later),
 }
 
 struct Written {
     waiting: Waiting,
-    /// The leader's time, where the topic's records carry it.
+    /// Set if the topic uses `LogAppendTime`.
     append_time: Option<Timestamp>,
-    /// Where the log begins.
+    /// The log start offset.
     log_start: Offset,
 }
 
@@ -143,7 +143,7 @@ fn append_topic<H: Host>(
         Outcome { index: data.index, taken }
     };
     let outcomes = topic.partition_data.into_iter().map(append).collect();
-    // A copy: the name is a slice of the request, whose records would stay in memory until the answer.
+    // Copied: the name is a slice of the request, and would keep its records in memory until the response is sent.
     (topic_name(&topic.name), outcomes)
 }
 
@@ -219,7 +219,7 @@ fn append<H: Host>(
     })))
 }
 
-/// A batch that may be written.
+/// A validated batch that is ready to be appended.
 struct Append<H: Host> {
     services: Arc<Services<H>>,
     partition: Arc<Partition<H>>,
@@ -241,13 +241,13 @@ impl<H: Host> Append<H> {
     }
 }
 
-/// Refuses what no log may hold, and gives the stamp of an idempotent producer's batch. The records themselves stay opaque.
+/// Checks the batch headers, and returns the stamp of an idempotent producer's batch. The records are not decoded.
 fn validate(records: &[u8], batch_bytes_max: usize) -> Result<Option<ProducerStamp>, Refused> {
     let mut stamp = None;
     if records.is_empty() {
         return Err(Refused::new(ErrorCode::InvalidRecord, "the request holds no batch for this partition"));
     }
-    // Checksums are the log's to verify, as it takes the batches.
+    // The log verifies the checksums when it appends the batches.
     for item in batches(records) {
         let (header, batch) = item.map_err(corrupt)?;
         if batch_bytes_max < header.size {
@@ -283,9 +283,9 @@ fn validate(records: &[u8], batch_bytes_max: usize) -> Result<Option<ProducerSta
     Ok(stamp)
 }
 
-/// Proves that what is compressed can be read, and compresses otherwise what the topic wants otherwise. What is neither is left as it is:
-/// its records stay opaque, but for their times, if those are the producer's. `changed` hears of each batch that is written anew its
-/// checksum before and after.
+/// Checks that compressed batches can be decompressed, and recompresses those whose codec differs from the topic's
+/// `compression.type`. Other batches are not decoded, except to check timestamps that the producer set. `on_rewrite`
+/// gets the old and new checksum of each batch that is rewritten.
 fn pack(
     records: Bytes,
     settings: TopicSettings,
@@ -301,7 +301,7 @@ fn pack(
         let mut batch = rest.split_to(header.size);
         let (wanted, mut read) = (wanted(&header), None);
         if wanted.is_some() || !is_plain(&header) {
-            // Damage on the way is told as such: it may be sent again.
+            // Damage in transit is reported as CORRUPT_MESSAGE, so that the producer may retry.
             BatchHeader::verify(&batch).map_err(corrupt)?;
             read = Some(check_records(&header, &batch).map_err(unreadable)?);
         }
@@ -311,7 +311,7 @@ fn pack(
             model::reached!("a leader packed a batch as its topic wants it");
         }
         if let Some(latest) = latest {
-            // The checksum of damaged bytes must not be made to fit.
+            // Verify first, or damaged bytes would get a valid checksum.
             BatchHeader::verify(&batch).map_err(corrupt)?;
             let mut mended = BytesMut::from(&batch[..]);
             patch_max_timestamp(&mut mended, latest);
@@ -336,7 +336,7 @@ fn corrupt(error: BatchError) -> Refused {
     Refused::new(ErrorCode::CorruptMessage, format!("cannot take the batch: {error}"))
 }
 
-/// Smaller batches of the same records may be below the limit; nothing else helps what cannot be read.
+/// A batch that decompresses to too many bytes may succeed when it is split. Other decoding errors are permanent.
 fn unreadable(error: DecodeError) -> Refused {
     let code = match error {
         DecodeError::Decompress(DecompressError::Bomb { .. }) => ErrorCode::MessageTooLarge,
@@ -345,7 +345,7 @@ fn unreadable(error: DecodeError) -> Refused {
     Refused::new(code, format!("cannot take the batch: {error}"))
 }
 
-/// An idempotent producer's batch comes alone: of several, some could be repeated and others not.
+/// An idempotent producer may send only one batch per partition: of several, only some might be duplicates.
 fn stamp_of_only(header: &BatchHeader, is_alone: bool) -> Result<ProducerStamp, Refused> {
     let stamp = header.stamp().filter(|stamp| 0 <= stamp.epoch);
     let Some(stamp) = stamp else {
@@ -360,7 +360,7 @@ fn stamp_of_only(header: &BatchHeader, is_alone: bool) -> Result<ProducerStamp, 
     Ok(stamp)
 }
 
-/// The keys of all records, each of which needs one where the log is compacted.
+/// The keys of all records. In a compacted topic, every record must have one.
 fn keys_of(records: &Bytes) -> Result<Vec<KeySent>, Refused> {
     let mut keys = Vec::new();
     let mut rest = records.clone();
@@ -376,7 +376,7 @@ fn keys_of(records: &Bytes) -> Result<Vec<KeySent>, Refused> {
             batch_records(&header, batch, &mut decoded).map_err(unreadable)?;
             decoded.iter().for_each(|stored| take(stored.record.key.as_deref(), stored.record.value.is_none()));
         } else {
-            // Decompressed as a whole, a batch can be thousands of times its size.
+            // Streamed, because a decompressed batch can be thousands of times its size.
             each_key(&header, &batch, take).map_err(unreadable)?;
         }
         if lacks_key {
@@ -405,12 +405,12 @@ async fn settle<H: Host>(host: &H, outcome: Outcome, wait_max: Duration) -> Part
             }
             Ok(Ok(Err(refusal))) => {
                 if let Refusal::OutOfSequence(SequenceError::UnknownProducer { log_start, .. }) = refusal {
-                    // By this the Java client sees that what it wrote was deleted, and goes on under a new epoch.
+                    // From this the Java client sees that its records were deleted, and continues with a new epoch.
                     response.log_start_offset = log_start.0;
                 }
                 Refused { code: refusal_code(refusal), message: Some(refusal.to_string()) }
             }
-            // The partition dropped the right to answer: the node is stopping.
+            // The partition dropped the sender: the node is stopping.
             Ok(Err(_)) => Refused { code: refusal_code(Refusal::NotLeaderOrFollower), message: None },
             Err(Elapsed) => {
                 model::reached!("a produce request's time was up before its records were committed");

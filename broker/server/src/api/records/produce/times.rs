@@ -1,4 +1,4 @@
-//! What a producer says of when its records are from: refused where it cannot be, and mended where the batch's header does not say it.
+//! Validates the timestamps that a producer set, and finds batch headers whose maximum timestamp must be corrected.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use protocol::records::{Times, times_of_plain};
 use super::Refused;
 use crate::topic_settings::TopicSettings;
 
-/// How far the times of records may lie from the leader's clock.
+/// How far record timestamps may differ from the leader's clock.
 pub(crate) struct Limits {
     now: Timestamp,
     /// `message.timestamp.before.max.ms`, if there is such a limit.
@@ -23,7 +23,8 @@ impl Limits {
         Limits { now, before_max: settings.timestamp_before_max, after_max: settings.log.timestamp_after_max }
     }
 
-    /// The latest time of a batch's records, if that is not what its header says; `read` if its records were looked at anyway.
+    /// Checks the timestamps of a batch, and returns the highest one if the header has a different value. `read` has
+    /// the timestamps if the records have already been decoded.
     pub(crate) fn check(
         &self,
         header: &BatchHeader,
@@ -33,7 +34,7 @@ impl Limits {
         if read.is_none() && self.suffices(header) {
             return Ok(None);
         }
-        // What makes no sense stays as it is: plain records are opaque.
+        // Uncompressed records are opaque, so a batch that cannot be parsed is accepted unchanged.
         let Some(times) = read.or_else(|| times_of_plain(header, batch)) else { return Ok(None) };
         if milliseconds(self.after_max) < times.latest.0.saturating_sub(self.now.0) {
             return Err(self.refused(times.latest, "message.timestamp.after.max.ms", self.after_max));
@@ -47,8 +48,8 @@ impl Limits {
         Ok(Some(times.latest).filter(|latest| *latest != header.max_timestamp))
     }
 
-    /// A producer that says when its last record is from, and that it is later than the first, has looked at all of them. One that says the
-    /// same of both may have left out the other.
+    /// True if the header can be trusted. A maximum timestamp above the base timestamp shows that the producer computed
+    /// it from the records. If the two are equal, it may not have.
     fn suffices(&self, header: &BatchHeader) -> bool {
         let (first, last) = (header.base_timestamp, header.max_timestamp);
         self.before_max.is_none() && first < last && last.0.saturating_sub(self.now.0) <= milliseconds(self.after_max)
@@ -81,7 +82,7 @@ mod tests {
     const NOW: i64 = 1_700_000_000_000;
     const HOUR: i64 = 3_600_000;
 
-    /// What becomes of a batch whose records have these times, and whose header says `max`: the same whether it is compressed or not.
+    /// Checks a batch with these record timestamps and `max` in its header. Compression must not change the result.
     fn check(times: &[i64], max: i64, before_max: &str) -> Result<Option<i64>, i16> {
         let key = "message.timestamp.before.max.ms".to_owned();
         let topic = Topic { configs: [(key, before_max.to_owned())].into(), ..Topic::default() };
