@@ -13,43 +13,43 @@ use crate::cluster::errors::{submit_code, submit_message};
 use crate::cluster::metadata::SubmitError;
 
 /// An error that applies to a whole request.
-pub(crate) struct Undecided {
+pub(crate) struct ApiError {
     pub(crate) code: i16,
     pub(crate) message: String,
 }
 
 /// Submits `command` and converts the reply with `to_response`. If this node is not the active controller, it forwards
 /// the equivalent `request` in `version` instead.
-pub(crate) async fn decide<H: Host, R: RequestMessage + Sync>(
+pub(crate) async fn submit_or_forward<H: Host, R: RequestMessage + Sync>(
     cluster: &Cluster<H>,
     version: i16,
     request: &R,
     command: Command,
-    answer: impl FnOnce(Reply) -> Option<R::Response>,
-) -> Result<R::Response, Undecided> {
+    to_response: impl FnOnce(Reply) -> Option<R::Response>,
+) -> Result<R::Response, ApiError> {
     match cluster.metadata.submit(command).await {
-        Ok(reply) => answer(reply).ok_or_else(|| Undecided {
+        Ok(reply) => to_response(reply).ok_or_else(|| ApiError {
             code: ErrorCode::UnknownServerError.code(),
             message: "the controller answered another question".into(),
         }),
-        Err(SubmitError::NotController) => pass_on(cluster, version, request).await,
-        Err(error) => Err(Undecided { code: submit_code(&error), message: submit_message(&error) }),
+        Err(SubmitError::NotController) => forward(cluster, version, request).await,
+        Err(error) => Err(ApiError { code: submit_code(&error), message: submit_message(&error) }),
     }
 }
 
 /// Forwards `request` unchanged to the active controller, and returns its response.
-pub(crate) async fn pass_on<H: Host, R: RequestMessage + Sync>(
+pub(crate) async fn forward<H: Host, R: RequestMessage + Sync>(
     cluster: &Cluster<H>,
     version: i16,
     request: &R,
-) -> Result<R::Response, Undecided> {
+) -> Result<R::Response, ApiError> {
     cluster.controller.pass_on(version, request).await.map_err(|error| {
         tracing::debug!(%error, "cannot pass a request on to the controller");
         let code = match error {
             ControllerError::Unknown | ControllerError::Unreachable(_) => ErrorCode::NotController,
             ControllerError::InDoubt(_) => ErrorCode::RequestTimedOut,
         };
-        Undecided { code: code.code(), message: error.to_string() }
+        ApiError { code: code.code(), message: error.to_string() }
     })
 }
 
@@ -57,16 +57,16 @@ pub(crate) async fn pass_on<H: Host, R: RequestMessage + Sync>(
 pub(crate) async fn wait_until_applied<H: Host>(
     cluster: &Cluster<H>,
     wait_max: Duration,
-    is_there: impl Fn(&Image) -> bool + Send + Sync,
+    is_applied: impl Fn(&Image) -> bool + Send + Sync,
 ) {
     let mut applied = cluster.applied.subscribe();
-    let there = applied.wait_for(|image| is_there(image));
-    if host::timeout(&cluster.host, wait_max, there).await.is_err() {
+    let applied_change = applied.wait_for(|image| is_applied(image));
+    if host::timeout(&cluster.host, wait_max, applied_change).await.is_err() {
         tracing::debug!("what was decided is not applied here yet");
     }
 }
 
 /// The `timeout_ms` field of a request. A negative value counts as zero.
-pub(crate) fn patience(timeout_ms: i32) -> Duration {
+pub(crate) fn request_timeout(timeout_ms: i32) -> Duration {
     Duration::from_millis(u64::try_from(timeout_ms).unwrap_or(0))
 }

@@ -13,7 +13,7 @@ const NEWER_CODES: [(ApiKey, i16, ErrorCode, ErrorCode); 4] = [
 ];
 
 /// `code`, or its replacement if clients of this version may not know it.
-pub(crate) fn known_to(api: ApiKey, version: i16, code: i16) -> i16 {
+pub(crate) fn code_for_version(api: ApiKey, version: i16, code: i16) -> i16 {
     let is_newer = |&&(of, last, newer, _): &&(ApiKey, i16, ErrorCode, ErrorCode)| {
         of == api && version <= last && newer.code() == code
     };
@@ -25,10 +25,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn clients_are_told_no_code_that_is_younger_than_they_are() {
-        let told = |version, code: ErrorCode| known_to(ApiKey::ListOffsets, version, code.code());
-        assert_eq!(told(4, ErrorCode::OffsetNotAvailable), ErrorCode::LeaderNotAvailable.code());
-        assert_eq!(told(5, ErrorCode::OffsetNotAvailable), ErrorCode::OffsetNotAvailable.code());
-        assert_eq!(told(1, ErrorCode::NotLeaderOrFollower), ErrorCode::NotLeaderOrFollower.code());
+    fn a_client_gets_no_code_that_is_newer_than_its_version() {
+        let sent = |version, code: ErrorCode| code_for_version(ApiKey::ListOffsets, version, code.code());
+        assert_eq!(sent(4, ErrorCode::OffsetNotAvailable), ErrorCode::LeaderNotAvailable.code());
+        assert_eq!(sent(5, ErrorCode::OffsetNotAvailable), ErrorCode::OffsetNotAvailable.code());
+        assert_eq!(sent(1, ErrorCode::NotLeaderOrFollower), ErrorCode::NotLeaderOrFollower.code());
     }
 }

@@ -194,7 +194,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_group_lies_where_kafka_has_it() {
+    fn the_hash_matches_kafka() {
         // The values of Java's `hashCode`.
         assert_eq!(hash(""), 0);
         assert_eq!(hash("a"), 97);

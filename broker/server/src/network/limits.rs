@@ -21,10 +21,10 @@ use crate::counters::Count;
 use crate::memory::{Account, Memory, STALL_CHECK_INTERVAL, Stalls};
 
 /// If all clients are busy, only this many of the newest connections are candidates for eviction.
-const LATEST: usize = 16;
+const NEWEST_EVICTABLE: usize = 16;
 
 /// The maximum number of checks for idle connections per `connections.max.idle.ms`.
-const LOOKS: u32 = 16;
+const IDLE_CHECKS_MAX: u32 = 16;
 
 pub(crate) struct Connections {
     max: usize,
@@ -38,38 +38,38 @@ pub(crate) struct Connections {
 struct Open {
     next: u64,
     /// In the order of arrival. Removing an entry closes its connection.
-    places: BTreeMap<u64, (Arc<InUse>, oneshot::Sender<Infallible>)>,
+    slots: BTreeMap<u64, (Arc<Activity>, oneshot::Sender<Infallible>)>,
 }
 
 /// The activity of one connection, which decides whether it is evicted.
 #[derive(Default)]
-pub(crate) struct InUse {
+pub(crate) struct Activity {
     /// The time of the last read or response.
     last: AtomicU64,
     /// A request is waiting for its response or for memory.
     is_waiting: AtomicBool,
-    has_spoken: AtomicBool,
+    has_sent_request: AtomicBool,
     /// It has sent a request that only nodes of the cluster send.
-    is_of_a_node: AtomicBool,
+    is_node: AtomicBool,
     /// Its share of the memory budget.
     pub(crate) account: OnceLock<Arc<Account>>,
 }
 
-impl InUse {
-    pub(crate) fn now(&self, now: Time) -> Time {
+impl Activity {
+    pub(crate) fn touch(&self, now: Time) -> Time {
         self.last.store(now.0, Ordering::Relaxed);
         now
     }
 
-    pub(crate) fn waits(&self, is_waiting: bool) {
+    pub(crate) fn set_waiting(&self, is_waiting: bool) {
         self.is_waiting.store(is_waiting, Ordering::Relaxed);
     }
 
     /// Records that a request has arrived.
-    pub(crate) fn says(&self, is_of_a_node: bool) {
-        self.has_spoken.store(true, Ordering::Relaxed);
-        if is_of_a_node {
-            self.is_of_a_node.store(true, Ordering::Relaxed);
+    pub(crate) fn on_request(&self, is_node: bool) {
+        self.has_sent_request.store(true, Ordering::Relaxed);
+        if is_node {
+            self.is_node.store(true, Ordering::Relaxed);
         }
     }
 
@@ -77,8 +77,8 @@ impl InUse {
         !self.is_waiting.load(Ordering::Relaxed)
     }
 
-    fn is_of_a_client(&self) -> bool {
-        !self.is_of_a_node.load(Ordering::Relaxed)
+    fn is_client(&self) -> bool {
+        !self.is_node.load(Ordering::Relaxed)
     }
 
     fn last(&self) -> Time {
@@ -87,26 +87,26 @@ impl InUse {
 }
 
 /// One connection's slot under `max.connections`. Dropping it frees the slot.
-pub(crate) struct Place {
+pub(crate) struct Slot {
     number: u64,
-    pub(crate) in_use: Arc<InUse>,
-    taken: oneshot::Receiver<Infallible>,
+    pub(crate) activity: Arc<Activity>,
+    eviction: oneshot::Receiver<Infallible>,
     connections: Arc<Connections>,
 }
 
-impl Place {
+impl Slot {
     /// Returns when the connection must be closed.
-    pub(crate) async fn is_taken(&mut self) {
-        match (&mut self.taken).await {
+    pub(crate) async fn evicted(&mut self) {
+        match (&mut self.eviction).await {
             Ok(never) => match never {},
-            Err(_taken) => {}
+            Err(_evicted) => {}
         }
     }
 }
 
-impl Drop for Place {
+impl Drop for Slot {
     fn drop(&mut self) {
-        self.connections.open.lock().places.remove(&self.number);
+        self.connections.open.lock().slots.remove(&self.number);
     }
 }
 
@@ -116,35 +116,35 @@ impl Connections {
     }
 
     pub(crate) fn count(&self) -> usize {
-        self.open.lock().places.len()
+        self.open.lock().slots.len()
     }
 
     /// Returns a slot for a new connection, unless other nodes hold all of them, and whether the limit had been
     /// reached.
-    pub(crate) fn enter(self: &Arc<Connections>, now: Time) -> (Option<Place>, bool) {
+    pub(crate) fn admit(self: &Arc<Connections>, now: Time) -> (Option<Slot>, bool) {
         let mut open = self.open.lock();
-        let is_full = self.max <= open.places.len();
+        let is_full = self.max <= open.slots.len();
         if is_full {
-            match open.least_needed() {
-                Some(number) => drop(open.places.remove(&number)),
+            match open.eviction_candidate() {
+                Some(number) => drop(open.slots.remove(&number)),
                 None => return (None, true),
             }
         }
-        let in_use = Arc::new(InUse { last: AtomicU64::new(now.0), ..InUse::default() });
-        let (taken_by_another, taken) = oneshot::channel();
+        let activity = Arc::new(Activity { last: AtomicU64::new(now.0), ..Activity::default() });
+        let (evict, eviction) = oneshot::channel();
         let number = open.next;
         open.next += 1;
-        open.places.insert(number, (in_use.clone(), taken_by_another));
-        (Some(Place { number, in_use, taken, connections: self.clone() }), is_full)
+        open.slots.insert(number, (activity.clone(), evict));
+        (Some(Slot { number, activity, eviction, connections: self.clone() }), is_full)
     }
 
     /// Closes the connections that have been idle for too long. Returns the time of the next check.
-    fn end_idle(&self, now: Time) -> Time {
+    fn close_idle(&self, now: Time) -> Time {
         let mut next = now + self.idle_max;
-        self.open.lock().places.retain(|_, (in_use, _)| {
-            let end = in_use.last() + self.idle_max;
-            let stays = !in_use.is_idle() || now < end;
-            if stays && in_use.is_idle() {
+        self.open.lock().slots.retain(|_, (activity, _)| {
+            let end = activity.last() + self.idle_max;
+            let stays = !activity.is_idle() || now < end;
+            if stays && activity.is_idle() {
                 next = next.min(end);
             }
             if !stays {
@@ -152,13 +152,13 @@ impl Connections {
             }
             stays
         });
-        next.max(now + self.idle_max / LOOKS)
+        next.max(now + self.idle_max / IDLE_CHECKS_MAX)
     }
 
     /// Closes the connections that keep others waiting for memory.
-    fn end_stalled(&self, now: Time, grants: u64, stalls: &mut Stalls) {
-        let places = &mut self.open.lock().places;
-        let accounts = places.iter().filter_map(|(&number, (in_use, _))| Some((number, &**in_use.account.get()?)));
+    fn close_stalled(&self, now: Time, grants: u64, stalls: &mut Stalls) {
+        let slots = &mut self.open.lock().slots;
+        let accounts = slots.iter().filter_map(|(&number, (activity, _))| Some((number, &**activity.account.get()?)));
         let stalled = stalls.check(now, grants, accounts);
         if !stalled.is_empty() {
             let connections = stalled.len();
@@ -169,17 +169,18 @@ impl Connections {
             self.stalled.add(connections as u64);
         }
         for number in stalled {
-            places.remove(&number);
+            slots.remove(&number);
         }
     }
 }
 
 impl Open {
-    fn least_needed(&self) -> Option<u64> {
-        let clients = || self.places.iter().filter(|(_, (in_use, _))| in_use.is_of_a_client());
-        let idle = clients().filter(|(_, (in_use, _))| in_use.is_idle());
-        let longest = idle.min_by_key(|(_, (in_use, _))| (in_use.has_spoken.load(Ordering::Relaxed), in_use.last()));
-        longest.or_else(|| clients().rev().take(LATEST).last()).map(|(number, _)| *number)
+    fn eviction_candidate(&self) -> Option<u64> {
+        let clients = || self.slots.iter().filter(|(_, (activity, _))| activity.is_client());
+        let idle = clients().filter(|(_, (activity, _))| activity.is_idle());
+        let longest =
+            idle.min_by_key(|(_, (activity, _))| (activity.has_sent_request.load(Ordering::Relaxed), activity.last()));
+        longest.or_else(|| clients().rev().take(NEWEST_EVICTABLE).last()).map(|(number, _)| *number)
     }
 }
 
@@ -187,7 +188,7 @@ impl Open {
 pub(crate) async fn close_inactive<H: Host>(host: H, connections: Arc<Connections>, memory: Arc<Memory>) {
     let idle = async {
         loop {
-            let next = connections.end_idle(host.now());
+            let next = connections.close_idle(host.now());
             host.sleep_until(next).await;
         }
     };
@@ -195,7 +196,7 @@ pub(crate) async fn close_inactive<H: Host>(host: H, connections: Arc<Connection
         let mut stalls = Stalls::default();
         loop {
             memory.shortage().await;
-            connections.end_stalled(host.now(), memory.usage().grants, &mut stalls);
+            connections.close_stalled(host.now(), memory.usage().grants, &mut stalls);
             host.sleep(STALL_CHECK_INTERVAL).await;
         }
     };
@@ -204,7 +205,7 @@ pub(crate) async fn close_inactive<H: Host>(host: H, connections: Arc<Connection
 
 /// True if a request that starts with these bytes has the client id that nodes of every release send. The body cannot
 /// be used before it has been read completely: a follower's id is at the very end of its fetch.
-pub(crate) fn begins_as_of_a_node(request: &[u8]) -> bool {
+pub(crate) fn has_node_client_id(request: &[u8]) -> bool {
     // API key, version, correlation id, length of the client id.
     let Some((header, rest)) = request.split_first_chunk::<10>() else { return false };
     let length = usize::try_from(i16::from_be_bytes([header[8], header[9]])).unwrap_or(0);
@@ -226,83 +227,83 @@ mod tests {
         Time::ZERO + Duration::from_secs(seconds)
     }
 
-    fn enter(connections: &Arc<Connections>, seconds: u64) -> Place {
-        connections.enter(at(seconds)).0.unwrap()
+    fn admit(connections: &Arc<Connections>, seconds: u64) -> Slot {
+        connections.admit(at(seconds)).0.unwrap()
     }
 
-    fn ended(places: &[Place]) -> Vec<usize> {
-        let is_open = |place: &Place| place.connections.open.lock().places.contains_key(&place.number);
-        (0..).zip(places).filter(|(_, place)| !is_open(place)).map(|(number, _)| number).collect()
+    fn closed(slots: &[Slot]) -> Vec<usize> {
+        let is_open = |slot: &Slot| slot.connections.open.lock().slots.contains_key(&slot.number);
+        (0..).zip(slots).filter(|(_, slot)| !is_open(slot)).map(|(number, _)| number).collect()
     }
 
     #[test]
     fn a_node_is_recognized_by_the_header_of_its_first_request() {
-        let of_a_node = |key: ApiKey, id: &str| {
+        let is_from_node = |key: ApiKey, id: &str| {
             let header =
                 [&(key as i16).to_be_bytes()[..], &[0; 6], &(id.len() as i16).to_be_bytes(), id.as_bytes(), b"7"];
-            begins_as_of_a_node(&header.concat())
+            has_node_client_id(&header.concat())
         };
-        assert!(of_a_node(ApiKey::Fetch, "broker-2-fetcher") && of_a_node(ApiKey::Fetch, "quorum-1"));
-        assert!(!of_a_node(ApiKey::Fetch, "broker-") && !of_a_node(ApiKey::Fetch, "broker-cli"));
-        assert!(!of_a_node(ApiKey::Produce, "broker-2") && !begins_as_of_a_node(&[0, 1]));
+        assert!(is_from_node(ApiKey::Fetch, "broker-2-fetcher") && is_from_node(ApiKey::Fetch, "quorum-1"));
+        assert!(!is_from_node(ApiKey::Fetch, "broker-") && !is_from_node(ApiKey::Fetch, "broker-cli"));
+        assert!(!is_from_node(ApiKey::Produce, "broker-2") && !has_node_client_id(&[0, 1]));
     }
 
     #[test]
-    fn who_has_to_go_is_told() {
+    fn an_evicted_connection_is_notified() {
         let connections = Arc::new(Connections::new(1, IDLE_MAX));
-        let mut first = enter(&connections, 0);
-        assert_eq!(first.is_taken().now_or_never(), None);
-        let _second = enter(&connections, 1);
-        assert_eq!(first.is_taken().now_or_never(), Some(()));
+        let mut first = admit(&connections, 0);
+        assert_eq!(first.evicted().now_or_never(), None);
+        let _second = admit(&connections, 1);
+        assert_eq!(first.evicted().now_or_never(), Some(()));
     }
 
     #[test]
-    fn a_newcomer_takes_the_place_of_who_never_spoke_and_then_of_who_is_idle_for_longest() {
+    fn a_silent_client_is_evicted_first_and_then_the_longest_idle() {
         let connections = Arc::new(Connections::new(4, IDLE_MAX));
-        let mut places: Vec<Place> = (0..4).map(|second| enter(&connections, second)).collect();
-        places[0].in_use.says(true);
-        places[1].in_use.says(false);
-        places[3].in_use.says(false);
-        places.push(enter(&connections, 5));
-        assert_eq!(ended(&places), [2], "it never said anything");
-        places[4].in_use.says(false);
-        places[1].in_use.now(at(6));
-        places.push(enter(&connections, 7));
-        assert_eq!(ended(&places), [2, 3], "it was idle for longest, but for the broker's");
+        let mut slots: Vec<Slot> = (0..4).map(|second| admit(&connections, second)).collect();
+        slots[0].activity.on_request(true);
+        slots[1].activity.on_request(false);
+        slots[3].activity.on_request(false);
+        slots.push(admit(&connections, 5));
+        assert_eq!(closed(&slots), [2], "it never said anything");
+        slots[4].activity.on_request(false);
+        slots[1].activity.touch(at(6));
+        slots.push(admit(&connections, 7));
+        assert_eq!(closed(&slots), [2, 3], "it was idle for longest, but for the broker's");
         assert_eq!(connections.count(), 4);
     }
 
     #[test]
-    fn where_all_clients_are_at_work_the_latest_make_room() {
+    fn one_of_the_newest_is_evicted_when_all_clients_are_busy() {
         let connections = Arc::new(Connections::new(40, IDLE_MAX));
-        let mut places: Vec<Place> = (0..40).map(|_| enter(&connections, 0)).collect();
-        places.iter().for_each(|place| place.in_use.waits(true));
-        places.push(enter(&connections, 1));
-        assert_eq!(ended(&places), [40 - LATEST]);
+        let mut slots: Vec<Slot> = (0..40).map(|_| admit(&connections, 0)).collect();
+        slots.iter().for_each(|slot| slot.activity.set_waiting(true));
+        slots.push(admit(&connections, 1));
+        assert_eq!(closed(&slots), [40 - NEWEST_EVICTABLE]);
     }
 
     #[test]
-    fn connections_of_nodes_are_kept_and_never_more_than_may_be() {
+    fn node_connections_are_never_evicted_and_the_limit_holds() {
         let connections = Arc::new(Connections::new(2, IDLE_MAX));
-        let places = [enter(&connections, 0), enter(&connections, 0)];
-        places.iter().for_each(|place| place.in_use.says(true));
-        let (newcomer, is_full) = connections.enter(at(9));
-        assert!(newcomer.is_none() && is_full && ended(&places).is_empty());
-        drop(places);
-        assert!(matches!(connections.enter(at(9)), (Some(_), false)));
+        let slots = [admit(&connections, 0), admit(&connections, 0)];
+        slots.iter().for_each(|slot| slot.activity.on_request(true));
+        let (slot, is_full) = connections.admit(at(9));
+        assert!(slot.is_none() && is_full && closed(&slots).is_empty());
+        drop(slots);
+        assert!(matches!(connections.admit(at(9)), (Some(_), false)));
     }
 
     #[test]
-    fn who_asks_nothing_and_waits_for_nothing_ends() {
+    fn an_idle_connection_is_closed_unless_a_request_is_waiting() {
         let connections = Arc::new(Connections::new(9, IDLE_MAX));
-        let places: Vec<Place> = (0..3).map(|_| enter(&connections, 0)).collect();
-        places[0].in_use.waits(true);
-        places[1].in_use.now(at(4));
-        assert_eq!(connections.end_idle(at(9)), at(10));
-        assert_eq!(ended(&places), [] as [usize; 0]);
-        assert_eq!(connections.end_idle(at(10)), at(14));
-        assert_eq!(ended(&places), [2]);
-        assert_eq!(connections.end_idle(at(14)), at(24));
-        assert_eq!(ended(&places), [1, 2], "a request that waits is no silence");
+        let slots: Vec<Slot> = (0..3).map(|_| admit(&connections, 0)).collect();
+        slots[0].activity.set_waiting(true);
+        slots[1].activity.touch(at(4));
+        assert_eq!(connections.close_idle(at(9)), at(10));
+        assert_eq!(closed(&slots), [] as [usize; 0]);
+        assert_eq!(connections.close_idle(at(10)), at(14));
+        assert_eq!(closed(&slots), [2]);
+        assert_eq!(connections.close_idle(at(14)), at(24));
+        assert_eq!(closed(&slots), [1, 2], "a request that waits is no silence");
     }
 }

@@ -7,7 +7,7 @@ use host::{Connection, Host, Listener};
 use model::Time;
 use parking_lot::Mutex;
 
-use super::connection::{self, Hangup};
+use super::connection::{self, CloseReason};
 use super::limits::Connections;
 use crate::api::{Dispatcher, ListenerScope, Rejection, Services, Session};
 use crate::memory::Account;
@@ -48,7 +48,7 @@ pub(crate) async fn accept<H: Host>(
             }
         };
         let now = services.host.now();
-        let (place, is_full) = connections.enter(now);
+        let (slot, is_full) = connections.admit(now);
         if is_full {
             services.counters.connections_refused.add(1);
             if too_many.is_due(now) {
@@ -56,28 +56,28 @@ pub(crate) async fn accept<H: Host>(
                 tracing::warn!(max, refused, "max.connections reached; closing the longest-idle connection");
             }
         }
-        let Some(mut place) = place else { continue };
+        let Some(mut slot) = slot else { continue };
         let (host, services, listener, rejected) = (&services.host, services.clone(), scope.clone(), rejected.clone());
         host.spawn_detached(async move {
             let peer = connection.peer();
             let client_host = format!("/{}", peer.rsplit_once(':').map_or(&*peer, |(host, _port)| host)).into();
-            let account = place.in_use.account.get_or_init(|| Account::new(&services.memory)).clone();
+            let account = slot.activity.account.get_or_init(|| Account::new(&services.memory)).clone();
             let dispatcher = Dispatcher { services, session: Arc::new(Session { listener, client_host, account }) };
-            let in_use = place.in_use.clone();
-            let hangup = tokio::select! {
+            let activity = slot.activity.clone();
+            let close_reason = tokio::select! {
                 biased;
-                () = place.is_taken() => Hangup::Evicted,
-                Err(hangup) = connection::serve(&dispatcher, connection, &in_use) => hangup,
+                () = slot.evicted() => CloseReason::Evicted,
+                Err(close_reason) = connection::serve(&dispatcher, connection, &activity) => close_reason,
             };
-            match hangup {
+            match close_reason {
                 // The client only sees its connection close, so the log must say why.
-                Hangup::Rejected(reason)
+                CloseReason::Rejected(reason)
                     if !matches!(reason, Rejection::Malformed(_))
                         && rejected.is_due(dispatcher.services.host.now()) =>
                 {
                     tracing::warn!(peer, "closing the connection: {reason}");
                 }
-                _ => tracing::debug!(peer, %hangup, "connection closed"),
+                _ => tracing::debug!(peer, %close_reason, "connection closed"),
             }
         });
     }

@@ -12,16 +12,16 @@ use protocol::{ErrorCode, NO_ERROR};
 use roles::controller::{AlterConfigs, Command, ConfigChanges, ConfigOperation, ConfigResource, Refusal, Reply};
 
 use super::config_resource::resource;
-use crate::api::forward::decide;
+use crate::api::forward::submit_or_forward;
 use crate::api::{Handler, RequestContext};
 use crate::cluster::errors::controller_code;
 
 /// The versions in which requests are forwarded.
 const INCREMENTAL_VERSION: i16 = 1;
-const WHOLE_VERSION: i16 = 2;
+const LEGACY_VERSION: i16 = 2;
 
 /// One resource of a request: its type and name, and its changes or the reason why they are invalid.
-struct Asked {
+struct ResourceChange {
     kind: i8,
     name: StrBytes,
     change: Result<(ConfigResource, ConfigChanges), (i16, String)>,
@@ -33,20 +33,20 @@ type Outcome = (i8, StrBytes, i16, Option<StrBytes>);
 impl Handler for IncrementalAlterConfigsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> IncrementalAlterConfigsResponse {
         let cluster = &context.services.cluster;
-        let asked = request.resources.iter().map(|asked| Asked {
-            kind: asked.resource_type,
-            name: asked.resource_name.clone(),
-            change: resource(asked.resource_type, &asked.resource_name)
-                .and_then(|resource| Ok((resource, ConfigChanges::Single(operations(&asked.configs)?)))),
+        let requested = request.resources.iter().map(|requested| ResourceChange {
+            kind: requested.resource_type,
+            name: requested.resource_name.clone(),
+            change: resource(requested.resource_type, &requested.resource_name)
+                .and_then(|resource| Ok((resource, ConfigChanges::Single(operations(&requested.configs)?)))),
         });
-        let asked: Vec<Asked> = asked.collect();
-        let command = command(&asked, request.validate_only);
-        let decided = decide(cluster, INCREMENTAL_VERSION, &request, command, |reply| {
-            Some(incremental_response(outcomes(&asked, reply)?))
+        let requested: Vec<ResourceChange> = requested.collect();
+        let command = command(&requested, request.validate_only);
+        let decided = submit_or_forward(cluster, INCREMENTAL_VERSION, &request, command, |reply| {
+            Some(incremental_response(outcomes(&requested, reply)?))
         });
         match decided.await {
             Ok(response) => response,
-            Err(undecided) => incremental_response(refuse_all(&asked, undecided.code, &undecided.message)),
+            Err(error) => incremental_response(refuse_all(&requested, error.code, &error.message)),
         }
     }
 }
@@ -54,24 +54,25 @@ impl Handler for IncrementalAlterConfigsRequest {
 impl Handler for AlterConfigsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> AlterConfigsResponse {
         let cluster = &context.services.cluster;
-        let asked = request.resources.iter().map(|asked| {
-            let configs = asked.configs.iter();
+        let requested = request.resources.iter().map(|requested| {
+            let configs = requested.configs.iter();
             let settings =
                 configs.map(|config| (config.name.to_string(), config.value.as_ref().map(ToString::to_string)));
-            Asked {
-                kind: asked.resource_type,
-                name: asked.resource_name.clone(),
-                change: resource(asked.resource_type, &asked.resource_name)
+            ResourceChange {
+                kind: requested.resource_type,
+                name: requested.resource_name.clone(),
+                change: resource(requested.resource_type, &requested.resource_name)
                     .map(|resource| (resource, ConfigChanges::Whole(settings.collect()))),
             }
         });
-        let asked: Vec<Asked> = asked.collect();
-        let command = command(&asked, request.validate_only);
-        let decided =
-            decide(cluster, WHOLE_VERSION, &request, command, |reply| Some(whole_response(outcomes(&asked, reply)?)));
+        let requested: Vec<ResourceChange> = requested.collect();
+        let command = command(&requested, request.validate_only);
+        let decided = submit_or_forward(cluster, LEGACY_VERSION, &request, command, |reply| {
+            Some(legacy_response(outcomes(&requested, reply)?))
+        });
         match decided.await {
             Ok(response) => response,
-            Err(undecided) => whole_response(refuse_all(&asked, undecided.code, &undecided.message)),
+            Err(error) => legacy_response(refuse_all(&requested, error.code, &error.message)),
         }
     }
 }
@@ -98,30 +99,33 @@ fn operations(configs: &[AlterableConfig]) -> Result<Vec<(String, ConfigOperatio
 }
 
 /// The controller command for the resources that are valid.
-fn command(asked: &[Asked], validate_only: bool) -> Command {
-    let resources = asked.iter().filter_map(|asked| asked.change.as_ref().ok().cloned()).collect();
+fn command(requested: &[ResourceChange], validate_only: bool) -> Command {
+    let resources = requested.iter().filter_map(|requested| requested.change.as_ref().ok().cloned()).collect();
     Command::AlterConfigs(AlterConfigs { resources, validate_only })
 }
 
-fn outcomes(asked: &[Asked], reply: Reply) -> Option<Vec<Outcome>> {
+fn outcomes(requested: &[ResourceChange], reply: Reply) -> Option<Vec<Outcome>> {
     let Reply::ConfigsAltered(results) = reply else { return None };
     let mut results = results.into_iter();
-    let outcome = |asked: &Asked| {
-        let (code, message) = match &asked.change {
+    let outcome = |requested: &ResourceChange| {
+        let (code, message) = match &requested.change {
             Ok(_) => results.next()?.map_or_else(refused, |()| (NO_ERROR, None)),
             Err((code, message)) => (*code, Some(error_message(message))),
         };
-        Some((asked.kind, asked.name.clone(), code, message))
+        Some((requested.kind, requested.name.clone(), code, message))
     };
-    asked.iter().map(outcome).collect()
+    requested.iter().map(outcome).collect()
 }
 
 fn refused(refusal: Refusal) -> (i16, Option<StrBytes>) {
     (controller_code(&refusal), Some(error_message(&refusal.to_string())))
 }
 
-fn refuse_all(asked: &[Asked], code: i16, message: &str) -> Vec<Outcome> {
-    asked.iter().map(|asked| (asked.kind, asked.name.clone(), code, Some(error_message(message)))).collect()
+fn refuse_all(requested: &[ResourceChange], code: i16, message: &str) -> Vec<Outcome> {
+    requested
+        .iter()
+        .map(|requested| (requested.kind, requested.name.clone(), code, Some(error_message(message))))
+        .collect()
 }
 
 fn incremental_response(outcomes: Vec<Outcome>) -> IncrementalAlterConfigsResponse {
@@ -135,7 +139,7 @@ fn incremental_response(outcomes: Vec<Outcome>) -> IncrementalAlterConfigsRespon
     IncrementalAlterConfigsResponse::default().with_responses(outcomes.into_iter().map(response).collect())
 }
 
-fn whole_response(outcomes: Vec<Outcome>) -> AlterConfigsResponse {
+fn legacy_response(outcomes: Vec<Outcome>) -> AlterConfigsResponse {
     let response = |(kind, name, code, message): Outcome| {
         AlterConfigsResourceResponse::default()
             .with_resource_type(kind)

@@ -14,24 +14,24 @@ use super::create_topics::create_by_default;
 use crate::api::Services;
 
 /// Topics per controller command. The controller does nothing else while it processes one.
-const TOGETHER_MAX: usize = 200;
+const BATCH_TOPICS_MAX: usize = 200;
 /// Names that can be queued. Further names are dropped without an error, because the client retries.
 const WAITING_MAX: usize = 10_000;
 
 #[derive(Default)]
-pub(crate) struct AutoCreate(Mutex<Wanted>);
+pub(crate) struct AutoCreate(Mutex<Queue>);
 
 #[derive(Default)]
-struct Wanted {
+struct Queue {
     waiting: BTreeSet<TopicName>,
     /// The batch that is being created; empty if no background task is running.
-    under_way: BTreeSet<TopicName>,
+    in_progress: BTreeSet<TopicName>,
 }
 
-impl Wanted {
+impl Queue {
     fn add(&mut self, names: Vec<TopicName>) {
         for name in names {
-            if self.waiting.len() < WAITING_MAX && !self.under_way.contains(&name) {
+            if self.waiting.len() < WAITING_MAX && !self.in_progress.contains(&name) {
                 // Copied, because the name is a slice of its request.
                 self.waiting.insert(topic_name(&name));
             }
@@ -39,27 +39,27 @@ impl Wanted {
     }
 
     /// Finishes the current batch and returns the next one.
-    fn go_on(&mut self) -> BTreeSet<TopicName> {
-        self.under_way = std::iter::from_fn(|| self.waiting.pop_first()).take(TOGETHER_MAX).collect();
-        self.under_way.clone()
+    fn next_batch(&mut self) -> BTreeSet<TopicName> {
+        self.in_progress = std::iter::from_fn(|| self.waiting.pop_first()).take(BATCH_TOPICS_MAX).collect();
+        self.in_progress.clone()
     }
 }
 
 /// Queues these topics for creation.
 pub(crate) fn create<H: Host>(services: &Arc<Services<H>>, names: Vec<TopicName>) {
     let mut next = {
-        let mut wanted = services.auto_create.0.lock();
-        wanted.add(names);
-        if wanted.waiting.is_empty() || !wanted.under_way.is_empty() {
+        let mut queue = services.auto_create.0.lock();
+        queue.add(names);
+        if queue.waiting.is_empty() || !queue.in_progress.is_empty() {
             return;
         }
-        wanted.go_on()
+        queue.next_batch()
     };
-    let creator = services.clone();
+    let owned = services.clone();
     services.host.spawn_detached(async move {
         while !next.is_empty() {
-            create_by_default(&creator, next.into_iter()).await;
-            next = creator.auto_create.0.lock().go_on();
+            create_by_default(&owned, next.into_iter()).await;
+            next = owned.auto_create.0.lock().next_batch();
         }
     });
 }
@@ -73,19 +73,19 @@ mod tests {
     }
 
     #[test]
-    fn a_topic_that_is_asked_for_again_is_made_once_and_many_are_made_together() {
-        let mut wanted = Wanted::default();
-        wanted.add(names(0..450));
-        assert_eq!(wanted.go_on().len(), TOGETHER_MAX);
-        wanted.add(names(0..450));
-        assert_eq!(wanted.waiting.len(), 250, "those under way are not asked for again");
-        assert_eq!([wanted.go_on().len(), wanted.go_on().len(), wanted.go_on().len()], [200, 50, 0]);
+    fn topics_are_deduplicated_and_created_in_batches() {
+        let mut queue = Queue::default();
+        queue.add(names(0..450));
+        assert_eq!(queue.next_batch().len(), BATCH_TOPICS_MAX);
+        queue.add(names(0..450));
+        assert_eq!(queue.waiting.len(), 250, "those under way are not asked for again");
+        assert_eq!([queue.next_batch().len(), queue.next_batch().len(), queue.next_batch().len()], [200, 50, 0]);
     }
 
     #[test]
-    fn so_many_names_wait_and_no_more() {
-        let mut wanted = Wanted::default();
-        wanted.add(names(0..WAITING_MAX + 5));
-        assert_eq!(wanted.waiting.len(), WAITING_MAX);
+    fn the_queue_is_bounded() {
+        let mut queue = Queue::default();
+        queue.add(names(0..WAITING_MAX + 5));
+        assert_eq!(queue.waiting.len(), WAITING_MAX);
     }
 }

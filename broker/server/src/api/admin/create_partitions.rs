@@ -8,7 +8,7 @@ use protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
 use protocol::messages::{CreatePartitionsRequest, CreatePartitionsResponse, error_message};
 use roles::controller::{Command, CreatePartitions, MorePartitions, Reply};
 
-use crate::api::forward::{decide, patience, wait_until_applied};
+use crate::api::forward::{request_timeout, submit_or_forward, wait_until_applied};
 use crate::api::{Handler, RequestContext};
 use crate::cluster::errors::controller_code;
 
@@ -19,10 +19,10 @@ impl Handler for CreatePartitionsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> CreatePartitionsResponse {
         let cluster = &context.services.cluster;
         let command = Command::CreatePartitions(CreatePartitions {
-            topics: request.topics.iter().map(more).collect(),
+            topics: request.topics.iter().map(new_partitions).collect(),
             validate_only: request.validate_only,
         });
-        let decided = decide(cluster, VERSION, &request, command, |reply| {
+        let decided = submit_or_forward(cluster, VERSION, &request, command, |reply| {
             let Reply::PartitionsCreated(results) = reply else { return None };
             let outcomes = request.topics.iter().zip(results).map(|(topic, result)| {
                 let outcome = CreatePartitionsTopicResult::default().with_name(topic.name.clone());
@@ -35,24 +35,24 @@ impl Handler for CreatePartitionsRequest {
             });
             Some(CreatePartitionsResponse::default().with_results(outcomes.collect()))
         });
-        let response = decided.await.unwrap_or_else(|undecided| {
+        let response = decided.await.unwrap_or_else(|error| {
             let refused = |topic: &CreatePartitionsTopic| {
                 CreatePartitionsTopicResult::default()
                     .with_name(topic.name.clone())
-                    .with_error_code(undecided.code)
-                    .with_error_message(Some(error_message(&undecided.message)))
+                    .with_error_code(error.code)
+                    .with_error_message(Some(error_message(&error.message)))
             };
             CreatePartitionsResponse::default().with_results(request.topics.iter().map(refused).collect())
         });
         if !request.validate_only {
-            let made: Vec<_> = response
+            let created: Vec<_> = response
                 .results
                 .iter()
                 .zip(&request.topics)
                 .filter(|(result, _)| result.error_code == NO_ERROR)
                 .collect();
-            wait_until_applied(cluster, patience(request.timeout_ms), |image| {
-                made.iter().all(|(_, topic)| {
+            wait_until_applied(cluster, request_timeout(request.timeout_ms), |image| {
+                created.iter().all(|(_, topic)| {
                     let known = image.topic_by_name(&topic.name).map_or(0, |topic| topic.partitions.len());
                     usize::try_from(topic.count).is_ok_and(|count| count <= known)
                 })
@@ -63,7 +63,7 @@ impl Handler for CreatePartitionsRequest {
     }
 }
 
-fn more(topic: &CreatePartitionsTopic) -> MorePartitions {
+fn new_partitions(topic: &CreatePartitionsTopic) -> MorePartitions {
     let assignments = topic.assignments.as_ref().map(|assignments| {
         let replicas = assignments.iter().map(|each| each.broker_ids.iter().map(|id| BrokerId(id.0)).collect());
         replicas.collect()

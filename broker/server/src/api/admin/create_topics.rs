@@ -14,7 +14,7 @@ use protocol::{ErrorCode, NO_ERROR};
 use roles::controller::{Command, CreateTopics, CreatedTopic, NewTopic, Refusal, Reply};
 
 use super::describe_configs::describe_topic;
-use crate::api::forward::{Undecided, decide, patience, wait_until_applied};
+use crate::api::forward::{ApiError, request_timeout, submit_or_forward, wait_until_applied};
 use crate::api::{Handler, RequestContext, Services};
 use crate::cluster::errors::controller_code;
 use crate::coordinator::{InternalTopic, kind_of};
@@ -25,10 +25,10 @@ const VERSION: i16 = 7;
 impl Handler for CreateTopicsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> CreateTopicsResponse {
         let (services, version) = (&context.services, context.version);
-        let wait_max = patience(request.timeout_ms);
+        let wait_max = request_timeout(request.timeout_ms);
         let response = create(services, request).await;
-        wait_until_known(services, &response, wait_max).await;
-        in_version(version, with_settings(services, response))
+        wait_until_created(services, &response, wait_max).await;
+        for_version(version, with_settings(services, response))
     }
 }
 
@@ -48,7 +48,7 @@ pub(crate) async fn create_by_default<H: Host>(services: &Services<H>, names: im
     for refused in response.topics.iter().filter(|topic| topic.error_code != NO_ERROR) {
         tracing::debug!(topic = refused.name.as_str(), code = refused.error_code, "cannot create the topic");
     }
-    wait_until_known(services, &response, wait_max).await;
+    wait_until_created(services, &response, wait_max).await;
 }
 
 fn internal_topic(
@@ -75,14 +75,14 @@ async fn create<H: Host>(services: &Services<H>, mut request: CreateTopicsReques
         topics: request.topics.iter().map(new_topic).collect(),
         validate_only: request.validate_only,
     });
-    let decided = decide(&services.cluster, VERSION, &request, command, |reply| match reply {
+    let decided = submit_or_forward(&services.cluster, VERSION, &request, command, |reply| match reply {
         Reply::TopicsCreated(created) => {
             let results = created.into_iter().map(|(name, result)| outcome(&name, result));
             Some(CreateTopicsResponse::default().with_topics(results.collect()))
         }
         _ => None,
     });
-    let mut response = decided.await.unwrap_or_else(|undecided| refuse_all(&request, &undecided));
+    let mut response = decided.await.unwrap_or_else(|error| refuse_all(&request, &error));
     response.topics.extend(refused);
     response
 }
@@ -140,14 +140,14 @@ fn new_topic(topic: &CreatableTopic) -> NewTopic {
 }
 
 fn outcome(name: &str, result: Result<CreatedTopic, Refusal>) -> CreatableTopicResult {
-    let answer = CreatableTopicResult::default().with_name(topic_name(name));
+    let response = CreatableTopicResult::default().with_name(topic_name(name));
     match result {
-        Ok(created) => answer
+        Ok(created) => response
             .with_topic_id(created.id.map_or_else(Default::default, uuid))
             .with_num_partitions(created.partitions)
             .with_replication_factor(created.replication_factor)
             .with_configs(Some(Vec::new())),
-        Err(refusal) => answer
+        Err(refusal) => response
             .with_error_code(controller_code(&refusal))
             .with_error_message(Some(error_message(&refusal.to_string())))
             .with_num_partitions(-1)
@@ -155,18 +155,18 @@ fn outcome(name: &str, result: Result<CreatedTopic, Refusal>) -> CreatableTopicR
     }
 }
 
-fn refuse_all(request: &CreateTopicsRequest, undecided: &Undecided) -> CreateTopicsResponse {
+fn refuse_all(request: &CreateTopicsRequest, error: &ApiError) -> CreateTopicsResponse {
     let refused = |topic: &CreatableTopic| {
         CreatableTopicResult::default()
             .with_name(topic.name.clone())
-            .with_error_code(undecided.code)
-            .with_error_message(Some(error_message(&undecided.message)))
+            .with_error_code(error.code)
+            .with_error_message(Some(error_message(&error.message)))
     };
     CreateTopicsResponse::default().with_topics(request.topics.iter().map(refused).collect())
 }
 
 /// Waits until this node has the created topics and their leaders, so that the client's next request finds them.
-async fn wait_until_known<H: Host>(services: &Services<H>, response: &CreateTopicsResponse, wait_max: Duration) {
+async fn wait_until_created<H: Host>(services: &Services<H>, response: &CreateTopicsResponse, wait_max: Duration) {
     let ids: Vec<TopicId> = created(response).map(|topic| topic_id(topic.topic_id)).collect();
     wait_until_applied(&services.cluster, wait_max, |image| ids.iter().all(|id| image.topics.contains_key(id))).await;
 }
@@ -192,7 +192,7 @@ fn with_settings<H: Host>(services: &Services<H>, mut response: CreateTopicsResp
 }
 
 /// Clears the fields that older versions do not have.
-fn in_version(version: i16, mut response: CreateTopicsResponse) -> CreateTopicsResponse {
+fn for_version(version: i16, mut response: CreateTopicsResponse) -> CreateTopicsResponse {
     if version < 5 {
         for topic in &mut response.topics {
             *topic = CreatableTopicResult::default()

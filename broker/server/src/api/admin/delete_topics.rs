@@ -9,7 +9,7 @@ use protocol::messages::{
 use protocol::{ErrorCode, NO_ERROR};
 use roles::controller::{Command, Refusal, Reply, TopicReference};
 
-use crate::api::forward::{decide, patience, wait_until_applied};
+use crate::api::forward::{request_timeout, submit_or_forward, wait_until_applied};
 use crate::api::{Handler, RequestContext};
 use crate::cluster::Cluster;
 use crate::cluster::errors::controller_code;
@@ -18,47 +18,47 @@ use crate::cluster::errors::controller_code;
 const VERSION: i16 = 6;
 
 /// A topic in a request: its name or its id.
-type Named = (Option<TopicName>, Uuid);
+type NameOrId = (Option<TopicName>, Uuid);
 
 impl Handler for DeleteTopicsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> DeleteTopicsResponse {
         let (cluster, version) = (&context.services.cluster, context.version);
         let (topics, names) = (request.topics.into_iter(), request.topic_names.into_iter());
-        let named: Vec<Named> = if version < 6 {
+        let named: Vec<NameOrId> = if version < 6 {
             names.map(|name| (Some(name), Uuid::nil())).collect()
         } else {
             topics.map(|topic| (topic.name, topic.topic_id)).collect()
         };
         let known = cluster.image();
         let response = delete(cluster, &named, request.timeout_ms).await;
-        let gone: Vec<TopicId> = response
+        let deleted: Vec<TopicId> = response
             .responses
             .iter()
             .filter(|topic| topic.error_code == NO_ERROR)
             .map(|topic| topic_id(topic.topic_id))
             .filter(|id| known.topics.contains_key(id))
             .collect();
-        wait_until_applied(cluster, patience(request.timeout_ms), |image| {
-            gone.iter().all(|id| !image.topics.contains_key(id))
+        wait_until_applied(cluster, request_timeout(request.timeout_ms), |image| {
+            deleted.iter().all(|id| !image.topics.contains_key(id))
         })
         .await;
-        in_version(version, response)
+        for_version(version, response)
     }
 }
 
-async fn delete<H: Host>(cluster: &Cluster<H>, named: &[Named], timeout_ms: i32) -> DeleteTopicsResponse {
+async fn delete<H: Host>(cluster: &Cluster<H>, named: &[NameOrId], timeout_ms: i32) -> DeleteTopicsResponse {
     use protocol::messages::delete_topics_request::DeleteTopicState;
 
-    let is_named_once = |(name, id): &Named| name.is_some() == id.is_nil();
-    let reference = |(name, id): &Named| match name {
+    let is_named_once = |(name, id): &NameOrId| name.is_some() == id.is_nil();
+    let reference = |(name, id): &NameOrId| match name {
         Some(name) => TopicReference::Name(name.to_string()),
         None => TopicReference::Id(topic_id(*id)),
     };
     let command = Command::DeleteTopics(named.iter().filter(|named| is_named_once(named)).map(reference).collect());
-    let state = |(name, id): &Named| DeleteTopicState::default().with_name(name.clone()).with_topic_id(*id);
+    let state = |(name, id): &NameOrId| DeleteTopicState::default().with_name(name.clone()).with_topic_id(*id);
     let request =
         DeleteTopicsRequest::default().with_topics(named.iter().map(state).collect()).with_timeout_ms(timeout_ms);
-    let decided = decide(cluster, VERSION, &request, command, |reply| {
+    let decided = submit_or_forward(cluster, VERSION, &request, command, |reply| {
         let Reply::TopicsDeleted(results) = reply else { return None };
         let mut results = results.into_iter();
         let outcomes = named.iter().map(|each| {
@@ -70,19 +70,19 @@ async fn delete<H: Host>(cluster: &Cluster<H>, named: &[Named], timeout_ms: i32)
         });
         Some(DeleteTopicsResponse::default().with_responses(outcomes.collect::<Option<Vec<_>>>()?))
     });
-    decided.await.unwrap_or_else(|undecided| {
-        let refused = |(name, id): &Named| {
+    decided.await.unwrap_or_else(|error| {
+        let refused = |(name, id): &NameOrId| {
             DeletableTopicResult::default()
                 .with_name(name.clone())
                 .with_topic_id(*id)
-                .with_error_code(undecided.code)
-                .with_error_message(Some(error_message(&undecided.message)))
+                .with_error_code(error.code)
+                .with_error_message(Some(error_message(&error.message)))
         };
         DeleteTopicsResponse::default().with_responses(named.iter().map(refused).collect())
     })
 }
 
-fn outcome((name, id): &Named, result: Result<(TopicId, String), Refusal>) -> DeletableTopicResult {
+fn outcome((name, id): &NameOrId, result: Result<(TopicId, String), Refusal>) -> DeletableTopicResult {
     match result {
         Ok((id, name)) => DeletableTopicResult::default().with_name(Some(topic_name(&name))).with_topic_id(uuid(id)),
         Err(refusal) => DeletableTopicResult::default()
@@ -94,7 +94,7 @@ fn outcome((name, id): &Named, result: Result<(TopicId, String), Refusal>) -> De
 }
 
 /// Adapts the response to older versions: before 6 there are no topic ids, and before 5 no error messages.
-fn in_version(version: i16, mut response: DeleteTopicsResponse) -> DeleteTopicsResponse {
+fn for_version(version: i16, mut response: DeleteTopicsResponse) -> DeleteTopicsResponse {
     for topic in &mut response.responses {
         if version < 6 {
             topic.topic_id = Uuid::nil();

@@ -34,12 +34,12 @@ impl Handler for DescribeConfigsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> DescribeConfigsResponse {
         let cluster = &context.services.cluster;
         let image = cluster.image();
-        let asked = Asked { config: &cluster.config, image: &image, request: &request };
+        let describer = Describer { config: &cluster.config, image: &image, request: &request };
         let results = request.resources.iter().map(|resource| {
             let result = DescribeConfigsResult::default()
                 .with_resource_type(resource.resource_type)
                 .with_resource_name(resource.resource_name.clone());
-            match asked.describe(resource) {
+            match describer.describe(resource) {
                 Ok(configs) => result.with_error_code(NO_ERROR).with_configs(configs),
                 Err((code, message)) => result.with_error_code(code).with_error_message(Some(error_message(&message))),
             }
@@ -51,32 +51,32 @@ impl Handler for DescribeConfigsRequest {
 /// The configuration of a new topic, for the CreateTopics response.
 pub(crate) fn describe_topic(config: &Config, image: &Image, topic: &Topic) -> Vec<DescribeConfigsResourceResult> {
     let request = DescribeConfigsRequest::default();
-    let asked = Asked { config, image, request: &request };
-    TOPIC_SETTINGS.iter().map(|setting| asked.setting(setting.name, setting, Some(topic))).collect()
+    let describer = Describer { config, image, request: &request };
+    TOPIC_SETTINGS.iter().map(|setting| describer.setting(setting.name, setting, Some(topic))).collect()
 }
 
-struct Asked<'a> {
+struct Describer<'a> {
     config: &'a Config,
     image: &'a Image,
     request: &'a DescribeConfigsRequest,
 }
 
-impl Asked<'_> {
-    fn describe(&self, asked: &DescribeConfigsResource) -> Result<Vec<DescribeConfigsResourceResult>, Refused> {
-        let is_asked = |name: &str| {
-            asked.configuration_keys.as_ref().is_none_or(|names| names.iter().any(|asked| asked.as_str() == name))
+impl Describer<'_> {
+    fn describe(&self, requested: &DescribeConfigsResource) -> Result<Vec<DescribeConfigsResourceResult>, Refused> {
+        let is_requested = |name: &str| {
+            requested.configuration_keys.as_ref().is_none_or(|names| names.iter().any(|key| key.as_str() == name))
         };
-        match resource(asked.resource_type, &asked.resource_name)? {
+        match resource(requested.resource_type, &requested.resource_name)? {
             ConfigResource::Topic(name) => {
                 check_topic_name(&name)
                     .map_err(|refusal| (ErrorCode::InvalidTopicException.code(), refusal.to_string()))?;
                 let unknown = || (ErrorCode::UnknownTopicOrPartition.code(), format!("there is no topic \"{name}\""));
                 let topic = self.image.topic_by_name(&name).ok_or_else(unknown)?;
-                let settings = TOPIC_SETTINGS.iter().filter(|setting| is_asked(setting.name));
+                let settings = TOPIC_SETTINGS.iter().filter(|setting| is_requested(setting.name));
                 Ok(settings.map(|setting| self.setting(setting.name, setting, Some(topic))).collect())
             }
             ConfigResource::Broker(None) => {
-                let set = self.image.broker_configs_of(None).filter(|(name, _)| is_asked(name));
+                let set = self.image.broker_configs_of(None).filter(|(name, _)| is_requested(name));
                 let described = set.filter_map(|(name, _)| match BrokerSetting::of(name) {
                     Some(setting) => Some(self.of_broker(setting, None)),
                     None => TopicSetting::of_broker(name).map(|setting| self.setting(name, setting, None)),
@@ -84,8 +84,8 @@ impl Asked<'_> {
                 Ok(described.collect())
             }
             ConfigResource::Broker(Some(id)) if id == self.config.node_id => {
-                let own = keys().filter(|key| is_asked(key.name)).map(|key| self.key(&key));
-                let dynamic = BROKER_SETTINGS.into_iter().filter(|setting| is_asked(setting.name));
+                let own = keys().filter(|key| is_requested(key.name)).map(|key| self.key(&key));
+                let dynamic = BROKER_SETTINGS.into_iter().filter(|setting| is_requested(setting.name));
                 Ok(own.chain(dynamic.map(|setting| self.of_broker(setting, Some(id)))).collect())
             }
             ConfigResource::Broker(Some(BrokerId(id))) => {
@@ -101,7 +101,7 @@ impl Asked<'_> {
         let sources: Vec<_> =
             sources.into_iter().map(|(source, value)| (name_in(source, setting), source, value)).collect();
         let result = self.result(name, setting.means, type_of(setting.kind));
-        said(result, &sources, self.request.include_synonyms)
+        with_sources(result, &sources, self.request.include_synonyms)
     }
 
     /// Describes a dynamic broker setting, of one broker or as the cluster-wide default.
@@ -109,7 +109,7 @@ impl Asked<'_> {
         let sources = setting.sources(self.image, broker);
         let sources: Vec<_> = sources.into_iter().map(|(source, value)| (setting.name, source, value)).collect();
         let result = self.result(setting.name, setting.means, type_of(setting.kind));
-        said(result, &sources, self.request.include_synonyms)
+        with_sources(result, &sources, self.request.include_synonyms)
     }
 
     /// Describes a key of this node's static configuration.
@@ -143,7 +143,7 @@ impl Asked<'_> {
 }
 
 /// Sets the value from the first source, which takes precedence. Every source is listed as a synonym.
-fn said(
+fn with_sources(
     result: DescribeConfigsResourceResult,
     sources: &[(&str, Source, &str)],
     include_synonyms: bool,

@@ -38,13 +38,13 @@ fn with_space(result: DescribeLogDirsResult, space: Space) -> DescribeLogDirsRes
 fn topics<H: Host>(
     services: &Arc<Services<H>>,
     directory: usize,
-    asked: Option<&[DescribableLogDirTopic]>,
+    requested: Option<&[DescribableLogDirTopic]>,
 ) -> Vec<DescribeLogDirsTopic> {
     let image = services.cluster.image();
     let mut topics: BTreeMap<&str, Vec<DescribeLogDirsPartition>> = BTreeMap::new();
     for partition in services.replicas.partitions().iter().filter(|partition| partition.directory == directory) {
         let Some(topic) = image.topics.get(&partition.id.topic) else { continue };
-        if is_asked_for(asked, &topic.name, partition.id.index) {
+        if is_requested(requested, &topic.name, partition.id.index) {
             let standing = partition.standing();
             let described = DescribeLogDirsPartition::default()
                 .with_partition_index(partition.id.index)
@@ -59,6 +59,8 @@ fn topics<H: Host>(
     topics.collect()
 }
 
-fn is_asked_for(asked: Option<&[DescribableLogDirTopic]>, topic: &str, index: i32) -> bool {
-    asked.is_none_or(|asked| asked.iter().any(|one| one.topic.as_str() == topic && one.partitions.contains(&index)))
+fn is_requested(requested: Option<&[DescribableLogDirTopic]>, topic: &str, index: i32) -> bool {
+    requested.is_none_or(|requested| {
+        requested.iter().any(|one| one.topic.as_str() == topic && one.partitions.contains(&index))
+    })
 }

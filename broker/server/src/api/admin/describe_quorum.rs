@@ -15,22 +15,24 @@ const NODES_VERSION: i16 = 2;
 impl Handler for DescribeQuorumRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> DescribeQuorumResponse {
         let (cluster, version) = (&context.services.cluster, context.version);
-        let mut described = match cluster.metadata.describe(&request).await {
+        let mut response = match cluster.metadata.describe(&request).await {
             Some(response) => response,
-            None => cluster.controller.pass_on(VERSION, &request).await.unwrap_or_else(|error| unanswered(&error)),
+            None => {
+                cluster.controller.pass_on(VERSION, &request).await.unwrap_or_else(|error| forwarding_failed(&error))
+            }
         };
         if version < NODES_VERSION {
-            described.nodes.clear();
-            let partitions = described.topics.iter_mut().flat_map(|topic| &mut topic.partitions);
+            response.nodes.clear();
+            let partitions = response.topics.iter_mut().flat_map(|topic| &mut topic.partitions);
             for replica in partitions.flat_map(|each| each.current_voters.iter_mut().chain(&mut each.observers)) {
                 replica.replica_directory_id = directory_uuid(None);
             }
         }
-        described
+        response
     }
 }
 
-fn unanswered(error: &ControllerError) -> DescribeQuorumResponse {
+fn forwarding_failed(error: &ControllerError) -> DescribeQuorumResponse {
     tracing::debug!(%error, "cannot ask the leader of the quorum");
     let code = match error {
         ControllerError::Unknown | ControllerError::Unreachable(_) => ErrorCode::NotController,

@@ -9,7 +9,7 @@ use protocol::messages::{ElectLeadersRequest, ElectLeadersResponse, error_messag
 use protocol::{ErrorCode, NO_ERROR};
 use roles::controller::{Command, ElectLeaders, Election, Image, Reply};
 
-use crate::api::forward::{decide, patience, wait_until_applied};
+use crate::api::forward::{request_timeout, submit_or_forward, wait_until_applied};
 use crate::api::{Handler, RequestContext};
 use crate::cluster::Cluster;
 use crate::cluster::errors::controller_code;
@@ -29,8 +29,8 @@ impl Handler for ElectLeadersRequest {
         };
         let elected: Vec<(String, i32)> = elected(&response).collect();
         if !cluster.host.planted().has(Bug::UncleanElectionAnsweredOnly) {
-            wait_until_applied(cluster, patience(request.timeout_ms), |image| {
-                elected.iter().all(|(topic, index)| is_led(image, topic, *index))
+            wait_until_applied(cluster, request_timeout(request.timeout_ms), |image| {
+                elected.iter().all(|(topic, index)| has_leader(image, topic, *index))
             })
             .await;
         }
@@ -56,12 +56,13 @@ async fn elect<H: Host>(
     election: Election,
 ) -> ElectLeadersResponse {
     let named = request.topic_partitions.as_ref().map(|topics| {
-        let partitions =
-            topics.iter().flat_map(|asked| asked.partitions.iter().map(|&index| (asked.topic.to_string(), index)));
+        let partitions = topics
+            .iter()
+            .flat_map(|requested| requested.partitions.iter().map(|&index| (requested.topic.to_string(), index)));
         partitions.collect()
     });
     let command = Command::ElectLeaders(ElectLeaders { election, partitions: named });
-    let decided = decide(cluster, VERSION, request, command, |reply| {
+    let decided = submit_or_forward(cluster, VERSION, request, command, |reply| {
         let Reply::LeadersElected(results) = reply else { return None };
         let mut topics: BTreeMap<String, Vec<PartitionResult>> = BTreeMap::new();
         for ((topic, index), result) in results {
@@ -78,7 +79,7 @@ async fn elect<H: Host>(
         };
         Some(ElectLeadersResponse::default().with_replica_election_results(topics.into_iter().map(result).collect()))
     });
-    decided.await.unwrap_or_else(|undecided| ElectLeadersResponse::default().with_error_code(undecided.code))
+    decided.await.unwrap_or_else(|error| ElectLeadersResponse::default().with_error_code(error.code))
 }
 
 fn elected(response: &ElectLeadersResponse) -> impl Iterator<Item = (String, i32)> {
@@ -88,7 +89,7 @@ fn elected(response: &ElectLeadersResponse) -> impl Iterator<Item = (String, i32
     })
 }
 
-fn is_led(image: &Image, topic: &str, index: i32) -> bool {
+fn has_leader(image: &Image, topic: &str, index: i32) -> bool {
     let partition = image.topic_by_name(topic).and_then(|topic| topic.partitions.get(usize::try_from(index).ok()?));
     partition.is_none_or(|partition| partition.leader.is_some())
 }

@@ -16,14 +16,14 @@ impl Handler for ListConfigResourcesRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> ListConfigResourcesResponse {
         let (cluster, version) = (&context.services.cluster, context.version);
         let image = cluster.image();
-        let answer = ListConfigResourcesResponse::default();
+        let response = ListConfigResourcesResponse::default();
         let types: &[i8] = match (version, request.resource_types.as_slice()) {
             (0, _) => &[CLIENT_METRICS],
             (_, []) => &[TOPIC, BROKER],
-            (_, asked) => asked,
+            (_, requested) => requested,
         };
         if types.iter().any(|kind| ![TOPIC, BROKER, CLIENT_METRICS].contains(kind)) {
-            return answer.with_error_code(ErrorCode::UnsupportedVersion.code());
+            return response.with_error_code(ErrorCode::UnsupportedVersion.code());
         }
         let named = |kind: i8, name: &str| {
             let resource = ConfigResource::default().with_resource_name(string(name));
@@ -32,6 +32,6 @@ impl Handler for ListConfigResourcesRequest {
         };
         let topics = image.topic_ids.keys().map(|name| named(TOPIC, name)).filter(|_| types.contains(&TOPIC));
         let brokers = image.brokers.keys().map(|id| named(BROKER, &id.to_string())).filter(|_| types.contains(&BROKER));
-        answer.with_config_resources(topics.chain(brokers).collect())
+        response.with_config_resources(topics.chain(brokers).collect())
     }
 }

@@ -14,7 +14,7 @@ use protocol::{ErrorCode, NO_ERROR};
 use roles::quorum::{ChangeRefusal, Replica, Voter, VoterChange};
 
 use crate::api::discovery::api_versions;
-use crate::api::forward::{Undecided, pass_on};
+use crate::api::forward::{ApiError, forward};
 use crate::api::wire_id;
 use crate::api::{Handler, RequestContext};
 use crate::cluster::Cluster;
@@ -35,14 +35,14 @@ impl Handler for AddRaftVoterRequest {
                 };
                 add(cluster, &request, voter).await
             }
-            None => Err(Undecided {
+            None => Err(ApiError {
                 code: ErrorCode::InvalidRequest.code(),
                 message: "say where the new voter listens".into(),
             }),
         };
-        let answer = AddRaftVoterResponse::default().with_error_message(None);
-        added.map(|passed_on| passed_on.unwrap_or(answer.clone())).unwrap_or_else(|refused| {
-            answer.with_error_code(refused.code).with_error_message(Some(string(&refused.message)))
+        let response = AddRaftVoterResponse::default().with_error_message(None);
+        added.map(|forwarded| forwarded.unwrap_or(response.clone())).unwrap_or_else(|refused| {
+            response.with_error_code(refused.code).with_error_message(Some(string(&refused.message)))
         })
     }
 }
@@ -52,12 +52,12 @@ async fn add<H: Host>(
     cluster: &Cluster<H>,
     request: &AddRaftVoterRequest,
     voter: Voter,
-) -> Result<Option<AddRaftVoterResponse>, Undecided> {
+) -> Result<Option<AddRaftVoterResponse>, ApiError> {
     if cluster.is_active_controller()
-        && let Err(error) = api_versions::ask(cluster, &voter.endpoint).await
+        && let Err(error) = api_versions::query(cluster, &voter.endpoint).await
     {
         let Voter { id, endpoint, .. } = &voter;
-        return Err(Undecided {
+        return Err(ApiError {
             code: ErrorCode::RequestTimedOut.code(),
             message: format!("nobody answers at {endpoint} ({error}): start node {id}, or say where else it listens"),
         });
@@ -71,9 +71,9 @@ impl Handler for RemoveRaftVoterRequest {
         let (id, directory) = (BrokerId(request.voter_id), directory_id(request.voter_directory_id));
         let removal = VoterChange::Remove(Replica { id, directory });
         let removed = change(cluster, request.cluster_id.as_ref(), &request, removal).await;
-        let answer = RemoveRaftVoterResponse::default().with_error_message(None);
-        removed.map(|passed_on| passed_on.unwrap_or(answer.clone())).unwrap_or_else(|refused| {
-            answer.with_error_code(refused.code).with_error_message(Some(string(&refused.message)))
+        let response = RemoveRaftVoterResponse::default().with_error_message(None);
+        removed.map(|forwarded| forwarded.unwrap_or(response.clone())).unwrap_or_else(|refused| {
+            response.with_error_code(refused.code).with_error_message(Some(string(&refused.message)))
         })
     }
 }
@@ -89,21 +89,21 @@ impl Handler for UpdateRaftVoterRequest {
             .with_leader_epoch(epoch.0)
             .with_host(string(at.as_ref().map_or("", |at| at.host.as_str())))
             .with_port(at.as_ref().map_or(-1, |at| i32::from(at.port)));
-        let code = match updated(cluster, &request, epoch).await {
+        let code = match update(cluster, &request, epoch).await {
             Ok(()) => NO_ERROR,
             Err(code) => code,
         };
-        let answer = UpdateRaftVoterResponse::default().with_error_code(code).with_current_leader(current);
-        answer
+        let response = UpdateRaftVoterResponse::default().with_error_code(code).with_current_leader(current);
+        response
     }
 }
 
-async fn updated<H: Host>(
+async fn update<H: Host>(
     cluster: &Cluster<H>,
     request: &UpdateRaftVoterRequest,
     epoch: LeaderEpoch,
 ) -> Result<(), i16> {
-    if request.cluster_id.as_ref().is_some_and(|asked| asked.as_str() != cluster.id.0) {
+    if request.cluster_id.as_ref().is_some_and(|id| id.as_str() != cluster.id.0) {
         return Err(ErrorCode::InconsistentClusterId.code());
     }
     if request.current_leader_epoch < epoch.0 {
@@ -135,22 +135,22 @@ async fn change<H: Host, R: RequestMessage + Sync>(
     cluster_id: Option<&StrBytes>,
     request: &R,
     change: VoterChange,
-) -> Result<Option<R::Response>, Undecided> {
-    if cluster_id.is_some_and(|asked| asked.as_str() != cluster.id.0) {
+) -> Result<Option<R::Response>, ApiError> {
+    if cluster_id.is_some_and(|id| id.as_str() != cluster.id.0) {
         let message = format!("this is cluster {}", cluster.id);
-        return Err(Undecided { code: ErrorCode::InconsistentClusterId.code(), message });
+        return Err(ApiError { code: ErrorCode::InconsistentClusterId.code(), message });
     }
     if cluster.host.planted().has(Bug::VoterChangeAnsweredOnly) {
         return Ok(None);
     }
     match cluster.metadata.change_voters(change).await {
         Ok(()) => Ok(None),
-        Err(ChangeRefusal::NotLeader) => pass_on(cluster, VERSION, request).await.map(Some),
+        Err(ChangeRefusal::NotLeader) => forward(cluster, VERSION, request).await.map(Some),
         Err(refusal) => Err(refused(refusal)),
     }
 }
 
-fn refused(refusal: ChangeRefusal) -> Undecided {
+fn refused(refusal: ChangeRefusal) -> ApiError {
     let (code, message) = match refusal {
         ChangeRefusal::NotLeader => (ErrorCode::NotController, "another node leads the quorum"),
         ChangeRefusal::TooEarly => (
@@ -183,5 +183,5 @@ fn refused(refusal: ChangeRefusal) -> Undecided {
             (ErrorCode::RequestTimedOut, "the controller changed before it was committed: look whether it was done")
         }
     };
-    Undecided { code: code.code(), message: message.into() }
+    ApiError { code: code.code(), message: message.into() }
 }

@@ -18,7 +18,7 @@ use protocol::messages::{
 };
 use roles::controller::{Command, Image, Reassign, Reassignment, Refusal, Reply, Topic};
 
-use crate::api::forward::{decide, patience, wait_until_applied};
+use crate::api::forward::{request_timeout, submit_or_forward, wait_until_applied};
 use crate::api::wire_ids;
 use crate::api::{Handler, RequestContext};
 use crate::cluster::errors::controller_code;
@@ -34,27 +34,29 @@ impl Handler for AlterPartitionReassignmentsRequest {
         let partitions = request.topics.iter().flat_map(reassignments).collect();
         let allows_other_factor = request.allow_replication_factor_change;
         let command = Command::Reassign(Reassign { partitions, allows_other_factor });
-        let answer = AlterPartitionReassignmentsResponse::default()
+        let base = AlterPartitionReassignmentsResponse::default()
             .with_allow_replication_factor_change(allows_other_factor)
             .with_error_message(None);
-        let decided = decide(cluster, VERSION, &request, command, |reply| {
+        let decided = submit_or_forward(cluster, VERSION, &request, command, |reply| {
             let Reply::Reassigned(results) = reply else { return None };
             let mut results = results.into_iter();
             let topics = request.topics.iter().map(|topic| {
                 let outcomes =
-                    topic.partitions.iter().map(|asked| Some(outcome(asked.partition_index, results.next()?)));
+                    topic.partitions.iter().map(|requested| Some(outcome(requested.partition_index, results.next()?)));
                 let outcomes: Option<Vec<_>> = outcomes.collect();
                 Some(ReassignableTopicResponse::default().with_name(topic.name.clone()).with_partitions(outcomes?))
             });
-            Some(answer.clone().with_responses(topics.collect::<Option<Vec<_>>>()?))
+            Some(base.clone().with_responses(topics.collect::<Option<Vec<_>>>()?))
         });
-        let mut response = decided.await.unwrap_or_else(|undecided| {
-            answer.clone().with_error_code(undecided.code).with_error_message(Some(error_message(&undecided.message)))
+        let mut response = decided.await.unwrap_or_else(|error| {
+            base.clone().with_error_code(error.code).with_error_message(Some(error_message(&error.message)))
         });
         if response.error_code == NO_ERROR {
-            wait_until_applied(cluster, patience(request.timeout_ms), |image| {
-                let asked = request.topics.iter().flat_map(reassignments);
-                asked.zip(accepted(&response)).all(|(asked, accepted)| !accepted || is_known(image, &asked))
+            wait_until_applied(cluster, request_timeout(request.timeout_ms), |image| {
+                let requested = request.topics.iter().flat_map(reassignments);
+                requested
+                    .zip(accepted(&response))
+                    .all(|(requested, accepted)| !accepted || is_applied(image, &requested))
             })
             .await;
         }
@@ -67,10 +69,10 @@ impl Handler for AlterPartitionReassignmentsRequest {
 }
 
 fn reassignments(topic: &ReassignableTopic) -> impl Iterator<Item = Reassignment> {
-    topic.partitions.iter().map(|asked| Reassignment {
+    topic.partitions.iter().map(|requested| Reassignment {
         topic: topic.name.to_string(),
-        index: asked.partition_index,
-        replicas: asked.replicas.as_ref().map(|ids| ids.iter().map(|id| BrokerId(id.0)).collect()),
+        index: requested.partition_index,
+        replicas: requested.replicas.as_ref().map(|ids| ids.iter().map(|id| BrokerId(id.0)).collect()),
     })
 }
 
@@ -80,10 +82,10 @@ fn accepted(response: &AlterPartitionReassignmentsResponse) -> impl Iterator<Ite
 }
 
 /// True once this node's metadata reflects the reassignment.
-fn is_known(image: &Image, asked: &Reassignment) -> bool {
-    let index = usize::try_from(asked.index).unwrap_or(usize::MAX);
-    let partition = image.topic_by_name(&asked.topic).and_then(|topic| topic.partitions.get(index));
-    partition.is_none_or(|partition| match &asked.replicas {
+fn is_applied(image: &Image, requested: &Reassignment) -> bool {
+    let index = usize::try_from(requested.index).unwrap_or(usize::MAX);
+    let partition = image.topic_by_name(&requested.topic).and_then(|topic| topic.partitions.get(index));
+    partition.is_none_or(|partition| match &requested.replicas {
         Some(target) => partition.replicas.starts_with(target),
         None => !partition.is_moving(),
     })
@@ -105,10 +107,10 @@ impl Handler for ListPartitionReassignmentsRequest {
         let image = cluster.image();
         let topics = match &request.topics {
             None => image.topics.values().filter_map(|topic| ongoing(topic, |_index| true)).collect(),
-            Some(asked) => {
-                let ongoing = asked.iter().filter_map(|asked| {
-                    let topic = image.topic_by_name(&asked.name)?;
-                    ongoing(topic, |index| asked.partition_indexes.contains(&index))
+            Some(requested) => {
+                let ongoing = requested.iter().filter_map(|requested| {
+                    let topic = image.topic_by_name(&requested.name)?;
+                    ongoing(topic, |index| requested.partition_indexes.contains(&index))
                 });
                 ongoing.collect()
             }
@@ -119,8 +121,9 @@ impl Handler for ListPartitionReassignmentsRequest {
 }
 
 /// The requested partitions of a topic that are being reassigned, if there are any.
-fn ongoing(topic: &Topic, is_asked: impl Fn(i32) -> bool) -> Option<OngoingTopicReassignment> {
-    let moving = (0..).zip(&topic.partitions).filter(|(index, partition)| is_asked(*index) && partition.is_moving());
+fn ongoing(topic: &Topic, is_requested: impl Fn(i32) -> bool) -> Option<OngoingTopicReassignment> {
+    let moving =
+        (0..).zip(&topic.partitions).filter(|(index, partition)| is_requested(*index) && partition.is_moving());
     let partitions: Vec<_> = moving
         .map(|(index, partition)| {
             OngoingPartitionReassignment::default()

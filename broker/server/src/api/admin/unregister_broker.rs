@@ -5,7 +5,7 @@ use model::BrokerId;
 use protocol::messages::{UnregisterBrokerRequest, UnregisterBrokerResponse, string};
 use roles::controller::{Command, Reply};
 
-use crate::api::forward::decide;
+use crate::api::forward::submit_or_forward;
 use crate::api::{Handler, RequestContext};
 
 /// The version in which the request is forwarded.
@@ -15,11 +15,12 @@ impl Handler for UnregisterBrokerRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> UnregisterBrokerResponse {
         let cluster = &context.services.cluster;
         let command = Command::UnregisterBroker(BrokerId(request.broker_id.0));
-        let answer = UnregisterBrokerResponse::default().with_error_message(None);
-        let decided =
-            decide(cluster, VERSION, &request, command, |reply| (reply == Reply::Unregistered).then(|| answer.clone()));
-        decided.await.unwrap_or_else(|undecided| {
-            answer.clone().with_error_code(undecided.code).with_error_message(Some(string(&undecided.message)))
+        let response = UnregisterBrokerResponse::default().with_error_message(None);
+        let decided = submit_or_forward(cluster, VERSION, &request, command, |reply| {
+            (reply == Reply::Unregistered).then(|| response.clone())
+        });
+        decided.await.unwrap_or_else(|error| {
+            response.clone().with_error_code(error.code).with_error_message(Some(string(&error.message)))
         })
     }
 }

@@ -16,13 +16,13 @@ impl Handler for AllocateProducerIdsRequest {
             broker: BrokerId(request.broker_id.0),
             broker_epoch: BrokerEpoch(request.broker_epoch),
         };
-        let answer = AllocateProducerIdsResponse::default();
+        let response = AllocateProducerIdsResponse::default();
         match cluster.metadata.submit(command).await {
             Ok(Reply::ProducerIds { first, count }) => {
-                answer.with_producer_id_start(WireProducerId(first.0)).with_producer_id_len(count)
+                response.with_producer_id_start(WireProducerId(first.0)).with_producer_id_len(count)
             }
-            Ok(_) => answer.with_error_code(ErrorCode::UnknownServerError.code()),
-            Err(error) => answer.with_error_code(submit_code(&error)),
+            Ok(_) => response.with_error_code(ErrorCode::UnknownServerError.code()),
+            Err(error) => response.with_error_code(submit_code(&error)),
         }
     }
 }

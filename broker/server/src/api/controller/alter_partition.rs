@@ -3,7 +3,7 @@
 use host::Host;
 use model::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, PartitionId};
 use protocol::ErrorCode;
-use protocol::messages::alter_partition_request::PartitionData as Asked;
+use protocol::messages::alter_partition_request::PartitionData as PartitionRequest;
 use protocol::messages::alter_partition_response::{PartitionData, TopicData};
 use protocol::messages::{AlterPartitionRequest, AlterPartitionResponse, topic_id, uuid};
 use roles::controller::{AlterPartition, Command, InSyncChange, PartitionState, Refusal, Reply};
@@ -20,32 +20,32 @@ impl Handler for AlterPartitionRequest {
             topic
                 .partitions
                 .iter()
-                .map(move |asked| change(PartitionId { topic: id, index: asked.partition_index }, asked))
+                .map(move |request| change(PartitionId { topic: id, index: request.partition_index }, request))
         });
         let command = Command::AlterPartition(AlterPartition {
             broker: BrokerId(request.broker_id.0),
             broker_epoch: BrokerEpoch(request.broker_epoch),
             partitions: partitions.collect(),
         });
-        let answer = AlterPartitionResponse::default();
+        let response = AlterPartitionResponse::default();
         match cluster.metadata.submit(command).await {
-            Ok(Reply::PartitionsAltered(altered)) => answer.with_topics(topics(altered)),
-            Ok(_) => answer.with_error_code(ErrorCode::UnknownServerError.code()),
-            Err(error) => answer.with_error_code(submit_code(&error)),
+            Ok(Reply::PartitionsAltered(altered)) => response.with_topics(topics(altered)),
+            Ok(_) => response.with_error_code(ErrorCode::UnknownServerError.code()),
+            Err(error) => response.with_error_code(submit_code(&error)),
         }
     }
 }
 
-fn change(partition: PartitionId, asked: &Asked) -> InSyncChange {
-    let without_epochs = asked.new_isr.iter().map(|id| (BrokerId(id.0), None));
-    let with_epochs = asked.new_isr_with_epochs.iter().map(|member| {
+fn change(partition: PartitionId, request: &PartitionRequest) -> InSyncChange {
+    let without_epochs = request.new_isr.iter().map(|id| (BrokerId(id.0), None));
+    let with_epochs = request.new_isr_with_epochs.iter().map(|member| {
         let epoch = Some(BrokerEpoch(member.broker_epoch)).filter(|epoch| 0 <= epoch.0);
         (BrokerId(member.broker_id.0), epoch)
     });
     InSyncChange {
         partition,
-        leader_epoch: LeaderEpoch(asked.leader_epoch),
-        partition_epoch: PartitionEpoch(asked.partition_epoch),
+        leader_epoch: LeaderEpoch(request.leader_epoch),
+        partition_epoch: PartitionEpoch(request.partition_epoch),
         in_sync: without_epochs.chain(with_epochs).collect(),
     }
 }
@@ -53,14 +53,14 @@ fn change(partition: PartitionId, asked: &Asked) -> InSyncChange {
 fn topics(altered: Vec<(PartitionId, Result<PartitionState, Refusal>)>) -> Vec<TopicData> {
     let mut topics: Vec<TopicData> = Vec::new();
     for (id, result) in altered {
-        let answer = PartitionData::default().with_partition_index(id.index);
+        let response = PartitionData::default().with_partition_index(id.index);
         let partition = match result {
-            Ok(state) => answer
+            Ok(state) => response
                 .with_leader_id(wire_id(state.leader))
                 .with_leader_epoch(state.leader_epoch.0)
                 .with_isr(wire_ids(&state.in_sync))
                 .with_partition_epoch(state.partition_epoch.0),
-            Err(refusal) => answer.with_error_code(controller_code(&refusal)),
+            Err(refusal) => response.with_error_code(controller_code(&refusal)),
         };
         match topics.last_mut().filter(|topic| topic.topic_id == uuid(id.topic)) {
             Some(topic) => topic.partitions.push(partition),

@@ -18,11 +18,11 @@ impl Handler for AssignReplicasToDirsRequest {
             broker_epoch: BrokerEpoch(request.broker_epoch),
             replicas: replicas(&request),
         });
-        let answer = AssignReplicasToDirsResponse::default();
+        let response = AssignReplicasToDirsResponse::default();
         match cluster.metadata.submit(command).await {
-            Ok(Reply::DirectoriesAssigned(results)) => answer.with_directories(told(&request, &results)),
-            Ok(_) => answer.with_error_code(ErrorCode::UnknownServerError.code()),
-            Err(error) => answer.with_error_code(submit_code(&error)),
+            Ok(Reply::DirectoriesAssigned(results)) => response.with_directories(directory_results(&request, &results)),
+            Ok(_) => response.with_error_code(ErrorCode::UnknownServerError.code()),
+            Err(error) => response.with_error_code(submit_code(&error)),
         }
     }
 }
@@ -40,7 +40,7 @@ fn replicas(request: &AssignReplicasToDirsRequest) -> Vec<(PartitionId, Director
 }
 
 /// Groups the results by directory and topic, as in the request.
-fn told(request: &AssignReplicasToDirsRequest, results: &[Result<(), Refusal>]) -> Vec<DirectoryData> {
+fn directory_results(request: &AssignReplicasToDirsRequest, results: &[Result<(), Refusal>]) -> Vec<DirectoryData> {
     let mut codes = results.iter().map(|result| result.as_ref().map_or_else(controller_code, |()| NO_ERROR));
     let directories = request.directories.iter().map(|directory| {
         let topics = directory.topics.iter().map(|topic| {

@@ -22,14 +22,14 @@ impl Handler for BrokerHeartbeatRequest {
             offline_directories: request.offline_log_dirs.into_iter().filter_map(directory_id).collect(),
             directory_epochs: directory_epochs::from_tagged_fields(&request.unknown_tagged_fields),
         };
-        let answer = BrokerHeartbeatResponse::default().with_is_fenced(true);
+        let response = BrokerHeartbeatResponse::default().with_is_fenced(true);
         match cluster.metadata.submit(Command::Heartbeat(heartbeat)).await {
-            Ok(Reply::Heartbeat(reply)) => answer
+            Ok(Reply::Heartbeat(reply)) => response
                 .with_is_caught_up(reply.is_caught_up)
                 .with_is_fenced(reply.is_fenced)
                 .with_should_shut_down(reply.should_shut_down),
-            Ok(_) => answer.with_error_code(ErrorCode::UnknownServerError.code()),
-            Err(error) => answer.with_error_code(submit_code(&error)),
+            Ok(_) => response.with_error_code(ErrorCode::UnknownServerError.code()),
+            Err(error) => response.with_error_code(submit_code(&error)),
         }
     }
 }

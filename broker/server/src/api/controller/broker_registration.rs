@@ -17,10 +17,10 @@ use crate::disks::directory_epochs;
 impl Handler for BrokerRegistrationRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> BrokerRegistrationResponse {
         let cluster = &context.services.cluster;
-        let answer = BrokerRegistrationResponse::default().with_broker_epoch(-1);
+        let response = BrokerRegistrationResponse::default().with_broker_epoch(-1);
         match register(cluster, request).await {
-            Ok(epoch) => answer.with_broker_epoch(epoch),
-            Err(code) => answer.with_error_code(code),
+            Ok(epoch) => response.with_broker_epoch(epoch),
+            Err(code) => response.with_error_code(code),
         }
     }
 }
@@ -33,9 +33,9 @@ async fn register<H: Host>(cluster: &Cluster<H>, request: BrokerRegistrationRequ
     let listener = request.listeners.first().ok_or(ErrorCode::InvalidRegistration.code())?;
     let named = |listener: &Listener| NamedEndpoint { name: listener.name.to_string(), endpoint: endpoint(listener) };
     let has_several = 1 < request.listeners.len();
-    let told = request.features.iter().find(|feature| feature.name.as_str() == MetadataVersion::FEATURE);
-    let versions = match told {
-        Some(told) => versions(told.min_supported_version, told.max_supported_version)
+    let feature = request.features.iter().find(|feature| feature.name.as_str() == MetadataVersion::FEATURE);
+    let versions = match feature {
+        Some(feature) => versions(feature.min_supported_version, feature.max_supported_version)
             .ok_or(ErrorCode::InvalidRegistration.code())?,
         None => MetadataVersions::default(),
     };

@@ -18,7 +18,7 @@ const FEATURES_VERSION: i16 = 3;
 /// The feature by which clients choose their transaction protocol (KIP-890).
 const TRANSACTION_VERSION: &str = "transaction.version";
 /// The level at which the producer epoch is bumped with every transaction.
-const EPOCH_BY_TRANSACTION: i16 = 2;
+const EPOCH_BUMP_LEVEL: i16 = 2;
 
 impl Handler for ApiVersionsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> ApiVersionsResponse {
@@ -32,48 +32,53 @@ impl Handler for ApiVersionsRequest {
             return served;
         }
         // KIP-511: the software name and version must be usable as metric tags.
-        if !(is_word(&request.client_software_name) && is_word(&request.client_software_version)) {
+        if !(is_valid_software_field(&request.client_software_name)
+            && is_valid_software_field(&request.client_software_version))
+        {
             let refused = ApiVersionsResponse::default().with_error_code(ErrorCode::InvalidRequest.code());
             return refused;
         }
-        let told = |level| kafka_levels::told_to(&request.client_software_name, on_the_wire(level));
+        let reported = |level| kafka_levels::level_for_client(&request.client_software_name, on_the_wire(level));
         let known = MetadataVersions::up_to(newest);
         let supported = SupportedFeatureKey::default()
             .with_name(string(MetadataVersion::FEATURE))
-            .with_min_version(told(known.oldest))
-            .with_max_version(told(known.newest));
+            .with_min_version(reported(known.oldest))
+            .with_max_version(reported(known.newest));
         let transactions = SupportedFeatureKey::default()
             .with_name(string(TRANSACTION_VERSION))
             .with_min_version(0)
-            .with_max_version(EPOCH_BY_TRANSACTION);
-        let answer = served.with_supported_features(vec![supported, transactions]);
+            .with_max_version(EPOCH_BUMP_LEVEL);
+        let response = served.with_supported_features(vec![supported, transactions]);
         let image = cluster.image();
         if image.end.0 == 0 {
             // This node has no metadata yet, so it does not know the finalized features.
-            return answer;
+            return response;
         }
-        let level = told(image.metadata_version());
+        let level = reported(image.metadata_version());
         let finalized = FinalizedFeatureKey::default()
             .with_name(string(MetadataVersion::FEATURE))
             .with_min_version_level(level)
             .with_max_version_level(level);
         let transactions = FinalizedFeatureKey::default()
             .with_name(string(TRANSACTION_VERSION))
-            .with_min_version_level(EPOCH_BY_TRANSACTION)
-            .with_max_version_level(EPOCH_BY_TRANSACTION);
+            .with_min_version_level(EPOCH_BUMP_LEVEL)
+            .with_max_version_level(EPOCH_BUMP_LEVEL);
         let finalized = vec![finalized, transactions];
-        answer.with_finalized_features_epoch(image.end.0).with_finalized_features(finalized)
+        response.with_finalized_features_epoch(image.end.0).with_finalized_features(finalized)
     }
 }
 
 /// The metadata versions that a node supports, according to its response.
-pub(crate) fn versions_told(answer: &ApiVersionsResponse) -> MetadataVersions {
-    let told = answer.supported_features.iter().find(|feature| feature.name.as_str() == MetadataVersion::FEATURE);
-    told.and_then(|feature| versions(feature.min_version, feature.max_version)).unwrap_or_default()
+pub(crate) fn supported_metadata_versions(response: &ApiVersionsResponse) -> MetadataVersions {
+    let feature = response.supported_features.iter().find(|feature| feature.name.as_str() == MetadataVersion::FEATURE);
+    feature.and_then(|feature| versions(feature.min_version, feature.max_version)).unwrap_or_default()
 }
 
 /// Sends ApiVersions to the node at `endpoint`.
-pub(crate) async fn ask<H: Host>(cluster: &Cluster<H>, endpoint: &Endpoint) -> Result<ApiVersionsResponse, CallError> {
+pub(crate) async fn query<H: Host>(
+    cluster: &Cluster<H>,
+    endpoint: &Endpoint,
+) -> Result<ApiVersionsResponse, CallError> {
     let wait_max = cluster.config.request_timeout;
     let request = ApiVersionsRequest::default()
         .with_client_software_name(string("broker"))
@@ -93,7 +98,7 @@ pub(crate) fn on_the_wire(level: MetadataVersion) -> i16 {
     i16::try_from(level.0).unwrap_or(i16::MAX)
 }
 
-fn is_word(text: &str) -> bool {
+fn is_valid_software_field(text: &str) -> bool {
     let alphanumeric = |c: char| c.is_ascii_alphanumeric();
     text.starts_with(alphanumeric)
         && text.ends_with(alphanumeric)

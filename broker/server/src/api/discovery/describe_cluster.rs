@@ -18,14 +18,14 @@ impl Handler for DescribeClusterRequest {
         let (cluster, version, listener) =
             (&context.services.cluster, context.version, &*context.session.listener.advertised_name);
         let endpoint_type = if version < 1 { BROKERS } else { request.endpoint_type };
-        let answer = DescribeClusterResponse::default()
+        let response = DescribeClusterResponse::default()
             .with_cluster_id(string(&cluster.id.0))
             .with_cluster_authorized_operations(i32::MIN);
         let image = cluster.image();
         match endpoint_type {
             BROKERS => {
-                let is_asked = |fenced: bool| !fenced || request.include_fenced_brokers;
-                let brokers = image.brokers.iter().filter(|(_, registration)| is_asked(registration.fenced));
+                let is_included = |fenced: bool| !fenced || request.include_fenced_brokers;
+                let brokers = image.brokers.iter().filter(|(_, registration)| is_included(registration.fenced));
                 let describe = |(id, registration): (&model::BrokerId, &roles::controller::Registration)| {
                     let endpoint = registration.endpoint_by(listener)?;
                     let broker = DescribeClusterBroker::default()
@@ -36,7 +36,7 @@ impl Handler for DescribeClusterRequest {
                         .with_is_fenced(2 <= version && registration.fenced);
                     Some(broker)
                 };
-                answer
+                response
                     .with_endpoint_type(BROKERS)
                     .with_controller_id(wire_id(some_live_broker(cluster, &image)))
                     .with_brokers(brokers.filter_map(describe).collect())
@@ -48,12 +48,12 @@ impl Handler for DescribeClusterRequest {
                         .with_host(string(&voter.endpoint.host))
                         .with_port(i32::from(voter.endpoint.port))
                 };
-                answer
+                response
                     .with_endpoint_type(CONTROLLERS)
                     .with_controller_id(wire_id(cluster.metadata.leader().map(|(id, _)| id)))
                     .with_brokers(cluster.metadata.voters().iter().map(describe).collect())
             }
-            _ => answer
+            _ => response
                 .with_error_code(ErrorCode::UnsupportedEndpointType.code())
                 .with_error_message(Some(string("endpoint type must be 1 (brokers) or 2 (controllers)")))
                 .with_controller_id(wire_id(None)),

@@ -20,10 +20,10 @@ impl Handler for DescribeTopicPartitionsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> DescribeTopicPartitionsResponse {
         let cluster = &context.services.cluster;
         let image = cluster.image();
-        let mut room = usize::try_from(request.response_partition_limit).unwrap_or(0).clamp(1, PARTITIONS_MAX);
+        let mut remaining = usize::try_from(request.response_partition_limit).unwrap_or(0).clamp(1, PARTITIONS_MAX);
         let mut names: Vec<&str> = match request.topics.as_slice() {
             [] => image.topic_ids.keys().map(String::as_str).collect(),
-            asked => asked.iter().map(|topic| topic.name.as_str()).collect(),
+            requested => requested.iter().map(|topic| topic.name.as_str()).collect(),
         };
         names.sort_unstable();
         names.dedup();
@@ -36,7 +36,7 @@ impl Handler for DescribeTopicPartitionsRequest {
             if name != from {
                 first = 0;
             }
-            if room == 0 {
+            if remaining == 0 {
                 return response.with_next_cursor(Some(cursor(name, first)));
             }
             let Some(topic) = image.topic_by_name(name) else {
@@ -46,10 +46,10 @@ impl Handler for DescribeTopicPartitionsRequest {
                 response.topics.push(unknown.with_error_code(error.code()));
                 continue;
             };
-            let page = topic.partitions.iter().enumerate().skip(first).take(room);
+            let page = topic.partitions.iter().enumerate().skip(first).take(remaining);
             let described: Vec<_> = page.map(|(index, partition)| describe(&image, index, partition)).collect();
             let end = first + described.len();
-            room -= described.len();
+            remaining -= described.len();
             response.topics.push(
                 DescribeTopicPartitionsResponseTopic::default()
                     .with_name(Some(topic_name(name)))

@@ -19,7 +19,7 @@ const SECOND: i16 = 21;
 const OURS: [&str; 2] = ["client", "broker"];
 
 /// The number that is reported for `level` to a client with this software name.
-pub(crate) fn told_to(software: &str, level: i16) -> i16 {
+pub(crate) fn level_for_client(software: &str, level: i16) -> i16 {
     match level {
         _ if OURS.contains(&software) => level,
         ..=1 => FIRST,
@@ -28,7 +28,7 @@ pub(crate) fn told_to(software: &str, level: i16) -> i16 {
 }
 
 /// Our number for a level that is given in either numbering.
-pub(crate) fn understood(level: i16) -> i16 {
+pub(crate) fn normalize(level: i16) -> i16 {
     match level {
         ..FIRST => level,
         FIRST..SECOND => 1,
@@ -41,13 +41,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_level_is_understood_as_it_was_told() {
+    fn a_reported_level_normalizes_to_the_original() {
         for level in 1..FIRST {
             for software in ["apache-kafka-java", "client", "broker"] {
-                assert_eq!(understood(told_to(software, level)), level, "{software}");
+                assert_eq!(normalize(level_for_client(software, level)), level, "{software}");
             }
         }
-        assert_eq!([1, 2, 3].map(|level| told_to("apache-kafka-java", level)), [19, 21, 22]);
-        assert_eq!(understood(0), 0);
+        assert_eq!([1, 2, 3].map(|level| level_for_client("apache-kafka-java", level)), [19, 21, 22]);
+        assert_eq!(normalize(0), 0);
     }
 }

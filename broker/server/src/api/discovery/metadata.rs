@@ -31,7 +31,7 @@ impl Handler for MetadataRequest {
             let started = applied.wait_for(|image| is_ready(image));
             let _in_time = host::timeout(&services.host, START_WAIT_MAX, started).await.is_ok();
         }
-        answer(services, version, listener, request)
+        build_response(services, version, listener, request)
     }
 }
 
@@ -47,7 +47,7 @@ struct View<'a> {
     unreachable: ErrorCode,
 }
 
-fn answer<H: Host>(
+fn build_response<H: Host>(
     services: &Arc<Services<H>>,
     version: i16,
     listener: &str,
@@ -61,13 +61,13 @@ fn answer<H: Host>(
     let topics = if all {
         image.topics.values().map(|topic| view.topic(topic)).collect()
     } else {
-        let asked = request.topics.unwrap_or_default();
+        let requested = request.topics.unwrap_or_default();
         let may_create = services.config.auto_create_topics && (version < 4 || request.allow_auto_topic_creation);
-        let mut wanted = Vec::new();
-        let told = asked
+        let mut to_create = Vec::new();
+        let topics = requested
             .into_iter()
             .map(|topic| match topic.name {
-                Some(name) => by_name(services, &view, name, may_create.then_some(&mut wanted)),
+                Some(name) => by_name(services, &view, name, may_create.then_some(&mut to_create)),
                 None => match image.topics.get(&topic_id(topic.topic_id)) {
                     Some(known) => view.topic(known),
                     None => MetadataResponseTopic::default()
@@ -76,8 +76,8 @@ fn answer<H: Host>(
                 },
             })
             .collect();
-        auto_create::create(services, wanted);
-        told
+        auto_create::create(services, to_create);
+        topics
     };
     let live = image.brokers.iter().filter(|(_, registration)| !registration.fenced);
     let brokers = live.filter_map(|(id, registration)| {
@@ -109,7 +109,7 @@ fn by_name<H: Host>(
     services: &Services<H>,
     view: &View<'_>,
     name: TopicName,
-    wanted: Option<&mut Vec<TopicName>>,
+    to_create: Option<&mut Vec<TopicName>>,
 ) -> MetadataResponseTopic {
     if let Some(topic) = view.image.topic_by_name(&name) {
         return view.topic(topic);
@@ -118,8 +118,8 @@ fn by_name<H: Host>(
         ErrorCode::InvalidTopicException
     } else if !services.cluster.is_caught_up(view.image) {
         ErrorCode::LeaderNotAvailable
-    } else if let Some(wanted) = wanted {
-        wanted.push(name.clone());
+    } else if let Some(to_create) = to_create {
+        to_create.push(name.clone());
         ErrorCode::LeaderNotAvailable
     } else {
         ErrorCode::UnknownTopicOrPartition
@@ -138,12 +138,12 @@ impl View<'_> {
     }
 
     fn partition(&self, index: i32, partition: &Partition) -> MetadataResponsePartition {
-        let is_elsewhere = |leader: &BrokerId| {
+        let lacks_listener = |leader: &BrokerId| {
             self.image.brokers.get(leader).is_some_and(|known| known.endpoint_by(self.listener).is_none())
         };
         let (leader, error) = match partition.leader {
             None => (None, ErrorCode::LeaderNotAvailable.code()),
-            Some(leader) if is_elsewhere(&leader) => (None, self.unreachable.code()),
+            Some(leader) if lacks_listener(&leader) => (None, self.unreachable.code()),
             leader => (leader, NO_ERROR),
         };
         MetadataResponsePartition::default()
@@ -160,8 +160,8 @@ impl View<'_> {
 /// The replicas whose broker is fenced or unregistered, or whose log directory is offline.
 pub(crate) fn offline_replicas(image: &Image, partition: &Partition) -> Vec<BrokerId> {
     let is_offline = |id: &BrokerId| {
-        let is_gone = image.brokers.get(id).is_none_or(|registration| registration.fenced);
-        is_gone || image.is_in_lost_directory(partition, *id)
+        let is_down = image.brokers.get(id).is_none_or(|registration| registration.fenced);
+        is_down || image.is_in_lost_directory(partition, *id)
     };
     partition.replicas.iter().copied().filter(is_offline).collect()
 }

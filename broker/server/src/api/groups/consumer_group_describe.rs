@@ -16,9 +16,9 @@ use crate::api::{Handler, RequestContext};
 use crate::coordinator::CoordinatorError;
 
 /// First version whose response says which protocol a member uses.
-const MEMBER_TYPE: i16 = 1;
-const OF_CLASSIC_PROTOCOL: i8 = 0;
-const OF_CONSUMER_PROTOCOL: i8 = 1;
+const MEMBER_TYPE_SINCE: i16 = 1;
+const CLASSIC_MEMBER: i8 = 0;
+const CONSUMER_MEMBER: i8 = 1;
 
 impl Handler for ConsumerGroupDescribeRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> ConsumerGroupDescribeResponse {
@@ -26,10 +26,10 @@ impl Handler for ConsumerGroupDescribeRequest {
         let image = services.cluster.image();
         let describe = |group: GroupId| {
             let image = image.clone();
-            let answer = services.coordinators.send::<Groups>(Ask::DescribeConsumers { group: name(&group) });
+            let reply = services.coordinators.send::<Groups>(Ask::DescribeConsumers { group: name(&group) });
             async move {
                 let response = DescribedGroup::default().with_group_id(group);
-                match answer.await {
+                match reply.await {
                     Ok(Answer::DescribedConsumers(group)) => response
                         .with_group_state(string(state(group.state)))
                         .with_group_epoch(group.epoch)
@@ -37,14 +37,14 @@ impl Handler for ConsumerGroupDescribeRequest {
                         .with_assignor_name(string(group.assignor))
                         .with_members(group.members.into_iter().map(|one| member(&image, version, one)).collect()),
                     Ok(_) => response.with_error_code(ErrorCode::UnknownServerError.code()),
-                    Err(why) => {
-                        let message = match &why {
+                    Err(error) => {
+                        let message = match &error {
                             CoordinatorError::Refused(refusal) => Some(string(&refusal.to_string())),
                             CoordinatorError::NotCoordinator
                             | CoordinatorError::Loading
                             | CoordinatorError::Unavailable => None,
                         };
-                        response.with_error_code(why.code()).with_error_message(message)
+                        response.with_error_code(error.code()).with_error_message(message)
                     }
                 }
             }
@@ -56,28 +56,28 @@ impl Handler for ConsumerGroupDescribeRequest {
 }
 
 fn member(image: &Image, version: i16, member: ConsumerDescribed) -> Member {
-    let ConsumerDescribed { member: id, said, epoch, assigned, target } = member;
-    let answer = Member::default()
+    let ConsumerDescribed { member: id, said: metadata, epoch, assigned, target } = member;
+    let described = Member::default()
         .with_member_id(wire(&id))
-        .with_instance_id(said.instance.as_ref().map(wire))
-        .with_rack_id(said.rack.as_ref().map(wire))
+        .with_instance_id(metadata.instance.as_ref().map(wire))
+        .with_rack_id(metadata.rack.as_ref().map(wire))
         .with_member_epoch(epoch)
-        .with_client_id(wire(&said.client_id))
-        .with_client_host(wire(&said.client_host))
-        .with_subscribed_topic_names(said.topics.iter().map(|topic| topic_name(topic)).collect())
-        .with_subscribed_topic_regex(said.pattern.as_ref().map(wire))
+        .with_client_id(wire(&metadata.client_id))
+        .with_client_host(wire(&metadata.client_host))
+        .with_subscribed_topic_names(metadata.topics.iter().map(|topic| topic_name(topic)).collect())
+        .with_subscribed_topic_regex(metadata.pattern.as_ref().map(wire))
         .with_assignment(assignment(image, &assigned))
         .with_target_assignment(assignment(image, &target));
-    let kind = if said.classic.is_some() { OF_CLASSIC_PROTOCOL } else { OF_CONSUMER_PROTOCOL };
-    if version < MEMBER_TYPE { answer } else { answer.with_member_type(kind) }
+    let kind = if metadata.classic.is_some() { CLASSIC_MEMBER } else { CONSUMER_MEMBER };
+    if version < MEMBER_TYPE_SINCE { described } else { described.with_member_type(kind) }
 }
 
 fn assignment(image: &Image, partitions: &Partitions) -> Assignment {
     let topic = |(topic, partitions): (&model::TopicId, &std::collections::BTreeSet<i32>)| {
         let known = image.topics.get(topic)?;
         let partitions = partitions.iter().copied().collect();
-        let answer = TopicPartitions::default().with_topic_id(uuid(*topic)).with_topic_name(topic_name(&known.name));
-        Some(answer.with_partitions(partitions))
+        let described = TopicPartitions::default().with_topic_id(uuid(*topic)).with_topic_name(topic_name(&known.name));
+        Some(described.with_partitions(partitions))
     };
     Assignment::default().with_topic_partitions(partitions.iter().filter_map(topic).collect())
 }

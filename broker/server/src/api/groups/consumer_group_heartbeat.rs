@@ -56,7 +56,7 @@ impl Handler for ConsumerGroupHeartbeatRequest {
                 .with_heartbeat_interval_ms(i32::try_from(interval.as_millis()).unwrap_or(i32::MAX))
                 .with_assignment(guided.assigned.map(assignment)),
             Ok(_) => refused(&CoordinatorError::Unavailable),
-            Err(why) => refused(&why),
+            Err(error) => refused(&error),
         }
     }
 }
@@ -68,44 +68,44 @@ fn assignment(assigned: Partitions) -> Assignment {
     Assignment::default().with_topic_partitions(assigned.into_iter().map(topic).collect())
 }
 
-fn refused(why: &CoordinatorError) -> ConsumerGroupHeartbeatResponse {
-    let message = match why {
+fn refused(error: &CoordinatorError) -> ConsumerGroupHeartbeatResponse {
+    let message = match error {
         CoordinatorError::Refused(refusal) => Some(string(&refusal.to_string())),
         CoordinatorError::NotCoordinator | CoordinatorError::Loading | CoordinatorError::Unavailable => None,
     };
-    let response = ConsumerGroupHeartbeatResponse::default().with_error_code(why.code()).with_error_message(message);
+    let response = ConsumerGroupHeartbeatResponse::default().with_error_code(error.code()).with_error_message(message);
     response
 }
 
 /// The checks that Kafka makes before it looks up the group.
 fn check(request: &ConsumerGroupHeartbeatRequest) -> Result<(), Refusal> {
     let is_blank = |text: Option<&StrBytes>| text.is_some_and(|text| text.trim().is_empty());
-    let wrong = |why| Err(Refusal::InvalidRequest(why));
+    let invalid = |error| Err(Refusal::InvalidRequest(error));
     let epoch = request.member_epoch;
     if request.group_id.trim().is_empty() {
-        return wrong("GroupId can't be empty.");
+        return invalid("GroupId can't be empty.");
     }
     if is_blank(request.instance_id.as_ref()) || is_blank(request.rack_id.as_ref()) {
-        return wrong("InstanceId and RackId can't be empty.");
+        return invalid("InstanceId and RackId can't be empty.");
     }
     if epoch < -2 {
-        return wrong("MemberEpoch is invalid.");
+        return invalid("MemberEpoch is invalid.");
     }
     if epoch != 0 && request.member_id.is_empty() {
-        return wrong("MemberId can't be empty.");
+        return invalid("MemberId can't be empty.");
     }
     if epoch == -2 && request.instance_id.is_none() {
-        return wrong("InstanceId can't be null.");
+        return invalid("InstanceId can't be null.");
     }
     if epoch == 0 {
         if request.rebalance_timeout_ms < 0 {
-            return wrong("RebalanceTimeoutMs must be provided in first request.");
+            return invalid("RebalanceTimeoutMs must be provided in first request.");
         }
         if request.topic_partitions.as_ref().is_none_or(|owned| !owned.is_empty()) {
-            return wrong("TopicPartitions must be empty when (re-)joining.");
+            return invalid("TopicPartitions must be empty when (re-)joining.");
         }
         if request.subscribed_topic_names.is_none() && request.subscribed_topic_regex.is_none() {
-            return wrong("Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.");
+            return invalid("Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.");
         }
     }
     match &request.server_assignor {

@@ -14,9 +14,9 @@ impl Handler for DeleteGroupsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> DeleteGroupsResponse {
         let services = &context.services;
         let delete = |group: GroupId| {
-            let answer = services.coordinators.send::<Groups>(Ask::Delete { group: name(&group) });
+            let reply = services.coordinators.send::<Groups>(Ask::Delete { group: name(&group) });
             async move {
-                let code = answer.await.map_or_else(|why| why.code(), |_| NO_ERROR);
+                let code = reply.await.map_or_else(|error| error.code(), |_| NO_ERROR);
                 DeletableGroupResult::default().with_group_id(group).with_error_code(code)
             }
         };

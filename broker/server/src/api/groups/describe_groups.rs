@@ -13,16 +13,16 @@ use crate::api::{Handler, RequestContext};
 use crate::coordinator::CoordinatorError;
 
 /// First version with GROUP_ID_NOT_FOUND. Earlier ones describe a missing group as Dead (KIP-1043).
-const KNOWS_MISSING_GROUPS: i16 = 6;
+const GROUP_NOT_FOUND_SINCE: i16 = 6;
 
 impl Handler for DescribeGroupsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> DescribeGroupsResponse {
         let (services, version) = (&context.services, context.version);
         let describe = |group: GroupId| {
-            let answer = services.coordinators.send::<Groups>(Ask::Describe { group: name(&group) });
+            let reply = services.coordinators.send::<Groups>(Ask::Describe { group: name(&group) });
             async move {
                 let response = DescribedGroup::default().with_group_id(group).with_authorized_operations(i32::MIN);
-                match answer.await {
+                match reply.await {
                     Ok(Answer::Described(group)) => response
                         .with_group_state(string(state(group.state)))
                         .with_protocol_type(wire(&group.protocol_type))
@@ -31,13 +31,13 @@ impl Handler for DescribeGroupsRequest {
                     Ok(_) => response.with_error_code(ErrorCode::UnknownServerError.code()),
                     Err(CoordinatorError::Refused(Refusal::GroupIdNotFound)) => {
                         let dead = response.with_group_state(string(state(State::Dead)));
-                        if version < KNOWS_MISSING_GROUPS {
+                        if version < GROUP_NOT_FOUND_SINCE {
                             return dead;
                         }
                         dead.with_error_code(ErrorCode::GroupIdNotFound.code())
                             .with_error_message(Some(error_message(&Refusal::GroupIdNotFound.to_string())))
                     }
-                    Err(why) => response.with_error_code(why.code()),
+                    Err(error) => response.with_error_code(error.code()),
                 }
             }
         };

@@ -19,15 +19,15 @@ impl Handler for HeartbeatRequest {
             generation: request.generation_id,
         };
         let answer = services.coordinators.send::<Groups>(Ask::Heartbeat(heartbeat));
-        let code = answer.await.map_or_else(|why| code(&why), |_| NO_ERROR);
+        let code = answer.await.map_or_else(|error| code(&error), |_| NO_ERROR);
         HeartbeatResponse::default().with_error_code(code)
     }
 }
 
 /// A coordinator that is still loading cannot check membership. Like Kafka's, it responds with success at once, because
 /// some clients, such as kafka-python, do not handle COORDINATOR_LOAD_IN_PROGRESS here.
-fn code(why: &CoordinatorError) -> i16 {
-    if matches!(why, CoordinatorError::Loading) { NO_ERROR } else { why.code() }
+fn code(error: &CoordinatorError) -> i16 {
+    if matches!(error, CoordinatorError::Loading) { NO_ERROR } else { error.code() }
 }
 
 #[cfg(test)]
@@ -37,7 +37,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_asks_while_groups_are_taken_in_is_a_member_still() {
+    fn a_heartbeat_succeeds_while_the_coordinator_loads() {
         assert_eq!(code(&CoordinatorError::Loading), NO_ERROR);
         assert_eq!(code(&CoordinatorError::NotCoordinator), ErrorCode::NotCoordinator.code());
     }

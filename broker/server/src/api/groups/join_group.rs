@@ -14,10 +14,10 @@ use crate::coordinator::CoordinatorError;
 use crate::coordinator::group::records::subscription;
 
 /// First version in which a client handles MEMBER_ID_REQUIRED by rejoining with the given id.
-const IDENTITY_FIRST: i16 = 4;
-const SKIPS_ASSIGNMENT: i16 = 9;
+const MEMBER_ID_REQUIRED_SINCE: i16 = 4;
+const SKIP_ASSIGNMENT_SINCE: i16 = 9;
 /// First version with a nullable protocol name. Earlier ones need a name even in an error response.
-const MAY_HAVE_NO_PROTOCOL: i16 = 7;
+const NULL_PROTOCOL_SINCE: i16 = 7;
 
 impl Handler for JoinGroupRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> JoinGroupResponse {
@@ -26,8 +26,8 @@ impl Handler for JoinGroupRequest {
         let session_timeout = duration(request.session_timeout_ms);
         let protocol_type = name(&request.protocol_type);
         let protocols = request.protocols.iter().map(|protocol| {
-            let said = subscription(&protocol_type, &protocol.metadata);
-            let (topics, owned) = said.map(|said| (said.topics, said.owned)).unzip();
+            let decoded = subscription(&protocol_type, &protocol.metadata);
+            let (topics, owned) = decoded.map(|decoded| (decoded.topics, decoded.owned)).unzip();
             Protocol {
                 name: name(&protocol.name),
                 // Copied, because it outlives the request.
@@ -46,22 +46,22 @@ impl Handler for JoinGroupRequest {
             rebalance_timeout: if version == 0 { session_timeout } else { duration(request.rebalance_timeout_ms) },
             protocols: protocols.collect(),
             protocol_type,
-            takes_identity_first: IDENTITY_FIRST <= version,
-            may_skip_assignment: SKIPS_ASSIGNMENT <= version,
+            takes_identity_first: MEMBER_ID_REQUIRED_SINCE <= version,
+            may_skip_assignment: SKIP_ASSIGNMENT_SINCE <= version,
         };
         let answer = services.coordinators.send::<Groups>(Ask::Join(join));
         match answer.await {
-            Ok(Answer::Joined(joined)) => told(version, joined),
+            Ok(Answer::Joined(joined)) => joined_response(version, joined),
             Ok(_) => refused(version, member, ErrorCode::UnknownServerError.code()),
             Err(CoordinatorError::Refused(Refusal::MemberIdRequired(given))) => {
                 refused(version, wire(&given), ErrorCode::MemberIdRequired.code())
             }
-            Err(why) => refused(version, member, why.code()),
+            Err(error) => refused(version, member, error.code()),
         }
     }
 }
 
-fn told(version: i16, joined: Joined) -> JoinGroupResponse {
+fn joined_response(version: i16, joined: Joined) -> JoinGroupResponse {
     let member = |member: JoinedMember| {
         JoinGroupResponseMember::default()
             .with_member_id(wire(&member.member))
@@ -73,7 +73,7 @@ fn told(version: i16, joined: Joined) -> JoinGroupResponse {
         .with_protocol_type(Some(wire(&joined.protocol_type)))
         .with_protocol_name(Some(wire(&joined.protocol)))
         .with_leader(wire(&joined.leader))
-        .with_skip_assignment(SKIPS_ASSIGNMENT <= version && joined.skips_assignment)
+        .with_skip_assignment(SKIP_ASSIGNMENT_SINCE <= version && joined.skips_assignment)
         .with_member_id(wire(&joined.member))
         .with_members(joined.members.into_iter().map(member).collect())
 }
@@ -82,7 +82,7 @@ fn refused(version: i16, member: StrBytes, code: i16) -> JoinGroupResponse {
     JoinGroupResponse::default()
         .with_error_code(code)
         .with_generation_id(-1)
-        .with_protocol_name((version < MAY_HAVE_NO_PROTOCOL).then(|| string("")))
+        .with_protocol_name((version < NULL_PROTOCOL_SINCE).then(|| string("")))
         .with_member_id(member)
 }
 

@@ -12,12 +12,12 @@ use crate::api::{Handler, RequestContext};
 use crate::coordinator::errors::group_code;
 
 /// First version with several members in one request.
-const MANY: i16 = 3;
+const BATCHED_SINCE: i16 = 3;
 
 impl Handler for LeaveGroupRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> LeaveGroupResponse {
         let (services, version) = (&context.services, context.version);
-        let members = if version < MANY {
+        let members = if version < BATCHED_SINCE {
             vec![MemberIdentity::default().with_member_id(request.member_id)]
         } else {
             request.members
@@ -32,7 +32,7 @@ impl Handler for LeaveGroupRequest {
         match answer.await {
             Ok(Answer::Left(left)) => {
                 let codes = left.iter().map(|one| one.as_ref().map_or_else(group_code, |()| NO_ERROR));
-                if version < MANY {
+                if version < BATCHED_SINCE {
                     response.with_error_code(codes.sum())
                 } else {
                     let one = |(member, code): (MemberIdentity, i16)| {
@@ -45,7 +45,7 @@ impl Handler for LeaveGroupRequest {
                 }
             }
             Ok(_) => response.with_error_code(ErrorCode::UnknownServerError.code()),
-            Err(why) => response.with_error_code(why.code()),
+            Err(error) => response.with_error_code(error.code()),
         }
     }
 }

@@ -12,22 +12,22 @@ use crate::api::{Handler, RequestContext};
 impl Handler for ListGroupsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> ListGroupsResponse {
         let services = &context.services;
-        let answers = services.coordinators.send_to_all::<Groups>(&Ask::List);
+        let replies = services.coordinators.send_to_all::<Groups>(&Ask::List);
         let ListGroupsRequest { states_filter, types_filter, .. } = request;
-        let is_wanted = |filter: &[StrBytes], is: &str| {
-            filter.is_empty() || filter.iter().any(|wanted| wanted.eq_ignore_ascii_case(is))
+        let passes = |filter: &[StrBytes], value: &str| {
+            filter.is_empty() || filter.iter().any(|entry| entry.eq_ignore_ascii_case(value))
         };
         let (mut groups, mut error_code) = (Vec::new(), protocol::NO_ERROR);
-        for answer in join_all(answers).await {
-            match answer {
+        for reply in join_all(replies).await {
+            match reply {
                 Ok(Answer::Listed(listed)) => groups.extend(listed),
                 Ok(_) => {}
                 // The list is incomplete, and the client must know that.
-                Err(why) => error_code = why.code(),
+                Err(error) => error_code = error.code(),
             }
         }
         groups.retain(|group: &Listed| {
-            is_wanted(&states_filter, state(group.state)) && is_wanted(&types_filter, kind(group.kind))
+            passes(&states_filter, state(group.state)) && passes(&types_filter, kind(group.kind))
         });
         groups.sort_unstable_by(|one, other| one.group.cmp(&other.group));
         let listed = |group: Listed| {

@@ -25,7 +25,7 @@ use crate::cluster::Cluster;
 
 /// The error code for an offset commit to a topic or partition that is not in the metadata. A node that has not caught
 /// up cannot be sure of that, so it returns NOT_COORDINATOR.
-pub(crate) fn unknown<H: Host>(cluster: &Cluster<H>, image: &Image, error: ErrorCode) -> i16 {
+pub(crate) fn unknown_topic_code<H: Host>(cluster: &Cluster<H>, image: &Image, error: ErrorCode) -> i16 {
     if cluster.is_caught_up(image) { error.code() } else { ErrorCode::NotCoordinator.code() }
 }
 

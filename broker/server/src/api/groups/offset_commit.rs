@@ -9,15 +9,15 @@ use protocol::messages::{OffsetCommitRequest, OffsetCommitResponse, topic_id};
 use protocol::{ErrorCode, NO_ERROR};
 use roles::group::{Answer, Ask, Groups, Name, OffsetCommit, Refusal};
 
-use super::{committed, name, name_or_none, unknown};
+use super::{committed, name, name_or_none, unknown_topic_code};
 use crate::api::{EagerHandler, Handled, RequestContext};
 use crate::coordinator::CoordinatorError;
 use crate::coordinator::errors::group_code;
 
 /// First version with GROUP_ID_NOT_FOUND.
-const KNOWS_MISSING_GROUPS: i16 = 9;
+const GROUP_NOT_FOUND_SINCE: i16 = 9;
 /// First version that identifies topics by id.
-const BY_ID: i16 = 10;
+const TOPIC_IDS_SINCE: i16 = 10;
 
 impl EagerHandler for OffsetCommitRequest {
     fn start<H: Host>(context: RequestContext<H>, request: Self) -> Handled<Self> {
@@ -25,33 +25,33 @@ impl EagerHandler for OffsetCommitRequest {
         let image = services.cluster.image();
         let (mut partitions, mut topics) = (Vec::new(), Vec::new());
         for topic in request.topics {
-            let by_id = BY_ID <= version;
+            let by_id = TOPIC_IDS_SINCE <= version;
             let id =
                 if by_id { Some(topic_id(topic.topic_id)) } else { image.topic_ids.get(topic.name.as_str()).copied() };
             let known = id.and_then(|id| image.topics.get(&id));
             let topic_name: Name = known.map_or("", |topic| &topic.name).into();
             let missing = if by_id { ErrorCode::UnknownTopicId } else { ErrorCode::UnknownTopicOrPartition };
-            let answers = topic.partitions.iter().map(|asked| {
-                let index = asked.partition_index;
-                let answer = OffsetCommitResponsePartition::default().with_partition_index(index);
+            let responses = topic.partitions.iter().map(|requested| {
+                let index = requested.partition_index;
+                let response = OffsetCommitResponsePartition::default().with_partition_index(index);
                 if known.is_none() {
-                    return answer.with_error_code(unknown(&services.cluster, &image, missing));
+                    return response.with_error_code(unknown_topic_code(&services.cluster, &image, missing));
                 }
                 if id.and_then(|topic| image.partition(PartitionId { topic, index })).is_none() {
-                    return answer.with_error_code(unknown(
+                    return response.with_error_code(unknown_topic_code(
                         &services.cluster,
                         &image,
                         ErrorCode::UnknownTopicOrPartition,
                     ));
                 }
-                let metadata = asked.committed_metadata.as_ref();
-                let (offset, epoch) = (asked.committed_offset, asked.committed_leader_epoch);
+                let metadata = requested.committed_metadata.as_ref();
+                let (offset, epoch) = (requested.committed_offset, requested.committed_leader_epoch);
                 partitions.push(committed(&topic_name, index, offset, epoch, metadata));
-                answer
+                response
             });
-            let answers = answers.collect();
-            let answer = OffsetCommitResponseTopic::default().with_name(topic.name).with_topic_id(topic.topic_id);
-            topics.push(answer.with_partitions(answers));
+            let responses = responses.collect();
+            let response = OffsetCommitResponseTopic::default().with_name(topic.name).with_topic_id(topic.topic_id);
+            topics.push(response.with_partitions(responses));
         }
         let commit = OffsetCommit {
             group: name(&request.group_id),
@@ -61,21 +61,21 @@ impl EagerHandler for OffsetCommitRequest {
             retention: u64::try_from(request.retention_time_ms).ok().map(Duration::from_millis),
             partitions,
         };
-        let answer = services.coordinators.send::<Groups>(Ask::Commit(commit));
+        let reply = services.coordinators.send::<Groups>(Ask::Commit(commit));
         Handled::later(async move {
-            let mut codes: Box<dyn Iterator<Item = i16> + Send> = match answer.await {
+            let mut codes: Box<dyn Iterator<Item = i16> + Send> = match reply.await {
                 Ok(Answer::Committed(results)) => {
-                    Box::new(results.into_iter().map(|one| one.map_or_else(|why| group_code(&why), |()| NO_ERROR)))
+                    Box::new(results.into_iter().map(|one| one.map_or_else(|error| group_code(&error), |()| NO_ERROR)))
                 }
                 Ok(_) => Box::new(std::iter::repeat(ErrorCode::UnknownServerError.code())),
-                Err(CoordinatorError::Refused(Refusal::GroupIdNotFound)) if version < KNOWS_MISSING_GROUPS => {
+                Err(CoordinatorError::Refused(Refusal::GroupIdNotFound)) if version < GROUP_NOT_FOUND_SINCE => {
                     Box::new(std::iter::repeat(ErrorCode::IllegalGeneration.code()))
                 }
-                Err(why) => Box::new(std::iter::repeat(why.code())),
+                Err(error) => Box::new(std::iter::repeat(error.code())),
             };
-            let asked =
+            let requested =
                 topics.iter_mut().flat_map(|topic| &mut topic.partitions).filter(|one| one.error_code == NO_ERROR);
-            for partition in asked {
+            for partition in requested {
                 partition.error_code = codes.next().unwrap_or(ErrorCode::UnknownServerError.code());
             }
             OffsetCommitResponse::default().with_topics(topics)

@@ -36,7 +36,7 @@ impl Handler for OffsetDeleteRequest {
                 response.with_topics(topics)
             }
             Ok(_) => response.with_error_code(ErrorCode::UnknownServerError.code()),
-            Err(why) => response.with_error_code(why.code()),
+            Err(error) => response.with_error_code(error.code()),
         }
     }
 }

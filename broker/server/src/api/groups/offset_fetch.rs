@@ -22,26 +22,30 @@ use crate::coordinator::errors::group_code;
 use crate::coordinator::{CoordinatorError, GROUPS_TOPIC, partition_of};
 
 /// First version with several groups in one request.
-const MANY: i16 = 8;
+const BATCHED_SINCE: i16 = 8;
 /// First version with a top-level error code. Earlier ones report the error for each partition.
-const HAS_ERROR: i16 = 2;
-const HAS_EPOCH: i16 = 5;
+const TOP_LEVEL_ERROR_SINCE: i16 = 2;
+const LEADER_EPOCH_SINCE: i16 = 5;
 /// First version that identifies topics by id.
-const BY_ID: i16 = 10;
+const TOPIC_IDS_SINCE: i16 = 10;
 
 impl Handler for OffsetFetchRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> OffsetFetchResponse {
         let (services, version) = (&context.services, context.version);
         let only_stable = request.require_stable;
-        if BY_ID <= version {
+        if TOPIC_IDS_SINCE <= version {
             let image = services.cluster.image();
-            let groups: Vec<_> =
-                request.groups.into_iter().map(|group| one(services, only_stable, with_names(group, &image))).collect();
+            let groups: Vec<_> = request
+                .groups
+                .into_iter()
+                .map(|group| fetch_group(services, only_stable, with_names(group, &image)))
+                .collect();
             let groups = join_all(groups).await.into_iter().map(|group| with_ids(group, &image)).collect();
             return OffsetFetchResponse::default().with_groups(groups);
         }
-        if MANY <= version {
-            let groups: Vec<_> = request.groups.into_iter().map(|group| one(services, only_stable, group)).collect();
+        if BATCHED_SINCE <= version {
+            let groups: Vec<_> =
+                request.groups.into_iter().map(|group| fetch_group(services, only_stable, group)).collect();
             return OffsetFetchResponse::default().with_groups(join_all(groups).await);
         }
         let topics = request.topics.map(|topics| {
@@ -52,12 +56,12 @@ impl Handler for OffsetFetchRequest {
             };
             topics.into_iter().map(topic).collect()
         });
-        let group = one(
+        let group = fetch_group(
             services,
             only_stable,
             OffsetFetchRequestGroup::default().with_group_id(request.group_id).with_topics(topics),
         );
-        in_version(version, group.await)
+        for_version(version, group.await)
     }
 }
 
@@ -85,13 +89,13 @@ fn with_ids(mut group: OffsetFetchResponseGroup, image: &Image) -> OffsetFetchRe
     group
 }
 
-fn one<H: Host>(
+fn fetch_group<H: Host>(
     services: &Arc<Services<H>>,
     only_stable: bool,
     mut group: OffsetFetchRequestGroup,
 ) -> impl Future<Output = OffsetFetchResponseGroup> + Send + use<H> {
     let nameless = |topic: &mut OffsetFetchRequestTopics| topic.name.is_empty() && !topic.topic_id.is_nil();
-    let gone: Vec<_> = group.topics.iter_mut().flat_map(|topics| topics.extract_if(.., nameless)).collect();
+    let unknown_topics: Vec<_> = group.topics.iter_mut().flat_map(|topics| topics.extract_if(.., nameless)).collect();
     let partitions = group.topics.as_ref().map(|topics| {
         let of_topic = |topic: &OffsetFetchRequestTopics| {
             let name = name(&topic.name);
@@ -103,7 +107,7 @@ fn one<H: Host>(
         group.member_id.as_ref().filter(|_| 0 <= group.member_epoch).map(|member| (name(member), group.member_epoch));
     let fetch = OffsetFetch { group: name(&group.group_id), by, only_stable, partitions };
     let partition_of_group = partition_of(&services.cluster.image(), GROUPS_TOPIC, &fetch.group);
-    let answer = services.coordinators.send::<Groups>(Ask::Fetch(fetch));
+    let result = services.coordinators.send::<Groups>(Ask::Fetch(fetch));
     let services = services.clone();
     async move {
         let response = OffsetFetchResponseGroup::default().with_group_id(group.group_id);
@@ -114,29 +118,35 @@ fn one<H: Host>(
                 .with_topic_id(topic.topic_id)
                 .with_partitions(topic.partition_indexes.iter().map(partition).collect())
         };
-        let mut answer = answer.await;
+        let mut result = result.await;
         // Group members resume from these offsets, so they must not come from a stale coordinator.
-        if only_stable && answer.is_ok() && !coordinates(&services, partition_of_group).await {
-            answer = Err(CoordinatorError::NotCoordinator);
+        if only_stable && result.is_ok() && !is_still_coordinator(&services, partition_of_group).await {
+            result = Err(CoordinatorError::NotCoordinator);
         }
-        match answer {
+        match result {
             Ok(Answer::Offsets(offsets)) => {
-                let gone = gone.into_iter().map(|topic| refused(topic, ErrorCode::UnknownTopicId.code()));
-                response.with_topics(by_topic(offsets).into_iter().chain(gone).collect())
+                let unknown_topics =
+                    unknown_topics.into_iter().map(|topic| refused(topic, ErrorCode::UnknownTopicId.code()));
+                response.with_topics(by_topic(offsets).into_iter().chain(unknown_topics).collect())
             }
             Ok(_) => response.with_error_code(ErrorCode::UnknownServerError.code()),
-            Err(why) => {
+            Err(error) => {
                 // Older clients have no top-level error, so every partition has it too.
-                let topics =
-                    group.topics.into_iter().flatten().chain(gone).map(|topic| refused(topic, why.code())).collect();
-                response.with_error_code(why.code()).with_topics(topics)
+                let topics = group
+                    .topics
+                    .into_iter()
+                    .flatten()
+                    .chain(unknown_topics)
+                    .map(|topic| refused(topic, error.code()))
+                    .collect();
+                response.with_error_code(error.code()).with_topics(topics)
             }
         }
     }
 }
 
 /// True if it is certain that no other broker had become the group's coordinator when the request arrived.
-async fn coordinates<H: Host>(services: &Arc<Services<H>>, partition: Option<PartitionId>) -> bool {
+async fn is_still_coordinator<H: Host>(services: &Arc<Services<H>>, partition: Option<PartitionId>) -> bool {
     let Ok(partition) = services.replicas.held(partition) else { return false };
     let Ok(certain) = partition.make_certain() else { return false };
     matches!(timeout(&services.host, services.config.request_timeout, certain).await, Ok(Ok(Ok(_))))
@@ -155,34 +165,38 @@ fn by_topic(offsets: Vec<(Name, i32, Result<Option<Committed>, Refusal>)>) -> Ve
 
 /// The offset is -1 if none was committed.
 fn partition(index: i32, committed: Result<Option<Committed>, Refusal>) -> OffsetFetchResponsePartitions {
-    let answer = OffsetFetchResponsePartitions::default().with_partition_index(index);
+    let response = OffsetFetchResponsePartitions::default().with_partition_index(index);
     match committed {
-        Ok(Some(Committed { offset, leader_epoch, metadata, .. })) => answer
+        Ok(Some(Committed { offset, leader_epoch, metadata, .. })) => response
             .with_committed_offset(offset)
             .with_committed_leader_epoch(leader_epoch.0)
             .with_metadata(Some(wire(&metadata))),
-        Ok(None) => answer.with_committed_offset(-1).with_committed_leader_epoch(-1).with_metadata(Some(string(""))),
-        Err(why) => answer
+        Ok(None) => response.with_committed_offset(-1).with_committed_leader_epoch(-1).with_metadata(Some(string(""))),
+        Err(error) => response
             .with_committed_offset(-1)
             .with_committed_leader_epoch(-1)
             .with_metadata(Some(string("")))
-            .with_error_code(group_code(&why)),
+            .with_error_code(group_code(&error)),
     }
 }
 
-fn in_version(version: i16, group: OffsetFetchResponseGroup) -> OffsetFetchResponse {
+fn for_version(version: i16, group: OffsetFetchResponseGroup) -> OffsetFetchResponse {
     let partition = |one: OffsetFetchResponsePartitions| {
-        let answer = OffsetFetchResponsePartition::default()
+        let response = OffsetFetchResponsePartition::default()
             .with_partition_index(one.partition_index)
             .with_committed_offset(one.committed_offset)
             .with_metadata(one.metadata)
             .with_error_code(one.error_code);
-        if version < HAS_EPOCH { answer } else { answer.with_committed_leader_epoch(one.committed_leader_epoch) }
+        if version < LEADER_EPOCH_SINCE {
+            response
+        } else {
+            response.with_committed_leader_epoch(one.committed_leader_epoch)
+        }
     };
     let topic = |topic: OffsetFetchResponseTopics| {
         let partitions = topic.partitions.into_iter().map(partition).collect();
         OffsetFetchResponseTopic::default().with_name(topic.name).with_partitions(partitions)
     };
-    let answer = OffsetFetchResponse::default().with_topics(group.topics.into_iter().map(topic).collect());
-    if version < HAS_ERROR { answer } else { answer.with_error_code(group.error_code) }
+    let response = OffsetFetchResponse::default().with_topics(group.topics.into_iter().map(topic).collect());
+    if version < TOP_LEVEL_ERROR_SINCE { response } else { response.with_error_code(group.error_code) }
 }

@@ -32,7 +32,7 @@ impl Handler for SyncGroupRequest {
                 .with_protocol_name(Some(wire(&synced.protocol)))
                 .with_assignment(synced.assignment),
             Ok(_) => refused(ErrorCode::UnknownServerError.code()),
-            Err(why) => refused(why.code()),
+            Err(error) => refused(error.code()),
         }
     }
 }

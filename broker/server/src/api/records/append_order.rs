@@ -18,12 +18,12 @@ type Waiting = (u64, oneshot::Receiver<Infallible>);
 pub(crate) struct AppendOrder(Arc<Mutex<BTreeMap<Key, Waiting>>>);
 
 /// The right to append after all earlier permits have been dropped. Dropping it unblocks the next one.
-pub(crate) struct Turn {
+pub(crate) struct Permit {
     key: Key,
     number: u64,
-    before: Option<oneshot::Receiver<Infallible>>,
+    previous: Option<oneshot::Receiver<Infallible>>,
     _done: oneshot::Sender<Infallible>,
-    turns: AppendOrder,
+    order: AppendOrder,
 }
 
 impl AppendOrder {
@@ -32,21 +32,21 @@ impl AppendOrder {
     }
 
     /// Queues behind all existing permits for this key.
-    pub(crate) fn take(&self, key: Key) -> Turn {
+    pub(crate) fn take(&self, key: Key) -> Permit {
         let (done, is_done) = oneshot::channel();
-        let mut turns = self.0.lock();
-        let before = turns.remove(&key);
-        let number = before.as_ref().map_or(0, |(number, _)| number + 1);
-        turns.insert(key, (number, is_done));
-        Turn { key, number, before: before.map(|(_, before)| before), _done: done, turns: self.clone() }
+        let mut order = self.0.lock();
+        let previous = order.remove(&key);
+        let number = previous.as_ref().map_or(0, |(number, _)| number + 1);
+        order.insert(key, (number, is_done));
+        Permit { key, number, previous: previous.map(|(_, previous)| previous), _done: done, order: self.clone() }
     }
 }
 
-impl Turn {
+impl Permit {
     /// Returns when the previous permit has been dropped.
-    pub(crate) async fn comes(&mut self) {
-        if let Some(before) = self.before.take() {
-            match before.await {
+    pub(crate) async fn ready(&mut self) {
+        if let Some(previous) = self.previous.take() {
+            match previous.await {
                 Ok(never) => match never {},
                 Err(_done) => {}
             }
@@ -54,11 +54,11 @@ impl Turn {
     }
 }
 
-impl Drop for Turn {
+impl Drop for Permit {
     fn drop(&mut self) {
-        let mut turns = self.turns.0.lock();
-        if turns.get(&self.key).is_some_and(|(last, _)| *last == self.number) {
-            turns.remove(&self.key);
+        let mut order = self.order.0.lock();
+        if order.get(&self.key).is_some_and(|(last, _)| *last == self.number) {
+            order.remove(&self.key);
         }
     }
 }
@@ -71,18 +71,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_goes_when_the_one_before_is_done() {
-        let turns = AppendOrder::default();
+    fn a_permit_is_ready_when_the_previous_one_is_dropped() {
+        let order = AppendOrder::default();
         let key = (PartitionId { topic: TopicId(1), index: 0 }, ProducerId(7));
-        assert!(turns.is_free(key));
-        let [mut first, mut second, mut third] = [(); 3].map(|()| turns.take(key));
-        assert_eq!(first.comes().now_or_never(), Some(()));
-        assert_eq!(second.comes().now_or_never(), None);
+        assert!(order.is_free(key));
+        let [mut first, mut second, mut third] = [(); 3].map(|()| order.take(key));
+        assert_eq!(first.ready().now_or_never(), Some(()));
+        assert_eq!(second.ready().now_or_never(), None);
         drop(first);
-        assert!(!turns.is_free(key));
-        assert_eq!(third.comes().now_or_never(), None);
+        assert!(!order.is_free(key));
+        assert_eq!(third.ready().now_or_never(), None);
         drop(second);
         drop(third);
-        assert!(turns.is_free(key));
+        assert!(order.is_free(key));
     }
 }

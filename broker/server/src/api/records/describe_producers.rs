@@ -17,21 +17,22 @@ impl Handler for DescribeProducersRequest {
         let services = &context.services;
         let topics = request.topics.into_iter().map(|topic| {
             let id = services.cluster.applied.borrow().topic_ids.get(topic.name.as_str()).copied();
-            let partitions = topic.partition_indexes.iter().map(|&index| one(services, id, index)).collect();
+            let partitions =
+                topic.partition_indexes.iter().map(|&index| describe_partition(services, id, index)).collect();
             TopicResponse::default().with_name(topic.name).with_partitions(partitions)
         });
         DescribeProducersResponse::default().with_topics(topics.collect())
     }
 }
 
-fn one<H: Host>(services: &Arc<Services<H>>, topic: Option<TopicId>, index: i32) -> PartitionResponse {
-    let answer = PartitionResponse::default().with_partition_index(index);
-    let refused = |code: ErrorCode| answer.clone().with_error_code(code.code());
+fn describe_partition<H: Host>(services: &Arc<Services<H>>, topic: Option<TopicId>, index: i32) -> PartitionResponse {
+    let response = PartitionResponse::default().with_partition_index(index);
+    let refused = |code: ErrorCode| response.clone().with_error_code(code.code());
     let Some(id) = topic.map(|topic| PartitionId { topic, index }) else {
         return refused(ErrorCode::UnknownTopicOrPartition);
     };
     match services.replicas.held(id) {
-        Ok(partition) => answer.with_active_producers(states(&partition.producers())),
+        Ok(partition) => response.with_active_producers(states(&partition.producers())),
         Err(code) => refused(code),
     }
 }
@@ -57,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_producer_is_told_by_its_last_batch() {
+    fn a_producer_is_described_by_its_last_batch() {
         let mut producers = Producers::default();
         for (at, timestamp) in [(0, 700), (2, 900), (4, 800)] {
             let (first_sequence, timestamp) = (at as i32, Timestamp(timestamp));

@@ -9,7 +9,7 @@ use protocol::messages::list_offsets_request::ListOffsetsPartition;
 use protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
 use protocol::messages::{ApiKey, ListOffsetsRequest, ListOffsetsResponse};
 
-use crate::api::older_codes::known_to;
+use crate::api::older_codes::code_for_version;
 use crate::api::{Handler, RequestContext, Services};
 use crate::replication::errors::error_code;
 use crate::replication::partition::{Isolation, PartitionError};
@@ -29,34 +29,37 @@ impl Handler for ListOffsetsRequest {
         let isolation = Isolation::of_wire(request.isolation_level);
         let topics = request.topics.into_iter().map(|topic| {
             let id = services.cluster.applied.borrow().topic_ids.get(topic.name.as_str()).copied();
-            let partitions =
-                topic.partitions.iter().map(|asked| one(services, version, isolation, id, asked)).collect();
+            let partitions = topic
+                .partitions
+                .iter()
+                .map(|request| list_partition(services, version, isolation, id, request))
+                .collect();
             ListOffsetsTopicResponse::default().with_name(topic.name).with_partitions(partitions)
         });
         ListOffsetsResponse::default().with_topics(topics.collect())
     }
 }
 
-fn one<H: Host>(
+fn list_partition<H: Host>(
     services: &Arc<Services<H>>,
     version: i16,
     isolation: Isolation,
     topic: Option<TopicId>,
-    asked: &ListOffsetsPartition,
+    request: &ListOffsetsPartition,
 ) -> ListOffsetsPartitionResponse {
-    let answer = ListOffsetsPartitionResponse::default().with_partition_index(asked.partition_index);
-    let told = |code| known_to(ApiKey::ListOffsets, version, code);
-    let refused = |code: i16| answer.clone().with_error_code(told(code)).with_timestamp(-1).with_offset(-1);
-    let partition = match services.replicas.held(topic.map(|topic| PartitionId { topic, index: asked.partition_index }))
-    {
-        Ok(partition) => partition,
-        Err(code) => return refused(code.code()),
-    };
+    let response = ListOffsetsPartitionResponse::default().with_partition_index(request.partition_index);
+    let versioned = |code| code_for_version(ApiKey::ListOffsets, version, code);
+    let refused = |code: i16| response.clone().with_error_code(versioned(code)).with_timestamp(-1).with_offset(-1);
+    let partition =
+        match services.replicas.held(topic.map(|topic| PartitionId { topic, index: request.partition_index })) {
+            Ok(partition) => partition,
+            Err(code) => return refused(code.code()),
+        };
     if buggify!(services.host, "a leader did not say yet where its partition ends") {
         return refused(ErrorCode::OffsetNotAvailable.code());
     }
-    let epoch = LeaderEpoch(asked.current_leader_epoch);
-    let found: Result<Option<(Offset, Timestamp, LeaderEpoch)>, PartitionError> = match asked.timestamp {
+    let epoch = LeaderEpoch(request.current_leader_epoch);
+    let found: Result<Option<(Offset, Timestamp, LeaderEpoch)>, PartitionError> = match request.timestamp {
         LATEST => partition
             .committed_end(epoch, isolation)
             .map(|(end, leader_epoch)| Some((end, Timestamp(-1), leader_epoch)))
@@ -72,10 +75,10 @@ fn one<H: Host>(
     };
     match found {
         Ok(Some((offset, timestamp, leader_epoch))) => {
-            let answer = answer.with_offset(offset.0).with_timestamp(timestamp.0);
-            if version < 4 { answer } else { answer.with_leader_epoch(leader_epoch.0) }
+            let response = response.with_offset(offset.0).with_timestamp(timestamp.0);
+            if version < 4 { response } else { response.with_leader_epoch(leader_epoch.0) }
         }
-        Ok(None) => answer.with_offset(-1).with_timestamp(-1),
+        Ok(None) => response.with_offset(-1).with_timestamp(-1),
         Err(error) => {
             services.replicas.note(partition.id, &error);
             refused(error_code(&error))

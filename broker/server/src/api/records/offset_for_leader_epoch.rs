@@ -18,30 +18,31 @@ impl Handler for OffsetForLeaderEpochRequest {
         let services = &context.services;
         let topics = request.topics.into_iter().map(|topic| {
             let id = services.cluster.applied.borrow().topic_ids.get(topic.topic.as_str()).copied();
-            let partitions = topic.partitions.iter().map(|asked| one(services, id, asked)).collect();
+            let partitions = topic.partitions.iter().map(|request| end_offset(services, id, request)).collect();
             OffsetForLeaderTopicResult::default().with_topic(topic.topic).with_partitions(partitions)
         });
         OffsetForLeaderEpochResponse::default().with_topics(topics.collect())
     }
 }
 
-fn one<H: Host>(
+fn end_offset<H: Host>(
     services: &Arc<Services<H>>,
     topic: Option<TopicId>,
-    asked: &OffsetForLeaderPartition,
+    request: &OffsetForLeaderPartition,
 ) -> EpochEndOffset {
-    let answer = EpochEndOffset::default().with_partition(asked.partition).with_leader_epoch(-1).with_end_offset(-1);
-    let id = topic.map(|topic| PartitionId { topic, index: asked.partition });
+    let response =
+        EpochEndOffset::default().with_partition(request.partition).with_leader_epoch(-1).with_end_offset(-1);
+    let id = topic.map(|topic| PartitionId { topic, index: request.partition });
     let found = match services.replicas.held(id) {
         Ok(partition) => partition
-            .end_of_epoch(LeaderEpoch(asked.current_leader_epoch), LeaderEpoch(asked.leader_epoch))
+            .end_of_epoch(LeaderEpoch(request.current_leader_epoch), LeaderEpoch(request.leader_epoch))
             .map_err(refusal_code),
         Err(code) => Err(code.code()),
     };
     match found {
-        Ok(Some((epoch, end))) => answer.with_leader_epoch(epoch.0).with_end_offset(end.0),
+        Ok(Some((epoch, end))) => response.with_leader_epoch(epoch.0).with_end_offset(end.0),
         // An undefined epoch and offset are not an error.
-        Ok(None) => answer,
-        Err(code) => answer.with_error_code(code),
+        Ok(None) => response,
+        Err(code) => response.with_error_code(code),
     }
 }

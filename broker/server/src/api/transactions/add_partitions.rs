@@ -14,32 +14,35 @@ use protocol::{ErrorCode, NO_ERROR};
 use roles::group::Name;
 use roles::transaction::{Answer, Ask, Transactions};
 
-use super::{KNOWS_FENCED, writer};
+use super::{PRODUCER_FENCED_SINCE, writer};
 use crate::api::{Handler, RequestContext, Services};
 
 /// First version with several transactions in one request.
-const MANY: i16 = 4;
+const BATCHED_SINCE: i16 = 4;
 
 impl Handler for AddPartitionsToTxnRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> AddPartitionsToTxnResponse {
         let (services, version) = (&context.services, context.version);
-        let answer = AddPartitionsToTxnResponse::default();
-        if MANY <= version {
-            let transactions: Vec<_> =
-                request.transactions.into_iter().map(|transaction| one(services, version, transaction)).collect();
-            return answer.with_results_by_transaction(join_all(transactions).await);
+        let response = AddPartitionsToTxnResponse::default();
+        if BATCHED_SINCE <= version {
+            let transactions: Vec<_> = request
+                .transactions
+                .into_iter()
+                .map(|transaction| add_partitions(services, version, transaction))
+                .collect();
+            return response.with_results_by_transaction(join_all(transactions).await);
         }
         let transaction = AddPartitionsToTxnTransaction::default()
             .with_transactional_id(request.v3_and_below_transactional_id)
             .with_producer_id(request.v3_and_below_producer_id)
             .with_producer_epoch(request.v3_and_below_producer_epoch)
             .with_topics(request.v3_and_below_topics);
-        let result = one(services, version, transaction);
-        answer.with_results_by_topic_v3_and_below(result.await.topic_results)
+        let result = add_partitions(services, version, transaction);
+        response.with_results_by_topic_v3_and_below(result.await.topic_results)
     }
 }
 
-fn one<H: Host>(
+fn add_partitions<H: Host>(
     services: &Arc<Services<H>>,
     version: i16,
     transaction: AddPartitionsToTxnTransaction,
@@ -47,32 +50,32 @@ fn one<H: Host>(
     let AddPartitionsToTxnTransaction { transactional_id, producer_id, producer_epoch, verify_only, topics, .. } =
         transaction;
     let image = services.cluster.image();
-    let is_there = |topic: &AddPartitionsToTxnTopic, index: i32| {
+    let exists = |topic: &AddPartitionsToTxnTopic, index: i32| {
         let id = image.topic_ids.get(topic.name.as_str());
         id.is_some_and(|&topic| image.partition(PartitionId { topic, index }).is_some())
     };
     let all = || topics.iter().flat_map(|topic| topic.partitions.iter().map(move |&index| (topic, index)));
-    let unknown: Vec<bool> = all().map(|(topic, index)| !is_there(topic, index)).collect();
+    let unknown: Vec<bool> = all().map(|(topic, index)| !exists(topic, index)).collect();
     let partitions: Vec<(Name, i32)> = all().map(|(topic, index)| (topic.name.as_str().into(), index)).collect();
     let count = partitions.len();
     let writer = writer(&transactional_id, producer_id, producer_epoch);
-    let ask = if verify_only { Ask::Verify { writer, partitions } } else { Ask::Add { writer, partitions } };
-    let is_whole = !unknown.contains(&true);
+    let command = if verify_only { Ask::Verify { writer, partitions } } else { Ask::Add { writer, partitions } };
+    let all_exist = !unknown.contains(&true);
     let missing = services.cluster.unknown(&image, ErrorCode::UnknownTopicOrPartition).code();
-    let answer = is_whole.then(|| services.coordinators.send::<Transactions>(ask));
+    let reply = all_exist.then(|| services.coordinators.send::<Transactions>(command));
     async move {
-        let mut codes: Vec<i16> = match answer {
+        let mut codes: Vec<i16> = match reply {
             // If any partition is unknown, none is added.
             None => {
                 let code = |is_unknown| if is_unknown { missing } else { ErrorCode::OperationNotAttempted.code() };
                 unknown.into_iter().map(code).collect()
             }
-            Some(answer) => match answer.await {
+            Some(reply) => match reply.await {
                 Ok(Answer::Verified(has)) => {
                     has.into_iter().map(|has| if has { NO_ERROR } else { ErrorCode::InvalidTxnState.code() }).collect()
                 }
                 Ok(_) => vec![NO_ERROR; count],
-                Err(why) => vec![why.transaction_code(KNOWS_FENCED <= version); count],
+                Err(error) => vec![error.transaction_code(PRODUCER_FENCED_SINCE <= version); count],
             },
         };
         codes.reverse();

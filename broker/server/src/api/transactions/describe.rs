@@ -17,13 +17,13 @@ impl Handler for DescribeTransactionsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> DescribeTransactionsResponse {
         let services = &context.services;
         let one = |id: protocol::messages::TransactionalId| {
-            let answer = services.coordinators.send::<Transactions>(Ask::Describe { id: id.as_str().into() });
+            let reply = services.coordinators.send::<Transactions>(Ask::Describe { id: id.as_str().into() });
             async move {
                 let state = TransactionState::default().with_transactional_id(id);
-                match answer.await {
-                    Ok(Answer::Described(described)) => told(state, &described),
+                match reply.await {
+                    Ok(Answer::Described(described)) => describe(state, &described),
                     Ok(_) => state.with_error_code(ErrorCode::UnknownServerError.code()),
-                    Err(why) => state.with_error_code(why.transaction_code(true)),
+                    Err(error) => state.with_error_code(error.transaction_code(true)),
                 }
             }
         };
@@ -33,13 +33,13 @@ impl Handler for DescribeTransactionsRequest {
     }
 }
 
-fn told(answer: TransactionState, Described(state): &Described) -> TransactionState {
+fn describe(response: TransactionState, Described(state): &Described) -> TransactionState {
     let mut topics: BTreeMap<&Name, Vec<i32>> = BTreeMap::new();
     state.partitions.iter().for_each(|(topic, index)| topics.entry(topic).or_default().push(*index));
     let topic = |(name, partitions): (&Name, Vec<i32>)| {
         TopicData::default().with_topic(topic_name(name)).with_partitions(partitions)
     };
-    answer
+    response
         .with_transaction_state(string(state.status.name()))
         .with_transaction_timeout_ms(i32::try_from(state.timeout.as_millis()).unwrap_or(i32::MAX))
         .with_transaction_start_time_ms(state.began.map_or(-1, |began| began.0))

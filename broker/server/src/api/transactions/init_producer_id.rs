@@ -14,15 +14,15 @@ use roles::transaction::{Answer, Ask, Transactions};
 use crate::api::{Handler, RequestContext, Services};
 
 /// First version with PRODUCER_FENCED (KIP-588).
-const KNOWS_FENCED: i16 = 4;
+const PRODUCER_FENCED_SINCE: i16 = 4;
 
 impl Handler for InitProducerIdRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> InitProducerIdResponse {
         let (services, version) = (&context.services, context.version);
-        let answer = InitProducerIdResponse::default();
+        let response = InitProducerIdResponse::default();
         match begin(services, version, request).await {
-            Ok((id, epoch)) => answer.with_producer_id(WireProducerId(id.0)).with_producer_epoch(epoch),
-            Err(code) => answer.with_error_code(code).with_producer_id(WireProducerId(-1)).with_producer_epoch(-1),
+            Ok((id, epoch)) => response.with_producer_id(WireProducerId(id.0)).with_producer_epoch(epoch),
+            Err(code) => response.with_error_code(code).with_producer_id(WireProducerId(-1)).with_producer_epoch(-1),
         }
     }
 }
@@ -39,15 +39,15 @@ async fn begin<H: Host>(
         return Err(ErrorCode::InvalidRequest.code());
     }
     let known = (ProducerId(request.producer_id.0), request.producer_epoch);
-    let ask = Ask::Begin {
+    let command = Ask::Begin {
         id: id.as_str().into(),
         timeout: Duration::from_millis(u64::try_from(request.transaction_timeout_ms).unwrap_or(0)),
         known: Some(known).filter(|(id, epoch)| 0 <= id.0 && 0 <= *epoch),
         spare,
     };
-    match services.coordinators.send::<Transactions>(ask).await {
+    match services.coordinators.send::<Transactions>(command).await {
         Ok(Answer::Producer(id, epoch)) => Ok((id, epoch)),
         Ok(_) => Err(ErrorCode::UnknownServerError.code()),
-        Err(why) => Err(why.transaction_code(KNOWS_FENCED <= version)),
+        Err(error) => Err(error.transaction_code(PRODUCER_FENCED_SINCE <= version)),
     }
 }

@@ -14,10 +14,10 @@ use crate::coordinator::CoordinatorError;
 impl Handler for ListTransactionsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> ListTransactionsResponse {
         let services = &context.services;
-        let answers = services.coordinators.send_to_all::<Transactions>(&Ask::List);
+        let replies = services.coordinators.send_to_all::<Transactions>(&Ask::List);
         let mut response = ListTransactionsResponse::default();
-        let is_known = |word: &str| Status::ALL.iter().any(|status| status.name() == word);
-        let unknown = request.state_filters.iter().filter(|word| !is_known(word)).cloned();
+        let is_known = |filter: &str| Status::ALL.iter().any(|status| status.name() == filter);
+        let unknown = request.state_filters.iter().filter(|filter| !is_known(filter)).cloned();
         response.unknown_state_filters = unknown.collect();
         let pattern = request.transactional_id_pattern.as_deref().filter(|pattern| !pattern.is_empty());
         let pattern = match pattern.map(|pattern| Regex::new(&format!("^(?:{pattern})$"))).transpose() {
@@ -27,27 +27,27 @@ impl Handler for ListTransactionsRequest {
                 return response.with_error_code(code);
             }
         };
-        let is_wanted = |one: &Listed| {
-            let is_state = |word: &protocol::messages::StrBytes| word.as_str() == one.status.name();
+        let passes_filters = |one: &Listed| {
+            let is_state = |filter: &protocol::messages::StrBytes| filter.as_str() == one.status.name();
             let has_state = request.state_filters.is_empty() || request.state_filters.iter().any(is_state);
             let of_producer = request.producer_id_filters.is_empty()
                 || request.producer_id_filters.iter().any(|id| id.0 == one.producer.0);
             let is_long = request.duration_filter <= 0 || one.runs_for.is_some_and(|ms| request.duration_filter < ms);
             has_state && of_producer && is_long && pattern.as_ref().is_none_or(|pattern| pattern.is_match(&one.id))
         };
-        for answer in join_all(answers).await {
-            match answer {
+        for reply in join_all(replies).await {
+            match reply {
                 Ok(Answer::Listed(listed)) => {
-                    let told = |one: Listed| {
+                    let to_wire = |one: Listed| {
                         TransactionState::default()
                             .with_transactional_id(transactional_id(&one.id))
                             .with_producer_id(WireProducerId(one.producer.0))
                             .with_transaction_state(string(one.status.name()))
                     };
-                    response.transaction_states.extend(listed.into_iter().filter(is_wanted).map(told));
+                    response.transaction_states.extend(listed.into_iter().filter(passes_filters).map(to_wire));
                 }
                 Ok(_) | Err(CoordinatorError::NotCoordinator) => {}
-                Err(why) => response.error_code = why.transaction_code(true),
+                Err(error) => response.error_code = error.transaction_code(true),
             }
         }
         response

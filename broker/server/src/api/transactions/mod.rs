@@ -14,10 +14,10 @@ use model::ProducerId;
 use protocol::messages::{TransactionalId, WireProducerId};
 use roles::transaction::Writer;
 
-pub(crate) use self::verification::join;
+pub(crate) use self::verification::verify_partition;
 
 /// First version with PRODUCER_FENCED (KIP-588). Earlier ones get INVALID_PRODUCER_EPOCH.
-const KNOWS_FENCED: i16 = 2;
+const PRODUCER_FENCED_SINCE: i16 = 2;
 
 fn writer(id: &TransactionalId, producer: WireProducerId, epoch: i16) -> Writer {
     Writer { id: id.as_str().into(), producer: ProducerId(producer.0), epoch }

@@ -16,25 +16,25 @@ use crate::api::Services;
 use crate::coordinator::{TRANSACTIONS_TOPIC, partition_of};
 
 const VERSION: i16 = 4;
-const PAUSE: Duration = Duration::from_millis(20);
+const RETRY_BACKOFF: Duration = Duration::from_millis(20);
 /// How long the leader retries. After that, the producer gets a retriable error.
-const PATIENCE: Duration = Duration::from_secs(2);
+const RETRY_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// Ensures that the transaction includes this partition. With `adds` the partition is added now; without it, the
 /// producer must already have sent AddPartitionsToTxn.
 ///
 /// # Errors
 /// The error code for the producer.
-pub(crate) async fn join<H: Host>(
+pub(crate) async fn verify_partition<H: Host>(
     services: &Arc<Services<H>>,
     writer: &Writer,
     partition: (Name, i32),
     adds: bool,
 ) -> Result<(), i16> {
-    let deadline = services.host.now() + PATIENCE;
+    let deadline = services.host.now() + RETRY_TIME_MAX;
     loop {
-        let code = ask(services, writer, &partition, adds).await;
-        let is_for_later = [
+        let code = send_to_coordinator(services, writer, &partition, adds).await;
+        let retriable = [
             ErrorCode::ConcurrentTransactions,
             ErrorCode::CoordinatorLoadInProgress,
             ErrorCode::CoordinatorNotAvailable,
@@ -42,31 +42,36 @@ pub(crate) async fn join<H: Host>(
         ];
         match code {
             NO_ERROR => return Ok(()),
-            code if !is_for_later.iter().any(|later| later.code() == code) => {
+            code if !retriable.iter().any(|error| error.code() == code) => {
                 let is_fenced = code == ErrorCode::ProducerFenced.code();
                 return Err(if is_fenced { ErrorCode::InvalidProducerEpoch.code() } else { code });
             }
             // All clients retry after this error.
             _ if deadline <= services.host.now() => return Err(ErrorCode::NotEnoughReplicas.code()),
-            _ => services.host.sleep(PAUSE).await,
+            _ => services.host.sleep(RETRY_BACKOFF).await,
         }
     }
 }
 
-async fn ask<H: Host>(services: &Arc<Services<H>>, writer: &Writer, partition: &(Name, i32), adds: bool) -> i16 {
+async fn send_to_coordinator<H: Host>(
+    services: &Arc<Services<H>>,
+    writer: &Writer,
+    partition: &(Name, i32),
+    adds: bool,
+) -> i16 {
     let leader = {
         let image = services.cluster.applied.borrow();
         partition_of(&image, TRANSACTIONS_TOPIC, &writer.id).and_then(|id| image.partition(id)?.leader)
     };
-    let not_now = ErrorCode::CoordinatorNotAvailable.code();
-    let Some(leader) = leader else { return not_now };
+    let unavailable = ErrorCode::CoordinatorNotAvailable.code();
+    let Some(leader) = leader else { return unavailable };
     let (writer, partitions) = (writer.clone(), vec![partition.clone()]);
     if leader == services.config.node_id {
-        let ask = if adds { Ask::Add { writer, partitions } } else { Ask::Verify { writer, partitions } };
-        return match services.coordinators.send::<Transactions>(ask).await {
+        let command = if adds { Ask::Add { writer, partitions } } else { Ask::Verify { writer, partitions } };
+        return match services.coordinators.send::<Transactions>(command).await {
             Ok(Answer::Verified(has)) if has != [true] => ErrorCode::InvalidTxnState.code(),
             Ok(_) => NO_ERROR,
-            Err(why) => why.transaction_code(true),
+            Err(error) => error.transaction_code(true),
         };
     }
     let topic =
@@ -78,8 +83,8 @@ async fn ask<H: Host>(services: &Arc<Services<H>>, writer: &Writer, partition: &
         .with_verify_only(!adds)
         .with_topics(vec![topic]);
     let request = AddPartitionsToTxnRequest::default().with_transactions(vec![transaction]);
-    let Ok(answer) = services.cluster.call_broker(leader, VERSION, &request).await else { return not_now };
-    let results = answer.results_by_transaction.iter().flat_map(|one| &one.topic_results);
+    let Ok(response) = services.cluster.call_broker(leader, VERSION, &request).await else { return unavailable };
+    let results = response.results_by_transaction.iter().flat_map(|one| &one.topic_results);
     let codes = results.flat_map(|topic| &topic.results_by_partition).map(|one| one.partition_error_code);
-    [answer.error_code].into_iter().chain(codes).find(|code| *code != NO_ERROR).unwrap_or(NO_ERROR)
+    [response.error_code].into_iter().chain(codes).find(|code| *code != NO_ERROR).unwrap_or(NO_ERROR)
 }

@@ -17,12 +17,12 @@ use crate::coordinator::transaction::markers;
 impl Handler for WriteTxnMarkersRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> WriteTxnMarkersResponse {
         let services = &context.services;
-        let markers = join_all(request.markers.into_iter().map(|marker| one(services, marker))).await;
+        let markers = join_all(request.markers.into_iter().map(|marker| write_marker(services, marker))).await;
         WriteTxnMarkersResponse::default().with_markers(markers)
     }
 }
 
-async fn one<H: Host>(services: &Arc<Services<H>>, wire: WritableTxnMarker) -> WritableTxnMarkerResult {
+async fn write_marker<H: Host>(services: &Arc<Services<H>>, wire: WritableTxnMarker) -> WritableTxnMarkerResult {
     let marker = Marker {
         producer: ProducerId(wire.producer_id.0),
         epoch: wire.producer_epoch,

@@ -16,26 +16,26 @@ const TOPICS_HASH: u32 = 0;
 /// The tag of the metadata of a member that uses the classic protocol.
 const CLASSIC_PROTOCOLS: u32 = 0;
 /// The first byte of a nullable structure that is not null.
-const IS_THERE: u8 = 1;
+const NOT_NULL: u8 = 1;
 
 pub(crate) fn put_epoch(out: &mut Vec<u8>, known: GroupEpoch) {
     out.put_i16(VERSION);
     out.put_i32(known.epoch);
     for number in [1, TOPICS_HASH, 8] {
-        put_number(out, number);
+        put_varint(out, number);
     }
     out.put_u64(known.topics_hash);
 }
 
 pub(crate) fn epoch(mut value: Bytes) -> Result<GroupEpoch, String> {
     check_version(&mut value)?;
-    let epoch = value.try_get_i32().map_err(short)?;
+    let epoch = value.try_get_i32().map_err(truncated)?;
     let mut topics_hash = 0;
-    for _ in 0..number(&mut value)? {
-        let (tag, size) = (number(&mut value)?, number(&mut value)? as usize);
+    for _ in 0..varint(&mut value)? {
+        let (tag, size) = (varint(&mut value)?, varint(&mut value)? as usize);
         let mut field = take(&mut value, size)?;
         if tag == TOPICS_HASH {
-            topics_hash = field.try_get_u64().map_err(short)?;
+            topics_hash = field.try_get_u64().map_err(truncated)?;
         }
     }
     Ok(GroupEpoch { epoch, topics_hash })
@@ -44,47 +44,47 @@ pub(crate) fn epoch(mut value: Bytes) -> Result<GroupEpoch, String> {
 pub(crate) fn put_target_epoch(out: &mut Vec<u8>, epoch: i32) {
     out.put_i16(VERSION);
     out.put_i32(epoch);
-    put_number(out, 0);
+    put_varint(out, 0);
 }
 
 pub(crate) fn target_epoch(mut value: Bytes) -> Result<i32, String> {
     check_version(&mut value)?;
-    value.try_get_i32().map_err(short)
+    value.try_get_i32().map_err(truncated)
 }
 
-pub(crate) fn put_member(out: &mut Vec<u8>, said: &ConsumerMember) {
+pub(crate) fn put_member(out: &mut Vec<u8>, consumer: &ConsumerMember) {
     out.put_i16(VERSION);
-    put_text(out, said.instance.as_deref());
-    put_text(out, said.rack.as_deref());
-    put_text(out, Some(&said.client_id));
-    put_text(out, Some(&said.client_host));
-    put_count(out, said.topics.len());
-    said.topics.iter().for_each(|topic| put_text(out, Some(topic)));
-    put_text(out, said.pattern.as_deref());
-    out.put_i32(i32::try_from(said.rebalance_timeout.as_millis()).unwrap_or(i32::MAX));
-    put_text(out, said.assignor.as_deref());
-    let Some(classic) = &said.classic else { return put_number(out, 0) };
-    let mut field = vec![IS_THERE];
+    put_text(out, consumer.instance.as_deref());
+    put_text(out, consumer.rack.as_deref());
+    put_text(out, Some(&consumer.client_id));
+    put_text(out, Some(&consumer.client_host));
+    put_count(out, consumer.topics.len());
+    consumer.topics.iter().for_each(|topic| put_text(out, Some(topic)));
+    put_text(out, consumer.pattern.as_deref());
+    out.put_i32(i32::try_from(consumer.rebalance_timeout.as_millis()).unwrap_or(i32::MAX));
+    put_text(out, consumer.assignor.as_deref());
+    let Some(classic) = &consumer.classic else { return put_varint(out, 0) };
+    let mut field = vec![NOT_NULL];
     field.put_i32(i32::try_from(classic.session_timeout.as_millis()).unwrap_or(i32::MAX));
     put_count(&mut field, classic.protocols.len());
     for (name, metadata) in &classic.protocols {
         put_text(&mut field, Some(name));
         put_count(&mut field, metadata.len());
         field.put_slice(metadata);
-        put_number(&mut field, 0);
+        put_varint(&mut field, 0);
     }
-    put_number(&mut field, 0);
-    put_number(out, 1);
-    put_number(out, CLASSIC_PROTOCOLS);
-    put_number(out, u32::try_from(field.len()).unwrap_or_else(|_| panic!("what is said here came in one request")));
+    put_varint(&mut field, 0);
+    put_varint(out, 1);
+    put_varint(out, CLASSIC_PROTOCOLS);
+    put_varint(out, u32::try_from(field.len()).unwrap_or_else(|_| panic!("what is consumer here came in one request")));
     out.put_slice(&field);
 }
 
 fn classic_protocols(mut field: Bytes) -> Result<Option<ClassicProtocols>, String> {
-    if field.try_get_u8().map_err(short)? != IS_THERE {
+    if field.try_get_u8().map_err(truncated)? != NOT_NULL {
         return Ok(None);
     }
-    let session_timeout = u64::try_from(field.try_get_i32().map_err(short)?).unwrap_or(0);
+    let session_timeout = u64::try_from(field.try_get_i32().map_err(truncated)?).unwrap_or(0);
     let mut protocols = Vec::new();
     for _ in 0..count(&mut field)? {
         let name = text(&mut field)?.unwrap_or_default();
@@ -105,12 +105,12 @@ pub(crate) fn member(mut value: Bytes) -> Result<ConsumerMember, String> {
         topics.extend(text(&mut value)?);
     }
     let pattern = text(&mut value)?;
-    let rebalance_timeout = u64::try_from(value.try_get_i32().map_err(short)?).unwrap_or(0);
+    let rebalance_timeout = u64::try_from(value.try_get_i32().map_err(truncated)?).unwrap_or(0);
     let assignor = text(&mut value)?;
     let rebalance_timeout = Duration::from_millis(rebalance_timeout);
     let mut classic = None;
-    for _ in 0..number(&mut value)? {
-        let (tag, size) = (number(&mut value)?, number(&mut value)? as usize);
+    for _ in 0..varint(&mut value)? {
+        let (tag, size) = (varint(&mut value)?, varint(&mut value)? as usize);
         let field = take(&mut value, size)?;
         if tag == CLASSIC_PROTOCOLS {
             classic = classic_protocols(field)?;
@@ -122,7 +122,7 @@ pub(crate) fn member(mut value: Bytes) -> Result<ConsumerMember, String> {
 pub(crate) fn put_target(out: &mut Vec<u8>, partitions: &Partitions) {
     out.put_i16(VERSION);
     put_partitions(out, partitions);
-    put_number(out, 0);
+    put_varint(out, 0);
 }
 
 pub(crate) fn target(mut value: Bytes) -> Result<Partitions, String> {
@@ -141,13 +141,13 @@ pub(crate) fn put_current(out: &mut Vec<u8>, current: &Current) {
     });
     put_partitions(out, &current.assigned);
     put_partitions(out, &current.revoking);
-    put_number(out, 0);
+    put_varint(out, 0);
 }
 
 pub(crate) fn current(mut value: Bytes) -> Result<Current, String> {
     check_version(&mut value)?;
-    let (epoch, previous_epoch) = (value.try_get_i32().map_err(short)?, value.try_get_i32().map_err(short)?);
-    let progress = match value.try_get_i8().map_err(short)? {
+    let (epoch, previous_epoch) = (value.try_get_i32().map_err(truncated)?, value.try_get_i32().map_err(truncated)?);
+    let progress = match value.try_get_i8().map_err(truncated)? {
         0 => Progress::Stable,
         1 => Progress::Unrevoked,
         2 => Progress::Unreleased,
@@ -158,7 +158,7 @@ pub(crate) fn current(mut value: Bytes) -> Result<Current, String> {
 }
 
 fn check_version(value: &mut Bytes) -> Result<(), String> {
-    match value.try_get_i16().map_err(short)? {
+    match value.try_get_i16().map_err(truncated)? {
         VERSION => Ok(()),
         other => Err(format!("a record of version {other}")),
     }
@@ -170,24 +170,24 @@ fn put_partitions(out: &mut Vec<u8>, partitions: &Partitions) {
         out.put_u128(topic.0);
         put_count(out, partitions.len());
         partitions.iter().for_each(|partition| out.put_i32(*partition));
-        put_number(out, 0);
+        put_varint(out, 0);
     }
 }
 
 fn partitions(value: &mut Bytes) -> Result<Partitions, String> {
     let mut partitions = Partitions::new();
     for _ in 0..count(value)? {
-        let topic = TopicId(value.try_get_u128().map_err(short)?);
+        let topic = TopicId(value.try_get_u128().map_err(truncated)?);
         let own = partitions.entry(topic).or_default();
         for _ in 0..count(value)? {
-            own.insert(value.try_get_i32().map_err(short)?);
+            own.insert(value.try_get_i32().map_err(truncated)?);
         }
         skip_tags(value)?;
     }
     Ok(partitions)
 }
 
-fn put_number(out: &mut Vec<u8>, mut number: u32) {
+fn put_varint(out: &mut Vec<u8>, mut number: u32) {
     while 0x80 <= number {
         out.put_u8(number as u8 | 0x80);
         number >>= 7;
@@ -195,10 +195,10 @@ fn put_number(out: &mut Vec<u8>, mut number: u32) {
     out.put_u8(number as u8);
 }
 
-fn number(value: &mut Bytes) -> Result<u32, String> {
+fn varint(value: &mut Bytes) -> Result<u32, String> {
     let mut number = 0;
     for shift in (0..35).step_by(7) {
-        let byte = value.try_get_u8().map_err(short)?;
+        let byte = value.try_get_u8().map_err(truncated)?;
         number |= u32::from(byte & 0x7f).wrapping_shl(shift);
         if byte & 0x80 == 0 {
             return Ok(number);
@@ -208,28 +208,28 @@ fn number(value: &mut Bytes) -> Result<u32, String> {
 }
 
 fn put_count(out: &mut Vec<u8>, count: usize) {
-    put_number(out, u32::try_from(count + 1).unwrap_or_else(|_| panic!("what is counted here came in one request")));
+    put_varint(out, u32::try_from(count + 1).unwrap_or_else(|_| panic!("what is counted here came in one request")));
 }
 
 fn count(value: &mut Bytes) -> Result<u32, String> {
-    Ok(number(value)?.saturating_sub(1))
+    Ok(varint(value)?.saturating_sub(1))
 }
 
 fn put_text(out: &mut Vec<u8>, text: Option<&str>) {
-    let Some(text) = text else { return put_number(out, 0) };
+    let Some(text) = text else { return put_varint(out, 0) };
     put_count(out, text.len());
     out.put_slice(text.as_bytes());
 }
 
 fn text(value: &mut Bytes) -> Result<Option<Name>, String> {
-    let Some(length) = number(value)?.checked_sub(1) else { return Ok(None) };
+    let Some(length) = varint(value)?.checked_sub(1) else { return Ok(None) };
     let text = take(value, length as usize)?;
     std::str::from_utf8(&text).map(|text| Some(text.into())).map_err(|error| error.to_string())
 }
 
 fn skip_tags(value: &mut Bytes) -> Result<(), String> {
-    for _ in 0..number(value)? {
-        let (_tag, size) = (number(value)?, number(value)? as usize);
+    for _ in 0..varint(value)? {
+        let (_tag, size) = (varint(value)?, varint(value)? as usize);
         take(value, size)?;
     }
     Ok(())
@@ -239,7 +239,7 @@ fn take(value: &mut Bytes, size: usize) -> Result<Bytes, String> {
     if value.len() < size { Err("a length goes past the end".into()) } else { Ok(value.split_to(size)) }
 }
 
-fn short(error: TryGetError) -> String {
+fn truncated(error: TryGetError) -> String {
     error.to_string()
 }
 
@@ -248,8 +248,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_member_that_speaks_the_classic_protocol_is_written_as_kafka_writes_it() {
-        let said = ConsumerMember {
+    fn a_classic_protocol_member_is_encoded_as_in_kafka() {
+        let consumer = ConsumerMember {
             client_id: "c".into(),
             client_host: "h".into(),
             topics: ["t".into()].into(),
@@ -261,10 +261,11 @@ mod tests {
             ..ConsumerMember::default()
         };
         let mut written = Vec::new();
-        put_member(&mut written, &said);
+        put_member(&mut written, &consumer);
         // ConsumerGroupMemberMetadataValue of Apache Kafka 4.2.
-        let kafkas = b"\0\0\0\0\x02c\x02h\x02\x02t\0\0\0\0\x07\0\x01\0\x11\x01\0\0\0\x09\x02\x06range\x03\x01\x02\0\0";
-        assert_eq!(written, kafkas);
-        assert_eq!(member(written.into()), Ok(said));
+        let expected =
+            b"\0\0\0\0\x02c\x02h\x02\x02t\0\0\0\0\x07\0\x01\0\x11\x01\0\0\0\x09\x02\x06range\x03\x01\x02\0\0";
+        assert_eq!(written, expected);
+        assert_eq!(member(written.into()), Ok(consumer));
     }
 }

@@ -80,12 +80,12 @@ impl Role for Groups {
         self.deadline()
     }
 
-    fn may_write(ask: &Ask) -> bool {
-        ask.may_write()
+    fn may_write(request: &Ask) -> bool {
+        request.may_write()
     }
 
-    fn on_request(&mut self, moment: Moment<'_>, ticket: Ticket, ask: Box<Ask>, out: &mut Vec<Decision<Groups>>) {
-        step(self, moment, Input::Asked { ticket, ask }, out);
+    fn on_request(&mut self, moment: Moment<'_>, ticket: Ticket, request: Box<Ask>, out: &mut Vec<Decision<Groups>>) {
+        step(self, moment, Input::Asked { ticket, ask: request }, out);
     }
 
     fn on_event(&mut self, moment: Moment<'_>, topics: Vec<Name>, out: &mut Vec<Decision<Groups>>) {

@@ -33,13 +33,13 @@ const TARGET: i16 = 7;
 const CURRENT: i16 = 8;
 
 /// The only value version that has an expiration timestamp.
-const OFFSET_WITH_END: i16 = 1;
+const OFFSET_WITH_EXPIRY: i16 = 1;
 const OFFSET_VALUE: i16 = 3;
 const CLASSIC_VALUE: i16 = 3;
 
 pub(crate) fn encode(record: &group::Record, clock: Timestamp) -> Record {
     let (mut key, mut value) = (Vec::new(), Vec::new());
-    let is_there = match record {
+    let has_value = match record {
         group::Record::Offset { group, topic, partition, committed } => {
             put_key(&mut key, OFFSET, &[group, topic]);
             key.put_i32(*partition);
@@ -53,9 +53,9 @@ pub(crate) fn encode(record: &group::Record, clock: Timestamp) -> Record {
             put_key(&mut key, EPOCH, &[group]);
             epoch.map(|epoch| consumer_records::put_epoch(&mut value, epoch))
         }
-        group::Record::Member { group, member, said } => {
+        group::Record::Member { group, member, said: metadata } => {
             put_key(&mut key, MEMBER, &[group, member]);
-            said.as_ref().map(|said| consumer_records::put_member(&mut value, said))
+            metadata.as_ref().map(|metadata| consumer_records::put_member(&mut value, metadata))
         }
         group::Record::TargetEpoch { group, epoch } => {
             put_key(&mut key, TARGET_EPOCH, &[group]);
@@ -70,7 +70,7 @@ pub(crate) fn encode(record: &group::Record, clock: Timestamp) -> Record {
             current.as_ref().map(|current| consumer_records::put_current(&mut value, current))
         }
     };
-    Record { timestamp: clock, key: Some(key.into()), value: is_there.map(|()| value.into()), headers: Vec::new() }
+    Record { timestamp: clock, key: Some(key.into()), value: has_value.map(|()| value.into()), headers: Vec::new() }
 }
 
 /// The last names that were decoded. Most records have the group and topic of the previous one, and share the strings.
@@ -82,7 +82,7 @@ pub(crate) struct Names {
 
 /// Decodes a name, and reuses `last` if it is equal.
 fn name(from: &mut Bytes, last: &mut Name) -> Result<Name, String> {
-    let text = piece(from)?.ok_or("a name is missing")?;
+    let text = string_bytes(from)?.ok_or("a name is missing")?;
     let text = std::str::from_utf8(&text).map_err(|error| error.to_string())?;
     if **last != *text {
         *last = text.into();
@@ -137,14 +137,14 @@ pub(crate) fn decode(record: &Record, names: &mut Names) -> Result<Option<group:
     }
 }
 
-fn put_key(out: &mut Vec<u8>, kind: i16, about: &[&Name]) {
+fn put_key(out: &mut Vec<u8>, kind: i16, fields: &[&Name]) {
     out.put_i16(kind);
-    about.iter().for_each(|name| put_text(out, name));
+    fields.iter().for_each(|name| put_text(out, name));
 }
 
 fn put_committed(out: &mut Vec<u8>, committed: &Committed) {
     let Committed { offset, leader_epoch, metadata, at, expires_at } = committed;
-    out.put_i16(if expires_at.is_some() { OFFSET_WITH_END } else { OFFSET_VALUE });
+    out.put_i16(if expires_at.is_some() { OFFSET_WITH_EXPIRY } else { OFFSET_VALUE });
     out.put_i64(*offset);
     if expires_at.is_none() {
         out.put_i32(leader_epoch.0);
@@ -167,7 +167,7 @@ fn committed(mut value: Bytes) -> Result<Committed, String> {
     let leader_epoch = LeaderEpoch(epoch.map_err(read)?);
     let metadata = text(&mut value)?;
     let at = Timestamp(value.try_get_i64().map_err(read)?);
-    let expires_at = if version == OFFSET_WITH_END { Some(value.try_get_i64().map_err(read)?) } else { None };
+    let expires_at = if version == OFFSET_WITH_EXPIRY { Some(value.try_get_i64().map_err(read)?) } else { None };
     let expires_at = expires_at.filter(|at| 0 <= *at).map(Timestamp);
     Ok(Committed { offset, leader_epoch, metadata, at, expires_at })
 }
@@ -219,7 +219,7 @@ fn classic(mut value: Bytes) -> Result<ClassicState, String> {
             rebalance_timeout: duration(rebalance.unwrap_or(session)),
             session_timeout: duration(session),
             topics: self::subscription(&protocol_type, &subscription)
-                .map(|said| said.topics.into_iter().map(Name::from).collect()),
+                .map(|decoded| decoded.topics.into_iter().map(Name::from).collect()),
             subscription,
             assignment,
         });
@@ -228,8 +228,8 @@ fn classic(mut value: Bytes) -> Result<ClassicState, String> {
 }
 
 /// Decodes the subscription of a classic group's member, if the group uses the consumer protocol.
-pub(crate) fn subscription(protocol_type: &str, said: &Bytes) -> Option<Subscription> {
-    (protocol_type == "consumer").then(|| Subscription::decode(said)).flatten()
+pub(crate) fn subscription(protocol_type: &str, metadata: &Bytes) -> Option<Subscription> {
+    (protocol_type == "consumer").then(|| Subscription::decode(metadata)).flatten()
 }
 
 fn milliseconds(duration: Duration) -> i32 {
@@ -264,14 +264,14 @@ fn text(from: &mut Bytes) -> Result<Name, String> {
 }
 
 fn text_or_null(from: &mut Bytes) -> Result<Option<Name>, String> {
-    let Some(text) = piece(from)? else { return Ok(None) };
+    let Some(text) = string_bytes(from)? else { return Ok(None) };
     let text = std::str::from_utf8(&text).map_err(|error| error.to_string())?;
     // The empty name needs no allocation.
     Ok(Some(if text.is_empty() { Name::default() } else { text.into() }))
 }
 
 /// The bytes of a nullable string.
-fn piece(from: &mut Bytes) -> Result<Option<Bytes>, String> {
+fn string_bytes(from: &mut Bytes) -> Result<Option<Bytes>, String> {
     let length = from.try_get_i16().map_err(|error| error.to_string())?;
     let Ok(length) = usize::try_from(length) else { return Ok(None) };
     if from.len() < length {

@@ -15,20 +15,20 @@ use model::{BatchHeader, Bug, Marker, Offset, ProducerId, Time};
 use protocol::records::batch_records;
 use storage::Records;
 
-use super::{Coordinator, Halt};
+use super::{Coordinator, Interruption};
 use crate::coordinator::role::Role;
 use crate::replication::partition::{Changes, PartitionError};
 
 /// Bytes per read of the log.
 const READ_BYTES_MAX: usize = 4 << 20;
 /// An offset beyond the end of any log.
-const EVERYTHING: Offset = Offset(i64::MAX);
+const LOG_END: Offset = Offset(i64::MAX);
 /// How long the only replica rereads a damaged log, because a read error may be transient.
-const PATIENCE_ALONE: Duration = Duration::from_secs(1);
+const WAIT_ALONE: Duration = Duration::from_secs(1);
 /// How long the last in-sync replica waits for followers that are up. One that is behind the damage cannot catch up.
-const PATIENCE_FOR_FOLLOWERS: Duration = Duration::from_secs(30);
+const WAIT_FOR_FOLLOWERS: Duration = Duration::from_secs(30);
 /// How long it waits for a follower that is down and may have the records: enough for a machine to restart.
-const PATIENCE_FOR_RESTART: Duration = Duration::from_secs(300);
+const WAIT_FOR_RESTART: Duration = Duration::from_secs(300);
 
 /// What a coordinator remembers about damage in its log between attempts to load it.
 #[derive(Default)]
@@ -52,15 +52,15 @@ enum OnDamage {
 }
 
 /// Why the log was not read to its end.
-enum Unread {
+enum LoadError {
     Damaged,
-    Halt(Halt),
+    Interrupted(Interruption),
 }
 
 /// The state of a replay in progress.
 struct Replay<R: Role> {
     role: R,
-    reading: R::ReplayState,
+    state: R::ReplayState,
     end: Offset,
     /// The first offset of each producer's open transaction.
     open: BTreeMap<ProducerId, Offset>,
@@ -70,23 +70,23 @@ struct Replay<R: Role> {
 impl<H: Host, R: Role> Coordinator<H, R> {
     /// Replays the log, and waits until all of it is committed, so that no response depends on records that may be
     /// lost.
-    pub(super) async fn load(&self, damage: &mut Damage) -> Result<R, Halt> {
+    pub(super) async fn load(&self, damage: &mut Damage) -> Result<R, Interruption> {
         let (began, planted) = (self.host.now(), self.host.planted());
         if planted.has(Bug::CoordinatorBeginsEmpty) {
             return Ok(R::new(&self.coordinators.config, planted, began));
         }
         let to_high_watermark = planted.has(Bug::LoadedToHighWatermark);
-        let until = if to_high_watermark { self.partition.standing().high_watermark } else { EVERYTHING };
-        let patience = self.patience();
-        let is_over = damage.since.zip(patience).is_some_and(|(since, patience)| since + patience <= began);
+        let until = if to_high_watermark { self.partition.standing().high_watermark } else { LOG_END };
+        let damage_wait = self.damage_wait();
+        let has_waited = damage.since.zip(damage_wait).is_some_and(|(since, damage_wait)| since + damage_wait <= began);
         let on_damage =
-            if is_over && !planted.has(Bug::DamageBlocksCoordinator) { OnDamage::Skip } else { OnDamage::Stop };
+            if has_waited && !planted.has(Bug::DamageBlocksCoordinator) { OnDamage::Skip } else { OnDamage::Stop };
         let Replay { role, end, skipped, .. } = match self.read_log(until, on_damage).await {
             Ok(replay) => replay,
-            Err(Unread::Halt(halt)) => return Err(halt),
-            Err(Unread::Damaged) => {
-                damage.since = patience.map(|_| damage.since.unwrap_or(began));
-                return Err(Halt::BeginAgain);
+            Err(LoadError::Interrupted(interruption)) => return Err(interruption),
+            Err(LoadError::Damaged) => {
+                damage.since = damage_wait.map(|_| damage.since.unwrap_or(began));
+                return Err(Interruption::Reload);
             }
         };
         if skipped.is_empty() {
@@ -96,7 +96,7 @@ impl<H: Host, R: Role> Coordinator<H, R> {
         }
         damage.skipped = skipped;
         let changes = Arc::new(Changes::default());
-        while !self.partition.has_committed(self.epoch, end, &changes).map_err(|error| self.halt(error))? {
+        while !self.partition.has_committed(self.epoch, end, &changes).map_err(|error| self.on_log_error(error))? {
             changes.called().await;
         }
         if buggify!(self.host, "a coordinator was ready late") {
@@ -108,21 +108,21 @@ impl<H: Host, R: Role> Coordinator<H, R> {
     }
 
     /// Replays the whole log into a new role, without skipping damage.
-    pub(super) async fn read_intact_log(&self) -> Result<R, Halt> {
-        match self.read_log(EVERYTHING, OnDamage::Stop).await {
+    pub(super) async fn read_intact_log(&self) -> Result<R, Interruption> {
+        match self.read_log(LOG_END, OnDamage::Stop).await {
             Ok(replay) => Ok(replay.role),
-            Err(Unread::Halt(halt)) => Err(halt),
-            Err(Unread::Damaged) => Err(Halt::BeginAgain),
+            Err(LoadError::Interrupted(interruption)) => Err(interruption),
+            Err(LoadError::Damaged) => Err(Interruption::Reload),
         }
     }
 
     /// How long to wait before damage is skipped. `None` while another replica is in sync and can take over.
-    fn patience(&self) -> Option<Duration> {
+    fn damage_wait(&self) -> Option<Duration> {
         let (cluster, own) = (self.cluster.borrow(), self.coordinators.config.node_id);
         let partition = cluster.partition(self.partition.id).filter(|partition| partition.in_sync == [own])?;
         let others = partition.replicas.iter().filter(|&&other| other != own && !partition.adding.contains(&other));
-        let patience = |&other| if cluster.is_active(other) { PATIENCE_FOR_FOLLOWERS } else { PATIENCE_FOR_RESTART };
-        Some(others.map(patience).max().unwrap_or(PATIENCE_ALONE))
+        let damage_wait = |&other| if cluster.is_active(other) { WAIT_FOR_FOLLOWERS } else { WAIT_FOR_RESTART };
+        Some(others.map(damage_wait).max().unwrap_or(WAIT_ALONE))
     }
 
     fn report(&self, role: &R, skipped: &[Range<Offset>]) {
@@ -137,10 +137,10 @@ impl<H: Host, R: Role> Coordinator<H, R> {
     }
 
     /// Replays the log up to its end or `until`, whichever comes first.
-    async fn read_log(&self, until: Offset, on_damage: OnDamage) -> Result<Replay<R>, Unread> {
+    async fn read_log(&self, until: Offset, on_damage: OnDamage) -> Result<Replay<R>, LoadError> {
         let mut replay = Replay {
             role: R::new(&self.coordinators.config, self.host.planted(), self.host.now()),
-            reading: R::ReplayState::default(),
+            state: R::ReplayState::default(),
             end: Offset::ZERO,
             open: BTreeMap::new(),
             skipped: Vec::new(),
@@ -148,7 +148,7 @@ impl<H: Host, R: Role> Coordinator<H, R> {
         while replay.end < until {
             let batches = match self.read_some(replay.end).await {
                 Ok(batches) if batches.is_empty() => break,
-                Err(Unread::Damaged) if on_damage == OnDamage::Skip => self.salvage(&mut replay)?,
+                Err(LoadError::Damaged) if on_damage == OnDamage::Skip => self.salvage(&mut replay)?,
                 read => read?,
             };
             batches.into_iter().for_each(|(header, batch)| self.replay(&mut replay, &header, batch, until));
@@ -157,11 +157,11 @@ impl<H: Host, R: Role> Coordinator<H, R> {
     }
 
     /// The next batches starting at `from`; empty at the end of the log.
-    async fn read_some(&self, from: Offset) -> Result<Vec<(BatchHeader, Bytes)>, Unread> {
+    async fn read_some(&self, from: Offset) -> Result<Vec<(BatchHeader, Bytes)>, LoadError> {
         // If verification fails, read again with the log's own checks, which classify the error.
         for is_checked in [false, true] {
             let found = self.partition.read_decisions(self.epoch, from, READ_BYTES_MAX, is_checked);
-            let bytes = match found.map_err(|error| self.unread(error))? {
+            let bytes = match found.map_err(|error| self.load_error(error))? {
                 Records::InMemory(bytes) => Ok(bytes),
                 Records::InFile(range) => on_disk(&self.host, &self.directory, async move { range.read() }).await,
             };
@@ -170,25 +170,26 @@ impl<H: Host, R: Role> Coordinator<H, R> {
                 None => model::reached!("a coordinator read something else than was written to its log"),
             }
         }
-        Err(Unread::Damaged)
+        Err(LoadError::Damaged)
     }
 
-    fn unread(&self, error: PartitionError) -> Unread {
+    fn load_error(&self, error: PartitionError) -> LoadError {
         let is_damage = matches!(&error, PartitionError::Storage(error) if error.is_damage());
-        let halt = self.halt(error);
-        if is_damage { Unread::Damaged } else { Unread::Halt(halt) }
+        let interruption = self.on_log_error(error);
+        if is_damage { LoadError::Damaged } else { LoadError::Interrupted(interruption) }
     }
 
     /// Skips to the next intact batch, and returns it unless its segment has none.
-    fn salvage(&self, replay: &mut Replay<R>) -> Result<Vec<(BatchHeader, Bytes)>, Unread> {
+    fn salvage(&self, replay: &mut Replay<R>) -> Result<Vec<(BatchHeader, Bytes)>, LoadError> {
         let from = replay.end.max(self.partition.log_start());
-        let (next, batch) = self.partition.salvage_decisions(self.epoch, from).map_err(|error| self.unread(error))?;
+        let (next, batch) =
+            self.partition.salvage_decisions(self.epoch, from).map_err(|error| self.load_error(error))?;
         if from < next {
             model::reached!("a coordinator skipped damaged records");
             self.skip(replay, from..next);
         }
         replay.end = from.max(next);
-        verified(batch).ok_or(Unread::Damaged)
+        verified(batch).ok_or(LoadError::Damaged)
     }
 
     fn skip(&self, replay: &mut Replay<R>, gap: Range<Offset>) {
@@ -203,10 +204,10 @@ impl<H: Host, R: Role> Coordinator<H, R> {
     }
 
     fn replay(&self, replay: &mut Replay<R>, header: &BatchHeader, batch: Bytes, until: Offset) {
-        let wanted = replay.end..until;
+        let range = replay.end..until;
         replay.end = header.end_offset();
         if header.is_control() {
-            if let Some(marker) = Marker::of(header, &batch).filter(|_| wanted.contains(&header.base_offset)) {
+            if let Some(marker) = Marker::of(header, &batch).filter(|_| range.contains(&header.base_offset)) {
                 replay.open.remove(&marker.producer);
                 replay.role.replay_marker(&marker);
             }
@@ -217,12 +218,12 @@ impl<H: Host, R: Role> Coordinator<H, R> {
             // Its checksum is right, so every replica has the same bytes.
             return self.skip(replay, header.base_offset..header.end_offset());
         }
-        for stored in records.into_iter().filter(|stored| wanted.contains(&stored.offset)) {
+        for stored in records.into_iter().filter(|stored| range.contains(&stored.offset)) {
             let offset = stored.offset;
             if header.is_transactional() {
                 replay.open.entry(ProducerId(header.producer_id)).or_insert(offset);
             }
-            if let Err(error) = replay.role.replay(header, &stored.record, &mut replay.reading) {
+            if let Err(error) = replay.role.replay(header, &stored.record, &mut replay.state) {
                 tracing::warn!(partition = %self.partition.id, %offset, error, "skipped a record that cannot be decoded");
             }
         }

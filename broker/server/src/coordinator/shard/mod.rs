@@ -40,7 +40,7 @@ const CALLS_MAX: usize = 10_000;
 /// Records are added to the same batch until it has this many bytes.
 const BATCH_BYTES_MAX: usize = 512 << 10;
 /// The delay before a failed load or a blocked tick is retried.
-const PAUSE: Duration = Duration::from_millis(200);
+const RETRY_BACKOFF: Duration = Duration::from_millis(200);
 
 pub(crate) type Outcome<R> = Result<<R as Role>::Response, CoordinatorError<<R as Role>::Error>>;
 type Reply<R> = oneshot::Sender<Outcome<R>>;
@@ -117,27 +117,27 @@ struct Coordinator<H: Host, R> {
 }
 
 /// Why a coordinator stops serving requests.
-enum Halt {
+enum Interruption {
     /// This broker no longer leads the partition in this epoch.
-    Deposed,
+    NotLeader,
     /// The state in memory may differ from the log, and must be loaded from it again.
-    BeginAgain,
+    Reload,
 }
 
 impl<H: Host, R: Role> Coordinator<H, R> {
     async fn run(self, mut calls: mpsc::Receiver<Call<R>>) {
         let mut damage = Damage::default();
         loop {
-            let halt = match self.load(&mut damage).await {
+            let interruption = match self.load(&mut damage).await {
                 Ok(role) => {
                     self.is_ready.store(true, Ordering::Release);
-                    let ended = Deciding::new(&self, role, damage.was_skipped()).run(&mut calls).await;
+                    let ended = ActiveCoordinator::new(&self, role, damage.was_skipped()).run(&mut calls).await;
                     self.is_ready.store(false, Ordering::Release);
                     ended
                 }
-                Err(halt) => halt,
+                Err(interruption) => interruption,
             };
-            if let Halt::Deposed = halt {
+            if let Interruption::NotLeader = interruption {
                 // The leadership change will drop the shard. Until then, new requests must fail instead of waiting.
                 calls.close();
                 return;
@@ -148,29 +148,29 @@ impl<H: Host, R: Role> Coordinator<H, R> {
                     let _client_gone = reply.send(Err(CoordinatorError::Unavailable));
                 }
             }
-            self.host.sleep(PAUSE).await;
+            self.host.sleep(RETRY_BACKOFF).await;
         }
     }
 
     /// Classifies a log error and reports it to the replica manager. Nothing else would report it if only coordinators
     /// write to this log directory.
-    fn halt(&self, error: PartitionError) -> Halt {
+    fn on_log_error(&self, error: PartitionError) -> Interruption {
         tracing::debug!(partition = %self.partition.id, %error, "a coordinator's decisions are not in its log");
         self.coordinators.replicas.note(self.partition.id, &error);
         match error {
-            PartitionError::Refused(roles::replica::Refusal::NotEnoughReplicas) => Halt::BeginAgain,
-            PartitionError::Refused(_) => Halt::Deposed,
+            PartitionError::Refused(roles::replica::Refusal::NotEnoughReplicas) => Interruption::Reload,
+            PartitionError::Refused(_) => Interruption::NotLeader,
             PartitionError::Batch(_)
             | PartitionError::Storage(_)
             | PartitionError::NoTransaction
-            | PartitionError::CoordinatorDeposed => Halt::BeginAgain,
+            | PartitionError::CoordinatorDeposed => Interruption::Reload,
         }
     }
 }
 
 /// A coordinator that has loaded its log and serves requests.
-struct Deciding<'a, H: Host, R: Role> {
-    of: &'a Coordinator<H, R>,
+struct ActiveCoordinator<'a, H: Host, R: Role> {
+    coordinator: &'a Coordinator<H, R>,
     role: R,
     /// Records of the log were skipped, so the role cannot be compared with it.
     has_gaps: bool,
@@ -184,14 +184,14 @@ struct Deciding<'a, H: Host, R: Role> {
     /// Responses that wait for a commit, ordered by the end offset that they need and then by arrival.
     waiting: BTreeMap<(Offset, Ticket), Result<R::Response, R::Error>>,
     /// Effects that wait for a commit, in the same order.
-    to_do: BTreeMap<(Offset, u64), R::Effect>,
-    under_way: FuturesUnordered<Pin<Box<dyn Future<Output = R::Event> + Send>>>,
+    pending_effects: BTreeMap<(Offset, u64), R::Effect>,
+    running_effects: FuturesUnordered<Pin<Box<dyn Future<Output = R::Event> + Send>>>,
     end: Offset,
 }
 
 /// The records that are being collected for one batch.
 #[derive(Default)]
-struct Draft {
+struct PendingBatch {
     records: Vec<Record>,
     keys: Vec<KeySent>,
     names: Vec<Name>,
@@ -199,10 +199,10 @@ struct Draft {
     writer: Option<(ProducerId, i16)>,
 }
 
-impl<'a, H: Host, R: Role> Deciding<'a, H, R> {
-    fn new(of: &'a Coordinator<H, R>, role: R, has_gaps: bool) -> Deciding<'a, H, R> {
-        Deciding {
-            of,
+impl<'a, H: Host, R: Role> ActiveCoordinator<'a, H, R> {
+    fn new(coordinator: &'a Coordinator<H, R>, role: R, has_gaps: bool) -> ActiveCoordinator<'a, H, R> {
+        ActiveCoordinator {
+            coordinator,
             role,
             has_gaps,
             replies: BTreeMap::new(),
@@ -211,95 +211,96 @@ impl<'a, H: Host, R: Role> Deciding<'a, H, R> {
             appended: VecDeque::new(),
             uncommitted: BTreeMap::new(),
             waiting: BTreeMap::new(),
-            to_do: BTreeMap::new(),
-            under_way: FuturesUnordered::new(),
+            pending_effects: BTreeMap::new(),
+            running_effects: FuturesUnordered::new(),
             end: Offset::ZERO,
         }
     }
 
-    async fn run(mut self, calls: &mut mpsc::Receiver<Call<R>>) -> Halt {
+    async fn run(mut self, calls: &mut mpsc::Receiver<Call<R>>) -> Interruption {
         let mut not_before = Time::ZERO;
         self.begin();
-        if buggify!(self.of.host, "a new coordinator read its log again", 0.5)
-            && let Err(halt) = self.compare().await
+        if buggify!(self.coordinator.host, "a new coordinator read its log again", 0.5)
+            && let Err(interruption) = self.compare_with_log().await
         {
-            return halt;
+            return interruption;
         }
-        if let Err(halt) = self.append() {
-            return halt;
+        if let Err(interruption) = self.append() {
+            return interruption;
         }
         loop {
             let deadline = self.role.deadline().max(not_before);
-            let took = tokio::select! {
+            let result = tokio::select! {
                 biased;
                 committed = next_commit(&mut self.appended) => self.committed(committed),
-                Some(event) = self.under_way.next() => self.on_event(event),
+                Some(event) = self.running_effects.next() => self.on_event(event),
                 call = calls.recv() => match call {
-                    Some(call) => self.take(call, calls),
-                    None => return Halt::Deposed,
+                    Some(call) => self.on_calls(call, calls),
+                    None => return Interruption::NotLeader,
                 },
-                () = self.of.host.sleep_until(deadline) => {
-                    match self.of.partition.may_decide(self.of.epoch) {
+                () = self.coordinator.host.sleep_until(deadline) => {
+                    match self.coordinator.partition.may_decide(self.coordinator.epoch) {
                         Ok(()) => {
                             self.step(|role, moment, out| role.tick(moment, out));
                             self.append()
                         }
                         // Timeouts are postponed while their results cannot be written.
                         Err(roles::replica::Refusal::NotEnoughReplicas) => {
-                            not_before = self.of.host.now() + PAUSE;
+                            not_before = self.coordinator.host.now() + RETRY_BACKOFF;
                             Ok(())
                         }
-                        Err(_) => Err(Halt::Deposed),
+                        Err(_) => Err(Interruption::NotLeader),
                     }
                 }
             };
-            let took = match took {
+            let result = match result {
                 Ok(())
-                    if self.appended.is_empty() && buggify!(self.of.host, "a coordinator read its log again", 0.05) =>
+                    if self.appended.is_empty()
+                        && buggify!(self.coordinator.host, "a coordinator read its log again", 0.05) =>
                 {
-                    self.compare().await
+                    self.compare_with_log().await
                 }
-                took => took,
+                result => result,
             };
-            if let Err(halt) = took {
-                return halt;
+            if let Err(interruption) = result {
+                return interruption;
             }
         }
     }
 
     /// Starts the role after loading, before the first request.
     fn begin(&mut self) {
-        let host = &self.of.host;
-        let cluster = self.of.cluster.borrow().clone();
+        let host = &self.coordinator.host;
+        let cluster = self.coordinator.cluster.borrow().clone();
         let moment = Moment { now: host.now(), clock: host.wall_clock(), chance: 0, cluster: &cluster };
         self.role.begin(moment, &mut self.decisions);
     }
 
     /// Traces whether the state equals a fresh replay of the log. No append may be in flight.
-    async fn compare(&mut self) -> Result<(), Halt> {
+    async fn compare_with_log(&mut self) -> Result<(), Interruption> {
         if self.has_gaps {
             return Ok(());
         }
-        let replayed = self.of.read_intact_log().await?;
-        let (partition, are_equal) = (self.of.partition.id, self.role.matches_replay(&replayed));
-        self.of.host.witness(Event::DecisionsCompared { partition, are_equal });
+        let replayed = self.coordinator.read_intact_log().await?;
+        let (partition, are_equal) = (self.coordinator.partition.id, self.role.matches_replay(&replayed));
+        self.coordinator.host.witness(Event::DecisionsCompared { partition, are_equal });
         Ok(())
     }
 
     /// Handles the completion of an effect.
-    fn on_event(&mut self, event: R::Event) -> Result<(), Halt> {
+    fn on_event(&mut self, event: R::Event) -> Result<(), Interruption> {
         self.step(|role, moment, out| role.on_event(moment, event, out));
         self.append()
     }
 
     /// Processes this call and all that are queued, and appends their records together.
-    fn take(&mut self, first: Call<R>, calls: &mut mpsc::Receiver<Call<R>>) -> Result<(), Halt> {
+    fn on_calls(&mut self, first: Call<R>, calls: &mut mpsc::Receiver<Call<R>>) -> Result<(), Interruption> {
         let mut next = Some(first);
         while let Some(call) = next {
             match call {
                 Call::Request(request, reply) => {
                     if R::may_write(&request)
-                        && let Err(refusal) = self.of.partition.may_decide(self.of.epoch)
+                        && let Err(refusal) = self.coordinator.partition.may_decide(self.coordinator.epoch)
                     {
                         tracing::debug!(%refusal, "a coordinator cannot decide");
                         let _client_gone = reply.send(Err(CoordinatorError::Unavailable));
@@ -318,62 +319,62 @@ impl<'a, H: Host, R: Role> Deciding<'a, H, R> {
     }
 
     fn step(&mut self, act: impl FnOnce(&mut R, Moment<'_>, &mut Vec<Decision<R>>)) {
-        let host = &self.of.host;
+        let host = &self.coordinator.host;
         let chance = u128::from(host.entropy()) << 64 | u128::from(host.entropy());
-        let cluster = self.of.cluster.borrow().clone();
+        let cluster = self.coordinator.cluster.borrow().clone();
         let moment = Moment { now: host.now(), clock: host.wall_clock(), chance, cluster: &cluster };
         act(&mut self.role, moment, &mut self.decisions);
     }
 
     /// Appends the pending decisions in as few batches as possible. Then it sends the responses and starts the effects
     /// that do not depend on uncommitted records.
-    fn append(&mut self) -> Result<(), Halt> {
-        let mut draft = Draft::default();
+    fn append(&mut self) -> Result<(), Interruption> {
+        let mut pending = PendingBatch::default();
         let (mut responses, mut effects) = (Vec::new(), Vec::new());
         for decision in std::mem::take(&mut self.decisions) {
             match decision {
                 Decision::Append { of, record, writer } => {
-                    if draft.writer != writer || BATCH_BYTES_MAX <= draft.bytes {
-                        self.write(std::mem::take(&mut draft))?;
+                    if pending.writer != writer || BATCH_BYTES_MAX <= pending.bytes {
+                        self.write(std::mem::take(&mut pending))?;
                     }
-                    draft.writer = writer;
-                    draft.keys.push(KeySent::new(record.key.as_deref().unwrap_or_default(), record.value.is_none()));
-                    draft.bytes += record_size(&record);
-                    draft.records.push(record);
-                    draft.names.push(of);
+                    pending.writer = writer;
+                    pending.keys.push(KeySent::new(record.key.as_deref().unwrap_or_default(), record.value.is_none()));
+                    pending.bytes += record_size(&record);
+                    pending.records.push(record);
+                    pending.names.push(of);
                 }
                 Decision::End { mut of, marker } => {
-                    self.write(std::mem::take(&mut draft))?;
+                    self.write(std::mem::take(&mut pending))?;
                     of.push(Name::default());
-                    self.write_batch(marker.encode(self.of.host.wall_clock()).into(), &[], of)?;
+                    self.write_batch(marker.encode(self.coordinator.host.wall_clock()).into(), &[], of)?;
                 }
                 Decision::Perform { of, effect } => effects.push((of, effect)),
                 Decision::Reply { ticket, response, of } => responses.push((ticket, response, of)),
             }
         }
-        self.write(draft)?;
-        let tells_early = self.of.host.planted().has(Bug::DecisionToldEarly);
+        self.write(pending)?;
+        let responds_early = self.coordinator.host.planted().has(Bug::DecisionToldEarly);
         for (ticket, response, of) in responses {
             match of.and_then(|name| self.uncommitted.get(&name)).copied() {
-                Some(end) if !tells_early => {
+                Some(end) if !responds_early => {
                     self.waiting.insert((end, ticket), response);
                 }
                 end => self.respond(ticket, end, response),
             }
         }
-        let acts_early = self.of.host.planted().has(Bug::MarkersBeforeDecision);
+        let acts_early = self.coordinator.host.planted().has(Bug::MarkersBeforeDecision);
         for (of, effect) in effects {
             let end = self.uncommitted.get(&of).copied().filter(|_| !acts_early).unwrap_or(Offset::ZERO);
             let number = self.next_ticket;
             self.next_ticket += 1;
-            self.to_do.insert((end, number), effect);
+            self.pending_effects.insert((end, number), effect);
         }
         self.perform(Offset::ZERO);
         Ok(())
     }
 
-    fn write(&mut self, draft: Draft) -> Result<(), Halt> {
-        let Draft { records, keys, names, writer, .. } = draft;
+    fn write(&mut self, pending: PendingBatch) -> Result<(), Interruption> {
+        let PendingBatch { records, keys, names, writer, .. } = pending;
         if records.is_empty() {
             return Ok(());
         }
@@ -390,12 +391,12 @@ impl<'a, H: Host, R: Role> Deciding<'a, H, R> {
         self.write_batch(batch.freeze(), &keys, names)
     }
 
-    fn write_batch(&mut self, bytes: Bytes, keys: &[KeySent], names: Vec<Name>) -> Result<(), Halt> {
-        let Coordinator { host, partition, epoch, .. } = self.of;
+    fn write_batch(&mut self, bytes: Bytes, keys: &[KeySent], names: Vec<Name>) -> Result<(), Interruption> {
+        let Coordinator { host, partition, epoch, .. } = self.coordinator;
         if let Ok(header) = BatchHeader::parse(&bytes) {
             host.witness(Event::BatchSent { partition: partition.id, crc: header.crc });
         }
-        let response = partition.decide(*epoch, &bytes, keys).map_err(|error| self.of.halt(error))?;
+        let response = partition.decide(*epoch, &bytes, keys).map_err(|error| self.coordinator.on_log_error(error))?;
         self.end = partition.standing().end;
         for name in names {
             self.uncommitted.insert(name, self.end);
@@ -405,8 +406,8 @@ impl<'a, H: Host, R: Role> Deciding<'a, H, R> {
     }
 
     /// Everything below `end` is committed. `None` means that the result is unknown because leadership was lost.
-    fn committed(&mut self, end: Option<Offset>) -> Result<(), Halt> {
-        let end = end.ok_or(Halt::Deposed)?;
+    fn committed(&mut self, end: Option<Offset>) -> Result<(), Interruption> {
+        let end = end.ok_or(Interruption::NotLeader)?;
         self.uncommitted.retain(|_, last| end < *last);
         while let Some(waiting) = self.waiting.first_entry().filter(|first| first.key().0 <= end) {
             let ((end, ticket), response) = waiting.remove_entry();
@@ -418,14 +419,18 @@ impl<'a, H: Host, R: Role> Deciding<'a, H, R> {
 
     /// Starts the effects that depend on nothing above `end`.
     fn perform(&mut self, end: Offset) {
-        while let Some(effect) = self.to_do.first_entry().filter(|first| first.key().0 <= end) {
-            self.under_way.push(R::perform(self.of.coordinators.clone(), self.of.epoch, effect.remove()));
+        while let Some(effect) = self.pending_effects.first_entry().filter(|first| first.key().0 <= end) {
+            self.running_effects.push(R::perform(
+                self.coordinator.coordinators.clone(),
+                self.coordinator.epoch,
+                effect.remove(),
+            ));
         }
     }
 
     /// Sends a response that depends on the log below `end`, or on no uncommitted record if `end` is `None`.
     fn respond(&mut self, ticket: Ticket, end: Option<Offset>, response: Result<R::Response, R::Error>) {
-        let Coordinator { host, partition, epoch, .. } = self.of;
+        let Coordinator { host, partition, epoch, .. } = self.coordinator;
         if let Some(end) = end {
             host.witness(Event::CoordinatorAnswered { partition: partition.id, epoch: *epoch, end });
         }

@@ -19,28 +19,29 @@ use crate::replication::errors::{error_code, refusal_code};
 
 const VERSION: i16 = 1;
 /// The initial and maximum backoff before the remaining partitions are retried.
-const PAUSE: [Duration; 2] = [Duration::from_millis(20), Duration::from_secs(1)];
+const BACKOFF: [Duration; 2] = [Duration::from_millis(20), Duration::from_secs(1)];
 
 /// Returns once every partition has its marker or has been deleted.
 pub(crate) async fn write<H: Host>(coordinators: &Arc<Coordinators<H>>, epoch: LeaderEpoch, markers: &Markers) {
     let Markers { producer, epoch: producer_epoch, is_commit, partitions, .. } = markers;
     let marker =
         Marker { producer: *producer, epoch: *producer_epoch, is_commit: *is_commit, coordinator_epoch: epoch.0 };
-    let mut left: BTreeSet<(Name, i32)> = partitions.clone();
-    let [mut pause, pause_max] = PAUSE;
-    while !left.is_empty() {
-        let by_leader = by_leader(coordinators, &mut left);
-        let told = by_leader.into_iter().map(|(leader, partitions)| tell(coordinators, leader, marker, partitions));
-        for done in join_all(told).await.into_iter().flatten() {
-            left.remove(&done);
+    let mut remaining: BTreeSet<(Name, i32)> = partitions.clone();
+    let [mut backoff, backoff_max] = BACKOFF;
+    while !remaining.is_empty() {
+        let by_leader = by_leader(coordinators, &mut remaining);
+        let sent =
+            by_leader.into_iter().map(|(leader, partitions)| send_marker(coordinators, leader, marker, partitions));
+        for done in join_all(sent).await.into_iter().flatten() {
+            remaining.remove(&done);
         }
         if coordinators.host.planted().has(Bug::MarkerTriedOnce) {
             break;
         }
-        if !left.is_empty() {
+        if !remaining.is_empty() {
             model::reached!("a partition was told again what became of a transaction");
-            coordinators.host.sleep(pause).await;
-            pause = pause_max.min(2 * pause);
+            coordinators.host.sleep(backoff).await;
+            backoff = backoff_max.min(2 * backoff);
         }
     }
 }
@@ -48,33 +49,33 @@ pub(crate) async fn write<H: Host>(coordinators: &Arc<Coordinators<H>>, epoch: L
 /// Groups the partitions that have a leader by that leader. Removes deleted partitions, which need no marker.
 fn by_leader<H: Host>(
     coordinators: &Coordinators<H>,
-    left: &mut BTreeSet<(Name, i32)>,
+    remaining: &mut BTreeSet<(Name, i32)>,
 ) -> BTreeMap<BrokerId, Vec<(Name, i32)>> {
     let image = coordinators.cluster.image();
-    let knows_all = coordinators.cluster.is_caught_up(&image);
+    let is_caught_up = coordinators.cluster.is_caught_up(&image);
     let mut leaders: BTreeMap<BrokerId, Vec<(Name, i32)>> = BTreeMap::new();
-    left.retain(|(name, index)| {
+    remaining.retain(|(name, index)| {
         let topic = image.topic_ids.get(&**name).copied();
         let known = topic.and_then(|topic| image.partition(PartitionId { topic, index: *index }));
         if let Some(leader) = known.and_then(|known| known.leader) {
             leaders.entry(leader).or_default().push((name.clone(), *index));
         }
-        known.is_some() || !knows_all
+        known.is_some() || !is_caught_up
     });
     leaders
 }
 
 /// Sends the marker to one leader. Returns the partitions that are done.
-async fn tell<H: Host>(
+async fn send_marker<H: Host>(
     coordinators: &Arc<Coordinators<H>>,
     leader: BrokerId,
     marker: Marker,
     partitions: Vec<(Name, i32)>,
 ) -> Vec<(Name, i32)> {
     if leader == coordinators.config.node_id {
-        let answers =
+        let results =
             join_all(partitions.iter().map(|(name, index)| write_locally(coordinators, marker, name, *index)));
-        return done(partitions.iter().cloned().zip(answers.await));
+        return done(partitions.iter().cloned().zip(results.await));
     }
     let mut topics: BTreeMap<&Name, Vec<i32>> = BTreeMap::new();
     partitions.iter().for_each(|(name, index)| topics.entry(name).or_default().push(*index));
@@ -88,22 +89,22 @@ async fn tell<H: Host>(
         .with_coordinator_epoch(marker.coordinator_epoch)
         .with_topics(topics.into_iter().map(topic).collect());
     let request = WriteTxnMarkersRequest::default().with_markers(vec![wire]);
-    let Ok(answer) = coordinators.cluster.call_broker(leader, VERSION, &request).await else { return Vec::new() };
-    let topics = answer.markers.into_iter().flat_map(|marker| marker.topics);
+    let Ok(response) = coordinators.cluster.call_broker(leader, VERSION, &request).await else { return Vec::new() };
+    let topics = response.markers.into_iter().flat_map(|marker| marker.topics);
     done(topics.flat_map(|topic| {
         let name: Name = topic.name.as_str().into();
         topic.partitions.into_iter().map(move |one| ((name.clone(), one.partition_index), one.error_code))
     }))
 }
 
-fn done(answers: impl Iterator<Item = ((Name, i32), i16)>) -> Vec<(Name, i32)> {
+fn done(results: impl Iterator<Item = ((Name, i32), i16)>) -> Vec<(Name, i32)> {
     // A partition that has seen a newer producer epoch or coordinator epoch no longer needs this marker.
-    let is_over = |code: i16| {
+    let is_done = |code: i16| {
         code == NO_ERROR
             || code == ErrorCode::InvalidProducerEpoch.code()
             || code == ErrorCode::TransactionCoordinatorFenced.code()
     };
-    answers.filter(|(_, code)| is_over(*code)).map(|(partition, _)| partition).collect()
+    results.filter(|(_, code)| is_done(*code)).map(|(partition, _)| partition).collect()
 }
 
 /// Writes a marker to one local partition. Returns an error code once the marker is committed or the attempt has
@@ -123,8 +124,8 @@ pub(crate) async fn write_locally<H: Host>(
         if let Err(error) = partition.check_marker(&marker) {
             return error_code(&error);
         }
-        let told = coordinators.send_to::<Groups>(Some(partition.id), Ask::EndTransaction(marker));
-        return told.await.map_or_else(|why| why.code(), |_| NO_ERROR);
+        let sent = coordinators.send_to::<Groups>(Some(partition.id), Ask::EndTransaction(marker));
+        return sent.await.map_or_else(|error| error.code(), |_| NO_ERROR);
     }
     let waiting = match partition.mark(&marker) {
         Ok(waiting) => waiting,

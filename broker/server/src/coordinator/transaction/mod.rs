@@ -102,12 +102,18 @@ impl Role for Transactions {
         self.deadline()
     }
 
-    fn may_write(ask: &Ask) -> bool {
-        ask.may_write()
+    fn may_write(request: &Ask) -> bool {
+        request.may_write()
     }
 
-    fn on_request(&mut self, moment: Moment<'_>, ticket: Ticket, ask: Box<Ask>, out: &mut Vec<Decision<Transactions>>) {
-        step(self, moment, Input::Asked { ticket, ask }, out);
+    fn on_request(
+        &mut self,
+        moment: Moment<'_>,
+        ticket: Ticket,
+        request: Box<Ask>,
+        out: &mut Vec<Decision<Transactions>>,
+    ) {
+        step(self, moment, Input::Asked { ticket, ask: request }, out);
     }
 
     fn on_event(&mut self, moment: Moment<'_>, markers: Markers, out: &mut Vec<Decision<Transactions>>) {

@@ -20,7 +20,7 @@ const KEY: i16 = 0;
 const VALUE: i16 = 1;
 const PREVIOUS: u32 = 0;
 const NEXT: u32 = 1;
-const GENERATION: u32 = 2;
+const TRANSACTION_VERSION: u32 = 2;
 /// The transaction version of clients whose epoch is bumped with every transaction (KIP-890).
 const BUMPS_EPOCH: i16 = 2;
 
@@ -56,7 +56,7 @@ fn put_state(state: &State) -> Vec<u8> {
     tags.extend(state.previous.map(|id| (PREVIOUS, id.0.to_be_bytes().to_vec())));
     tags.extend(state.next.map(|id| (NEXT, id.0.to_be_bytes().to_vec())));
     if state.bumps_epoch {
-        tags.push((GENERATION, BUMPS_EPOCH.to_be_bytes().to_vec()));
+        tags.push((TRANSACTION_VERSION, BUMPS_EPOCH.to_be_bytes().to_vec()));
     }
     put_varint(&mut out, tags.len() as u32);
     for (tag, value) in tags {
@@ -106,7 +106,8 @@ fn state(mut value: Bytes) -> Result<State, String> {
     let began = Some(value.try_get_i64().map_err(read)?).filter(|began| 0 <= *began).map(Timestamp);
     let tags = if is_flexible { tags(&mut value)? } else { BTreeMap::new() };
     let id = |tag| Some(ProducerId(tags.get(&tag)?.clone().try_get_i64().ok()?)).filter(|id| 0 <= id.0);
-    let generation = tags.get(&GENERATION).and_then(|bytes| bytes.clone().try_get_i16().ok()).unwrap_or(0);
+    let transaction_version =
+        tags.get(&TRANSACTION_VERSION).and_then(|bytes| bytes.clone().try_get_i16().ok()).unwrap_or(0);
     Ok(State {
         producer,
         previous: id(PREVIOUS),
@@ -118,7 +119,7 @@ fn state(mut value: Bytes) -> Result<State, String> {
         partitions,
         began,
         updated,
-        bumps_epoch: BUMPS_EPOCH <= generation,
+        bumps_epoch: BUMPS_EPOCH <= transaction_version,
     })
 }
 
@@ -199,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn records_read_back() {
+    fn records_round_trip() {
         let rotated = State { previous: Some(ProducerId(7)), next: Some(ProducerId(9)), ..state() };
         let empty = State { partitions: BTreeSet::new(), began: None, bumps_epoch: false, ..state() };
         for state in [Some(state()), Some(rotated), Some(empty), None] {
@@ -222,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_cut_short_is_an_error() {
+    fn a_truncated_value_is_an_error() {
         let record = encode(&transaction::Record { id: "billing".into(), state: Some(state()) }, Timestamp(0));
         let whole = record.value.clone().unwrap();
         for end in 0..whole.len() {

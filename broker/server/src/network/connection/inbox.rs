@@ -8,9 +8,9 @@ use bytes::{Buf, Bytes, BytesMut};
 use host::Reader;
 use protocol::{FrameError, frame_size, next_frame};
 
-use super::Hangup;
+use super::CloseReason;
 use crate::memory::{Account, Charge, Need, Waiting};
-use crate::network::limits::begins_as_of_a_node;
+use crate::network::limits::has_node_client_id;
 
 /// A frame is charged once this much of it has arrived, so that a length prefix alone reserves nothing. This includes
 /// the request header.
@@ -73,7 +73,7 @@ impl Inbox {
             if held == size {
                 return Ok(Some(self.cut_large(size)));
             }
-            if held == 0 && begins_as_of_a_node(&self.buffer[size_of::<i32>()..]) {
+            if held == 0 && has_node_client_id(&self.buffer[size_of::<i32>()..]) {
                 self.account.belongs_to_a_node();
             }
             match self.account.take(Need { total: size, held, step: size.min(GROWTH * arrived) - held }) {
@@ -85,7 +85,7 @@ impl Inbox {
     }
 
     /// Waits for more bytes, or for the memory to read them into. May be cancelled without loss.
-    pub(super) async fn fill(&mut self, reader: &mut impl Reader) -> Result<(), Hangup> {
+    pub(super) async fn fill(&mut self, reader: &mut impl Reader) -> Result<(), CloseReason> {
         if let Some(waiting) = &mut self.waiting {
             let step = waiting.granted().await;
             self.waiting = None;
@@ -98,7 +98,7 @@ impl Inbox {
             self.buffer = BytesMut::new();
         }
         if reader.read(&mut self.buffer).await? == 0 {
-            return Err(Hangup::Closed);
+            return Err(CloseReason::Closed);
         }
         if before / PROGRESS_BYTES < self.buffer.len() / PROGRESS_BYTES {
             self.account.made_progress();

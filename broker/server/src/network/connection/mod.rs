@@ -18,7 +18,7 @@ use thiserror::Error;
 
 use self::inbox::{Frame, Inbox};
 use self::outbox::{Encoded, KEPT_ENTRIES_MAX, Outbox};
-use super::limits::InUse;
+use super::limits::Activity;
 use crate::LATE;
 use crate::api::{Accepted, Dispatcher, Outcome, Rejection, Reply, Started, Traits};
 use crate::memory::{Charge, Memory, Need, UNCHARGED_BYTES};
@@ -31,7 +31,7 @@ const JOINED_BYTES_MAX: usize = 16 << 10;
 
 /// Why a connection ends.
 #[derive(Debug, Error)]
-pub(super) enum Hangup {
+pub(super) enum CloseReason {
     #[error("closed by the peer")]
     Closed,
     #[error("closed by an injected fault")]
@@ -73,8 +73,8 @@ struct Received {
 pub(super) async fn serve<H: Host>(
     dispatcher: &Dispatcher<H>,
     connection: H::Connection,
-    in_use: &InUse,
-) -> Result<Infallible, Hangup> {
+    activity: &Activity,
+) -> Result<Infallible, CloseReason> {
     let Dispatcher { services, session } = dispatcher;
     let (mut reader, writer) = connection.split();
     let mut inbox = Inbox::new(session.account.clone(), services.config.request_bytes_max);
@@ -110,33 +110,33 @@ pub(super) async fn serve<H: Host>(
                 break;
             }
             if services.host.planted().has(Bug::ReorderAppends) {
-                in_flight.start_after_next(dispatcher, in_use, accepted?, received, &mut inbox)?;
+                in_flight.start_after_next(dispatcher, activity, accepted?, received, &mut inbox)?;
             } else {
-                in_flight.start(dispatcher, in_use, accepted?, received);
+                in_flight.start(dispatcher, activity, accepted?, received);
             }
         }
         let ready = match in_flight.take_ready() {
             Some(ready) => ready,
             None => {
                 match in_flight.0.front() {
-                    Some((_, Outcome::Close)) => return Err(Hangup::ProduceFailed),
+                    Some((_, Outcome::Close)) => return Err(CloseReason::ProduceFailed),
                     Some(_) => {}
                     None => in_flight.0.shrink_to(KEPT_ENTRIES_MAX),
                 }
-                in_use.waits(!in_flight.0.is_empty() || inbox.waits_for_memory());
+                activity.set_waiting(!in_flight.0.is_empty() || inbox.waits_for_memory());
                 tokio::select! {
                     biased;
                     ready = in_flight.next() => ready,
                     filled = inbox.fill(&mut reader), if needs_input => {
                         filled?;
-                        in_use.now(services.host.now());
+                        activity.touch(services.host.now());
                         continue;
                     }
                 }
             }
         };
         send(dispatcher, ready, &mut in_flight, &mut outbox).await?;
-        previous_response_at = Some(in_use.now(services.host.now()));
+        previous_response_at = Some(activity.touch(services.host.now()));
     }
 }
 
@@ -149,10 +149,16 @@ impl InFlight {
             && (inbox.is_charged() || !memory.is_exhausted())
     }
 
-    fn start<H: Host>(&mut self, dispatcher: &Dispatcher<H>, in_use: &InUse, accepted: Accepted, received: Received) {
+    fn start<H: Host>(
+        &mut self,
+        dispatcher: &Dispatcher<H>,
+        activity: &Activity,
+        accepted: Accepted,
+        received: Received,
+    ) {
         let Received { frame: Frame { bytes, charge }, previous_response_at } = received;
         let (started_at, account) = (dispatcher.services.host.now(), &dispatcher.session.account);
-        in_use.says(accepted.traits.is_from_node);
+        activity.on_request(accepted.traits.is_from_node);
         if accepted.traits.is_from_node {
             account.belongs_to_a_node();
         }
@@ -171,17 +177,17 @@ impl InFlight {
     fn start_after_next<H: Host>(
         &mut self,
         dispatcher: &Dispatcher<H>,
-        in_use: &InUse,
+        activity: &Activity,
         accepted: Accepted,
         received: Received,
         inbox: &mut Inbox,
-    ) -> Result<(), Hangup> {
+    ) -> Result<(), CloseReason> {
         let first = self.0.len();
         if let Some(frame) = inbox.next()? {
             let next = dispatcher.accept(frame.bytes.clone())?;
-            self.start(dispatcher, in_use, next, Received { frame, ..received });
+            self.start(dispatcher, activity, next, Received { frame, ..received });
         }
-        self.start(dispatcher, in_use, accepted, received);
+        self.start(dispatcher, activity, accepted, received);
         self.0.make_contiguous()[first..].reverse();
         Ok(())
     }
@@ -217,7 +223,7 @@ async fn send<H: Host>(
     first: (Request, Reply),
     in_flight: &mut InFlight,
     outbox: &mut Outbox<H>,
-) -> Result<(), Hangup> {
+) -> Result<(), CloseReason> {
     let Dispatcher { services, session } = dispatcher;
     let mut joined = 0;
     let mut next = Some(first);
@@ -246,14 +252,14 @@ async fn send<H: Host>(
     outbox.flush(services).await?;
     // A broker may close any connection at any time, so clients must cope with it.
     if buggify!(services.host, "a connection was closed after an answer", 0.005) {
-        Err(Hangup::Injected)
+        Err(CloseReason::Injected)
     } else {
         Ok(())
     }
 }
 
 /// Processes a query again, now that there is memory for its response.
-async fn repeat<H: Host>(dispatcher: &Dispatcher<H>, query: Bytes, mut charge: Charge) -> Result<Encoded, Hangup> {
+async fn repeat<H: Host>(dispatcher: &Dispatcher<H>, query: Bytes, mut charge: Charge) -> Result<Encoded, CloseReason> {
     let Started { header, outcome, .. } = dispatcher.start(dispatcher.accept(query)?, None);
     let reply = match outcome {
         Outcome::Ready(reply) => reply,

@@ -8,7 +8,7 @@ use host::{Connection, FileRange, Host, Writer};
 use model::Time;
 use protocol::{EncodeError, Header, Piece, encode_response_around};
 
-use super::Hangup;
+use super::CloseReason;
 use super::inbox::PROGRESS_BYTES;
 use crate::api::Reply;
 use crate::api::Services;
@@ -60,7 +60,7 @@ impl<H: Host> Outbox<H> {
         key: i16,
         since: Time,
         encoded: Encoded,
-    ) -> Result<(), Hangup> {
+    ) -> Result<(), CloseReason> {
         let Encoded { pieces, reply, charge } = encoded;
         for piece in pieces {
             match piece {
@@ -78,7 +78,7 @@ impl<H: Host> Outbox<H> {
     }
 
     /// Writes all responses, and releases their memory.
-    pub(super) async fn flush(&mut self, services: &Services<H>) -> Result<(), Hangup> {
+    pub(super) async fn flush(&mut self, services: &Services<H>) -> Result<(), CloseReason> {
         self.write().await?;
         for (key, since, _charge) in self.responses.drain(..) {
             services.counters.answered(key, services.host.now().since(since));
@@ -89,7 +89,7 @@ impl<H: Host> Outbox<H> {
     }
 
     /// A long write is split, so that a peer that reads it steadily is seen to make progress.
-    async fn write(&mut self) -> Result<(), Hangup> {
+    async fn write(&mut self) -> Result<(), CloseReason> {
         let (mut first, mut bytes) = (0, 0);
         for next in 0..self.parts.len() {
             while PROGRESS_BYTES < bytes + self.parts[next].len() {
@@ -106,12 +106,12 @@ impl<H: Host> Outbox<H> {
         Ok(())
     }
 
-    async fn send_file(&mut self, services: &Services<H>, reply: &Reply, number: usize) -> Result<(), Hangup> {
+    async fn send_file(&mut self, services: &Services<H>, reply: &Reply, number: usize) -> Result<(), CloseReason> {
         let Some(range) = &reply.in_files[number] else { return Ok(()) };
         let Err(error) = self.writer.send_file(range).await else { return Ok(()) };
         // These errors mean that the client disconnected during the transfer, not that the disk failed.
         if !matches!(error.kind(), ConnectionReset | BrokenPipe | ConnectionAborted | TimedOut) {
-            fetch::look_why_unsent(services, &reply.response, number, range).await;
+            fetch::check_failed_send(services, &reply.response, number, range).await;
         }
         Err(error.into())
     }

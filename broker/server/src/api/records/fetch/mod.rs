@@ -15,9 +15,9 @@ use roles::controller::Registration;
 use roles::replica::{ConsumerFetch, FollowerFetch, Refusal};
 use storage::{ReadLimits, StorageError};
 
-pub(crate) use self::partition_response::PartitionAnswer;
-use super::fetch_sessions::{Answered, Ask, Asked, Begun, Context, Key, Topic};
-use crate::api::older_codes::known_to;
+pub(crate) use self::partition_response::PartitionResponse;
+use super::fetch_sessions::{FetchParams, Key, PartitionRequest, PartitionResult, SessionContext, SessionFetch, Topic};
+use crate::api::older_codes::code_for_version;
 use crate::api::{EagerHandler, Handled, Reply, RequestContext, Services};
 use crate::config::{Config, ReplicaSelector};
 use crate::counters::Traffic;
@@ -35,9 +35,9 @@ const FOLLOWERS_SERVE_SINCE: i16 = 11;
 #[derive(Clone, Copy)]
 enum Fetcher {
     /// A consumer whose version cannot be redirected to a follower.
-    Consumer,
+    LeaderOnlyConsumer,
     /// A consumer that may also fetch from followers.
-    Roamer,
+    Consumer,
     Follower {
         replica: BrokerId,
         broker_epoch: BrokerEpoch,
@@ -59,9 +59,9 @@ impl EagerHandler for FetchRequest {
         }
         let follower = match fetcher {
             Fetcher::Follower { replica, broker_epoch } => Some((replica, broker_epoch)),
-            Fetcher::Consumer | Fetcher::Roamer => None,
+            Fetcher::LeaderOnlyConsumer | Fetcher::Consumer => None,
         };
-        let Begun { context: session, asks, changes } =
+        let SessionFetch { context: session, requests, changes } =
             match services.fetch_sessions.begin(now, version, &request, follower) {
                 Ok(begun) => begun,
                 Err(error) => {
@@ -69,12 +69,12 @@ impl EagerHandler for FetchRequest {
                 }
             };
         let fetch = Fetch {
-            wanted: resolve(services, asks),
+            partitions: resolve(services, requests),
             services: services.clone(),
             version,
             fetcher,
             isolation: Isolation::of_wire(request.isolation_level),
-            near: near(services, version, &request),
+            rack_replicas: rack_replicas(services, version, &request),
             sent_after: context.previous_response_at,
             context: session,
             bytes_min: usize::try_from(request.min_bytes).unwrap_or(0),
@@ -82,17 +82,17 @@ impl EagerHandler for FetchRequest {
             deadline: now + Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0)),
             changes: (0 < request.max_wait_ms).then_some(changes),
         };
-        let mut found = Found {
-            answers: Vec::new(),
+        let mut reads = Reads {
+            responses: Vec::new(),
             bytes: 0,
             memory_bytes: 0,
             charge: context.session.account.charge(0),
             is_urgent: false,
         };
-        if fetch.look(&mut found) || fetch.deadline <= now {
-            Handled::now(fetch.answer(found))
+        if fetch.read_all(&mut reads) || fetch.deadline <= now {
+            Handled::now(fetch.respond(reads))
         } else {
-            Handled::later(fetch.until_there_is_enough(found))
+            Handled::later(fetch.wait_for_data(reads))
         }
     }
 }
@@ -105,21 +105,21 @@ fn fetcher(version: i16, request: &FetchRequest) -> Fetcher {
     };
     match replica {
         0.. => Fetcher::Follower { replica: BrokerId(replica), broker_epoch: BrokerEpoch(epoch) },
-        _ if version < FOLLOWERS_SERVE_SINCE => Fetcher::Consumer,
-        _ => Fetcher::Roamer,
+        _ if version < FOLLOWERS_SERVE_SINCE => Fetcher::LeaderOnlyConsumer,
+        _ => Fetcher::Consumer,
     }
 }
 
 /// The unfenced brokers in the consumer's rack. Empty if this node is in that rack, or never redirects consumers.
-fn near<H: Host>(services: &Services<H>, version: i16, request: &FetchRequest) -> Vec<BrokerId> {
+fn rack_replicas<H: Host>(services: &Services<H>, version: i16, request: &FetchRequest) -> Vec<BrokerId> {
     let Config { replica_selector, rack, .. } = &*services.config;
-    let wanted = request.rack_id.as_str();
-    let stays = version < FOLLOWERS_SERVE_SINCE || wanted.is_empty() || rack.as_deref() == Some(wanted);
+    let client_rack = request.rack_id.as_str();
+    let stays = version < FOLLOWERS_SERVE_SINCE || client_rack.is_empty() || rack.as_deref() == Some(client_rack);
     if stays || *replica_selector == ReplicaSelector::Leader {
         return Vec::new();
     }
     let image = services.cluster.applied.borrow();
-    let is_near = |known: &Registration| known.rack.as_deref() == Some(wanted) && !known.fenced;
+    let is_near = |known: &Registration| known.rack.as_deref() == Some(client_rack) && !known.fenced;
     image.brokers.iter().filter(|(_, known)| is_near(known)).map(|(&id, _)| id).collect()
 }
 
@@ -130,10 +130,10 @@ struct Fetch<H: Host> {
     fetcher: Fetcher,
     isolation: Isolation,
     /// The brokers that the consumer may be redirected to.
-    near: Vec<BrokerId>,
+    rack_replicas: Vec<BrokerId>,
     sent_after: Option<Time>,
-    context: Context,
-    wanted: Vec<Wanted<H>>,
+    context: SessionContext,
+    partitions: Vec<PartitionFetch<H>>,
     bytes_min: usize,
     bytes_max: usize,
     deadline: Time,
@@ -142,24 +142,24 @@ struct Fetch<H: Host> {
 }
 
 /// One requested partition, and its local replica.
-struct Wanted<H: Host> {
+struct PartitionFetch<H: Host> {
     number: usize,
     key: Key,
-    asked: Asked,
-    found: Result<Arc<Partition<H>>, ErrorCode>,
+    params: FetchParams,
+    replica: Result<Arc<Partition<H>>, ErrorCode>,
 }
 
 /// A follower's fetch offset is recorded when the request arrives, and not again when the fetch wakes up for new data.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Look {
+enum Pass {
     First,
     Again,
 }
 
 /// What has been read so far.
-struct Found {
+struct Reads {
     /// In the same order as `Fetch::partitions`.
-    answers: Vec<PartitionAnswer>,
+    responses: Vec<PartitionResponse>,
     /// Record bytes in all responses.
     bytes: usize,
     /// The record bytes that are in memory, plus the lists of aborted transactions.
@@ -170,7 +170,10 @@ struct Found {
 }
 
 /// Looks up the local replicas.
-fn resolve<H: Host>(services: &Services<H>, asks: impl IntoIterator<Item = Ask>) -> Vec<Wanted<H>> {
+fn resolve<H: Host>(
+    services: &Services<H>,
+    requests: impl IntoIterator<Item = PartitionRequest>,
+) -> Vec<PartitionFetch<H>> {
     let image = services.cluster.applied.borrow();
     let find = |key: &Key| {
         let (topic, unknown) = match &key.topic {
@@ -181,176 +184,191 @@ fn resolve<H: Host>(services: &Services<H>, asks: impl IntoIterator<Item = Ask>)
         let id = PartitionId { topic, index: key.index };
         services.replicas.held_by(&image, id)
     };
-    asks.into_iter().map(|Ask { number, key, asked }| Wanted { number, found: find(&key), key, asked }).collect()
+    requests
+        .into_iter()
+        .map(|PartitionRequest { number, key, params }| PartitionFetch { number, replica: find(&key), key, params })
+        .collect()
 }
 
 impl<H: Host> Fetch<H> {
     /// Rereads the partitions that change, until there is enough data or the deadline passes.
-    async fn until_there_is_enough(mut self, mut found: Found) -> Reply<FetchResponse> {
-        let Some(changes) = self.changes.clone() else { return self.answer(found) };
-        let places = (0..).zip(&self.wanted).map(|(place, wanted)| (wanted.number, place));
-        let mut places: BTreeMap<usize, usize> = places.collect();
+    async fn wait_for_data(mut self, mut reads: Reads) -> Reply<FetchResponse> {
+        let Some(changes) = self.changes.clone() else { return self.respond(reads) };
+        let positions = (0..).zip(&self.partitions).map(|(position, requested)| (requested.number, position));
+        let mut positions: BTreeMap<usize, usize> = positions.collect();
         loop {
             if buggify!(self.services.host, "a fetch was answered before there was enough", 0.05) {
-                return self.answer(found);
+                return self.respond(reads);
             }
             let now = self.services.host.now();
             if timeout(&self.services.host, self.deadline.since(now), changes.called()).await.is_err() {
                 model::reached!("a fetch waited until its time was up");
-                return self.answer(found);
+                return self.respond(reads);
             }
-            if self.look_again(&mut found, &mut places, changes.take()) || self.deadline <= self.services.host.now() {
-                return self.answer(found);
+            if self.read_changed(&mut reads, &mut positions, changes.take())
+                || self.deadline <= self.services.host.now()
+            {
+                return self.respond(reads);
             }
             model::reached!("a fetch was woken and found too little");
         }
     }
 
     /// Reads every partition. True if there is enough data.
-    fn look(&self, found: &mut Found) -> bool {
-        let room_max = self.room_max();
-        found.answers.reserve(self.wanted.len());
-        for place in 0..self.wanted.len() {
-            found.answers.push(PartitionAnswer::default());
-            self.look_at(place, Look::First, room_max, found);
+    fn read_all(&self, reads: &mut Reads) -> bool {
+        let read_bytes_max = self.read_bytes_max();
+        reads.responses.reserve(self.partitions.len());
+        for position in 0..self.partitions.len() {
+            reads.responses.push(PartitionResponse::default());
+            self.read_at(position, Pass::First, read_bytes_max, reads);
         }
-        self.is_enough(found)
+        self.is_enough(reads)
     }
 
     /// Reads the partitions whose numbers are in `changed`. True if there is enough data. `positions` maps the number
     /// of each partition that was read before to its index in `self.partitions`.
-    fn look_again(&mut self, found: &mut Found, places: &mut BTreeMap<usize, usize>, changed: BTreeSet<usize>) -> bool {
-        let room_max = self.room_max();
-        let unseen = changed.iter().filter(|number| !places.contains_key(number));
-        for wanted in
-            resolve(&self.services, unseen.filter_map(|&number| self.context.ask(number)).collect::<Vec<Ask>>())
-        {
+    fn read_changed(
+        &mut self,
+        reads: &mut Reads,
+        positions: &mut BTreeMap<usize, usize>,
+        changed: BTreeSet<usize>,
+    ) -> bool {
+        let read_bytes_max = self.read_bytes_max();
+        let unseen = changed.iter().filter(|number| !positions.contains_key(number));
+        for requested in resolve(
+            &self.services,
+            unseen.filter_map(|&number| self.context.request_for(number)).collect::<Vec<PartitionRequest>>(),
+        ) {
             model::reached!("a partition changed on which nothing had happened since the fetch before");
-            places.insert(wanted.number, self.wanted.len());
-            self.wanted.push(wanted);
-            found.answers.push(PartitionAnswer::default());
+            positions.insert(requested.number, self.partitions.len());
+            self.partitions.push(requested);
+            reads.responses.push(PartitionResponse::default());
         }
-        for place in changed.iter().filter_map(|number| places.get(number)) {
-            self.look_at(*place, Look::Again, room_max, found);
+        for position in changed.iter().filter_map(|number| positions.get(number)) {
+            self.read_at(*position, Pass::Again, read_bytes_max, reads);
         }
-        self.is_enough(found)
+        self.is_enough(reads)
     }
 
-    fn room_max(&self) -> usize {
+    fn read_bytes_max(&self) -> usize {
         let is_tiny = buggify!(self.services.host, "a fetch was answered with one batch");
         if is_tiny { self.bytes_max.min(1) } else { self.bytes_max }
     }
 
-    fn look_at(&self, place: usize, look: Look, room_max: usize, found: &mut Found) {
-        let wanted = &self.wanted[place];
-        found.bytes -= found.answers[place].records.len();
-        found.memory_bytes -= found.answers[place].memory_bytes();
-        let memory_bytes_max = found.charge.fetch_bytes_max().saturating_sub(found.memory_bytes);
-        let answer =
-            self.one(wanted, look, ReadLimits { bytes_max: room_max.saturating_sub(found.bytes), memory_bytes_max });
-        found.bytes += answer.records.len();
-        found.memory_bytes += answer.memory_bytes();
-        let structure_bytes = self.wanted.len() * (size_of::<Wanted<H>>() + size_of::<PartitionAnswer>());
-        found.charge.cover_response(structure_bytes + found.memory_bytes);
-        found.is_urgent |= answer.is_urgent() || self.is_awaited(wanted, &answer);
-        found.answers[place] = answer;
+    fn read_at(&self, position: usize, pass: Pass, read_bytes_max: usize, reads: &mut Reads) {
+        let requested = &self.partitions[position];
+        reads.bytes -= reads.responses[position].records.len();
+        reads.memory_bytes -= reads.responses[position].memory_bytes();
+        let memory_bytes_max = reads.charge.fetch_bytes_max().saturating_sub(reads.memory_bytes);
+        let response = self.read_partition(
+            requested,
+            pass,
+            ReadLimits { bytes_max: read_bytes_max.saturating_sub(reads.bytes), memory_bytes_max },
+        );
+        reads.bytes += response.records.len();
+        reads.memory_bytes += response.memory_bytes();
+        let structure_bytes = self.partitions.len() * (size_of::<PartitionFetch<H>>() + size_of::<PartitionResponse>());
+        reads.charge.cover_response(structure_bytes + reads.memory_bytes);
+        reads.is_urgent |= response.is_urgent() || self.has_awaited_high_watermark(requested, &response);
+        reads.responses[position] = response;
     }
 
-    fn is_enough(&self, found: &Found) -> bool {
-        let asks_for_nothing = self.wanted.is_empty() && !self.context.keeps_partitions();
-        self.bytes_min <= found.bytes || found.is_urgent || asks_for_nothing
+    fn is_enough(&self, reads: &Reads) -> bool {
+        let is_empty = self.partitions.is_empty() && !self.context.keeps_partitions();
+        self.bytes_min <= reads.bytes || reads.is_urgent || is_empty
     }
 
     /// The bytes that the replication throttle allows this follower now; `None` if it is not throttled.
-    fn throttled_room(&self, partition: &Partition<H>, replica: BrokerId) -> Option<usize> {
-        let room = self.services.replicas.throttles.leader.room(self.services.host.now())?;
+    fn throttle_allowance(&self, partition: &Partition<H>, replica: BrokerId) -> Option<usize> {
+        let allowance = self.services.replicas.throttles.leader.room(self.services.host.now())?;
         let is_held_back =
             partition.throttled().as_leader && self.services.replicas.may_hold_back(partition.id, replica);
-        if is_held_back && room == 0 {
+        if is_held_back && allowance == 0 {
             model::reached!("a leader held a follower back that was out of sync");
         }
-        is_held_back.then_some(room)
+        is_held_back.then_some(allowance)
     }
 
     /// Counts the bytes that were sent against the replication throttle.
     fn count_throttled(&self, partition: &Partition<H>, bytes: usize) {
         let Fetcher::Follower { replica, .. } = self.fetcher else { return };
-        if 0 < bytes && self.throttled_room(partition, replica).is_some() {
+        if 0 < bytes && self.throttle_allowance(partition, replica).is_some() {
             self.services.replicas.throttles.leader.passed(self.services.host.now(), bytes);
         }
     }
 
     /// A follower that serves consumers needs a new high watermark as promptly as new records: until it has it, its
     /// consumers cannot read what is committed (KAFKA-9731).
-    fn is_awaited(&self, wanted: &Wanted<H>, answer: &PartitionAnswer) -> bool {
-        self.is_follower_that_serves() && self.context.is_new_high_watermark(&wanted.key, answer.high_watermark)
+    fn has_awaited_high_watermark(&self, requested: &PartitionFetch<H>, response: &PartitionResponse) -> bool {
+        self.is_serving_follower() && self.context.is_new_high_watermark(&requested.key, response.high_watermark)
     }
 
     /// True on a follower that has lost contact with its leader. Its log may be stale, so consumers should read
     /// elsewhere.
-    fn is_cut_off(&self, partition: &Partition<H>) -> bool {
-        let is_cut_off = partition.follows().is_some_and(|leader| !self.services.replicas.has_heard(leader));
-        if is_cut_off {
+    fn has_lost_leader(&self, partition: &Partition<H>) -> bool {
+        let has_lost_leader = partition.follows().is_some_and(|leader| !self.services.replicas.has_heard(leader));
+        if has_lost_leader {
             model::reached!("a follower that did not hear its leader sent a consumer away");
         }
-        is_cut_off
+        has_lost_leader
     }
 
-    fn is_follower_that_serves(&self) -> bool {
+    fn is_serving_follower(&self) -> bool {
         let serves = self.services.config.replica_selector == ReplicaSelector::RackAware;
         serves && matches!(self.fetcher, Fetcher::Follower { .. })
     }
 
-    fn one(&self, wanted: &Wanted<H>, look: Look, room: ReadLimits) -> PartitionAnswer {
-        let partition = match &wanted.found {
+    fn read_partition(&self, requested: &PartitionFetch<H>, pass: Pass, available: ReadLimits) -> PartitionResponse {
+        let partition = match &requested.replica {
             Ok(partition) => partition,
             Err(code) => return failed(code.code()),
         };
-        let Asked { offset, leader_epoch, last_epoch, log_start, bytes_max } = wanted.asked;
-        let limits = ReadLimits { bytes_max: room.bytes_max.min(usize::try_from(bytes_max).unwrap_or(0)), ..room };
-        let consumers = ConsumerFetch { leader_epoch, offset, last_epoch };
-        if !self.near.is_empty()
-            && let Some((reader, read)) = partition.nearer_reader(consumers, &self.near)
+        let FetchParams { offset, leader_epoch, last_epoch, log_start, bytes_max } = requested.params;
+        let limits =
+            ReadLimits { bytes_max: available.bytes_max.min(usize::try_from(bytes_max).unwrap_or(0)), ..available };
+        let consumer_fetch = ConsumerFetch { leader_epoch, offset, last_epoch };
+        if !self.rack_replicas.is_empty()
+            && let Some((reader, read)) = partition.nearer_reader(consumer_fetch, &self.rack_replicas)
         {
             model::reached!("a consumer was sent to a follower in its rack");
-            return PartitionAnswer { nearer: Some(reader), ..found(read) };
+            return PartitionResponse { preferred_replica: Some(reader), ..from_read(read) };
         }
-        let awaits_commits = self.is_follower_that_serves();
-        let (number, bytes_min) = (wanted.number, self.bytes_min);
+        let awaits_commits = self.is_serving_follower();
+        let (number, bytes_min) = (requested.number, self.bytes_min);
         let watcher = self.changes.as_ref().map(|changes| Watcher { changes, number, bytes_min, awaits_commits });
         let read = match self.fetcher {
-            Fetcher::Consumer => partition.read(consumers, self.isolation, limits, watcher),
-            Fetcher::Roamer if self.is_cut_off(partition) => Err(Refusal::NotLeaderOrFollower.into()),
-            Fetcher::Roamer => partition.read_near(consumers, self.isolation, limits, watcher),
+            Fetcher::LeaderOnlyConsumer => partition.read(consumer_fetch, self.isolation, limits, watcher),
+            Fetcher::Consumer if self.has_lost_leader(partition) => Err(Refusal::NotLeaderOrFollower.into()),
+            Fetcher::Consumer => partition.read_near(consumer_fetch, self.isolation, limits, watcher),
             Fetcher::Follower { replica, broker_epoch } => {
-                let room = self.throttled_room(partition, replica);
-                if room == Some(0) && matches!(look, Look::First) {
+                let allowance = self.throttle_allowance(partition, replica);
+                if allowance == Some(0) && matches!(pass, Pass::First) {
                     self.services.replicas.held_back(partition.id, replica);
                 }
-                let limits = ReadLimits { bytes_max: limits.bytes_max.min(room.unwrap_or(usize::MAX)), ..limits };
+                let limits = ReadLimits { bytes_max: limits.bytes_max.min(allowance.unwrap_or(usize::MAX)), ..limits };
                 let sent_after = self.sent_after;
                 let fetch =
                     FollowerFetch { replica, broker_epoch, leader_epoch, offset, last_epoch, log_start, sent_after };
-                match look {
-                    Look::First => partition.read_for_follower(fetch, limits, watcher),
-                    Look::Again => partition.read_again_for_follower(fetch, limits, watcher),
+                match pass {
+                    Pass::First => partition.read_for_follower(fetch, limits, watcher),
+                    Pass::Again => partition.read_again_for_follower(fetch, limits, watcher),
                 }
             }
         };
         match read {
-            Ok(read) => found(read),
-            Err(PartitionError::Refused(Refusal::Diverging { epoch, end })) => PartitionAnswer {
+            Ok(read) => from_read(read),
+            Err(PartitionError::Refused(Refusal::Diverging { epoch, end })) => PartitionResponse {
                 high_watermark: partition.high_watermark().0,
                 stable_end: partition.high_watermark().0,
                 log_start: partition.log_start().0,
-                parting: Some((epoch, end)),
-                ..PartitionAnswer::default()
+                diverging_epoch: Some((epoch, end)),
+                ..PartitionResponse::default()
             },
             Err(error) => self.refuse(partition, &error),
         }
     }
 
-    fn refuse(&self, partition: &Partition<H>, error: &PartitionError) -> PartitionAnswer {
+    fn refuse(&self, partition: &Partition<H>, error: &PartitionError) -> PartitionResponse {
         self.services.replicas.note(partition.id, error);
         let image = self.services.cluster.applied.borrow();
         let leader = image.partition(partition.id).map(|known| (known.leader, known.leader_epoch));
@@ -358,38 +376,38 @@ impl<H: Host> Fetch<H> {
         let is_out_of_range = matches!(error, PartitionError::Refused(Refusal::OffsetOutOfRange));
         let log_start = match self.fetcher {
             Fetcher::Follower { .. } if is_out_of_range => partition.log_start(),
-            Fetcher::Follower { .. } | Fetcher::Consumer | Fetcher::Roamer => Offset(-1),
+            Fetcher::Follower { .. } | Fetcher::LeaderOnlyConsumer | Fetcher::Consumer => Offset(-1),
         };
-        PartitionAnswer { log_start: log_start.0, leader, ..failed(error_code(error)) }
+        PartitionResponse { log_start: log_start.0, leader, ..failed(error_code(error)) }
     }
 
-    fn answer(self, Found { answers, charge, .. }: Found) -> Reply<FetchResponse> {
-        for (wanted, answer) in self.wanted.iter().zip(&answers) {
-            if let Ok(partition) = &wanted.found {
-                self.count_throttled(partition, answer.records.len());
+    fn respond(self, Reads { responses, charge, .. }: Reads) -> Reply<FetchResponse> {
+        for (requested, response) in self.partitions.iter().zip(&responses) {
+            if let Ok(partition) = &requested.replica {
+                self.count_throttled(partition, response.records.len());
             }
         }
         let services = &self.services;
-        let answered = self.wanted.into_iter().zip(answers);
+        let results = self.partitions.into_iter().zip(responses);
         let is_consumer = !matches!(self.fetcher, Fetcher::Follower { .. });
-        let answered = answered.inspect(|(wanted, answer)| {
-            if let Ok(partition) = &wanted.found {
+        let results = results.inspect(|(requested, response)| {
+            if let Ok(partition) = &requested.replica {
                 let Traffic { bytes_out, replication_bytes_out, .. } = &partition.traffic;
                 let count = if is_consumer { bytes_out } else { replication_bytes_out };
-                count.add(answer.records.len() as u64);
+                count.add(response.records.len() as u64);
             }
         });
-        let answered = answered.map(|(wanted, mut answer)| {
-            answer.error_code = known_to(ApiKey::Fetch, self.version, answer.error_code);
-            Answered { key: wanted.key, asked: wanted.asked, answer }
+        let results = results.map(|(requested, mut response)| {
+            response.error_code = code_for_version(ApiKey::Fetch, self.version, response.error_code);
+            PartitionResult { key: requested.key, params: requested.params, response }
         });
-        let mut answered: Vec<Answered> = answered.collect();
+        let mut results: Vec<PartitionResult> = results.collect();
         let ended =
-            services.fetch_sessions.end(services.host.now(), &self.context, &mut answered, || services.host.entropy());
+            services.fetch_sessions.end(services.host.now(), &self.context, &mut results, || services.host.entropy());
         let response = FetchResponse::default();
         match ended {
             Ok(id) => {
-                let (topics, in_files) = by_topic(answered);
+                let (topics, in_files) = by_topic(results);
                 let response = response.with_session_id(id).with_responses(topics);
                 Reply { response, in_files, charge: Some(charge) }
             }
@@ -400,10 +418,10 @@ impl<H: Host> Fetch<H> {
 
 /// Called when the records of the partition at `position` in a response could not be sent from their file. Reads them
 /// again and reports a disk error to the replica manager, or else the client would retry forever.
-pub(crate) async fn look_why_unsent<H: Host>(
+pub(crate) async fn check_failed_send<H: Host>(
     services: &Services<H>,
     response: &Response,
-    place: usize,
+    position: usize,
     range: &FileRange,
 ) {
     let Response::Fetch(response) = response else { return };
@@ -411,7 +429,7 @@ pub(crate) async fn look_why_unsent<H: Host>(
         .responses
         .iter()
         .flat_map(|topic| topic.partitions.iter().map(move |data| (topic, data.partition_index)));
-    let Some((topic, index)) = partitions.into_iter().nth(place) else { return };
+    let Some((topic, index)) = partitions.into_iter().nth(position) else { return };
     let id = match topic.topic_id.is_nil() {
         false => Some(topic_id(topic.topic_id)),
         true => services.cluster.applied.borrow().topic_by_name(&topic.topic).map(|topic| topic.id),
@@ -433,12 +451,12 @@ pub(crate) async fn look_why_unsent<H: Host>(
 }
 
 /// Groups adjacent partitions by topic. Also returns, by partition, the ranges to be sent directly from files.
-fn by_topic(answered: Vec<Answered>) -> (Vec<FetchableTopicResponse>, Vec<Option<FileRange>>) {
+fn by_topic(results: Vec<PartitionResult>) -> (Vec<FetchableTopicResponse>, Vec<Option<FileRange>>) {
     let mut in_files = Vec::new();
     let mut topics: Vec<FetchableTopicResponse> = Vec::new();
     let mut last = None;
-    for (number, Answered { key, answer, .. }) in answered.into_iter().enumerate() {
-        let (partition, in_file) = answer.into_wire(key.index);
+    for (number, PartitionResult { key, response, .. }) in results.into_iter().enumerate() {
+        let (partition, in_file) = response.into_wire(key.index);
         if in_file.is_some() {
             in_files.resize(number, None);
             in_files.push(in_file);
@@ -460,19 +478,19 @@ fn by_topic(answered: Vec<Answered>) -> (Vec<FetchableTopicResponse>, Vec<Option
     (topics, in_files)
 }
 
-fn found(Read { records, high_watermark, log_start, stable_end, aborted, is_settled }: Read) -> PartitionAnswer {
+fn from_read(Read { records, high_watermark, log_start, stable_end, aborted, is_settled }: Read) -> PartitionResponse {
     let (high_watermark, stable_end, log_start) = (high_watermark.0, stable_end.0, log_start.0);
-    PartitionAnswer {
+    PartitionResponse {
         high_watermark,
         stable_end,
         log_start,
         records,
         aborted,
         is_settled,
-        ..PartitionAnswer::default()
+        ..PartitionResponse::default()
     }
 }
 
-fn failed(error_code: i16) -> PartitionAnswer {
-    PartitionAnswer { error_code, high_watermark: -1, stable_end: -1, log_start: -1, ..PartitionAnswer::default() }
+fn failed(error_code: i16) -> PartitionResponse {
+    PartitionResponse { error_code, high_watermark: -1, stable_end: -1, log_start: -1, ..PartitionResponse::default() }
 }

@@ -12,7 +12,7 @@ use crate::api::wire_id;
 
 /// Offsets and the error code have their protocol values.
 #[derive(Debug, Default)]
-pub(crate) struct PartitionAnswer {
+pub(crate) struct PartitionResponse {
     pub(crate) error_code: i16,
     pub(crate) high_watermark: i64,
     pub(crate) stable_end: i64,
@@ -21,19 +21,19 @@ pub(crate) struct PartitionAnswer {
     /// The aborted transactions among the records: producer id and first offset.
     pub(crate) aborted: Vec<(ProducerId, Offset)>,
     /// The follower's log diverges from the leader's, in which this epoch ends at this offset.
-    pub(crate) parting: Option<(LeaderEpoch, Offset)>,
+    pub(crate) diverging_epoch: Option<(LeaderEpoch, Offset)>,
     /// A follower in the consumer's rack to fetch from instead (KIP-392).
-    pub(crate) nearer: Option<BrokerId>,
+    pub(crate) preferred_replica: Option<BrokerId>,
     /// The current leader, sent with an error.
     pub(crate) leader: Option<(Option<BrokerId>, LeaderEpoch)>,
     /// There is nothing to send, and the partition will report its next change.
     pub(crate) is_settled: bool,
 }
 
-impl PartitionAnswer {
+impl PartitionResponse {
     /// Errors, a diverging epoch and a preferred read replica are sent without waiting for records.
     pub(crate) fn is_urgent(&self) -> bool {
-        self.error_code != NO_ERROR || self.parting.is_some() || self.nearer.is_some()
+        self.error_code != NO_ERROR || self.diverging_epoch.is_some() || self.preferred_replica.is_some()
     }
 
     /// The memory that its records and aborted transactions take until they are sent.
@@ -61,8 +61,8 @@ impl PartitionAnswer {
         }
         data.log_start_offset = self.log_start;
         data.records = Some(records);
-        data.preferred_read_replica = wire_id(self.nearer);
-        match (self.parting, self.leader) {
+        data.preferred_read_replica = wire_id(self.preferred_replica);
+        match (self.diverging_epoch, self.leader) {
             (Some((epoch, end)), _) => {
                 data.diverging_epoch = EpochEndOffset::default().with_epoch(epoch.0).with_end_offset(end.0);
             }

@@ -19,8 +19,8 @@ pub(super) struct ChangedPartitions {
     changes: Arc<Changes>,
     keys: BTreeMap<usize, Key>,
     /// The partitions that the next fetch must read.
-    restless: BTreeSet<Key>,
-    looked_at_all: Time,
+    unsettled: BTreeSet<Key>,
+    last_full_scan: Time,
     /// A fetch is in progress. If the next one arrives anyway, this one was abandoned and the changes it took are lost.
     is_fetching: bool,
 }
@@ -31,8 +31,8 @@ impl ChangedPartitions {
             follower,
             changes: Arc::default(),
             keys: keys.clone().enumerate().collect(),
-            restless: keys.collect(),
-            looked_at_all: Time::ZERO,
+            unsettled: keys.collect(),
+            last_full_scan: Time::ZERO,
             is_fetching: false,
         }
     }
@@ -46,15 +46,15 @@ impl ChangedPartitions {
 
     /// Makes the next fetch read this partition.
     pub(super) fn unsettle(&mut self, key: Key) {
-        self.restless.insert(key);
+        self.unsettled.insert(key);
     }
 
     pub(super) fn settle(&mut self, key: &Key) {
-        self.restless.remove(key);
+        self.unsettled.remove(key);
     }
 
     pub(super) fn forget(&mut self, key: &Key, number: usize) {
-        self.restless.remove(key);
+        self.unsettled.remove(key);
         self.keys.remove(&number);
     }
 
@@ -63,20 +63,20 @@ impl ChangedPartitions {
     }
 
     /// Begins a fetch. It reads all partitions if the last full scan was at least `scan_interval` ago.
-    pub(super) fn begin(&mut self, now: Time, follower: Follower, look_interval: std::time::Duration) {
+    pub(super) fn begin(&mut self, now: Time, follower: Follower, scan_interval: std::time::Duration) {
         let is_lost = std::mem::replace(&mut self.is_fetching, true);
         let is_another = std::mem::replace(&mut self.follower, follower) != follower;
         if is_lost {
             self.changes = Arc::default();
         }
-        if is_lost || is_another || look_interval <= now.since(self.looked_at_all) {
-            self.looked_at_all = now;
+        if is_lost || is_another || scan_interval <= now.since(self.last_full_scan) {
+            self.last_full_scan = now;
             self.changes.take_uncalled();
-            self.restless = self.keys.values().cloned().collect();
+            self.unsettled = self.keys.values().cloned().collect();
             return;
         }
         for number in self.changes.take_uncalled() {
-            self.restless.extend(self.keys.get(&number).cloned());
+            self.unsettled.extend(self.keys.get(&number).cloned());
         }
     }
 
@@ -84,8 +84,8 @@ impl ChangedPartitions {
         self.is_fetching = false;
     }
 
-    pub(super) fn restless(&self) -> &BTreeSet<Key> {
-        &self.restless
+    pub(super) fn unsettled(&self) -> &BTreeSet<Key> {
+        &self.unsettled
     }
 
     pub(super) fn changes(&self) -> Arc<Changes> {

@@ -25,7 +25,7 @@ use protocol::messages::fetch_request::FetchPartition;
 use protocol::messages::{FetchRequest, TopicName, topic_id};
 
 use self::session::Session;
-use super::fetch::PartitionAnswer;
+use super::fetch::PartitionResponse;
 use crate::replication::partition::Changes;
 
 /// First version that identifies topics by id.
@@ -44,9 +44,9 @@ const PARTITIONS_MAX: usize = 200_000;
 
 /// A follower's partitions are all read at least this often, even if none changed. The value is Kafka's default for
 /// `replica.fetch.wait.max.ms`.
-const LOOK_INTERVAL_MAX: Duration = Duration::from_millis(500);
+const SCAN_INTERVAL_MAX: Duration = Duration::from_millis(500);
 /// They are also read at least this many times within `replica.lag.time.max.ms`, so an idle follower stays in sync.
-const LOOKS_BEFORE_LAG: u32 = 8;
+const SCANS_BEFORE_LAG: u32 = 8;
 
 /// A follower's broker id and the epoch of its registration.
 pub(crate) type Follower = (BrokerId, BrokerEpoch);
@@ -67,7 +67,7 @@ pub(crate) struct Key {
 
 /// The fetch parameters of one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Asked {
+pub(crate) struct FetchParams {
     pub(crate) offset: Offset,
     pub(crate) leader_epoch: LeaderEpoch,
     /// The leader epoch of the record before `offset`.
@@ -77,9 +77,9 @@ pub(crate) struct Asked {
     pub(crate) bytes_max: i32,
 }
 
-impl Asked {
-    fn of(partition: &FetchPartition) -> Asked {
-        Asked {
+impl FetchParams {
+    fn of(partition: &FetchPartition) -> FetchParams {
+        FetchParams {
             offset: Offset(partition.fetch_offset),
             leader_epoch: LeaderEpoch(partition.current_leader_epoch),
             last_epoch: LeaderEpoch(partition.last_fetched_epoch),
@@ -91,32 +91,32 @@ impl Asked {
 
 /// One partition that a fetch must read.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Ask {
+pub(crate) struct PartitionRequest {
     /// Its number in the session if that is a follower's, and otherwise its position in the fetch.
     pub(crate) number: usize,
     pub(crate) key: Key,
-    pub(crate) asked: Asked,
+    pub(crate) params: FetchParams,
 }
 
 /// A fetch whose session has been resolved.
 #[derive(Debug)]
-pub(crate) struct Begun {
-    pub(crate) context: Context,
-    pub(crate) asks: Vec<Ask>,
+pub(crate) struct SessionFetch {
+    pub(crate) context: SessionContext,
+    pub(crate) requests: Vec<PartitionRequest>,
     /// The changes that its partitions report, by number. They keep reporting until the session's next fetch.
     pub(crate) changes: Arc<Changes>,
 }
 
 /// The fetch parameters of a partition, and its response.
-pub(crate) struct Answered {
+pub(crate) struct PartitionResult {
     pub(crate) key: Key,
-    pub(crate) asked: Asked,
-    pub(crate) answer: PartitionAnswer,
+    pub(crate) params: FetchParams,
+    pub(crate) response: PartitionResponse,
 }
 
 /// How a request relates to a session.
 #[derive(Debug)]
-pub(crate) enum Context {
+pub(crate) enum SessionContext {
     /// The request uses no session.
     Sessionless,
     /// A session is created with the response, if the cache has space.
@@ -125,26 +125,26 @@ pub(crate) enum Context {
     Incremental { id: i32, session: Arc<Mutex<Session>>, epoch: i32 },
 }
 
-impl Context {
+impl SessionContext {
     /// True if the fetcher has a session and was last sent a different high watermark for this partition.
     pub(crate) fn is_new_high_watermark(&self, key: &Key, high_watermark: i64) -> bool {
         match self {
-            Context::Sessionless | Context::Full { .. } => false,
-            Context::Incremental { session, .. } => session.lock().is_new_high_watermark(key, high_watermark),
+            SessionContext::Sessionless | SessionContext::Full { .. } => false,
+            SessionContext::Incremental { session, .. } => session.lock().is_new_high_watermark(key, high_watermark),
         }
     }
 
     /// The request for the partition with this number, which was skipped because it had not changed.
-    pub(crate) fn ask(&self, number: usize) -> Option<Ask> {
+    pub(crate) fn request_for(&self, number: usize) -> Option<PartitionRequest> {
         match self {
-            Context::Sessionless | Context::Full { .. } => None,
-            Context::Incremental { session, .. } => session.lock().ask(number),
+            SessionContext::Sessionless | SessionContext::Full { .. } => None,
+            SessionContext::Incremental { session, .. } => session.lock().request_for(number),
         }
     }
 
     /// True if the fetch also waits for partitions that it did not have to read.
     pub(crate) fn keeps_partitions(&self) -> bool {
-        matches!(self, Context::Incremental { .. })
+        matches!(self, SessionContext::Incremental { .. })
     }
 }
 
@@ -153,7 +153,7 @@ pub(crate) struct FetchSessions {
     planted: Planted,
     /// `max.incremental.fetch.session.cache.slots`
     slots_max: usize,
-    look_interval: Duration,
+    scan_interval: Duration,
     slots: Mutex<Slots>,
 }
 
@@ -166,7 +166,7 @@ struct Slots {
 
 /// A session, and the values that decide whether it is evicted.
 struct Slot {
-    is_followers: bool,
+    is_follower: bool,
     size: usize,
     created: Time,
     used: Time,
@@ -176,8 +176,8 @@ struct Slot {
 impl FetchSessions {
     /// `lag_max` is the time after which a follower that has not fetched falls out of sync.
     pub(crate) fn new(slots_max: usize, lag_max: Duration, planted: Planted) -> FetchSessions {
-        let look_interval = LOOK_INTERVAL_MAX.min(lag_max / LOOKS_BEFORE_LAG);
-        FetchSessions { planted, slots_max, look_interval, slots: Mutex::default() }
+        let scan_interval = SCAN_INTERVAL_MAX.min(lag_max / SCANS_BEFORE_LAG);
+        FetchSessions { planted, slots_max, scan_interval, slots: Mutex::default() }
     }
 
     /// Applies `request` to its session, and returns the partitions that must be read.
@@ -191,7 +191,7 @@ impl FetchSessions {
         version: i16,
         request: &FetchRequest,
         follower: Option<Follower>,
-    ) -> Result<Begun, ErrorCode> {
+    ) -> Result<SessionFetch, ErrorCode> {
         let has_topic_ids = TOPIC_IDS_SINCE <= version;
         let (id, epoch) = (request.session_id, request.session_epoch);
         if epoch == FIRST_EPOCH || epoch == LAST_EPOCH {
@@ -199,10 +199,11 @@ impl FetchSessions {
                 self.slots.lock().remove(id);
             }
             let is_last = epoch == LAST_EPOCH;
-            let context = if is_last { Context::Sessionless } else { Context::Full { follower, has_topic_ids } };
+            let context =
+                if is_last { SessionContext::Sessionless } else { SessionContext::Full { follower, has_topic_ids } };
             let named = named(request, has_topic_ids).enumerate();
-            let asks = named.map(|(number, (key, asked))| Ask { number, key, asked }).collect();
-            return Ok(Begun { context, asks, changes: Arc::default() });
+            let requests = named.map(|(number, (key, params))| PartitionRequest { number, key, params }).collect();
+            return Ok(SessionFetch { context, requests, changes: Arc::default() });
         }
         let slots = &mut *self.slots.lock();
         let Some(slot) = slots.by_id.get_mut(&id) else {
@@ -218,25 +219,29 @@ impl FetchSessions {
         if session.has_topic_ids != has_topic_ids {
             return Err(ErrorCode::FetchSessionTopicIdError);
         }
-        session.begin(now, follower, self.look_interval);
-        session.name(named(request, has_topic_ids));
+        session.begin(now, follower, self.scan_interval);
+        session.update(named(request, has_topic_ids));
         session.forget(forgotten(request, has_topic_ids));
         slots.partitions = slots.partitions + session.len() - slot.size;
         slot.size = session.len();
         slot.used = now;
         if session.len() == 0 {
             slots.remove(id);
-            return Ok(Begun { context: Context::Sessionless, asks: Vec::new(), changes: Arc::default() });
+            return Ok(SessionFetch {
+                context: SessionContext::Sessionless,
+                requests: Vec::new(),
+                changes: Arc::default(),
+            });
         }
         if PARTITIONS_MAX < slots.partitions {
             slots.remove(id);
             return Err(ErrorCode::FetchSessionIdNotFound);
         }
         session.epoch = next_epoch(epoch);
-        let (asks, changes, epoch) =
-            (session.asked(self.planted), session.changes().unwrap_or_default(), session.epoch);
+        let (requests, changes, epoch) =
+            (session.requests(self.planted), session.changes().unwrap_or_default(), session.epoch);
         drop(session);
-        Ok(Begun { context: Context::Incremental { id, session: shared, epoch }, asks, changes })
+        Ok(SessionFetch { context: SessionContext::Incremental { id, session: shared, epoch }, requests, changes })
     }
 
     /// Updates the session, and keeps in `results` only what must be sent. Returns the session id for the response.
@@ -246,32 +251,32 @@ impl FetchSessions {
     pub(crate) fn end(
         &self,
         now: Time,
-        context: &Context,
-        answered: &mut Vec<Answered>,
+        context: &SessionContext,
+        results: &mut Vec<PartitionResult>,
         entropy: impl FnMut() -> u64,
     ) -> Result<i32, (ErrorCode, i32)> {
         match context {
-            Context::Sessionless => Ok(NO_SESSION),
-            Context::Full { follower, has_topic_ids } => {
-                let (slots, is_followers) = (&mut *self.slots.lock(), follower.is_some());
-                if !slots.has_room(now, is_followers, answered.len(), self.slots_max) {
+            SessionContext::Sessionless => Ok(NO_SESSION),
+            SessionContext::Full { follower, has_topic_ids } => {
+                let (slots, is_follower) = (&mut *self.slots.lock(), follower.is_some());
+                if !slots.make_space(now, is_follower, results.len(), self.slots_max) {
                     model::reached!("no fetch session was begun for want of room");
                     return Ok(NO_SESSION);
                 }
-                let session = Session::new(next_epoch(FIRST_EPOCH), *has_topic_ids, *follower, answered);
+                let session = Session::new(next_epoch(FIRST_EPOCH), *has_topic_ids, *follower, results);
                 let (id, size) = (slots.free_id(entropy), session.len());
                 slots.partitions += size;
                 let session = Arc::new(Mutex::new(session));
-                slots.by_id.insert(id, Slot { is_followers, size, created: now, used: now, session });
+                slots.by_id.insert(id, Slot { is_follower, size, created: now, used: now, session });
                 Ok(id)
             }
-            Context::Incremental { id, session, epoch } => {
+            SessionContext::Incremental { id, session, epoch } => {
                 let mut session = session.lock();
                 if session.epoch != *epoch {
                     model::reached!("a fetch was overtaken by the next of its session");
                     return Err((ErrorCode::InvalidFetchSessionEpoch, *id));
                 }
-                session.retain_news(answered);
+                session.retain_changed(results);
                 Ok(*id)
             }
         }
@@ -293,7 +298,7 @@ impl Slots {
     /// True if a session of `size` partitions fits, if necessary by evicting another. An unused session is evicted
     /// first. Otherwise a follower's session evicts a consumer's, and a larger one evicts a smaller one that is old
     /// enough.
-    fn has_room(&mut self, now: Time, is_followers: bool, size: usize, slots_max: usize) -> bool {
+    fn make_space(&mut self, now: Time, is_follower: bool, size: usize, slots_max: usize) -> bool {
         if PARTITIONS_MAX < self.partitions + size {
             return false;
         }
@@ -303,10 +308,10 @@ impl Slots {
         let is_old = |time: Time| EVICTION_AGE < now.since(time);
         let idle = self.by_id.iter().min_by_key(|(_, slot)| slot.used).filter(|(_, slot)| is_old(slot.used));
         let evicted = idle.map(|(&id, _)| id).or_else(|| {
-            let may_go = |slot: &Slot| is_old(slot.created) || (is_followers && !slot.is_followers);
-            let worth = |id: i32, slot: &Slot| (slot.is_followers, slot.size, id);
-            let slots = self.by_id.iter().filter(|(_, slot)| may_go(slot)).map(|(&id, slot)| worth(id, slot));
-            slots.min().filter(|least| *least <= (is_followers, size, NO_SESSION)).map(|(_, _, id)| id)
+            let is_evictable = |slot: &Slot| is_old(slot.created) || (is_follower && !slot.is_follower);
+            let priority = |id: i32, slot: &Slot| (slot.is_follower, slot.size, id);
+            let slots = self.by_id.iter().filter(|(_, slot)| is_evictable(slot)).map(|(&id, slot)| priority(id, slot));
+            slots.min().filter(|least| *least <= (is_follower, size, NO_SESSION)).map(|(_, _, id)| id)
         });
         if let Some(id) = evicted {
             model::reached!("a fetch session made room for another");
@@ -330,11 +335,11 @@ fn next_epoch(epoch: i32) -> i32 {
     epoch.checked_add(1).unwrap_or(1)
 }
 
-fn named(request: &FetchRequest, has_topic_ids: bool) -> impl Iterator<Item = (Key, Asked)> {
+fn named(request: &FetchRequest, has_topic_ids: bool) -> impl Iterator<Item = (Key, FetchParams)> {
     request.topics.iter().flat_map(move |topic| {
         let name = if has_topic_ids { Topic::Id(topic_id(topic.topic_id)) } else { Topic::Name(topic.topic.clone()) };
         let key = move |index| Key { topic: name.clone(), index };
-        topic.partitions.iter().map(move |partition| (key(partition.partition), Asked::of(partition)))
+        topic.partitions.iter().map(move |partition| (key(partition.partition), FetchParams::of(partition)))
     })
 }
 

@@ -9,28 +9,28 @@ use model::{Bug, LeaderEpoch, Planted, Time};
 use protocol::NO_ERROR;
 
 use super::changed_partitions::ChangedPartitions;
-use super::{Answered, Ask, Asked, Follower, Key};
-use crate::api::records::fetch::PartitionAnswer;
+use super::{FetchParams, Follower, Key, PartitionRequest, PartitionResult};
+use crate::api::records::fetch::PartitionResponse;
 use crate::replication::partition::Changes;
 
 /// Differs from every real offset, so the next response includes the partition.
-const UNTOLD: i64 = -1;
+const UNSENT: i64 = -1;
 
 #[derive(Debug)]
 pub(crate) struct Session {
     /// The epoch that the next request must have.
     pub(super) epoch: i32,
     pub(super) has_topic_ids: bool,
-    partitions: BTreeMap<Key, Kept>,
+    partitions: BTreeMap<Key, CachedPartition>,
     /// The last partition for which records were sent. The next fetch starts after it, so that no partition starves.
-    served: Option<Key>,
+    last_served: Option<Key>,
     /// The partitions that must be read. Only a follower's session tracks them; other fetches read all partitions.
     changed_partitions: Option<ChangedPartitions>,
 }
 
 #[derive(Debug)]
-struct Kept {
-    asked: Asked,
+struct CachedPartition {
+    params: FetchParams,
     high_watermark: i64,
     log_start: i64,
     /// Its number in [`ChangedPartitions`], if the session has them.
@@ -39,18 +39,23 @@ struct Kept {
 
 impl Session {
     /// Creates a session from the results of a full fetch.
-    pub(super) fn new(epoch: i32, has_topic_ids: bool, follower: Option<Follower>, answered: &[Answered]) -> Session {
+    pub(super) fn new(
+        epoch: i32,
+        has_topic_ids: bool,
+        follower: Option<Follower>,
+        results: &[PartitionResult],
+    ) -> Session {
         let mut session =
-            Session { epoch, has_topic_ids, partitions: BTreeMap::new(), served: None, changed_partitions: None };
-        for Answered { key, asked, answer } in answered {
-            let mut kept = Kept::untold(*asked);
-            let _is_told_anyway = kept.is_news(answer);
-            if !answer.records.is_empty() {
-                session.served = Some(key.clone());
+            Session { epoch, has_topic_ids, partitions: BTreeMap::new(), last_served: None, changed_partitions: None };
+        for PartitionResult { key, params, response } in results {
+            let mut cached = CachedPartition::unsent(*params);
+            let _always_sent = cached.should_send(response);
+            if !response.records.is_empty() {
+                session.last_served = Some(key.clone());
             }
-            session.partitions.insert(key.clone(), kept);
+            session.partitions.insert(key.clone(), cached);
         }
-        (0..).zip(session.partitions.values_mut()).for_each(|(number, kept)| kept.number = number);
+        (0..).zip(session.partitions.values_mut()).for_each(|(number, cached)| cached.number = number);
         session.changed_partitions =
             follower.map(|follower| ChangedPartitions::new(follower, session.partitions.keys().cloned()));
         session
@@ -61,24 +66,24 @@ impl Session {
     }
 
     /// Begins a fetch. It reads all partitions if the last full scan was at least `scan_interval` ago.
-    pub(super) fn begin(&mut self, now: Time, follower: Option<Follower>, look_interval: Duration) {
+    pub(super) fn begin(&mut self, now: Time, follower: Option<Follower>, scan_interval: Duration) {
         match (&mut self.changed_partitions, follower) {
-            (Some(changed_partitions), Some(follower)) => changed_partitions.begin(now, follower, look_interval),
+            (Some(changed_partitions), Some(follower)) => changed_partitions.begin(now, follower, scan_interval),
             (changed_partitions, _) => *changed_partitions = None,
         }
     }
 
     /// Adds or updates the partitions that a request lists.
-    pub(super) fn name(&mut self, named: impl Iterator<Item = (Key, Asked)>) {
-        for (key, asked) in named {
+    pub(super) fn update(&mut self, named: impl Iterator<Item = (Key, FetchParams)>) {
+        for (key, params) in named {
             match self.partitions.get_mut(&key) {
-                Some(kept) => kept.asked = asked,
+                Some(cached) => cached.params = params,
                 None => {
                     let number = self
                         .changed_partitions
                         .as_mut()
                         .map_or(0, |changed_partitions| changed_partitions.number(&key));
-                    self.partitions.insert(key.clone(), Kept { number, ..Kept::untold(asked) });
+                    self.partitions.insert(key.clone(), CachedPartition { number, ..CachedPartition::unsent(params) });
                 }
             }
             if let Some(changed_partitions) = &mut self.changed_partitions {
@@ -90,44 +95,44 @@ impl Session {
     pub(super) fn forget(&mut self, forgotten: impl Iterator<Item = Key>) {
         for key in forgotten {
             let gone = self.partitions.remove(&key);
-            if let (Some(changed_partitions), Some(kept)) = (&mut self.changed_partitions, gone) {
-                changed_partitions.forget(&key, kept.number);
+            if let (Some(changed_partitions), Some(cached)) = (&mut self.changed_partitions, gone) {
+                changed_partitions.forget(&key, cached.number);
             }
         }
     }
 
     /// The partitions that must be read, starting with the one that has waited longest.
-    pub(super) fn asked(&self, planted: Planted) -> Vec<Ask> {
+    pub(super) fn requests(&self, planted: Planted) -> Vec<PartitionRequest> {
         let is_unfenced = planted.has(Bug::SessionWithoutEpoch);
-        let ask = |(place, (key, kept)): (usize, (&Key, &Kept))| {
-            let leader_epoch = if is_unfenced { LeaderEpoch::NONE } else { kept.asked.leader_epoch };
-            let number = if self.changed_partitions.is_some() { kept.number } else { place };
-            Ask { number, key: key.clone(), asked: Asked { leader_epoch, ..kept.asked } }
+        let request_for = |(position, (key, cached)): (usize, (&Key, &CachedPartition))| {
+            let leader_epoch = if is_unfenced { LeaderEpoch::NONE } else { cached.params.leader_epoch };
+            let number = if self.changed_partitions.is_some() { cached.number } else { position };
+            PartitionRequest { number, key: key.clone(), params: FetchParams { leader_epoch, ..cached.params } }
         };
-        let behind = self.served.as_ref().map_or(Bound::Unbounded, Bound::Excluded);
-        let until = self.served.as_ref().map(|served| (Bound::Unbounded, Bound::Included(served)));
+        let after = self.last_served.as_ref().map_or(Bound::Unbounded, Bound::Excluded);
+        let until = self.last_served.as_ref().map(|last_served| (Bound::Unbounded, Bound::Included(last_served)));
         match &self.changed_partitions {
             Some(changed_partitions) => {
-                let restless = changed_partitions.restless();
-                let behind = restless.range((behind, Bound::Unbounded));
-                let keys = behind.chain(until.into_iter().flat_map(|until| restless.range(until)));
-                keys.filter_map(|key| self.partitions.get_key_value(key)).enumerate().map(ask).collect()
+                let unsettled = changed_partitions.unsettled();
+                let after = unsettled.range((after, Bound::Unbounded));
+                let keys = after.chain(until.into_iter().flat_map(|until| unsettled.range(until)));
+                keys.filter_map(|key| self.partitions.get_key_value(key)).enumerate().map(request_for).collect()
             }
             None => {
-                let behind = self.partitions.range((behind, Bound::Unbounded));
-                behind
+                let after = self.partitions.range((after, Bound::Unbounded));
+                after
                     .chain(until.into_iter().flat_map(|until| self.partitions.range(until)))
                     .enumerate()
-                    .map(ask)
+                    .map(request_for)
                     .collect()
             }
         }
     }
 
     /// The request for the partition with this number, which was skipped.
-    pub(crate) fn ask(&self, number: usize) -> Option<Ask> {
+    pub(crate) fn request_for(&self, number: usize) -> Option<PartitionRequest> {
         let key = self.changed_partitions.as_ref()?.key(number)?;
-        Some(Ask { number, key: key.clone(), asked: self.partitions.get(key)?.asked })
+        Some(PartitionRequest { number, key: key.clone(), params: self.partitions.get(key)?.params })
     }
 
     /// The changes that the partitions report, by their numbers in this session.
@@ -137,40 +142,40 @@ impl Session {
 
     /// True if the fetcher was last sent a different high watermark for this partition.
     pub(crate) fn is_new_high_watermark(&self, key: &Key, high_watermark: i64) -> bool {
-        self.partitions.get(key).is_some_and(|kept| kept.high_watermark != high_watermark)
+        self.partitions.get(key).is_some_and(|cached| cached.high_watermark != high_watermark)
     }
 
     /// Keeps only the results that have something new, and records them as sent.
-    pub(super) fn retain_news(&mut self, answered: &mut Vec<Answered>) {
+    pub(super) fn retain_changed(&mut self, results: &mut Vec<PartitionResult>) {
         if let Some(changed_partitions) = &mut self.changed_partitions {
             changed_partitions.end();
         }
-        answered.retain(|Answered { key, answer, .. }| {
-            if !answer.records.is_empty() {
-                self.served = Some(key.clone());
+        results.retain(|PartitionResult { key, response, .. }| {
+            if !response.records.is_empty() {
+                self.last_served = Some(key.clone());
             }
             match &mut self.changed_partitions {
-                Some(changed_partitions) if answer.is_settled => changed_partitions.settle(key),
+                Some(changed_partitions) if response.is_settled => changed_partitions.settle(key),
                 Some(changed_partitions) => changed_partitions.unsettle(key.clone()),
                 None => {}
             }
-            self.partitions.get_mut(key).is_none_or(|kept| kept.is_news(answer))
+            self.partitions.get_mut(key).is_none_or(|cached| cached.should_send(response))
         });
     }
 }
 
-impl Kept {
-    fn untold(asked: Asked) -> Kept {
-        Kept { asked, high_watermark: UNTOLD, log_start: UNTOLD, number: 0 }
+impl CachedPartition {
+    fn unsent(params: FetchParams) -> CachedPartition {
+        CachedPartition { params, high_watermark: UNSENT, log_start: UNSENT, number: 0 }
     }
 
     /// True if `response` must be sent. Records it as sent.
-    fn is_news(&mut self, answer: &PartitionAnswer) -> bool {
-        let has_moved = (self.high_watermark, self.log_start) != (answer.high_watermark, answer.log_start);
+    fn should_send(&mut self, response: &PartitionResponse) -> bool {
+        let has_moved = (self.high_watermark, self.log_start) != (response.high_watermark, response.log_start);
         // The response after an error is sent even if nothing else changed, to show that the error is over.
-        let is_error = answer.error_code != NO_ERROR;
-        self.high_watermark = if is_error { UNTOLD } else { answer.high_watermark };
-        self.log_start = answer.log_start;
-        has_moved || answer.is_urgent() || !answer.records.is_empty()
+        let is_error = response.error_code != NO_ERROR;
+        self.high_watermark = if is_error { UNSENT } else { response.high_watermark };
+        self.log_start = response.log_start;
+        has_moved || response.is_urgent() || !response.records.is_empty()
     }
 }

@@ -28,36 +28,39 @@ fn at(seconds: u64) -> Time {
     Time::ZERO + Duration::from_secs(seconds)
 }
 
-fn quiet(high_watermark: i64) -> PartitionAnswer {
-    PartitionAnswer { high_watermark, ..PartitionAnswer::default() }
+fn quiet(high_watermark: i64) -> PartitionResponse {
+    PartitionResponse { high_watermark, ..PartitionResponse::default() }
 }
 
 /// A cache whose session ids count up from 1.
-struct World {
+struct Fixture {
     sessions: FetchSessions,
     entropy: u64,
 }
 
-impl World {
-    fn new(slots: usize) -> World {
-        World { sessions: FetchSessions::new(slots, Duration::from_secs(10), Planted::NONE), entropy: 0 }
+impl Fixture {
+    fn new(slots: usize) -> Fixture {
+        Fixture { sessions: FetchSessions::new(slots, Duration::from_secs(10), Planted::NONE), entropy: 0 }
     }
 
     fn end(
         &mut self,
         now: Time,
-        Begun { context, asks, .. }: Begun,
-        answer: impl Fn(i32) -> PartitionAnswer,
+        SessionFetch { context, requests, .. }: SessionFetch,
+        response: impl Fn(i32) -> PartitionResponse,
     ) -> (Result<i32, (ErrorCode, i32)>, Vec<i32>) {
-        let answered =
-            asks.into_iter().map(|Ask { key, asked, .. }| Answered { answer: answer(key.index), key, asked });
-        let mut answered: Vec<Answered> = answered.collect();
+        let results = requests.into_iter().map(|PartitionRequest { key, params, .. }| PartitionResult {
+            response: response(key.index),
+            key,
+            params,
+        });
+        let mut results: Vec<PartitionResult> = results.collect();
         let entropy = &mut self.entropy;
-        let ended = self.sessions.end(now, &context, &mut answered, || {
+        let ended = self.sessions.end(now, &context, &mut results, || {
             *entropy += 1;
             *entropy << 33
         });
-        (ended, answered.iter().map(|answered| answered.key.index).collect())
+        (ended, results.iter().map(|results| results.key.index).collect())
     }
 
     /// Runs one fetch. Returns the session id and the partitions in the response.
@@ -65,17 +68,17 @@ impl World {
         &mut self,
         now: Time,
         request: &FetchRequest,
-        is_followers: bool,
-        answer: impl Fn(i32) -> PartitionAnswer,
+        is_follower: bool,
+        response: impl Fn(i32) -> PartitionResponse,
     ) -> Result<(i32, Vec<i32>), ErrorCode> {
-        let begun = self.sessions.begin(now, BY_NAME, request, is_followers.then_some(FOLLOWER))?;
-        let (ended, told) = self.end(now, begun, answer);
-        Ok((ended.unwrap(), told))
+        let begun = self.sessions.begin(now, BY_NAME, request, is_follower.then_some(FOLLOWER))?;
+        let (ended, sent) = self.end(now, begun, response);
+        Ok((ended.unwrap(), sent))
     }
 
-    fn begin_of(&mut self, now: Time, size: i32, is_followers: bool) -> i32 {
+    fn create_session(&mut self, now: Time, size: i32, is_follower: bool) -> i32 {
         let named: Vec<_> = (0..size).map(|index| (index, 0)).collect();
-        self.fetch(now, &request(0, 0, &named), is_followers, |_| quiet(0)).unwrap().0
+        self.fetch(now, &request(0, 0, &named), is_follower, |_| quiet(0)).unwrap().0
     }
 
     fn keeps(&self, id: i32) -> bool {
@@ -84,25 +87,26 @@ impl World {
 }
 
 #[test]
-fn what_says_nothing_new_is_left_out_and_what_moved_is_told_once() {
-    let mut world = World::new(10);
-    let (id, told) = world.fetch(at(0), &request(0, 0, &[(0, 7), (1, 8)]), false, |_| quiet(3)).unwrap();
-    assert_eq!((id, told), (1, vec![0, 1]));
+fn unchanged_partitions_are_omitted_and_changes_are_sent_once() {
+    let mut fixture = Fixture::new(10);
+    let (id, sent) = fixture.fetch(at(0), &request(0, 0, &[(0, 7), (1, 8)]), false, |_| quiet(3)).unwrap();
+    assert_eq!((id, sent), (1, vec![0, 1]));
     let high_watermark = |index| quiet(3 + i64::from(index));
-    assert_eq!(world.fetch(at(0), &request(id, 1, &[]), false, high_watermark), Ok((id, vec![1])));
-    assert_eq!(world.fetch(at(0), &request(id, 2, &[]), false, high_watermark), Ok((id, vec![])));
-    let log_start = |index| PartitionAnswer { log_start: 1 - i64::from(index), ..high_watermark(index) };
-    assert_eq!(world.fetch(at(0), &request(id, 3, &[]), false, log_start), Ok((id, vec![0])));
+    assert_eq!(fixture.fetch(at(0), &request(id, 1, &[]), false, high_watermark), Ok((id, vec![1])));
+    assert_eq!(fixture.fetch(at(0), &request(id, 2, &[]), false, high_watermark), Ok((id, vec![])));
+    let log_start = |index| PartitionResponse { log_start: 1 - i64::from(index), ..high_watermark(index) };
+    assert_eq!(fixture.fetch(at(0), &request(id, 3, &[]), false, log_start), Ok((id, vec![0])));
 }
 
 #[test]
-fn records_errors_their_end_and_a_parting_are_always_told() {
-    let mut world = World::new(10);
-    let id = world.begin_of(at(0), 1, true);
-    let error = || PartitionAnswer { error_code: 6, high_watermark: -1, log_start: -1, ..PartitionAnswer::default() };
-    let parting = || PartitionAnswer { parting: Some((LeaderEpoch(1), Offset(2))), ..quiet(0) };
-    let records = || PartitionAnswer { records: Bytes::from_static(b"records").into(), ..quiet(0) };
-    let told: [(fn() -> PartitionAnswer, bool); 9] = [
+fn records_errors_recoveries_and_diverging_epochs_are_always_sent() {
+    let mut fixture = Fixture::new(10);
+    let id = fixture.create_session(at(0), 1, true);
+    let error =
+        || PartitionResponse { error_code: 6, high_watermark: -1, log_start: -1, ..PartitionResponse::default() };
+    let diverging_epoch = || PartitionResponse { diverging_epoch: Some((LeaderEpoch(1), Offset(2))), ..quiet(0) };
+    let records = || PartitionResponse { records: Bytes::from_static(b"records").into(), ..quiet(0) };
+    let sent: [(fn() -> PartitionResponse, bool); 9] = [
         (error, true),
         (error, true),
         (|| quiet(0), true),
@@ -110,216 +114,233 @@ fn records_errors_their_end_and_a_parting_are_always_told() {
         (records, true),
         (records, true),
         (|| quiet(0), false),
-        (parting, true),
-        (parting, true),
+        (diverging_epoch, true),
+        (diverging_epoch, true),
     ];
-    for (epoch, (answer, is_told)) in (1..).zip(told) {
-        let (_, told) = world.fetch(at(0), &request(id, epoch, &[]), true, |_| answer()).unwrap();
-        assert_eq!(!told.is_empty(), is_told, "{epoch}");
+    for (epoch, (response, is_sent)) in (1..).zip(sent) {
+        let (_, sent) = fixture.fetch(at(0), &request(id, epoch, &[]), true, |_| response()).unwrap();
+        assert_eq!(!sent.is_empty(), is_sent, "{epoch}");
     }
 }
 
 #[test]
-fn what_is_not_named_is_asked_for_as_before_and_what_is_forgotten_no_more() {
-    let mut world = World::new(10);
-    let (id, _) = world.fetch(at(0), &request(0, 0, &[(0, 7), (1, 8)]), true, |_| quiet(0)).unwrap();
-    let Begun { asks, .. } =
-        world.sessions.begin(at(0), BY_NAME, &request(id, 1, &[(1, 5), (2, 9)]), Some(FOLLOWER)).unwrap();
-    let asked: Vec<_> = asks.iter().map(|ask| (ask.key.index, ask.asked.offset.0, ask.asked.leader_epoch.0)).collect();
-    assert_eq!(asked, [(0, 7, 5), (1, 5, 5), (2, 9, 5)]);
+fn unlisted_partitions_are_fetched_as_before_until_they_are_forgotten() {
+    let mut fixture = Fixture::new(10);
+    let (id, _) = fixture.fetch(at(0), &request(0, 0, &[(0, 7), (1, 8)]), true, |_| quiet(0)).unwrap();
+    let SessionFetch { requests, .. } =
+        fixture.sessions.begin(at(0), BY_NAME, &request(id, 1, &[(1, 5), (2, 9)]), Some(FOLLOWER)).unwrap();
+    let params: Vec<_> =
+        requests.iter().map(|each| (each.key.index, each.params.offset.0, each.params.leader_epoch.0)).collect();
+    assert_eq!(params, [(0, 7, 5), (1, 5, 5), (2, 9, 5)]);
     let topic = ForgottenTopic::default().with_topic(topic_name("orders")).with_partitions(vec![0, 2, 3]);
     let forgets = request(id, 2, &[]).with_forgotten_topics_data(vec![topic]);
-    let Begun { asks, .. } = world.sessions.begin(at(0), BY_NAME, &forgets, Some(FOLLOWER)).unwrap();
-    assert_eq!(asks.iter().map(|ask| ask.key.index).collect::<Vec<_>>(), [1]);
-    assert_eq!(world.sessions.slots.lock().partitions, 1);
+    let SessionFetch { requests, .. } = fixture.sessions.begin(at(0), BY_NAME, &forgets, Some(FOLLOWER)).unwrap();
+    assert_eq!(requests.iter().map(|each| each.key.index).collect::<Vec<_>>(), [1]);
+    assert_eq!(fixture.sessions.slots.lock().partitions, 1);
 }
 
 #[test]
-fn a_session_that_nothing_is_left_of_is_over() {
-    let mut world = World::new(10);
-    let id = world.begin_of(at(0), 1, false);
+fn a_session_without_partitions_is_closed() {
+    let mut fixture = Fixture::new(10);
+    let id = fixture.create_session(at(0), 1, false);
     let topic = ForgottenTopic::default().with_topic(topic_name("orders")).with_partitions(vec![0]);
     let forgets = request(id, 1, &[]).with_forgotten_topics_data(vec![topic]);
-    assert_eq!(world.fetch(at(0), &forgets, false, |_| quiet(0)), Ok((NO_SESSION, vec![])));
-    assert!(!world.keeps(id));
+    assert_eq!(fixture.fetch(at(0), &forgets, false, |_| quiet(0)), Ok((NO_SESSION, vec![])));
+    assert!(!fixture.keeps(id));
 }
 
 #[test]
-fn only_the_next_epoch_goes_on() {
-    let mut world = World::new(10);
-    let id = world.begin_of(at(0), 1, false);
-    let begin = |epoch| world.sessions.begin(at(0), BY_NAME, &request(id, epoch, &[]), None).map(drop);
+fn only_the_next_epoch_is_accepted() {
+    let mut fixture = Fixture::new(10);
+    let id = fixture.create_session(at(0), 1, false);
+    let begin = |epoch| fixture.sessions.begin(at(0), BY_NAME, &request(id, epoch, &[]), None).map(drop);
     assert_eq!(begin(2), Err(ErrorCode::InvalidFetchSessionEpoch), "one was lost");
     assert_eq!(begin(1), Ok(()));
     assert_eq!(begin(1), Err(ErrorCode::InvalidFetchSessionEpoch), "it comes again");
     assert_eq!(begin(2), Ok(()));
-    let unknown = world.sessions.begin(at(0), BY_NAME, &request(id + 1, 3, &[]), None);
+    let unknown = fixture.sessions.begin(at(0), BY_NAME, &request(id + 1, 3, &[]), None);
     assert_eq!(unknown.map(drop), Err(ErrorCode::FetchSessionIdNotFound));
-    let by_id = world.sessions.begin(at(0), BY_ID, &request(id, 3, &[]), None);
+    let by_id = fixture.sessions.begin(at(0), BY_ID, &request(id, 3, &[]), None);
     assert_eq!(by_id.map(drop), Err(ErrorCode::FetchSessionTopicIdError));
 }
 
 #[test]
-fn an_answer_that_was_overtaken_is_refused() {
-    let mut world = World::new(10);
-    let id = world.begin_of(at(0), 1, false);
-    let first = world.sessions.begin(at(0), BY_NAME, &request(id, 1, &[]), None).unwrap();
-    let second = world.sessions.begin(at(0), BY_NAME, &request(id, 2, &[]), None).unwrap();
-    assert_eq!(world.end(at(0), first, |_| quiet(9)).0, Err((ErrorCode::InvalidFetchSessionEpoch, id)));
-    assert_eq!(world.end(at(0), second, |_| quiet(9)), (Ok(id), vec![0]));
+fn a_fetch_that_the_next_one_overtakes_fails() {
+    let mut fixture = Fixture::new(10);
+    let id = fixture.create_session(at(0), 1, false);
+    let first = fixture.sessions.begin(at(0), BY_NAME, &request(id, 1, &[]), None).unwrap();
+    let second = fixture.sessions.begin(at(0), BY_NAME, &request(id, 2, &[]), None).unwrap();
+    assert_eq!(fixture.end(at(0), first, |_| quiet(9)).0, Err((ErrorCode::InvalidFetchSessionEpoch, id)));
+    assert_eq!(fixture.end(at(0), second, |_| quiet(9)), (Ok(id), vec![0]));
 }
 
 #[test]
-fn a_full_fetch_ends_the_session_that_it_names_and_the_last_begins_none() {
-    let mut world = World::new(10);
-    let first = world.begin_of(at(0), 1, false);
-    let (second, _) = world.fetch(at(0), &request(first, FIRST_EPOCH, &[(0, 0)]), false, |_| quiet(0)).unwrap();
-    assert!(second != first && !world.keeps(first) && world.keeps(second));
-    let last = world.fetch(at(0), &request(second, LAST_EPOCH, &[(0, 0)]), false, |_| quiet(0));
+fn a_full_fetch_closes_its_session_and_the_final_epoch_creates_none() {
+    let mut fixture = Fixture::new(10);
+    let first = fixture.create_session(at(0), 1, false);
+    let (second, _) = fixture.fetch(at(0), &request(first, FIRST_EPOCH, &[(0, 0)]), false, |_| quiet(0)).unwrap();
+    assert!(second != first && !fixture.keeps(first) && fixture.keeps(second));
+    let last = fixture.fetch(at(0), &request(second, LAST_EPOCH, &[(0, 0)]), false, |_| quiet(0));
     assert_eq!(last, Ok((NO_SESSION, vec![0])));
-    assert!(!world.keeps(second));
-    let sessionless = world.fetch(at(0), &request(0, LAST_EPOCH, &[(0, 0)]), false, |_| quiet(0));
+    assert!(!fixture.keeps(second));
+    let sessionless = fixture.fetch(at(0), &request(0, LAST_EPOCH, &[(0, 0)]), false, |_| quiet(0));
     assert_eq!(sessionless, Ok((NO_SESSION, vec![0])));
 }
 
 #[test]
-fn epochs_begin_again_at_one() {
+fn epochs_wrap_around_to_one() {
     assert_eq!((next_epoch(0), next_epoch(41), next_epoch(i32::MAX)), (1, 42, 1));
 }
 
 #[test]
-fn whoever_was_served_is_behind_the_others_next_time() {
-    let mut world = World::new(10);
-    let id = world.begin_of(at(0), 3, false);
-    let first_has_records = |index| PartitionAnswer {
+fn a_partition_that_returned_records_is_read_last_next_time() {
+    let mut fixture = Fixture::new(10);
+    let id = fixture.create_session(at(0), 3, false);
+    let first_has_records = |index| PartitionResponse {
         records: if index == 0 { Bytes::from_static(b"records").into() } else { Records::default() },
         ..quiet(0)
     };
-    world.fetch(at(0), &request(id, 1, &[]), false, first_has_records).unwrap();
-    let Begun { asks, .. } = world.sessions.begin(at(0), BY_NAME, &request(id, 2, &[]), None).unwrap();
-    assert_eq!(asks.into_iter().map(|ask| ask.key).collect::<Vec<_>>(), [key(1), key(2), key(0)]);
+    fixture.fetch(at(0), &request(id, 1, &[]), false, first_has_records).unwrap();
+    let SessionFetch { requests, .. } = fixture.sessions.begin(at(0), BY_NAME, &request(id, 2, &[]), None).unwrap();
+    assert_eq!(requests.into_iter().map(|each| each.key).collect::<Vec<_>>(), [key(1), key(2), key(0)]);
 }
 
 #[test]
-fn a_full_cache_keeps_what_is_worth_more() {
-    let mut world = World::new(2);
-    let (small, large) = (world.begin_of(at(0), 1, false), world.begin_of(at(1), 3, false));
-    assert_eq!(world.begin_of(at(60), 2, false), NO_SESSION, "both are young, and in use");
-    let follower = world.begin_of(at(60), 1, true);
-    assert!(follower != NO_SESSION && !world.keeps(small), "a follower's goes before a consumer's");
-    world.fetch(at(121), &request(large, 1, &[]), false, |_| quiet(0)).unwrap();
-    assert_eq!(world.begin_of(at(122), 2, false), NO_SESSION, "the old one is larger");
-    let larger = world.begin_of(at(122), 4, false);
-    assert!(larger != NO_SESSION && !world.keeps(large));
-    let next = world.begin_of(at(181), 1, false);
-    assert!(next != NO_SESSION && !world.keeps(follower), "nobody used it for two minutes");
-    assert_eq!(world.sessions.slots.lock().partitions, 5);
-    assert_eq!(World::new(0).begin_of(at(0), 1, true), NO_SESSION);
+fn a_full_cache_evicts_the_session_with_the_lowest_priority() {
+    let mut fixture = Fixture::new(2);
+    let (small, large) = (fixture.create_session(at(0), 1, false), fixture.create_session(at(1), 3, false));
+    assert_eq!(fixture.create_session(at(60), 2, false), NO_SESSION, "both are young, and in use");
+    let follower = fixture.create_session(at(60), 1, true);
+    assert!(follower != NO_SESSION && !fixture.keeps(small), "a follower's goes before a consumer's");
+    fixture.fetch(at(121), &request(large, 1, &[]), false, |_| quiet(0)).unwrap();
+    assert_eq!(fixture.create_session(at(122), 2, false), NO_SESSION, "the old one is larger");
+    let larger = fixture.create_session(at(122), 4, false);
+    assert!(larger != NO_SESSION && !fixture.keeps(large));
+    let next = fixture.create_session(at(181), 1, false);
+    assert!(next != NO_SESSION && !fixture.keeps(follower), "nobody used it for two minutes");
+    assert_eq!(fixture.sessions.slots.lock().partitions, 5);
+    assert_eq!(Fixture::new(0).create_session(at(0), 1, true), NO_SESSION);
 }
 
 #[test]
-fn memory_has_a_bound() {
-    let mut world = World::new(10);
+fn the_number_of_cached_partitions_is_bounded() {
+    let mut fixture = Fixture::new(10);
     let most = i32::try_from(PARTITIONS_MAX).unwrap();
-    let id = world.begin_of(at(0), most, true);
-    assert_eq!(world.begin_of(at(0), 1, true), NO_SESSION);
-    let more = world.sessions.begin(at(0), BY_NAME, &request(id, 1, &[(most, 0)]), Some(FOLLOWER));
+    let id = fixture.create_session(at(0), most, true);
+    assert_eq!(fixture.create_session(at(0), 1, true), NO_SESSION);
+    let more = fixture.sessions.begin(at(0), BY_NAME, &request(id, 1, &[(most, 0)]), Some(FOLLOWER));
     assert_eq!(more.map(drop), Err(ErrorCode::FetchSessionIdNotFound));
-    assert!(!world.keeps(id) && world.sessions.slots.lock().partitions == 0);
+    assert!(!fixture.keeps(id) && fixture.sessions.slots.lock().partitions == 0);
 }
 
 #[test]
-fn a_planted_session_forgets_the_epoch_that_its_fetcher_believes_in() {
-    let mut world = World::new(1);
-    world.sessions.planted = Planted::NONE.with(model::Bug::SessionWithoutEpoch);
-    let id = world.begin_of(at(0), 1, true);
-    let Begun { asks, .. } = world.sessions.begin(at(0), BY_NAME, &request(id, 1, &[]), Some(FOLLOWER)).unwrap();
-    assert_eq!(asks[0].asked.leader_epoch, LeaderEpoch::NONE);
+fn the_planted_bug_drops_the_leader_epoch() {
+    let mut fixture = Fixture::new(1);
+    fixture.sessions.planted = Planted::NONE.with(model::Bug::SessionWithoutEpoch);
+    let id = fixture.create_session(at(0), 1, true);
+    let SessionFetch { requests, .. } =
+        fixture.sessions.begin(at(0), BY_NAME, &request(id, 1, &[]), Some(FOLLOWER)).unwrap();
+    assert_eq!(requests[0].params.leader_epoch, LeaderEpoch::NONE);
 }
 
 const NOTHING: [i32; 0] = [];
 
-fn settled(high_watermark: i64) -> PartitionAnswer {
-    PartitionAnswer { is_settled: true, ..quiet(high_watermark) }
+fn settled(high_watermark: i64) -> PartitionResponse {
+    PartitionResponse { is_settled: true, ..quiet(high_watermark) }
 }
 
-impl World {
+impl Fixture {
     /// Runs a follower's fetch in which every partition is settled. Returns the partitions that it read.
-    fn looks(&mut self, now: Time, follower: Follower, request: &FetchRequest) -> Vec<i32> {
+    fn reads(&mut self, now: Time, follower: Follower, request: &FetchRequest) -> Vec<i32> {
         let begun = self.sessions.begin(now, BY_NAME, request, Some(follower)).unwrap();
-        let looks = begun.asks.iter().map(|ask| ask.key.index).collect();
+        let reads = begun.requests.iter().map(|each| each.key.index).collect();
         self.end(now, begun, |_| settled(0)).0.unwrap();
-        looks
+        reads
     }
 }
 
 /// A follower's session with three idle partitions.
-fn settled_session() -> (World, i32) {
-    let mut world = World::new(10);
-    let (id, _) = world.fetch(at(0), &request(0, 0, &[(0, 0), (1, 0), (2, 0)]), true, |_| settled(0)).unwrap();
-    assert_eq!(world.looks(at(9), FOLLOWER, &request(id, 1, &[])), [0, 1, 2], "the first is told of nothing yet");
-    assert_eq!(world.looks(at(9), FOLLOWER, &request(id, 2, &[])), NOTHING);
-    (world, id)
+fn settled_session() -> (Fixture, i32) {
+    let mut fixture = Fixture::new(10);
+    let (id, _) = fixture.fetch(at(0), &request(0, 0, &[(0, 0), (1, 0), (2, 0)]), true, |_| settled(0)).unwrap();
+    assert_eq!(fixture.reads(at(9), FOLLOWER, &request(id, 1, &[])), [0, 1, 2], "the first is told of nothing yet");
+    assert_eq!(fixture.reads(at(9), FOLLOWER, &request(id, 2, &[])), NOTHING);
+    (fixture, id)
 }
 
 #[test]
-fn what_is_settled_is_looked_at_when_it_is_named_or_changes() {
-    let (mut world, id) = settled_session();
-    assert_eq!(world.looks(at(9), FOLLOWER, &request(id, 3, &[(1, 5), (3, 0)])), [1, 3]);
-    let Begun { changes, context, asks } =
-        world.sessions.begin(at(9), BY_NAME, &request(id, 4, &[]), Some(FOLLOWER)).unwrap();
-    assert!(asks.is_empty());
+fn a_settled_partition_is_read_when_it_is_listed_or_changes() {
+    let (mut fixture, id) = settled_session();
+    assert_eq!(fixture.reads(at(9), FOLLOWER, &request(id, 3, &[(1, 5), (3, 0)])), [1, 3]);
+    let SessionFetch { changes, context, requests } =
+        fixture.sessions.begin(at(9), BY_NAME, &request(id, 4, &[]), Some(FOLLOWER)).unwrap();
+    assert!(requests.is_empty());
     changes.tell(1, true);
     changes.tell(9, true);
     assert_eq!(changes.take(), [1, 9].into());
-    assert_eq!(context.ask(1).map(|ask| (ask.number, ask.key, ask.asked.offset)), Some((1, key(1), Offset(5))));
-    assert_eq!(context.ask(9), None, "there is no such partition");
-    let seen = Begun { asks: context.ask(1).into_iter().collect(), context, changes: changes.clone() };
-    assert_eq!(world.end(at(9), seen, |_| quiet(0)), (Ok(id), vec![]));
+    assert_eq!(
+        context.request_for(1).map(|each| (each.number, each.key, each.params.offset)),
+        Some((1, key(1), Offset(5)))
+    );
+    assert_eq!(context.request_for(9), None, "there is no such partition");
+    let seen =
+        SessionFetch { requests: context.request_for(1).into_iter().collect(), context, changes: changes.clone() };
+    assert_eq!(fixture.end(at(9), seen, |_| quiet(0)), (Ok(id), vec![]));
     changes.tell(3, false);
     changes.tell(0, true);
-    assert_eq!(world.looks(at(9), FOLLOWER, &request(id, 5, &[])), [0, 1, 3], "one had not settled, two changed since");
-    assert_eq!(world.looks(at(9), FOLLOWER, &request(id, 6, &[])), NOTHING);
+    assert_eq!(
+        fixture.reads(at(9), FOLLOWER, &request(id, 5, &[])),
+        [0, 1, 3],
+        "one had not settled, two changed since"
+    );
+    assert_eq!(fixture.reads(at(9), FOLLOWER, &request(id, 6, &[])), NOTHING);
 }
 
 #[test]
-fn all_are_looked_at_now_and_then_and_for_another_registration() {
-    let (mut world, id) = settled_session();
+fn all_partitions_are_read_periodically_and_after_a_new_broker_epoch() {
+    let (mut fixture, id) = settled_session();
     let (before, after) = (Duration::from_millis(499), Duration::from_millis(500));
-    assert_eq!(world.looks(at(9) + before, FOLLOWER, &request(id, 3, &[])), NOTHING);
-    assert_eq!(world.looks(at(9) + after, FOLLOWER, &request(id, 4, &[])), [0, 1, 2]);
+    assert_eq!(fixture.reads(at(9) + before, FOLLOWER, &request(id, 3, &[])), NOTHING);
+    assert_eq!(fixture.reads(at(9) + after, FOLLOWER, &request(id, 4, &[])), [0, 1, 2]);
     let again = (FOLLOWER.0, BrokerEpoch(FOLLOWER.1.0 + 1));
-    assert_eq!(world.looks(at(9) + after, again, &request(id, 5, &[])), [0, 1, 2]);
-    assert_eq!(world.looks(at(9) + after, again, &request(id, 6, &[])), NOTHING);
-    let hasty = FetchSessions::new(1, Duration::from_millis(800), Planted::NONE);
-    assert_eq!(hasty.look_interval, Duration::from_millis(100), "who falls out of sync so soon is heard of in time");
+    assert_eq!(fixture.reads(at(9) + after, again, &request(id, 5, &[])), [0, 1, 2]);
+    assert_eq!(fixture.reads(at(9) + after, again, &request(id, 6, &[])), NOTHING);
+    let short_lag = FetchSessions::new(1, Duration::from_millis(800), Planted::NONE);
+    assert_eq!(
+        short_lag.scan_interval,
+        Duration::from_millis(100),
+        "who falls out of sync so soon is heard of in time"
+    );
 }
 
 #[test]
-fn what_a_fetch_learned_that_was_given_up_is_looked_at_again() {
-    let (world, id) = settled_session();
-    let given_up = world.sessions.begin(at(9), BY_NAME, &request(id, 3, &[]), Some(FOLLOWER)).unwrap();
-    let next = world.sessions.begin(at(9), BY_NAME, &request(id, 4, &[]), Some(FOLLOWER)).unwrap();
-    assert_eq!(next.asks.len(), 3);
-    assert!(!Arc::ptr_eq(&given_up.changes, &next.changes), "they do not take each other's news");
+fn all_partitions_are_read_after_an_abandoned_fetch() {
+    let (fixture, id) = settled_session();
+    let abandoned = fixture.sessions.begin(at(9), BY_NAME, &request(id, 3, &[]), Some(FOLLOWER)).unwrap();
+    let next = fixture.sessions.begin(at(9), BY_NAME, &request(id, 4, &[]), Some(FOLLOWER)).unwrap();
+    assert_eq!(next.requests.len(), 3);
+    assert!(!Arc::ptr_eq(&abandoned.changes, &next.changes), "they do not take each other's news");
 }
 
 #[test]
-fn what_is_forgotten_is_not_settled_either() {
-    let (mut world, id) = settled_session();
+fn a_forgotten_partition_is_not_read_until_it_is_listed_again() {
+    let (mut fixture, id) = settled_session();
     let topic = ForgottenTopic::default().with_topic(topic_name("orders")).with_partitions(vec![0, 1]);
     let forgets = request(id, 3, &[]).with_forgotten_topics_data(vec![topic]);
-    assert_eq!(world.looks(at(10), FOLLOWER, &forgets), [2]);
-    assert_eq!(world.looks(at(11), FOLLOWER, &request(id, 4, &[(0, 0)])), [0, 2]);
+    assert_eq!(fixture.reads(at(10), FOLLOWER, &forgets), [2]);
+    assert_eq!(fixture.reads(at(11), FOLLOWER, &request(id, 4, &[(0, 0)])), [0, 2]);
 }
 
 #[test]
-fn a_consumers_fetch_looks_at_all() {
-    let mut world = World::new(10);
-    let (id, _) = world.fetch(at(0), &request(0, 0, &[(0, 0), (1, 0)]), false, |_| settled(0)).unwrap();
+fn a_consumer_fetch_reads_all_partitions() {
+    let mut fixture = Fixture::new(10);
+    let (id, _) = fixture.fetch(at(0), &request(0, 0, &[(0, 0), (1, 0)]), false, |_| settled(0)).unwrap();
     for epoch in 1..4 {
-        let begun = world.sessions.begin(at(0), BY_NAME, &request(id, epoch, &[]), None).unwrap();
-        assert_eq!(begun.asks.iter().map(|ask| (ask.number, ask.key.index)).collect::<Vec<_>>(), [(0, 0), (1, 1)]);
-        world.end(at(0), begun, |_| settled(0)).0.unwrap();
+        let begun = fixture.sessions.begin(at(0), BY_NAME, &request(id, epoch, &[]), None).unwrap();
+        assert_eq!(
+            begun.requests.iter().map(|each| (each.number, each.key.index)).collect::<Vec<_>>(),
+            [(0, 0), (1, 1)]
+        );
+        fixture.end(at(0), begun, |_| settled(0)).0.unwrap();
     }
 }

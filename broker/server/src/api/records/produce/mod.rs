@@ -25,25 +25,25 @@ use roles::group::Name;
 use roles::replica::{Acks, Refusal};
 use roles::transaction::Writer;
 
-use crate::api::older_codes::known_to;
-use crate::api::transactions::join;
+use crate::api::older_codes::code_for_version;
+use crate::api::transactions::verify_partition;
 use crate::api::{EagerHandler, Handled, RequestContext, Services};
 use crate::replication::errors::{error_code, refusal_code};
-use crate::replication::partition::{Answer as Waiting, Partition, Transaction};
+use crate::replication::partition::{Answer as PendingAcks, Partition, Transaction};
 use crate::topic_settings::TopicSettings;
 
 /// First version in which the leader adds the partition to the transaction (KIP-890).
-const ADDS_PARTITIONS: i16 = 12;
+const ADDS_PARTITIONS_SINCE: i16 = 12;
 
 /// One partition of the request, appended or refused.
-struct Outcome {
+struct PartitionOutcome {
     index: i32,
-    taken: Result<Taken, Refused>,
+    accepted: Result<Accepted, Refused>,
 }
 
 /// The parameters that all partitions of a request share.
 #[derive(Clone)]
-struct Asked {
+struct ProduceParams {
     acks: Acks,
     /// `transactional.id`, if there is one.
     transactional_id: Option<Name>,
@@ -51,17 +51,17 @@ struct Asked {
     adds_partitions: bool,
 }
 
-type Later = Pin<Box<dyn Future<Output = Result<Written, Refused>> + Send>>;
+type Deferred = Pin<Box<dyn Future<Output = Result<Appended, Refused>> + Send>>;
 
 /// Records that have been appended to the leader's log, or are queued for it.
-enum Taken {
-    Now(Written),
+enum Accepted {
+    Now(Appended),
     /// The transaction coordinator must verify the partition first.
-    Later(Later),
+    Deferred(Deferred),
 }
 
-struct Written {
-    waiting: Waiting,
+struct Appended {
+    pending_acks: PendingAcks,
     /// Set if the topic uses `LogAppendTime`.
     append_time: Option<Timestamp>,
     /// The log start offset.
@@ -88,16 +88,16 @@ impl EagerHandler for ProduceRequest {
             -1 => Some(Acks::All),
             _ => None,
         };
-        let asked = acks.map(|acks| Asked {
+        let params = acks.map(|acks| ProduceParams {
             acks,
             transactional_id: request.transactional_id.as_ref().map(|id| id.as_str().into()),
-            adds_partitions: ADDS_PARTITIONS <= version,
+            adds_partitions: ADDS_PARTITIONS_SINCE <= version,
         });
-        let outcomes: Vec<(TopicName, Vec<Outcome>)> =
-            request.topic_data.into_iter().map(|topic| append_topic(services, topic, asked.as_ref())).collect();
+        let outcomes: Vec<(TopicName, Vec<PartitionOutcome>)> =
+            request.topic_data.into_iter().map(|topic| append_topic(services, topic, params.as_ref())).collect();
         if acks == Some(Acks::None) {
             let refused =
-                outcomes.iter().flat_map(|(_, outcomes)| outcomes).find_map(|outcome| outcome.taken.as_ref().err());
+                outcomes.iter().flat_map(|(_, outcomes)| outcomes).find_map(|outcome| outcome.accepted.as_ref().err());
             if let Some(Refused { code, message }) = refused {
                 model::reached!("a producer that wants no answer was refused, and its connection closed");
                 tracing::debug!(code, message, "closes the connection of a producer that wants no answer");
@@ -116,11 +116,11 @@ impl EagerHandler for ProduceRequest {
             for (name, outcomes) in outcomes {
                 let waits = outcomes.into_iter().map(|outcome| {
                     let rest = deadline.since(host.now());
-                    settle(&host, outcome, rest)
+                    wait_for_acks(&host, outcome, rest)
                 });
                 let mut partitions = future::join_all(waits).await;
                 for partition in &mut partitions {
-                    partition.error_code = known_to(ApiKey::Produce, version, partition.error_code);
+                    partition.error_code = code_for_version(ApiKey::Produce, version, partition.error_code);
                 }
                 topics.push(TopicProduceResponse::default().with_name(name).with_partition_responses(partitions));
             }
@@ -132,15 +132,15 @@ impl EagerHandler for ProduceRequest {
 fn append_topic<H: Host>(
     services: &Arc<Services<H>>,
     topic: TopicProduceData,
-    asked: Option<&Asked>,
-) -> (TopicName, Vec<Outcome>) {
+    params: Option<&ProduceParams>,
+) -> (TopicName, Vec<PartitionOutcome>) {
     let id = services.cluster.applied.borrow().topic_ids.get(topic.name.as_str()).copied();
     let append = |data: protocol::messages::produce_request::PartitionProduceData| {
-        let taken = match (asked, id) {
+        let accepted = match (params, id) {
             (None, _) => Err(Refused::new(ErrorCode::InvalidRequiredAcks, "acks must be 0, 1 or -1")),
-            (Some(asked), id) => append(services, &topic.name, id, data.index, data.records, asked),
+            (Some(params), id) => append(services, &topic.name, id, data.index, data.records, params),
         };
-        Outcome { index: data.index, taken }
+        PartitionOutcome { index: data.index, accepted }
     };
     let outcomes = topic.partition_data.into_iter().map(append).collect();
     // Copied: the name is a slice of the request, and would keep its records in memory until the response is sent.
@@ -153,8 +153,8 @@ fn append<H: Host>(
     topic: Option<TopicId>,
     index: i32,
     records: Option<Bytes>,
-    asked: &Asked,
-) -> Result<Taken, Refused> {
+    params: &ProduceParams,
+) -> Result<Accepted, Refused> {
     if crate::coordinator::is_internal(name) {
         return Err(Refused::new(ErrorCode::InvalidTopicException, "only coordinators write to an internal topic"));
     }
@@ -186,28 +186,30 @@ fn append<H: Host>(
         services.host.witness(Event::BatchRecompressed { partition: partition.id, sent, crc });
     })?;
     let keys = if settings.log.cleanup_policy.compacts() { keys_of(&records)? } else { Vec::new() };
-    let append = Append { services: services.clone(), partition, records, stamp, acks: asked.acks, append_time, keys };
-    let (Some(stamp), true) = (stamp, is_transactional) else { return append.now(Transaction::None).map(Taken::Now) };
-    if asked.acks != Acks::All {
+    let append = Append { services: services.clone(), partition, records, stamp, acks: params.acks, append_time, keys };
+    let (Some(stamp), true) = (stamp, is_transactional) else {
+        return append.now(Transaction::None).map(Accepted::Now);
+    };
+    if params.acks != Acks::All {
         return Err(Refused::new(ErrorCode::InvalidRequiredAcks, "a transaction needs acks=all"));
     }
     let key = (append.partition.id, stamp.id);
     let transaction = append.partition.transaction_of(&stamp);
     if transaction == Transaction::Open && services.append_order.is_free(key) {
-        return append.now(transaction).map(Taken::Now);
+        return append.now(transaction).map(Accepted::Now);
     }
-    let id = asked.transactional_id.clone().ok_or_else(|| {
+    let id = params.transactional_id.clone().ok_or_else(|| {
         Refused::new(ErrorCode::InvalidRequest, "a batch of a transaction comes with its transactional id")
     })?;
     let writer = Writer { id, producer: stamp.id, epoch: stamp.epoch };
-    let (partition, adds, mut turn) =
-        ((Name::from(name), index), asked.adds_partitions, services.append_order.take(key));
-    Ok(Taken::Later(Box::pin(async move {
-        turn.comes().await;
+    let (partition, adds, mut permit) =
+        ((Name::from(name), index), params.adds_partitions, services.append_order.take(key));
+    Ok(Accepted::Deferred(Box::pin(async move {
+        permit.ready().await;
         let mut transaction = append.partition.transaction_of(&stamp);
         if transaction != Transaction::Open && !append.services.host.planted().has(Bug::UnverifiedTransaction) {
-            let joined = join(&append.services, &writer, partition, adds).await;
-            joined.map_err(|code| Refused {
+            let verified = verify_partition(&append.services, &writer, partition, adds).await;
+            verified.map_err(|code| Refused {
                 code,
                 message: Some("the transaction does not have the partition".into()),
             })?;
@@ -231,13 +233,14 @@ struct Append<H: Host> {
 }
 
 impl<H: Host> Append<H> {
-    fn now(self, transaction: Transaction) -> Result<Written, Refused> {
+    fn now(self, transaction: Transaction) -> Result<Appended, Refused> {
         let Append { services, partition, records, stamp, acks, append_time, keys } = self;
-        let waiting = partition.produce(&records, stamp, transaction, acks, append_time, &keys).map_err(|error| {
-            services.replicas.note(partition.id, &error);
-            Refused { code: error_code(&error), message: Some(error.to_string()) }
-        })?;
-        Ok(Written { waiting, append_time, log_start: partition.log_start() })
+        let pending_acks =
+            partition.produce(&records, stamp, transaction, acks, append_time, &keys).map_err(|error| {
+                services.replicas.note(partition.id, &error);
+                Refused { code: error_code(&error), message: Some(error.to_string()) }
+            })?;
+        Ok(Appended { pending_acks, append_time, log_start: partition.log_start() })
     }
 }
 
@@ -277,7 +280,7 @@ fn validate(records: &[u8], batch_bytes_max: usize) -> Result<Option<ProducerSta
             return Err(Refused::new(ErrorCode::InvalidRecord, "a batch of a transaction has a producer id"));
         }
         if 0 <= header.producer_id {
-            stamp = Some(stamp_of_only(&header, batch.len() == records.len())?);
+            stamp = Some(producer_stamp(&header, batch.len() == records.len())?);
         }
     }
     Ok(stamp)
@@ -290,46 +293,46 @@ fn pack(
     records: Bytes,
     settings: TopicSettings,
     times: Option<times::Limits>,
-    changed: impl Fn(u32, u32),
+    on_rewrite: impl Fn(u32, u32),
 ) -> Result<Bytes, Refused> {
     let is_plain = |header: &BatchHeader| header.compression() == Compression::None as i16;
-    let wanted =
-        |header: &BatchHeader| settings.recompression.filter(|wanted| wanted.codec as i16 != header.compression());
-    let (mut rest, mut taken, mut has_changed) = (records.clone(), Vec::with_capacity(1), false);
+    let target =
+        |header: &BatchHeader| settings.recompression.filter(|target| target.codec as i16 != header.compression());
+    let (mut rest, mut accepted, mut has_changed) = (records.clone(), Vec::with_capacity(1), false);
     while !rest.is_empty() {
         let header = BatchHeader::parse(&rest).map_err(corrupt)?;
         let mut batch = rest.split_to(header.size);
-        let (wanted, mut read) = (wanted(&header), None);
-        if wanted.is_some() || !is_plain(&header) {
+        let (target, mut read) = (target(&header), None);
+        if target.is_some() || !is_plain(&header) {
             // Damage in transit is reported as CORRUPT_MESSAGE, so that the producer may retry.
             BatchHeader::verify(&batch).map_err(corrupt)?;
-            read = Some(check_records(&header, &batch).map_err(unreadable)?);
+            read = Some(check_records(&header, &batch).map_err(undecodable)?);
         }
         let latest = times.as_ref().map_or(Ok(None), |times| times.check(&header, &batch, read))?;
-        if let Some(wanted) = wanted {
-            batch = recompress(&header, &batch, wanted).map_err(unreadable)?;
+        if let Some(target) = target {
+            batch = recompress(&header, &batch, target).map_err(undecodable)?;
             model::reached!("a leader packed a batch as its topic wants it");
         }
         if let Some(latest) = latest {
             // Verify first, or damaged bytes would get a valid checksum.
             BatchHeader::verify(&batch).map_err(corrupt)?;
-            let mut mended = BytesMut::from(&batch[..]);
-            patch_max_timestamp(&mut mended, latest);
-            batch = mended.freeze();
+            let mut patched = BytesMut::from(&batch[..]);
+            patch_max_timestamp(&mut patched, latest);
+            batch = patched.freeze();
         }
-        if wanted.is_some() || latest.is_some() {
-            changed(header.crc, batch_checksum(&batch));
+        if target.is_some() || latest.is_some() {
+            on_rewrite(header.crc, batch_checksum(&batch));
             has_changed = true;
         }
         if settings.batch_bytes_max < batch.len() {
-            let (has, may) = (batch.len(), settings.batch_bytes_max);
+            let (size, size_max) = (batch.len(), settings.batch_bytes_max);
             let message =
-                format!("with the topic's compression.type a batch has {has} bytes, max.message.bytes is {may}");
+                format!("with the topic's compression.type a batch has {size} bytes, max.message.bytes is {size_max}");
             return Err(Refused::new(ErrorCode::MessageTooLarge, message));
         }
-        taken.push(batch);
+        accepted.push(batch);
     }
-    Ok(if has_changed { taken.concat().into() } else { records })
+    Ok(if has_changed { accepted.concat().into() } else { records })
 }
 
 fn corrupt(error: BatchError) -> Refused {
@@ -337,7 +340,7 @@ fn corrupt(error: BatchError) -> Refused {
 }
 
 /// A batch that decompresses to too many bytes may succeed when it is split. Other decoding errors are permanent.
-fn unreadable(error: DecodeError) -> Refused {
+fn undecodable(error: DecodeError) -> Refused {
     let code = match error {
         DecodeError::Decompress(DecompressError::Bomb { .. }) => ErrorCode::MessageTooLarge,
         _ => ErrorCode::InvalidRecord,
@@ -346,7 +349,7 @@ fn unreadable(error: DecodeError) -> Refused {
 }
 
 /// An idempotent producer may send only one batch per partition: of several, only some might be duplicates.
-fn stamp_of_only(header: &BatchHeader, is_alone: bool) -> Result<ProducerStamp, Refused> {
+fn producer_stamp(header: &BatchHeader, is_alone: bool) -> Result<ProducerStamp, Refused> {
     let stamp = header.stamp().filter(|stamp| 0 <= stamp.epoch);
     let Some(stamp) = stamp else {
         return Err(Refused::new(ErrorCode::InvalidRecord, "a batch with a producer id has an epoch and a sequence"));
@@ -373,11 +376,11 @@ fn keys_of(records: &Bytes) -> Result<Vec<KeySent>, Refused> {
         };
         if header.compression() == Compression::None as i16 {
             let mut decoded = Vec::new();
-            batch_records(&header, batch, &mut decoded).map_err(unreadable)?;
+            batch_records(&header, batch, &mut decoded).map_err(undecodable)?;
             decoded.iter().for_each(|stored| take(stored.record.key.as_deref(), stored.record.value.is_none()));
         } else {
             // Streamed, because a decompressed batch can be thousands of times its size.
-            each_key(&header, &batch, take).map_err(unreadable)?;
+            each_key(&header, &batch, take).map_err(undecodable)?;
         }
         if lacks_key {
             let message = "a record has no key, and the topic's cleanup.policy is compact";
@@ -387,15 +390,15 @@ fn keys_of(records: &Bytes) -> Result<Vec<KeySent>, Refused> {
     Ok(keys)
 }
 
-async fn settle<H: Host>(host: &H, outcome: Outcome, wait_max: Duration) -> PartitionProduceResponse {
+async fn wait_for_acks<H: Host>(host: &H, outcome: PartitionOutcome, wait_max: Duration) -> PartitionProduceResponse {
     let mut response = PartitionProduceResponse::default().with_index(outcome.index).with_base_offset(-1);
-    let written = match outcome.taken {
-        Ok(Taken::Now(written)) => Ok(written),
-        Ok(Taken::Later(later)) => later.await,
+    let appended = match outcome.accepted {
+        Ok(Accepted::Now(appended)) => Ok(appended),
+        Ok(Accepted::Deferred(later)) => later.await,
         Err(refused) => Err(refused),
     };
-    let refused = match written {
-        Ok(Written { waiting, append_time, log_start }) => match timeout(host, wait_max, waiting).await {
+    let refused = match appended {
+        Ok(Appended { pending_acks, append_time, log_start }) => match timeout(host, wait_max, pending_acks).await {
             Ok(Ok(Ok(Offset(base)))) => {
                 return response
                     .with_base_offset(base)

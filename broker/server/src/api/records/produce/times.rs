@@ -31,7 +31,7 @@ impl Limits {
         batch: &[u8],
         read: Option<Times>,
     ) -> Result<Option<Timestamp>, Refused> {
-        if read.is_none() && self.suffices(header) {
+        if read.is_none() && self.can_trust_header(header) {
             return Ok(None);
         }
         // Uncompressed records are opaque, so a batch that cannot be parsed is accepted unchanged.
@@ -50,7 +50,7 @@ impl Limits {
 
     /// True if the header can be trusted. A maximum timestamp above the base timestamp shows that the producer computed
     /// it from the records. If the two are equal, it may not have.
-    fn suffices(&self, header: &BatchHeader) -> bool {
+    fn can_trust_header(&self, header: &BatchHeader) -> bool {
         let (first, last) = (header.base_timestamp, header.max_timestamp);
         self.before_max.is_none() && first < last && last.0.saturating_sub(self.now.0) <= milliseconds(self.after_max)
     }
@@ -105,7 +105,7 @@ mod tests {
     const NEVER: &str = "9223372036854775807";
 
     #[test]
-    fn a_record_may_be_as_far_from_now_as_its_topic_allows() {
+    fn timestamps_outside_the_topic_limits_are_refused() {
         let refused = Err(ErrorCode::InvalidTimestamp.code());
         assert_eq!(check(&[0, NOW + HOUR], NOW + HOUR, NEVER), Ok(None));
         assert_eq!(check(&[NOW, NOW + HOUR + 1], NOW + HOUR + 1, NEVER), refused);
@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn a_header_that_does_not_say_the_latest_time_is_mended() {
+    fn a_wrong_max_timestamp_in_the_header_is_corrected() {
         assert_eq!(check(&[NOW, NOW + 2, NOW + 1], -1, NEVER), Ok(Some(NOW + 2)));
         assert_eq!(check(&[NOW, NOW + 2, NOW + 1], NOW, NEVER), Ok(Some(NOW + 2)));
         assert_eq!(check(&[NOW, NOW], NOW, NEVER), Ok(None));
