@@ -13,14 +13,14 @@ use crate::cluster::errors::{submit_code, submit_message};
 use crate::cluster::metadata::SubmitError;
 
 /// An error that applies to a whole request.
-pub(crate) struct ApiError {
-    pub(crate) code: i16,
-    pub(crate) message: String,
+pub(super) struct ApiError {
+    pub(super) code: i16,
+    pub(super) message: String,
 }
 
 /// Submits `command` and converts the reply with `to_response`. If this node is not the active controller, it forwards
 /// the equivalent `request` in `version` instead.
-pub(crate) async fn submit_or_forward<H: Host, R: RequestMessage + Sync>(
+pub(super) async fn submit_or_forward<H: Host, R: RequestMessage + Sync>(
     cluster: &Cluster<H>,
     version: i16,
     request: &R,
@@ -38,7 +38,7 @@ pub(crate) async fn submit_or_forward<H: Host, R: RequestMessage + Sync>(
 }
 
 /// Forwards `request` unchanged to the active controller, and returns its response.
-pub(crate) async fn forward<H: Host, R: RequestMessage + Sync>(
+pub(super) async fn forward<H: Host, R: RequestMessage + Sync>(
     cluster: &Cluster<H>,
     version: i16,
     request: &R,
@@ -54,7 +54,7 @@ pub(crate) async fn forward<H: Host, R: RequestMessage + Sync>(
 }
 
 /// Waits until this node has applied a metadata change, so that the client's next request to it sees the change.
-pub(crate) async fn wait_until_applied<H: Host>(
+pub(super) async fn wait_until_applied<H: Host>(
     cluster: &Cluster<H>,
     wait_max: Duration,
     is_applied: impl Fn(&Image) -> bool + Send + Sync,
@@ -67,6 +67,6 @@ pub(crate) async fn wait_until_applied<H: Host>(
 }
 
 /// The `timeout_ms` field of a request. A negative value counts as zero.
-pub(crate) fn request_timeout(timeout_ms: i32) -> Duration {
+pub(super) fn request_timeout(timeout_ms: i32) -> Duration {
     Duration::from_millis(u64::try_from(timeout_ms).unwrap_or(0))
 }

@@ -13,7 +13,7 @@ const NEWER_CODES: [(ApiKey, i16, ErrorCode, ErrorCode); 4] = [
 ];
 
 /// `code`, or its replacement if clients of this version may not know it.
-pub(crate) fn code_for_version(api: ApiKey, version: i16, code: i16) -> i16 {
+pub(super) fn code_for_version(api: ApiKey, version: i16, code: i16) -> i16 {
     let is_newer = |&&(of, last, newer, _): &&(ApiKey, i16, ErrorCode, ErrorCode)| {
         of == api && version <= last && newer.code() == code
     };

@@ -1,6 +1,5 @@
 //! The interface between a coordinator's state machine and the [shard](super::shard) that replicates it.
 
-use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 

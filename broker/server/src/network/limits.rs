@@ -43,7 +43,7 @@ struct Open {
 
 /// The activity of one connection, which decides whether it is evicted.
 #[derive(Default)]
-pub(crate) struct Activity {
+pub(super) struct Activity {
     /// The time of the last read or response.
     last: AtomicU64,
     /// A request is waiting for its response or for memory.
@@ -52,21 +52,21 @@ pub(crate) struct Activity {
     /// It has sent a request that only nodes of the cluster send.
     is_node: AtomicBool,
     /// Its share of the memory budget.
-    pub(crate) account: OnceLock<Arc<Account>>,
+    pub(super) account: OnceLock<Arc<Account>>,
 }
 
 impl Activity {
-    pub(crate) fn touch(&self, now: Time) -> Time {
+    pub(super) fn touch(&self, now: Time) -> Time {
         self.last.store(now.0, Ordering::Relaxed);
         now
     }
 
-    pub(crate) fn set_waiting(&self, is_waiting: bool) {
+    pub(super) fn set_waiting(&self, is_waiting: bool) {
         self.is_waiting.store(is_waiting, Ordering::Relaxed);
     }
 
     /// Records that a request has arrived.
-    pub(crate) fn on_request(&self, is_node: bool) {
+    pub(super) fn on_request(&self, is_node: bool) {
         self.has_sent_request.store(true, Ordering::Relaxed);
         if is_node {
             self.is_node.store(true, Ordering::Relaxed);
@@ -87,16 +87,16 @@ impl Activity {
 }
 
 /// One connection's slot under `max.connections`. Dropping it frees the slot.
-pub(crate) struct Slot {
+pub(super) struct Slot {
     number: u64,
-    pub(crate) activity: Arc<Activity>,
+    pub(super) activity: Arc<Activity>,
     eviction: oneshot::Receiver<Infallible>,
     connections: Arc<Connections>,
 }
 
 impl Slot {
     /// Returns when the connection must be closed.
-    pub(crate) async fn evicted(&mut self) {
+    pub(super) async fn evicted(&mut self) {
         match (&mut self.eviction).await {
             Ok(never) => match never {},
             Err(_evicted) => {}
@@ -121,7 +121,7 @@ impl Connections {
 
     /// Returns a slot for a new connection, unless other nodes hold all of them, and whether the limit had been
     /// reached.
-    pub(crate) fn admit(self: &Arc<Connections>, now: Time) -> (Option<Slot>, bool) {
+    pub(super) fn admit(self: &Arc<Connections>, now: Time) -> (Option<Slot>, bool) {
         let mut open = self.open.lock();
         let is_full = self.max <= open.slots.len();
         if is_full {
@@ -205,7 +205,7 @@ pub(crate) async fn close_inactive<H: Host>(host: H, connections: Arc<Connection
 
 /// True if a request that starts with these bytes has the client id that nodes of every release send. The body cannot
 /// be used before it has been read completely: a follower's id is at the very end of its fetch.
-pub(crate) fn has_node_client_id(request: &[u8]) -> bool {
+pub(super) fn has_node_client_id(request: &[u8]) -> bool {
     // API key, version, correlation id, length of the client id.
     let Some((header, rest)) = request.split_first_chunk::<10>() else { return false };
     let length = usize::try_from(i16::from_be_bytes([header[8], header[9]])).unwrap_or(0);

@@ -41,10 +41,11 @@ impl Handler for IncrementalAlterConfigsRequest {
         });
         let requested: Vec<ResourceChange> = requested.collect();
         let command = command(&requested, request.validate_only);
-        let decided = submit_or_forward(cluster, INCREMENTAL_VERSION, &request, command, |reply| {
+        let result = submit_or_forward(cluster, INCREMENTAL_VERSION, &request, command, |reply| {
             Some(incremental_response(outcomes(&requested, reply)?))
-        });
-        match decided.await {
+        })
+        .await;
+        match result {
             Ok(response) => response,
             Err(error) => incremental_response(refuse_all(&requested, error.code, &error.message)),
         }
@@ -67,10 +68,11 @@ impl Handler for AlterConfigsRequest {
         });
         let requested: Vec<ResourceChange> = requested.collect();
         let command = command(&requested, request.validate_only);
-        let decided = submit_or_forward(cluster, LEGACY_VERSION, &request, command, |reply| {
+        let result = submit_or_forward(cluster, LEGACY_VERSION, &request, command, |reply| {
             Some(legacy_response(outcomes(&requested, reply)?))
-        });
-        match decided.await {
+        })
+        .await;
+        match result {
             Ok(response) => response,
             Err(error) => legacy_response(refuse_all(&requested, error.code, &error.message)),
         }

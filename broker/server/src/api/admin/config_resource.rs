@@ -4,11 +4,11 @@ use model::BrokerId;
 use protocol::ErrorCode;
 use roles::controller::{ConfigResource, Source, TopicSetting};
 
-pub(crate) const TOPIC: i8 = 2;
-pub(crate) const BROKER: i8 = 4;
+pub(super) const TOPIC: i8 = 2;
+pub(super) const BROKER: i8 = 4;
 
 /// Parses the type and name of a resource. The error is a code and a message.
-pub(crate) fn resource(kind: i8, name: &str) -> Result<ConfigResource, (i16, String)> {
+pub(super) fn resource(kind: i8, name: &str) -> Result<ConfigResource, (i16, String)> {
     match (kind, name) {
         (TOPIC, name) => Ok(ConfigResource::Topic(name.into())),
         (BROKER, "") => Ok(ConfigResource::Broker(None)),
@@ -27,7 +27,7 @@ pub(crate) fn resource(kind: i8, name: &str) -> Result<ConfigResource, (i16, Str
 }
 
 /// The protocol's code for a config source (KIP-226).
-pub(crate) fn source_code(source: Source) -> i8 {
+pub(super) fn source_code(source: Source) -> i8 {
     match source {
         Source::Topic => 1,
         Source::Broker => 2,
@@ -38,7 +38,7 @@ pub(crate) fn source_code(source: Source) -> i8 {
 }
 
 /// The name of a setting in this source.
-pub(crate) fn name_in(source: Source, setting: &TopicSetting) -> &'static str {
+pub(super) fn name_in(source: Source, setting: &TopicSetting) -> &'static str {
     match source {
         Source::Topic => setting.name,
         Source::Broker | Source::Cluster | Source::Node | Source::Default => setting.broker_key.unwrap_or(setting.name),

@@ -22,7 +22,7 @@ impl Handler for CreatePartitionsRequest {
             topics: request.topics.iter().map(new_partitions).collect(),
             validate_only: request.validate_only,
         });
-        let decided = submit_or_forward(cluster, VERSION, &request, command, |reply| {
+        let result = submit_or_forward(cluster, VERSION, &request, command, |reply| {
             let Reply::PartitionsCreated(results) = reply else { return None };
             let outcomes = request.topics.iter().zip(results).map(|(topic, result)| {
                 let outcome = CreatePartitionsTopicResult::default().with_name(topic.name.clone());
@@ -34,8 +34,9 @@ impl Handler for CreatePartitionsRequest {
                 }
             });
             Some(CreatePartitionsResponse::default().with_results(outcomes.collect()))
-        });
-        let response = decided.await.unwrap_or_else(|error| {
+        })
+        .await;
+        let response = result.unwrap_or_else(|error| {
             let refused = |topic: &CreatePartitionsTopic| {
                 CreatePartitionsTopicResult::default()
                     .with_name(topic.name.clone())

@@ -33,7 +33,7 @@ impl Handler for CreateTopicsRequest {
 }
 
 /// Creates topics with the configured defaults in one controller command, and waits until this node has them.
-pub(crate) async fn create_by_default<H: Host>(services: &Services<H>, names: impl Iterator<Item = TopicName>) {
+pub(super) async fn create_by_default<H: Host>(services: &Services<H>, names: impl Iterator<Item = TopicName>) {
     let topic = |name: TopicName| {
         let topic = match kind_of(&name) {
             Some(kind) => internal_topic((kind.new_topic)(&services.config)),
@@ -75,14 +75,15 @@ async fn create<H: Host>(services: &Services<H>, mut request: CreateTopicsReques
         topics: request.topics.iter().map(new_topic).collect(),
         validate_only: request.validate_only,
     });
-    let decided = submit_or_forward(&services.cluster, VERSION, &request, command, |reply| match reply {
+    let result = submit_or_forward(&services.cluster, VERSION, &request, command, |reply| match reply {
         Reply::TopicsCreated(created) => {
             let results = created.into_iter().map(|(name, result)| outcome(&name, result));
             Some(CreateTopicsResponse::default().with_topics(results.collect()))
         }
         _ => None,
-    });
-    let mut response = decided.await.unwrap_or_else(|error| refuse_all(&request, &error));
+    })
+    .await;
+    let mut response = result.unwrap_or_else(|error| refuse_all(&request, &error));
     response.topics.extend(refused);
     response
 }
@@ -127,9 +128,7 @@ fn new_topic(topic: &CreatableTopic) -> NewTopic {
     let brokers = |ids: &[protocol::messages::BrokerId]| ids.iter().map(|id| BrokerId(id.0)).collect();
     let assignments: BTreeMap<i32, Vec<BrokerId>> =
         topic.assignments.iter().map(|each| (each.partition_index, brokers(&each.broker_ids))).collect();
-    let config = |each: &protocol::messages::create_topics_request::CreatableTopicConfig| {
-        (each.name.to_string(), each.value.as_ref().map(ToString::to_string))
-    };
+    let config = |each: &CreatableTopicConfig| (each.name.to_string(), each.value.as_ref().map(ToString::to_string));
     NewTopic {
         name: topic.name.to_string(),
         partitions: topic.num_partitions,

@@ -2,6 +2,7 @@
 
 use host::Host;
 use model::TopicId;
+use protocol::messages::delete_topics_request::DeleteTopicState;
 use protocol::messages::delete_topics_response::DeletableTopicResult;
 use protocol::messages::{
     DeleteTopicsRequest, DeleteTopicsResponse, TopicName, Uuid, error_message, topic_id, topic_name, uuid,
@@ -47,8 +48,6 @@ impl Handler for DeleteTopicsRequest {
 }
 
 async fn delete<H: Host>(cluster: &Cluster<H>, named: &[NameOrId], timeout_ms: i32) -> DeleteTopicsResponse {
-    use protocol::messages::delete_topics_request::DeleteTopicState;
-
     let is_named_once = |(name, id): &NameOrId| name.is_some() == id.is_nil();
     let reference = |(name, id): &NameOrId| match name {
         Some(name) => TopicReference::Name(name.to_string()),
@@ -58,7 +57,7 @@ async fn delete<H: Host>(cluster: &Cluster<H>, named: &[NameOrId], timeout_ms: i
     let state = |(name, id): &NameOrId| DeleteTopicState::default().with_name(name.clone()).with_topic_id(*id);
     let request =
         DeleteTopicsRequest::default().with_topics(named.iter().map(state).collect()).with_timeout_ms(timeout_ms);
-    let decided = submit_or_forward(cluster, VERSION, &request, command, |reply| {
+    let result = submit_or_forward(cluster, VERSION, &request, command, |reply| {
         let Reply::TopicsDeleted(results) = reply else { return None };
         let mut results = results.into_iter();
         let outcomes = named.iter().map(|each| {
@@ -69,8 +68,9 @@ async fn delete<H: Host>(cluster: &Cluster<H>, named: &[NameOrId], timeout_ms: i
             Some(outcome(each, results.next()?))
         });
         Some(DeleteTopicsResponse::default().with_responses(outcomes.collect::<Option<Vec<_>>>()?))
-    });
-    decided.await.unwrap_or_else(|error| {
+    })
+    .await;
+    result.unwrap_or_else(|error| {
         let refused = |(name, id): &NameOrId| {
             DeletableTopicResult::default()
                 .with_name(name.clone())

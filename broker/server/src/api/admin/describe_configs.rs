@@ -20,12 +20,12 @@ use crate::config::{Config, VOID};
 
 /// Types of values (KIP-569).
 mod types {
-    pub(crate) const BOOLEAN: i8 = 1;
-    pub(crate) const STRING: i8 = 2;
-    pub(crate) const INT: i8 = 3;
-    pub(crate) const LONG: i8 = 5;
-    pub(crate) const DOUBLE: i8 = 6;
-    pub(crate) const LIST: i8 = 7;
+    pub(super) const BOOLEAN: i8 = 1;
+    pub(super) const STRING: i8 = 2;
+    pub(super) const INT: i8 = 3;
+    pub(super) const LONG: i8 = 5;
+    pub(super) const DOUBLE: i8 = 6;
+    pub(super) const LIST: i8 = 7;
 }
 
 type Refused = (i16, String);
@@ -49,7 +49,7 @@ impl Handler for DescribeConfigsRequest {
 }
 
 /// The configuration of a new topic, for the CreateTopics response.
-pub(crate) fn describe_topic(config: &Config, image: &Image, topic: &Topic) -> Vec<DescribeConfigsResourceResult> {
+pub(super) fn describe_topic(config: &Config, image: &Image, topic: &Topic) -> Vec<DescribeConfigsResourceResult> {
     let request = DescribeConfigsRequest::default();
     let describer = Describer { config, image, request: &request };
     TOPIC_SETTINGS.iter().map(|setting| describer.setting(setting.name, setting, Some(topic))).collect()

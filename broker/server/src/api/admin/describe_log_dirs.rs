@@ -1,7 +1,6 @@
 //! DescribeLogDirs: this broker's disk usage, by log directory and partition (KIP-113, KIP-827).
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use host::{Disk, Host, Space};
 use protocol::ErrorCode;
@@ -36,7 +35,7 @@ fn with_space(result: DescribeLogDirsResult, space: Space) -> DescribeLogDirsRes
 
 /// The requested partitions in one directory. A null list of topics requests all of them.
 fn topics<H: Host>(
-    services: &Arc<Services<H>>,
+    services: &Services<H>,
     directory: usize,
     requested: Option<&[DescribableLogDirTopic]>,
 ) -> Vec<DescribeLogDirsTopic> {

@@ -62,7 +62,7 @@ async fn elect<H: Host>(
         partitions.collect()
     });
     let command = Command::ElectLeaders(ElectLeaders { election, partitions: named });
-    let decided = submit_or_forward(cluster, VERSION, request, command, |reply| {
+    let result = submit_or_forward(cluster, VERSION, request, command, |reply| {
         let Reply::LeadersElected(results) = reply else { return None };
         let mut topics: BTreeMap<String, Vec<PartitionResult>> = BTreeMap::new();
         for ((topic, index), result) in results {
@@ -78,8 +78,9 @@ async fn elect<H: Host>(
             ReplicaElectionResult::default().with_topic(topic_name(&topic)).with_partition_result(partitions)
         };
         Some(ElectLeadersResponse::default().with_replica_election_results(topics.into_iter().map(result).collect()))
-    });
-    decided.await.unwrap_or_else(|error| ElectLeadersResponse::default().with_error_code(error.code))
+    })
+    .await;
+    result.unwrap_or_else(|error| ElectLeadersResponse::default().with_error_code(error.code))
 }
 
 fn elected(response: &ElectLeadersResponse) -> impl Iterator<Item = (String, i32)> {

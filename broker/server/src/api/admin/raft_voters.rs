@@ -15,8 +15,7 @@ use roles::quorum::{ChangeRefusal, Replica, Voter, VoterChange};
 
 use crate::api::discovery::api_versions;
 use crate::api::forward::{ApiError, forward};
-use crate::api::wire_id;
-use crate::api::{Handler, RequestContext};
+use crate::api::{Handler, RequestContext, wire_id};
 use crate::cluster::Cluster;
 use crate::cluster::own_voter::KRAFT_VERSION;
 
@@ -41,9 +40,10 @@ impl Handler for AddRaftVoterRequest {
             }),
         };
         let response = AddRaftVoterResponse::default().with_error_message(None);
-        added.map(|forwarded| forwarded.unwrap_or(response.clone())).unwrap_or_else(|refused| {
-            response.with_error_code(refused.code).with_error_message(Some(string(&refused.message)))
-        })
+        match added {
+            Ok(forwarded) => forwarded.unwrap_or(response),
+            Err(error) => response.with_error_code(error.code).with_error_message(Some(string(&error.message))),
+        }
     }
 }
 
@@ -72,9 +72,10 @@ impl Handler for RemoveRaftVoterRequest {
         let removal = VoterChange::Remove(Replica { id, directory });
         let removed = change(cluster, request.cluster_id.as_ref(), &request, removal).await;
         let response = RemoveRaftVoterResponse::default().with_error_message(None);
-        removed.map(|forwarded| forwarded.unwrap_or(response.clone())).unwrap_or_else(|refused| {
-            response.with_error_code(refused.code).with_error_message(Some(string(&refused.message)))
-        })
+        match removed {
+            Ok(forwarded) => forwarded.unwrap_or(response),
+            Err(error) => response.with_error_code(error.code).with_error_message(Some(string(&error.message))),
+        }
     }
 }
 
@@ -93,8 +94,7 @@ impl Handler for UpdateRaftVoterRequest {
             Ok(()) => NO_ERROR,
             Err(code) => code,
         };
-        let response = UpdateRaftVoterResponse::default().with_error_code(code).with_current_leader(current);
-        response
+        UpdateRaftVoterResponse::default().with_error_code(code).with_current_leader(current)
     }
 }
 

@@ -19,8 +19,7 @@ use protocol::messages::{
 use roles::controller::{Command, Image, Reassign, Reassignment, Refusal, Reply, Topic};
 
 use crate::api::forward::{request_timeout, submit_or_forward, wait_until_applied};
-use crate::api::wire_ids;
-use crate::api::{Handler, RequestContext};
+use crate::api::{Handler, RequestContext, wire_ids};
 use crate::cluster::errors::controller_code;
 
 /// The version in which the request is forwarded.
@@ -37,7 +36,7 @@ impl Handler for AlterPartitionReassignmentsRequest {
         let base = AlterPartitionReassignmentsResponse::default()
             .with_allow_replication_factor_change(allows_other_factor)
             .with_error_message(None);
-        let decided = submit_or_forward(cluster, VERSION, &request, command, |reply| {
+        let result = submit_or_forward(cluster, VERSION, &request, command, |reply| {
             let Reply::Reassigned(results) = reply else { return None };
             let mut results = results.into_iter();
             let topics = request.topics.iter().map(|topic| {
@@ -47,9 +46,10 @@ impl Handler for AlterPartitionReassignmentsRequest {
                 Some(ReassignableTopicResponse::default().with_name(topic.name.clone()).with_partitions(outcomes?))
             });
             Some(base.clone().with_responses(topics.collect::<Option<Vec<_>>>()?))
-        });
-        let mut response = decided.await.unwrap_or_else(|error| {
-            base.clone().with_error_code(error.code).with_error_message(Some(error_message(&error.message)))
+        })
+        .await;
+        let mut response = result.unwrap_or_else(|error| {
+            base.with_error_code(error.code).with_error_message(Some(error_message(&error.message)))
         });
         if response.error_code == NO_ERROR {
             wait_until_applied(cluster, request_timeout(request.timeout_ms), |image| {
@@ -115,8 +115,7 @@ impl Handler for ListPartitionReassignmentsRequest {
                 ongoing.collect()
             }
         };
-        let response = ListPartitionReassignmentsResponse::default().with_error_message(None).with_topics(topics);
-        response
+        ListPartitionReassignmentsResponse::default().with_error_message(None).with_topics(topics)
     }
 }
 

@@ -16,11 +16,12 @@ impl Handler for UnregisterBrokerRequest {
         let cluster = &context.services.cluster;
         let command = Command::UnregisterBroker(BrokerId(request.broker_id.0));
         let response = UnregisterBrokerResponse::default().with_error_message(None);
-        let decided = submit_or_forward(cluster, VERSION, &request, command, |reply| {
+        let result = submit_or_forward(cluster, VERSION, &request, command, |reply| {
             (reply == Reply::Unregistered).then(|| response.clone())
-        });
-        decided.await.unwrap_or_else(|error| {
-            response.clone().with_error_code(error.code).with_error_message(Some(string(&error.message)))
+        })
+        .await;
+        result.unwrap_or_else(|error| {
+            response.with_error_code(error.code).with_error_message(Some(string(&error.message)))
         })
     }
 }

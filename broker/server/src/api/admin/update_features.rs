@@ -10,8 +10,7 @@ use protocol::messages::{UpdateFeaturesRequest, UpdateFeaturesResponse, error_me
 use protocol::{ErrorCode, NO_ERROR};
 use roles::controller::{Command, LevelChange, Reply, UpdateLevel};
 
-use crate::api::discovery::api_versions;
-use crate::api::discovery::kafka_levels;
+use crate::api::discovery::{api_versions, kafka_levels};
 use crate::api::forward::{ApiError, submit_or_forward};
 use crate::api::{Handler, RequestContext};
 use crate::cluster::Cluster;

@@ -8,8 +8,7 @@ use protocol::messages::alter_partition_response::{PartitionData, TopicData};
 use protocol::messages::{AlterPartitionRequest, AlterPartitionResponse, topic_id, uuid};
 use roles::controller::{AlterPartition, Command, InSyncChange, PartitionState, Refusal, Reply};
 
-use crate::api::{Handler, RequestContext};
-use crate::api::{wire_id, wire_ids};
+use crate::api::{Handler, RequestContext, wire_id, wire_ids};
 use crate::cluster::errors::{controller_code, submit_code};
 
 impl Handler for AlterPartitionRequest {

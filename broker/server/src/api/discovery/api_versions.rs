@@ -35,8 +35,7 @@ impl Handler for ApiVersionsRequest {
         if !(is_valid_software_field(&request.client_software_name)
             && is_valid_software_field(&request.client_software_version))
         {
-            let refused = ApiVersionsResponse::default().with_error_code(ErrorCode::InvalidRequest.code());
-            return refused;
+            return ApiVersionsResponse::default().with_error_code(ErrorCode::InvalidRequest.code());
         }
         let reported = |level| kafka_levels::level_for_client(&request.client_software_name, on_the_wire(level));
         let known = MetadataVersions::up_to(newest);

@@ -6,8 +6,7 @@ use protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use protocol::messages::{DescribeClusterRequest, DescribeClusterResponse, string};
 
 use super::metadata::some_live_broker;
-use crate::api::wire_id;
-use crate::api::{Handler, RequestContext};
+use crate::api::{Handler, RequestContext, wire_id};
 
 /// Endpoint types (KIP-919).
 const BROKERS: i8 = 1;

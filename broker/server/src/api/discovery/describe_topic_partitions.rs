@@ -9,8 +9,7 @@ use protocol::{ErrorCode, NO_ERROR};
 use roles::controller::{Image, Partition, check_topic_name};
 
 use super::metadata::offline_replicas;
-use crate::api::{Handler, RequestContext};
-use crate::api::{wire_id, wire_ids};
+use crate::api::{Handler, RequestContext, wire_id, wire_ids};
 use crate::coordinator::is_internal;
 
 /// Upper limit on the partitions in one response (`max.request.partition.size.limit`).

@@ -11,8 +11,7 @@ use protocol::{ErrorCode, NO_ERROR};
 use roles::controller::{Image, Partition, Topic, check_topic_name};
 
 use crate::api::admin::auto_create;
-use crate::api::{Handler, RequestContext, Services};
-use crate::api::{wire_id, wire_ids};
+use crate::api::{Handler, RequestContext, Services, wire_id, wire_ids};
 use crate::cluster::Cluster;
 use crate::coordinator::is_internal;
 
@@ -98,7 +97,7 @@ fn build_response<H: Host>(
 
 /// The broker that clients should send admin requests to. Any live broker forwards them, but the controller saves a
 /// hop.
-pub(crate) fn some_live_broker<H: Host>(cluster: &Cluster<H>, image: &Image) -> Option<BrokerId> {
+pub(super) fn some_live_broker<H: Host>(cluster: &Cluster<H>, image: &Image) -> Option<BrokerId> {
     let controller = cluster.metadata.leader().map(|(id, _)| id);
     let is_live = |id: &BrokerId| image.brokers.get(id).is_some_and(|registration| !registration.fenced);
     controller.filter(is_live).or_else(|| image.brokers.keys().copied().find(is_live))
@@ -158,7 +157,7 @@ impl View<'_> {
 }
 
 /// The replicas whose broker is fenced or unregistered, or whose log directory is offline.
-pub(crate) fn offline_replicas(image: &Image, partition: &Partition) -> Vec<BrokerId> {
+pub(super) fn offline_replicas(image: &Image, partition: &Partition) -> Vec<BrokerId> {
     let is_offline = |id: &BrokerId| {
         let is_down = image.brokers.get(id).is_none_or(|registration| registration.fenced);
         is_down || image.is_in_lost_directory(partition, *id)

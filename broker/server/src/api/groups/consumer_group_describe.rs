@@ -25,7 +25,7 @@ impl Handler for ConsumerGroupDescribeRequest {
         let (services, version) = (&context.services, context.version);
         let image = services.cluster.image();
         let describe = |group: GroupId| {
-            let image = image.clone();
+            let image = &image;
             let reply = services.coordinators.send::<Groups>(Ask::DescribeConsumers { group: name(&group) });
             async move {
                 let response = DescribedGroup::default().with_group_id(group);
@@ -35,7 +35,7 @@ impl Handler for ConsumerGroupDescribeRequest {
                         .with_group_epoch(group.epoch)
                         .with_assignment_epoch(group.target_epoch)
                         .with_assignor_name(string(group.assignor))
-                        .with_members(group.members.into_iter().map(|one| member(&image, version, one)).collect()),
+                        .with_members(group.members.into_iter().map(|one| member(image, version, one)).collect()),
                     Ok(_) => response.with_error_code(ErrorCode::UnknownServerError.code()),
                     Err(error) => {
                         let message = match &error {

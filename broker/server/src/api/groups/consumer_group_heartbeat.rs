@@ -48,8 +48,7 @@ impl Handler for ConsumerGroupHeartbeatRequest {
             owned,
         };
         let interval = services.config.groups.consumer_heartbeat_interval;
-        let answer = services.coordinators.send::<Groups>(Ask::Guide(heartbeat));
-        match answer.await {
+        match services.coordinators.send::<Groups>(Ask::Guide(heartbeat)).await {
             Ok(Answer::Guided(guided)) => ConsumerGroupHeartbeatResponse::default()
                 .with_member_id(Some(wire(&guided.member)))
                 .with_member_epoch(guided.epoch)
@@ -73,8 +72,7 @@ fn refused(error: &CoordinatorError) -> ConsumerGroupHeartbeatResponse {
         CoordinatorError::Refused(refusal) => Some(string(&refusal.to_string())),
         CoordinatorError::NotCoordinator | CoordinatorError::Loading | CoordinatorError::Unavailable => None,
     };
-    let response = ConsumerGroupHeartbeatResponse::default().with_error_code(error.code()).with_error_message(message);
-    response
+    ConsumerGroupHeartbeatResponse::default().with_error_code(error.code()).with_error_message(message)
 }
 
 /// The checks that Kafka makes before it looks up the group.

@@ -18,8 +18,11 @@ impl Handler for HeartbeatRequest {
             instance: name_or_none(request.group_instance_id.as_ref()),
             generation: request.generation_id,
         };
-        let answer = services.coordinators.send::<Groups>(Ask::Heartbeat(heartbeat));
-        let code = answer.await.map_or_else(|error| code(&error), |_| NO_ERROR);
+        let code = services
+            .coordinators
+            .send::<Groups>(Ask::Heartbeat(heartbeat))
+            .await
+            .map_or_else(|error| code(&error), |_| NO_ERROR);
         HeartbeatResponse::default().with_error_code(code)
     }
 }

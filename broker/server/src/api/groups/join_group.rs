@@ -49,8 +49,7 @@ impl Handler for JoinGroupRequest {
             takes_identity_first: MEMBER_ID_REQUIRED_SINCE <= version,
             may_skip_assignment: SKIP_ASSIGNMENT_SINCE <= version,
         };
-        let answer = services.coordinators.send::<Groups>(Ask::Join(join));
-        match answer.await {
+        match services.coordinators.send::<Groups>(Ask::Join(join)).await {
             Ok(Answer::Joined(joined)) => joined_response(version, joined),
             Ok(_) => refused(version, member, ErrorCode::UnknownServerError.code()),
             Err(CoordinatorError::Refused(Refusal::MemberIdRequired(given))) => {

@@ -27,9 +27,8 @@ impl Handler for LeaveGroupRequest {
             instance: name_or_none(member.group_instance_id.as_ref()),
         };
         let leave = Ask::Leave { group: name(&request.group_id), members: members.iter().map(identity).collect() };
-        let answer = services.coordinators.send::<Groups>(leave);
         let response = LeaveGroupResponse::default();
-        match answer.await {
+        match services.coordinators.send::<Groups>(leave).await {
             Ok(Answer::Left(left)) => {
                 let codes = left.iter().map(|one| one.as_ref().map_or_else(group_code, |()| NO_ERROR));
                 if version < BATCHED_SINCE {

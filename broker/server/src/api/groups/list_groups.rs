@@ -44,7 +44,7 @@ impl Handler for ListGroupsRequest {
 }
 
 /// Kafka's name for a group state.
-pub(crate) fn state(state: State) -> &'static str {
+pub(super) fn state(state: State) -> &'static str {
     match state {
         State::Empty => "Empty",
         State::PreparingRebalance => "PreparingRebalance",

@@ -1,18 +1,18 @@
 //! Group requests. Each goes to the group's coordinator, or fails with NOT_COORDINATOR if that is another broker.
 
-pub(crate) mod consumer_group_describe;
-pub(crate) mod consumer_group_heartbeat;
-pub(crate) mod delete_groups;
-pub(crate) mod describe_groups;
-pub(crate) mod find_coordinator;
-pub(crate) mod heartbeat;
-pub(crate) mod join_group;
-pub(crate) mod leave_group;
-pub(crate) mod list_groups;
-pub(crate) mod offset_commit;
-pub(crate) mod offset_delete;
-pub(crate) mod offset_fetch;
-pub(crate) mod sync_group;
+mod consumer_group_describe;
+mod consumer_group_heartbeat;
+mod delete_groups;
+mod describe_groups;
+mod find_coordinator;
+mod heartbeat;
+mod join_group;
+mod leave_group;
+mod list_groups;
+mod offset_commit;
+mod offset_delete;
+mod offset_fetch;
+mod sync_group;
 
 use host::Host;
 use model::LeaderEpoch;
@@ -25,12 +25,12 @@ use crate::cluster::Cluster;
 
 /// The error code for an offset commit to a topic or partition that is not in the metadata. A node that has not caught
 /// up cannot be sure of that, so it returns NOT_COORDINATOR.
-pub(crate) fn unknown_topic_code<H: Host>(cluster: &Cluster<H>, image: &Image, error: ErrorCode) -> i16 {
+pub(super) fn unknown_topic_code<H: Host>(cluster: &Cluster<H>, image: &Image, error: ErrorCode) -> i16 {
     if cluster.is_caught_up(image) { error.code() } else { ErrorCode::NotCoordinator.code() }
 }
 
 /// Converts an offset in a request to the coordinator's type.
-pub(crate) fn committed(
+pub(super) fn committed(
     topic: &Name,
     partition: i32,
     offset: i64,
@@ -42,11 +42,11 @@ pub(crate) fn committed(
 }
 
 /// Copies a name out of a request, because the coordinator keeps it longer than the request.
-pub(crate) fn name(text: &StrBytes) -> Name {
+pub(super) fn name(text: &StrBytes) -> Name {
     text.as_str().into()
 }
 
-pub(crate) fn name_or_none(text: Option<&StrBytes>) -> Option<Name> {
+pub(super) fn name_or_none(text: Option<&StrBytes>) -> Option<Name> {
     text.map(name)
 }
 

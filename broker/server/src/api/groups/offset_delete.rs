@@ -18,9 +18,8 @@ impl Handler for OffsetDeleteRequest {
             topic.partitions.iter().map(move |partition| (name.clone(), partition.partition_index))
         });
         let delete = Ask::DeleteOffsets { group: name(&request.group_id), partitions: partitions.collect() };
-        let answer = services.coordinators.send::<Groups>(delete);
         let response = OffsetDeleteResponse::default();
-        match answer.await {
+        match services.coordinators.send::<Groups>(delete).await {
             Ok(Answer::OffsetsDeleted(results)) => {
                 let mut codes = results.iter().map(|one| one.as_ref().map_or_else(group_code, |()| NO_ERROR));
                 let mut topics = Vec::new();

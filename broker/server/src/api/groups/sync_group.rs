@@ -24,9 +24,8 @@ impl Handler for SyncGroupRequest {
                 .map(|one| (name(&one.member_id), one.assignment.to_vec().into()))
                 .collect(),
         };
-        let answer = services.coordinators.send::<Groups>(Ask::Sync(sync));
         let refused = |code| SyncGroupResponse::default().with_error_code(code);
-        match answer.await {
+        match services.coordinators.send::<Groups>(Ask::Sync(sync)).await {
             Ok(Answer::Synced(synced)) => SyncGroupResponse::default()
                 .with_protocol_type(Some(wire(&synced.protocol_type)))
                 .with_protocol_name(Some(wire(&synced.protocol)))

@@ -33,10 +33,9 @@ impl Handler for DeleteRecordsRequest {
             (topic.name.clone(), deletions)
         };
         let topics: Vec<_> = request.topics.iter().map(begin_topic).collect();
-        let host = services.host.clone();
         let mut results = Vec::with_capacity(topics.len());
         for (name, deletions) in topics {
-            let waits = deletions.into_iter().map(|deletion| finish(&host, deletion, deadline));
+            let waits = deletions.into_iter().map(|deletion| finish(&services.host, deletion, deadline));
             let mut partitions = future::join_all(waits).await;
             for partition in &mut partitions {
                 partition.error_code = code_for_version(ApiKey::DeleteRecords, version, partition.error_code);
@@ -47,11 +46,7 @@ impl Handler for DeleteRecordsRequest {
     }
 }
 
-fn begin<H: Host>(
-    services: &Arc<Services<H>>,
-    topic: Option<TopicId>,
-    request: &DeleteRecordsPartition,
-) -> Deletion<H> {
+fn begin<H: Host>(services: &Services<H>, topic: Option<TopicId>, request: &DeleteRecordsPartition) -> Deletion<H> {
     let index = request.partition_index;
     let id = topic.map(|topic| PartitionId { topic, index });
     let admitted = match services.replicas.held(id) {

@@ -1,7 +1,5 @@
 //! DescribeProducers: the active producers of a partition, according to this replica's log (KIP-664).
 
-use std::sync::Arc;
-
 use host::Host;
 use model::{PartitionId, Producers, TopicId};
 use protocol::ErrorCode;
@@ -25,7 +23,7 @@ impl Handler for DescribeProducersRequest {
     }
 }
 
-fn describe_partition<H: Host>(services: &Arc<Services<H>>, topic: Option<TopicId>, index: i32) -> PartitionResponse {
+fn describe_partition<H: Host>(services: &Services<H>, topic: Option<TopicId>, index: i32) -> PartitionResponse {
     let response = PartitionResponse::default().with_partition_index(index);
     let refused = |code: ErrorCode| response.clone().with_error_code(code.code());
     let Some(id) = topic.map(|topic| PartitionId { topic, index }) else {

@@ -1,7 +1,5 @@
 //! ListOffsets: the earliest and latest offsets of a partition, and the offset for a timestamp.
 
-use std::sync::Arc;
-
 use host::{Host, buggify};
 use model::{LeaderEpoch, Offset, PartitionId, Timestamp, TopicId};
 use protocol::ErrorCode;
@@ -41,7 +39,7 @@ impl Handler for ListOffsetsRequest {
 }
 
 fn list_partition<H: Host>(
-    services: &Arc<Services<H>>,
+    services: &Services<H>,
     version: i16,
     isolation: Isolation,
     topic: Option<TopicId>,

@@ -2,8 +2,6 @@
 //!
 //! After a leader change, a consumer uses it to detect whether records that it has read were truncated (KIP-320).
 
-use std::sync::Arc;
-
 use host::Host;
 use model::{LeaderEpoch, PartitionId, TopicId};
 use protocol::messages::offset_for_leader_epoch_request::OffsetForLeaderPartition;
@@ -26,7 +24,7 @@ impl Handler for OffsetForLeaderEpochRequest {
 }
 
 fn end_offset<H: Host>(
-    services: &Arc<Services<H>>,
+    services: &Services<H>,
     topic: Option<TopicId>,
     request: &OffsetForLeaderPartition,
 ) -> EpochEndOffset {

@@ -24,9 +24,11 @@ impl Handler for AddOffsetsToTxnRequest {
         };
         let writer = writer(&request.transactional_id, request.producer_id, request.producer_epoch);
         let command = Ask::Add { writer, partitions: vec![(GROUPS_TOPIC.into(), partition.index)] };
-        let added = services.coordinators.send::<Transactions>(command);
-        let code =
-            added.await.map_or_else(|error| error.transaction_code(PRODUCER_FENCED_SINCE <= version), |_| NO_ERROR);
+        let code = services
+            .coordinators
+            .send::<Transactions>(command)
+            .await
+            .map_or_else(|error| error.transaction_code(PRODUCER_FENCED_SINCE <= version), |_| NO_ERROR);
         response.with_error_code(code)
     }
 }

@@ -1,7 +1,5 @@
 //! AddPartitionsToTxn: adds partitions to a transaction, or verifies for a leader that they have been added.
 
-use std::sync::Arc;
-
 use futures_util::future::join_all;
 use host::Host;
 use model::PartitionId;
@@ -43,7 +41,7 @@ impl Handler for AddPartitionsToTxnRequest {
 }
 
 fn add_partitions<H: Host>(
-    services: &Arc<Services<H>>,
+    services: &Services<H>,
     version: i16,
     transaction: AddPartitionsToTxnTransaction,
 ) -> impl Future<Output = AddPartitionsToTxnResult> + Send + use<H> {

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use crate::api::{Handler, RequestContext};
 use futures_util::future::join_all;
 use host::Host;
 use protocol::ErrorCode;
@@ -12,6 +11,8 @@ use protocol::messages::{
 };
 use roles::group::Name;
 use roles::transaction::{Answer, Ask, Described, Transactions};
+
+use crate::api::{Handler, RequestContext};
 
 impl Handler for DescribeTransactionsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> DescribeTransactionsResponse {

@@ -2,7 +2,6 @@
 //!
 //! A transactional producer gets the producer id of its transactional id, which fences the previous instance.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use host::Host;
@@ -28,7 +27,7 @@ impl Handler for InitProducerIdRequest {
 }
 
 async fn begin<H: Host>(
-    services: &Arc<Services<H>>,
+    services: &Services<H>,
     version: i16,
     request: InitProducerIdRequest,
 ) -> Result<(ProducerId, i16), i16> {

@@ -1,20 +1,20 @@
 //! Requests of transactional producers, and those that brokers send each other on their behalf (KIP-98, KIP-890).
 
-pub(crate) mod add_offsets;
-pub(crate) mod add_partitions;
-pub(crate) mod describe;
-pub(crate) mod end;
-pub(crate) mod init_producer_id;
-pub(crate) mod list;
-pub(crate) mod offset_commit;
-pub(crate) mod verification;
-pub(crate) mod write_markers;
+mod add_offsets;
+mod add_partitions;
+mod describe;
+mod end;
+mod init_producer_id;
+mod list;
+mod offset_commit;
+mod verification;
+mod write_markers;
 
 use model::ProducerId;
 use protocol::messages::{TransactionalId, WireProducerId};
 use roles::transaction::Writer;
 
-pub(crate) use self::verification::verify_partition;
+pub(super) use self::verification::verify_partition;
 
 /// First version with PRODUCER_FENCED (KIP-588). Earlier ones get INVALID_PRODUCER_EPOCH.
 const PRODUCER_FENCED_SINCE: i16 = 2;

@@ -1,7 +1,5 @@
 //! TxnOffsetCommit: stores a group's offsets, which take effect when the producer's transaction commits.
 
-use std::sync::Arc;
-
 use host::Host;
 use model::{PartitionId, ProducerId};
 use protocol::messages::txn_offset_commit_response::{TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic};
@@ -21,50 +19,44 @@ const ADDS_PARTITION_SINCE: i16 = 5;
 impl Handler for TxnOffsetCommitRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> TxnOffsetCommitResponse {
         let (services, version) = (&context.services, context.version);
-        commit(services, version, request).await
+        let image = services.cluster.image();
+        let (mut partitions, mut topics) = (Vec::new(), Vec::new());
+        for topic in &request.topics {
+            let id = image.topic_ids.get(topic.name.as_str()).copied();
+            let topic_name: Name = topic.name.as_str().into();
+            let responses = topic.partitions.iter().map(|requested| {
+                let index = requested.partition_index;
+                let response = TxnOffsetCommitResponsePartition::default().with_partition_index(index);
+                if id.and_then(|topic| image.partition(PartitionId { topic, index })).is_none() {
+                    return response.with_error_code(unknown_topic_code(
+                        &services.cluster,
+                        &image,
+                        ErrorCode::UnknownTopicOrPartition,
+                    ));
+                }
+                let metadata = requested.committed_metadata.as_ref();
+                let (offset, epoch) = (requested.committed_offset, requested.committed_leader_epoch);
+                partitions.push(committed(&topic_name, index, offset, epoch, metadata));
+                response
+            });
+            let responses = responses.collect();
+            topics
+                .push(TxnOffsetCommitResponseTopic::default().with_name(topic.name.clone()).with_partitions(responses));
+        }
+        let codes = match stage(services, version, &request, partitions).await {
+            Ok(results) => results,
+            Err(code) => vec![code; topics.iter().map(|topic| topic.partitions.len()).sum()],
+        };
+        let requested =
+            topics.iter_mut().flat_map(|topic| &mut topic.partitions).filter(|one| one.error_code == NO_ERROR);
+        requested.zip(codes).for_each(|(partition, code)| partition.error_code = code);
+        TxnOffsetCommitResponse::default().with_topics(topics)
     }
-}
-
-async fn commit<H: Host>(
-    services: &Arc<Services<H>>,
-    version: i16,
-    request: TxnOffsetCommitRequest,
-) -> TxnOffsetCommitResponse {
-    let image = services.cluster.image();
-    let (mut partitions, mut topics) = (Vec::new(), Vec::new());
-    for topic in &request.topics {
-        let id = image.topic_ids.get(topic.name.as_str()).copied();
-        let topic_name: Name = topic.name.as_str().into();
-        let responses = topic.partitions.iter().map(|requested| {
-            let index = requested.partition_index;
-            let response = TxnOffsetCommitResponsePartition::default().with_partition_index(index);
-            if id.and_then(|topic| image.partition(PartitionId { topic, index })).is_none() {
-                return response.with_error_code(unknown_topic_code(
-                    &services.cluster,
-                    &image,
-                    ErrorCode::UnknownTopicOrPartition,
-                ));
-            }
-            let metadata = requested.committed_metadata.as_ref();
-            let (offset, epoch) = (requested.committed_offset, requested.committed_leader_epoch);
-            partitions.push(committed(&topic_name, index, offset, epoch, metadata));
-            response
-        });
-        let responses = responses.collect();
-        topics.push(TxnOffsetCommitResponseTopic::default().with_name(topic.name.clone()).with_partitions(responses));
-    }
-    let codes = match stage(services, version, &request, partitions).await {
-        Ok(results) => results,
-        Err(code) => vec![code; topics.iter().map(|topic| topic.partitions.len()).sum()],
-    };
-    let requested = topics.iter_mut().flat_map(|topic| &mut topic.partitions).filter(|one| one.error_code == NO_ERROR);
-    requested.zip(codes).for_each(|(partition, code)| partition.error_code = code);
-    TxnOffsetCommitResponse::default().with_topics(topics)
 }
 
 /// Stages the offsets in the group coordinator. Returns the error code of each partition.
 async fn stage<H: Host>(
-    services: &Arc<Services<H>>,
+    services: &Services<H>,
     version: i16,
     request: &TxnOffsetCommitRequest,
     partitions: Vec<CommittedPartition>,

@@ -2,7 +2,6 @@
 //!
 //! Otherwise a delayed batch could open a transaction that no coordinator would ever end.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use host::Host;
@@ -26,7 +25,7 @@ const RETRY_TIME_MAX: Duration = Duration::from_secs(2);
 /// # Errors
 /// The error code for the producer.
 pub(crate) async fn verify_partition<H: Host>(
-    services: &Arc<Services<H>>,
+    services: &Services<H>,
     writer: &Writer,
     partition: (Name, i32),
     adds: bool,
@@ -54,7 +53,7 @@ pub(crate) async fn verify_partition<H: Host>(
 }
 
 async fn send_to_coordinator<H: Host>(
-    services: &Arc<Services<H>>,
+    services: &Services<H>,
     writer: &Writer,
     partition: &(Name, i32),
     adds: bool,

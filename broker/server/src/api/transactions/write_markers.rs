@@ -1,7 +1,5 @@
 //! WriteTxnMarkers: a transaction coordinator has commit or abort markers written to partitions.
 
-use std::sync::Arc;
-
 use futures_util::future::join_all;
 use host::Host;
 use model::{Marker, ProducerId};
@@ -22,7 +20,7 @@ impl Handler for WriteTxnMarkersRequest {
     }
 }
 
-async fn write_marker<H: Host>(services: &Arc<Services<H>>, wire: WritableTxnMarker) -> WritableTxnMarkerResult {
+async fn write_marker<H: Host>(services: &Services<H>, wire: WritableTxnMarker) -> WritableTxnMarkerResult {
     let marker = Marker {
         producer: ProducerId(wire.producer_id.0),
         epoch: wire.producer_epoch,

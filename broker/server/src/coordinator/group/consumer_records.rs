@@ -18,7 +18,7 @@ const CLASSIC_PROTOCOLS: u32 = 0;
 /// The first byte of a nullable structure that is not null.
 const NOT_NULL: u8 = 1;
 
-pub(crate) fn put_epoch(out: &mut Vec<u8>, known: GroupEpoch) {
+pub(super) fn put_epoch(out: &mut Vec<u8>, known: GroupEpoch) {
     out.put_i16(VERSION);
     out.put_i32(known.epoch);
     for number in [1, TOPICS_HASH, 8] {
@@ -27,7 +27,7 @@ pub(crate) fn put_epoch(out: &mut Vec<u8>, known: GroupEpoch) {
     out.put_u64(known.topics_hash);
 }
 
-pub(crate) fn epoch(mut value: Bytes) -> Result<GroupEpoch, String> {
+pub(super) fn epoch(mut value: Bytes) -> Result<GroupEpoch, String> {
     check_version(&mut value)?;
     let epoch = value.try_get_i32().map_err(truncated)?;
     let mut topics_hash = 0;
@@ -41,18 +41,18 @@ pub(crate) fn epoch(mut value: Bytes) -> Result<GroupEpoch, String> {
     Ok(GroupEpoch { epoch, topics_hash })
 }
 
-pub(crate) fn put_target_epoch(out: &mut Vec<u8>, epoch: i32) {
+pub(super) fn put_target_epoch(out: &mut Vec<u8>, epoch: i32) {
     out.put_i16(VERSION);
     out.put_i32(epoch);
     put_varint(out, 0);
 }
 
-pub(crate) fn target_epoch(mut value: Bytes) -> Result<i32, String> {
+pub(super) fn target_epoch(mut value: Bytes) -> Result<i32, String> {
     check_version(&mut value)?;
     value.try_get_i32().map_err(truncated)
 }
 
-pub(crate) fn put_member(out: &mut Vec<u8>, consumer: &ConsumerMember) {
+pub(super) fn put_member(out: &mut Vec<u8>, consumer: &ConsumerMember) {
     out.put_i16(VERSION);
     put_text(out, consumer.instance.as_deref());
     put_text(out, consumer.rack.as_deref());
@@ -96,7 +96,7 @@ fn classic_protocols(mut field: Bytes) -> Result<Option<ClassicProtocols>, Strin
     Ok(Some(ClassicProtocols { session_timeout: Duration::from_millis(session_timeout), protocols }))
 }
 
-pub(crate) fn member(mut value: Bytes) -> Result<ConsumerMember, String> {
+pub(super) fn member(mut value: Bytes) -> Result<ConsumerMember, String> {
     check_version(&mut value)?;
     let (instance, rack) = (text(&mut value)?, text(&mut value)?);
     let (client_id, client_host) = (text(&mut value)?.unwrap_or_default(), text(&mut value)?.unwrap_or_default());
@@ -119,18 +119,18 @@ pub(crate) fn member(mut value: Bytes) -> Result<ConsumerMember, String> {
     Ok(ConsumerMember { instance, rack, client_id, client_host, topics, pattern, assignor, rebalance_timeout, classic })
 }
 
-pub(crate) fn put_target(out: &mut Vec<u8>, partitions: &Partitions) {
+pub(super) fn put_target(out: &mut Vec<u8>, partitions: &Partitions) {
     out.put_i16(VERSION);
     put_partitions(out, partitions);
     put_varint(out, 0);
 }
 
-pub(crate) fn target(mut value: Bytes) -> Result<Partitions, String> {
+pub(super) fn target(mut value: Bytes) -> Result<Partitions, String> {
     check_version(&mut value)?;
     partitions(&mut value)
 }
 
-pub(crate) fn put_current(out: &mut Vec<u8>, current: &Current) {
+pub(super) fn put_current(out: &mut Vec<u8>, current: &Current) {
     out.put_i16(VERSION);
     out.put_i32(current.epoch);
     out.put_i32(current.previous_epoch);
@@ -144,7 +144,7 @@ pub(crate) fn put_current(out: &mut Vec<u8>, current: &Current) {
     put_varint(out, 0);
 }
 
-pub(crate) fn current(mut value: Bytes) -> Result<Current, String> {
+pub(super) fn current(mut value: Bytes) -> Result<Current, String> {
     check_version(&mut value)?;
     let (epoch, previous_epoch) = (value.try_get_i32().map_err(truncated)?, value.try_get_i32().map_err(truncated)?);
     let progress = match value.try_get_i8().map_err(truncated)? {

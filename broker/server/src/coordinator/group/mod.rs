@@ -1,10 +1,9 @@
 //! The group coordinator as a [`Role`], with its state in `__consumer_offsets`.
 
-pub(crate) mod consumer_records;
+mod consumer_records;
 pub(crate) mod records;
 
 use std::convert::Infallible;
-use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 
@@ -14,9 +13,8 @@ use protocol::records::Record;
 use roles::group::{self, Answer, Ask, Groups, Input, Name, Output, Refusal};
 use roles::replica::Ticket;
 
-use super::Coordinators;
-use super::GROUPS_TOPIC;
 use super::role::{Decision, InternalTopic, Kind, Moment, Role};
+use super::{Coordinators, GROUPS_TOPIC};
 use crate::config::Config;
 use crate::config::groups::GroupConfig;
 

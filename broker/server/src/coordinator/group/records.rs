@@ -16,13 +16,14 @@
 
 use std::time::Duration;
 
-use super::consumer_records;
 use bytes::{Buf, BufMut, Bytes, TryGetError};
 use model::{LeaderEpoch, Timestamp};
 use protocol::consumer_protocol::Subscription;
 use protocol::records::Record;
 use roles::group::{self, ClassicMember, ClassicState, Committed, Name};
 use roles::limits::NAME_BYTES_MAX;
+
+use super::consumer_records;
 
 const OFFSET: i16 = 1;
 const CLASSIC: i16 = 2;

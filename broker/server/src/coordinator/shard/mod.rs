@@ -10,7 +10,6 @@
 mod loading;
 
 use std::collections::{BTreeMap, VecDeque};
-use std::future::Future;
 use std::marker::PhantomData;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -29,11 +28,9 @@ use roles::replica::Ticket;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use self::loading::Damage;
-use super::CoordinatorError;
-use super::Coordinators;
 use super::role::{Decision, Moment, Role};
-use crate::replication::partition;
-use crate::replication::partition::{Partition, PartitionError};
+use super::{CoordinatorError, Coordinators};
+use crate::replication::partition::{self, Partition, PartitionError};
 
 /// Calls that can be queued for one shard. Further requests get a retriable error.
 const CALLS_MAX: usize = 10_000;

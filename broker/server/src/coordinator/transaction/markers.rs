@@ -1,7 +1,6 @@
 //! Writes the commit or abort markers of a decided transaction to its partitions, retrying through any failure.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -13,8 +12,7 @@ use protocol::{ErrorCode, NO_ERROR};
 use roles::group::{Ask, Groups, Name};
 use roles::transaction::Markers;
 
-use crate::coordinator::Coordinators;
-use crate::coordinator::GROUPS_TOPIC;
+use crate::coordinator::{Coordinators, GROUPS_TOPIC};
 use crate::replication::errors::{error_code, refusal_code};
 
 const VERSION: i16 = 1;
@@ -22,7 +20,7 @@ const VERSION: i16 = 1;
 const BACKOFF: [Duration; 2] = [Duration::from_millis(20), Duration::from_secs(1)];
 
 /// Returns once every partition has its marker or has been deleted.
-pub(crate) async fn write<H: Host>(coordinators: &Arc<Coordinators<H>>, epoch: LeaderEpoch, markers: &Markers) {
+pub(crate) async fn write<H: Host>(coordinators: &Coordinators<H>, epoch: LeaderEpoch, markers: &Markers) {
     let Markers { producer, epoch: producer_epoch, is_commit, partitions, .. } = markers;
     let marker =
         Marker { producer: *producer, epoch: *producer_epoch, is_commit: *is_commit, coordinator_epoch: epoch.0 };
@@ -67,7 +65,7 @@ fn by_leader<H: Host>(
 
 /// Sends the marker to one leader. Returns the partitions that are done.
 async fn send_marker<H: Host>(
-    coordinators: &Arc<Coordinators<H>>,
+    coordinators: &Coordinators<H>,
     leader: BrokerId,
     marker: Marker,
     partitions: Vec<(Name, i32)>,
@@ -110,7 +108,7 @@ fn done(results: impl Iterator<Item = ((Name, i32), i16)>) -> Vec<(Name, i32)> {
 /// Writes a marker to one local partition. Returns an error code once the marker is committed or the attempt has
 /// failed.
 pub(crate) async fn write_locally<H: Host>(
-    coordinators: &Arc<Coordinators<H>>,
+    coordinators: &Coordinators<H>,
     marker: Marker,
     topic: &str,
     index: i32,

@@ -1,9 +1,8 @@
 //! The transaction coordinator as a [`Role`], with its state in `__transaction_state`.
 
 pub(crate) mod markers;
-pub(crate) mod records;
+mod records;
 
-use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 
@@ -14,9 +13,8 @@ use roles::group::Name;
 use roles::replica::Ticket;
 use roles::transaction::{self, Answer, Ask, Input, Markers, Output, Refusal, Settings, State, Status, Transactions};
 
-use super::Coordinators;
-use super::TRANSACTIONS_TOPIC;
 use super::role::{Decision, InternalTopic, Kind, Moment, Role};
+use super::{Coordinators, TRANSACTIONS_TOPIC};
 use crate::config::Config;
 use crate::config::transactions::TransactionConfig;
 

@@ -24,7 +24,7 @@ const TRANSACTION_VERSION: u32 = 2;
 /// The transaction version of clients whose epoch is bumped with every transaction (KIP-890).
 const BUMPS_EPOCH: i16 = 2;
 
-pub(crate) fn encode(record: &transaction::Record, clock: Timestamp) -> Record {
+pub(super) fn encode(record: &transaction::Record, clock: Timestamp) -> Record {
     let mut key = Vec::new();
     key.put_i16(KEY);
     key.put_i16(i16::try_from(record.id.len()).unwrap_or_else(|_| panic!("an id came with a length of two bytes")));
@@ -68,7 +68,7 @@ fn put_state(state: &State) -> Vec<u8> {
 }
 
 /// Returns `None` for a record type that this broker does not use.
-pub(crate) fn decode(record: &Record) -> Result<Option<transaction::Record>, String> {
+pub(super) fn decode(record: &Record) -> Result<Option<transaction::Record>, String> {
     let read = |error: TryGetError| error.to_string();
     let mut key = record.key.clone().unwrap_or_default();
     if key.try_get_i16().map_err(read)? != KEY {

@@ -10,9 +10,8 @@ use protocol::{EncodeError, Header, Piece, encode_response_around};
 
 use super::CloseReason;
 use super::inbox::PROGRESS_BYTES;
-use crate::api::Reply;
-use crate::api::Services;
 use crate::api::records::fetch;
+use crate::api::{Reply, Services};
 use crate::memory::{Account, Charge};
 
 /// Lists with more capacity than this are not kept between writes.

@@ -235,10 +235,8 @@ impl<H: Host> Fetch<H> {
     ) -> bool {
         let read_bytes_max = self.read_bytes_max();
         let unseen = changed.iter().filter(|number| !positions.contains_key(number));
-        for requested in resolve(
-            &self.services,
-            unseen.filter_map(|&number| self.context.request_for(number)).collect::<Vec<PartitionRequest>>(),
-        ) {
+        let unseen: Vec<_> = unseen.filter_map(|&number| self.context.request_for(number)).collect();
+        for requested in resolve(&self.services, unseen) {
             model::reached!("a partition changed on which nothing had happened since the fetch before");
             positions.insert(requested.number, self.partitions.len());
             self.partitions.push(requested);
@@ -260,11 +258,8 @@ impl<H: Host> Fetch<H> {
         reads.bytes -= reads.responses[position].records.len();
         reads.memory_bytes -= reads.responses[position].memory_bytes();
         let memory_bytes_max = reads.charge.fetch_bytes_max().saturating_sub(reads.memory_bytes);
-        let response = self.read_partition(
-            requested,
-            pass,
-            ReadLimits { bytes_max: read_bytes_max.saturating_sub(reads.bytes), memory_bytes_max },
-        );
+        let available = ReadLimits { bytes_max: read_bytes_max.saturating_sub(reads.bytes), memory_bytes_max };
+        let response = self.read_partition(requested, pass, available);
         reads.bytes += response.records.len();
         reads.memory_bytes += response.memory_bytes();
         let structure_bytes = self.partitions.len() * (size_of::<PartitionFetch<H>>() + size_of::<PartitionResponse>());
@@ -425,11 +420,12 @@ pub(crate) async fn check_failed_send<H: Host>(
     range: &FileRange,
 ) {
     let Response::Fetch(response) = response else { return };
-    let partitions = response
+    let unsent = response
         .responses
         .iter()
-        .flat_map(|topic| topic.partitions.iter().map(move |data| (topic, data.partition_index)));
-    let Some((topic, index)) = partitions.into_iter().nth(position) else { return };
+        .flat_map(|topic| topic.partitions.iter().map(move |data| (topic, data.partition_index)))
+        .nth(position);
+    let Some((topic, index)) = unsent else { return };
     let id = match topic.topic_id.is_nil() {
         false => Some(topic_id(topic.topic_id)),
         true => services.cluster.applied.borrow().topic_by_name(&topic.topic).map(|topic| topic.id),

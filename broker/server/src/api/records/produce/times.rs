@@ -10,7 +10,7 @@ use super::Refused;
 use crate::topic_settings::TopicSettings;
 
 /// How far record timestamps may differ from the leader's clock.
-pub(crate) struct Limits {
+pub(super) struct Limits {
     now: Timestamp,
     /// `message.timestamp.before.max.ms`, if there is such a limit.
     before_max: Option<Duration>,
@@ -19,13 +19,13 @@ pub(crate) struct Limits {
 }
 
 impl Limits {
-    pub(crate) fn new(settings: &TopicSettings, now: Timestamp) -> Limits {
+    pub(super) fn new(settings: &TopicSettings, now: Timestamp) -> Limits {
         Limits { now, before_max: settings.timestamp_before_max, after_max: settings.log.timestamp_after_max }
     }
 
     /// Checks the timestamps of a batch, and returns the highest one if the header has a different value. `read` has
     /// the timestamps if the records have already been decoded.
-    pub(crate) fn check(
+    pub(super) fn check(
         &self,
         header: &BatchHeader,
         batch: &[u8],
