@@ -30,7 +30,7 @@ pub(super) async fn submit_or_forward<H: Host, R: RequestMessage + Sync>(
     match cluster.metadata.submit(command).await {
         Ok(reply) => to_response(reply).ok_or_else(|| ApiError {
             code: ErrorCode::UnknownServerError.code(),
-            message: "the controller answered another question".into(),
+            message: "the controller returned an unexpected result".into(),
         }),
         Err(SubmitError::NotController) => forward(cluster, version, request).await,
         Err(error) => Err(ApiError { code: submit_code(&error), message: submit_message(&error) }),
@@ -44,7 +44,7 @@ pub(super) async fn forward<H: Host, R: RequestMessage + Sync>(
     request: &R,
 ) -> Result<R::Response, ApiError> {
     cluster.controller.pass_on(version, request).await.map_err(|error| {
-        tracing::debug!(%error, "cannot pass a request on to the controller");
+        tracing::debug!(%error, "cannot forward the request to the active controller");
         let code = match error {
             ControllerError::Unknown | ControllerError::Unreachable(_) => ErrorCode::NotController,
             ControllerError::InDoubt(_) => ErrorCode::RequestTimedOut,
@@ -62,7 +62,7 @@ pub(super) async fn wait_until_applied<H: Host>(
     let mut applied = cluster.applied.subscribe();
     let applied_change = applied.wait_for(|image| is_applied(image));
     if host::timeout(&cluster.host, wait_max, applied_change).await.is_err() {
-        tracing::debug!("what was decided is not applied here yet");
+        tracing::debug!("timed out waiting for a metadata change to be applied on this node");
     }
 }
 

@@ -199,6 +199,6 @@ mod tests {
         assert_eq!(hash(""), 0);
         assert_eq!(hash("a"), 97);
         assert_eq!(hash("ab"), 3105);
-        assert_eq!(hash("polygenelubricants"), 0, "Integer.MIN_VALUE has no positive");
+        assert_eq!(hash("polygenelubricants"), 0, "Integer.MIN_VALUE has no absolute value");
     }
 }

@@ -265,11 +265,11 @@ mod tests {
         slots[1].activity.on_request(false);
         slots[3].activity.on_request(false);
         slots.push(admit(&connections, 5));
-        assert_eq!(closed(&slots), [2], "it never said anything");
+        assert_eq!(closed(&slots), [2], "it never sent a request");
         slots[4].activity.on_request(false);
         slots[1].activity.touch(at(6));
         slots.push(admit(&connections, 7));
-        assert_eq!(closed(&slots), [2, 3], "it was idle for longest, but for the broker's");
+        assert_eq!(closed(&slots), [2, 3], "it is the longest-idle client");
         assert_eq!(connections.count(), 4);
     }
 
@@ -304,6 +304,6 @@ mod tests {
         assert_eq!(connections.close_idle(at(10)), at(14));
         assert_eq!(closed(&slots), [2]);
         assert_eq!(connections.close_idle(at(14)), at(24));
-        assert_eq!(closed(&slots), [1, 2], "a request that waits is no silence");
+        assert_eq!(closed(&slots), [1, 2], "a waiting request is not idleness");
     }
 }

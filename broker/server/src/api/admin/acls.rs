@@ -12,7 +12,7 @@ use protocol::messages::{
 use crate::api::{Handler, RequestContext};
 
 const CODE: i16 = ErrorCode::SecurityDisabled.code();
-const MESSAGE: &str = "this broker has no authorizer, so it keeps no ACLs";
+const MESSAGE: &str = "No Authorizer is configured on the broker";
 
 impl Handler for DescribeAclsRequest {
     async fn handle<H: Host>(_: &RequestContext<H>, _: Self) -> DescribeAclsResponse {

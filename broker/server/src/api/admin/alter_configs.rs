@@ -83,7 +83,12 @@ fn operations(configs: &[AlterableConfig]) -> Result<Vec<(String, ConfigOperatio
     let operation = |config: &AlterableConfig| {
         let value = || {
             let value = config.value.as_ref().map(ToString::to_string);
-            value.ok_or_else(|| (ErrorCode::InvalidRequest.code(), format!("\"{}\" has no value", config.name)))
+            value.ok_or_else(|| {
+                (
+                    ErrorCode::InvalidRequest.code(),
+                    format!("config \"{}\" has a null value; only DELETE takes none", config.name),
+                )
+            })
         };
         let operation = match config.config_operation {
             0 => ConfigOperation::Set(value()?),
@@ -91,7 +96,8 @@ fn operations(configs: &[AlterableConfig]) -> Result<Vec<(String, ConfigOperatio
             2 => ConfigOperation::Append(value()?),
             3 => ConfigOperation::Subtract(value()?),
             other => {
-                let message = format!("operation {other} is none: 0 sets, 1 deletes, 2 appends, 3 subtracts");
+                let message =
+                    format!("unknown config operation {other}; use 0 (SET), 1 (DELETE), 2 (APPEND) or 3 (SUBTRACT)");
                 return Err((ErrorCode::InvalidRequest.code(), message));
             }
         };

@@ -78,7 +78,7 @@ mod tests {
         queue.add(names(0..450));
         assert_eq!(queue.next_batch().len(), BATCH_TOPICS_MAX);
         queue.add(names(0..450));
-        assert_eq!(queue.waiting.len(), 250, "those under way are not asked for again");
+        assert_eq!(queue.waiting.len(), 250, "topics in progress are not queued again");
         assert_eq!([queue.next_batch().len(), queue.next_batch().len(), queue.next_batch().len()], [200, 50, 0]);
     }
 

@@ -15,12 +15,14 @@ pub(super) fn resource(kind: i8, name: &str) -> Result<ConfigResource, (i16, Str
         (BROKER, id) => match id.parse() {
             Ok(id @ 0..) => Ok(ConfigResource::Broker(Some(BrokerId(id)))),
             Ok(_) | Err(_) => {
-                let message = format!("\"{id}\" is no broker: give its number, or the empty name for all of them");
+                let message = format!(
+                    "invalid broker id \"{id}\"; use a non-negative integer, or an empty name for the cluster-wide default"
+                );
                 Err((ErrorCode::InvalidRequest.code(), message))
             }
         },
         (kind, _) => {
-            let message = format!("resources of type {kind} have no settings here: topics (2) and brokers (4) have");
+            let message = format!("unsupported resource type {kind}; only topics (2) and brokers (4) have configs");
             Err((ErrorCode::InvalidRequest.code(), message))
         }
     }

@@ -46,7 +46,7 @@ pub(super) async fn create_by_default<H: Host>(services: &Services<H>, names: im
     let request = CreateTopicsRequest::default().with_topics(names.map(topic).collect()).with_timeout_ms(timeout_ms);
     let response = create(services, request).await;
     for refused in response.topics.iter().filter(|topic| topic.error_code != NO_ERROR) {
-        tracing::debug!(topic = refused.name.as_str(), code = refused.error_code, "cannot create the topic");
+        tracing::debug!(topic = refused.name.as_str(), code = refused.error_code, "topic auto-creation failed");
     }
     wait_until_created(services, &response, wait_max).await;
 }
@@ -113,7 +113,10 @@ async fn refuse_too_many_files<H: Host>(
         rest.is_none()
     });
     let refused = |topic: CreatableTopic| {
-        let message = format!("there are too few open files for so many partitions: {}", TooManyFiles { limit });
+        let message = format!(
+            "the topic has too many partitions for the broker's limit on open files: {}",
+            TooManyFiles { limit }
+        );
         CreatableTopicResult::default()
             .with_name(topic.name)
             .with_error_code(ErrorCode::PolicyViolation.code())

@@ -62,7 +62,7 @@ async fn delete<H: Host>(cluster: &Cluster<H>, named: &[NameOrId], timeout_ms: i
         let mut results = results.into_iter();
         let outcomes = named.iter().map(|each| {
             if !is_named_once(each) {
-                let why = "name a topic by its name or by its id, and not by both".into();
+                let why = "specify either a topic name or a topic id, but not both".into();
                 return Some(outcome(each, Err(Refusal::InvalidRequest(why))));
             }
             Some(outcome(each, results.next()?))

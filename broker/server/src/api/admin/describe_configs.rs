@@ -70,7 +70,8 @@ impl Describer<'_> {
             ConfigResource::Topic(name) => {
                 check_topic_name(&name)
                     .map_err(|refusal| (ErrorCode::InvalidTopicException.code(), refusal.to_string()))?;
-                let unknown = || (ErrorCode::UnknownTopicOrPartition.code(), format!("there is no topic \"{name}\""));
+                let unknown =
+                    || (ErrorCode::UnknownTopicOrPartition.code(), format!("topic \"{name}\" does not exist"));
                 let topic = self.image.topic_by_name(&name).ok_or_else(unknown)?;
                 let settings = TOPIC_SETTINGS.iter().filter(|setting| is_requested(setting.name));
                 Ok(settings.map(|setting| self.setting(setting.name, setting, Some(topic))).collect())
@@ -89,7 +90,10 @@ impl Describer<'_> {
                 Ok(own.chain(dynamic.map(|setting| self.of_broker(setting, Some(id)))).collect())
             }
             ConfigResource::Broker(Some(BrokerId(id))) => {
-                let message = format!("this is broker {}: ask broker {id} itself", self.config.node_id);
+                let message = format!(
+                    "this is broker {}; to describe broker {id}, send the request to that broker",
+                    self.config.node_id
+                );
                 Err((ErrorCode::InvalidRequest.code(), message))
             }
         }

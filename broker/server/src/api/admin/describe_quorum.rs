@@ -33,7 +33,7 @@ impl Handler for DescribeQuorumRequest {
 }
 
 fn forwarding_failed(error: &ControllerError) -> DescribeQuorumResponse {
-    tracing::debug!(%error, "cannot ask the leader of the quorum");
+    tracing::debug!(%error, "cannot forward DescribeQuorum to the quorum leader");
     let code = match error {
         ControllerError::Unknown | ControllerError::Unreachable(_) => ErrorCode::NotController,
         ControllerError::InDoubt(_) => ErrorCode::RequestTimedOut,

@@ -36,7 +36,7 @@ impl Handler for AddRaftVoterRequest {
             }
             None => Err(ApiError {
                 code: ErrorCode::InvalidRequest.code(),
-                message: "say where the new voter listens".into(),
+                message: "the request has no listener for the new voter".into(),
             }),
         };
         let response = AddRaftVoterResponse::default().with_error_message(None);
@@ -59,7 +59,9 @@ async fn add<H: Host>(
         let Voter { id, endpoint, .. } = &voter;
         return Err(ApiError {
             code: ErrorCode::RequestTimedOut.code(),
-            message: format!("nobody answers at {endpoint} ({error}): start node {id}, or say where else it listens"),
+            message: format!(
+                "cannot reach node {id} at {endpoint} ({error}); start it, or specify its correct address"
+            ),
         });
     }
     change(cluster, request.cluster_id.as_ref(), request, VoterChange::Add(voter)).await
@@ -137,7 +139,7 @@ async fn change<H: Host, R: RequestMessage + Sync>(
     change: VoterChange,
 ) -> Result<Option<R::Response>, ApiError> {
     if cluster_id.is_some_and(|id| id.as_str() != cluster.id.0) {
-        let message = format!("this is cluster {}", cluster.id);
+        let message = format!("the request has the wrong cluster id; this cluster's id is {}", cluster.id);
         return Err(ApiError { code: ErrorCode::InconsistentClusterId.code(), message });
     }
     if cluster.host.planted().has(Bug::VoterChangeAnsweredOnly) {
@@ -152,36 +154,37 @@ async fn change<H: Host, R: RequestMessage + Sync>(
 
 fn refused(refusal: ChangeRefusal) -> ApiError {
     let (code, message) = match refusal {
-        ChangeRefusal::NotLeader => (ErrorCode::NotController, "another node leads the quorum"),
+        ChangeRefusal::NotLeader => (ErrorCode::NotController, "this node is not the active controller"),
         ChangeRefusal::TooEarly => (
             ErrorCode::RequestTimedOut,
-            "the controller has just been elected and has committed nothing yet: try again",
+            "the controller was just elected and has not committed a record yet; try again",
         ),
         ChangeRefusal::Pending => {
-            (ErrorCode::RequestTimedOut, "another change of the voters is not committed yet: try again")
+            (ErrorCode::RequestTimedOut, "an earlier change of the voters is still pending; retry soon")
         }
-        ChangeRefusal::AlreadyVotes => (ErrorCode::DuplicateVoter, "a node of this id votes already"),
-        ChangeRefusal::DoesNotVote => (ErrorCode::VoterNotFound, "no such node votes"),
+        ChangeRefusal::AlreadyVotes => (ErrorCode::DuplicateVoter, "the node is already a voter"),
+        ChangeRefusal::DoesNotVote => (ErrorCode::VoterNotFound, "the node is not a voter"),
         ChangeRefusal::LagsBehind => (
             ErrorCode::RequestTimedOut,
-            "the node does not follow the metadata, or has not caught up: start it, with the same cluster.id, and try again",
+            "the node is not fetching the metadata log or has not caught up; start it with the same cluster.id, then retry",
         ),
         ChangeRefusal::NoController => (
             ErrorCode::InvalidRequest,
-            "the node is a broker and nothing else: give it process.roles = \"broker,controller\" and start it again",
+            "the node does not have the controller role; set process.roles = \"broker,controller\" and restart it",
         ),
         ChangeRefusal::BelowLevel => (
             ErrorCode::UnsupportedVersion,
-            "metadata.version is below 2, which changes of the voters need: when every node runs this release, raise it with broker features upgrade",
+            "metadata.version is below 2, so voters cannot be changed; once every node runs this release, run `broker features upgrade`",
         ),
-        ChangeRefusal::LastVoter => (ErrorCode::InvalidRequest, "it is the last voter: add another one first"),
+        ChangeRefusal::LastVoter => (ErrorCode::InvalidRequest, "cannot remove the last voter; add another one first"),
         ChangeRefusal::NoMajority => (
             ErrorCode::RequestTimedOut,
-            "of the voters that there would be, no majority is there: start those that are down, or remove them first",
+            "a majority of the new set of voters would be unreachable; start the voters that are down, or remove them first",
         ),
-        ChangeRefusal::InDoubt => {
-            (ErrorCode::RequestTimedOut, "the controller changed before it was committed: look whether it was done")
-        }
+        ChangeRefusal::InDoubt => (
+            ErrorCode::RequestTimedOut,
+            "the controller changed before the commit; check the voters to see whether the change took effect",
+        ),
     };
     ApiError { code: code.code(), message: message.into() }
 }

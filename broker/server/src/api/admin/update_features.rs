@@ -76,7 +76,7 @@ async fn update<H: Host>(
     request: UpdateFeaturesRequest,
 ) -> Result<UpdateFeaturesResponse, ApiError> {
     let [update] = &request.feature_updates[..] else {
-        return Err(invalid("one feature is updated at a time, and there is one: metadata.version".into()));
+        return Err(invalid("a request must update exactly one feature: metadata.version".into()));
     };
     let (level, change) = parse_update(update)?;
     let controllers = if cluster.is_active_controller() { voter_versions(cluster).await? } else { Vec::new() };
@@ -95,15 +95,19 @@ async fn update<H: Host>(
 fn parse_update(update: &FeatureUpdateKey) -> Result<(MetadataVersion, LevelChange), ApiError> {
     let refused = |message| ApiError { code: ErrorCode::InvalidUpdateVersion.code(), message };
     if update.feature.as_str() != MetadataVersion::FEATURE {
-        return Err(refused(format!("there is no feature {}: the only one is metadata.version", &*update.feature)));
+        return Err(refused(format!("feature {} cannot be updated; only metadata.version can", &*update.feature)));
     }
     let level = u16::try_from(update.max_version_level).ok().filter(|level| 0 < *level);
-    let level = level.ok_or_else(|| refused("metadata.version has a level, from 1 on".into()))?;
+    let level = level.ok_or_else(|| refused("metadata.version must be at least 1".into()))?;
     let change = match update.upgrade_type {
         UPGRADE => LevelChange::Raise,
         SAFE_DOWNGRADE => LevelChange::LowerWithoutLoss,
         UNSAFE_DOWNGRADE => LevelChange::LowerWithLoss,
-        other => return Err(invalid(format!("there is no upgrade type {other}"))),
+        other => {
+            return Err(invalid(format!(
+                "unknown upgrade type {other}; use 1 (upgrade), 2 (safe downgrade) or 3 (unsafe downgrade)"
+            )));
+        }
     };
     Ok((MetadataVersion(level), change))
 }
@@ -123,7 +127,7 @@ async fn voter_versions<H: Host>(cluster: &Cluster<H>) -> Result<Vec<(BrokerId, 
             Err(error) => Err(ApiError {
                 code: ErrorCode::RequestTimedOut.code(),
                 message: format!(
-                    "controller {} does not say what metadata it knows ({error}): start it, or have it vote no more",
+                    "cannot get the supported metadata versions of controller {} ({error}); start it, or remove it from the voters",
                     voter.id
                 ),
             }),

@@ -56,7 +56,11 @@ async fn register<H: Host>(cluster: &Cluster<H>, request: BrokerRegistrationRequ
         Ok(_) => Err(ErrorCode::UnknownServerError.code()),
         Err(error) => {
             if let SubmitError::Refused(Refusal::UnsupportedVersion(why)) = &error {
-                tracing::warn!(why, "refused a broker");
+                tracing::warn!(
+                    broker = request.broker_id.0,
+                    reason = why,
+                    "broker registration refused: unsupported version"
+                );
             }
             Err(submit_code(&error))
         }

@@ -60,7 +60,7 @@ fn find_coordinator<H: Host>(
         if services.cluster.is_caught_up(image) {
             auto_create::create(services, vec![topic_name(topic)]);
         }
-        return refused(ErrorCode::CoordinatorNotAvailable, "the topic of the coordinators is being made: ask again");
+        return refused(ErrorCode::CoordinatorNotAvailable, "the coordinator's topic is being created; please retry");
     };
     let leader = image.partition(partition).and_then(|known| known.leader);
     let endpoint = |leader: BrokerId| image.brokers.get(&leader)?.endpoint_by(listener).cloned();
@@ -70,6 +70,6 @@ fn find_coordinator<H: Host>(
             .with_node_id(WireBrokerId(leader.0))
             .with_host(string(&endpoint.host))
             .with_port(endpoint.port.into()),
-        None => refused(ErrorCode::CoordinatorNotAvailable, "nobody leads the partition that it belongs to: ask again"),
+        None => refused(ErrorCode::CoordinatorNotAvailable, "the coordinator's partition has no leader now; try again"),
     }
 }

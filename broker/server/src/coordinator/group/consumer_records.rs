@@ -151,7 +151,7 @@ pub(super) fn current(mut value: Bytes) -> Result<Current, String> {
         0 => Progress::Stable,
         1 => Progress::Unrevoked,
         2 => Progress::Unreleased,
-        other => return Err(format!("a member in state {other}")),
+        other => return Err(format!("unknown member state {other}")),
     };
     let (assigned, revoking) = (partitions(&mut value)?, partitions(&mut value)?);
     Ok(Current { epoch, previous_epoch, progress, assigned, revoking })
@@ -160,7 +160,7 @@ pub(super) fn current(mut value: Bytes) -> Result<Current, String> {
 fn check_version(value: &mut Bytes) -> Result<(), String> {
     match value.try_get_i16().map_err(truncated)? {
         VERSION => Ok(()),
-        other => Err(format!("a record of version {other}")),
+        other => Err(format!("unsupported record version {other}")),
     }
 }
 
@@ -204,11 +204,15 @@ fn varint(value: &mut Bytes) -> Result<u32, String> {
             return Ok(number);
         }
     }
-    Err("a number has no end".into())
+    Err("a varint is longer than 5 bytes".into())
 }
 
 fn put_count(out: &mut Vec<u8>, count: usize) {
-    put_varint(out, u32::try_from(count + 1).unwrap_or_else(|_| panic!("what is counted here came in one request")));
+    put_varint(
+        out,
+        u32::try_from(count + 1)
+            .unwrap_or_else(|_| panic!("the items come from one request, so their count fits in 32 bits")),
+    );
 }
 
 fn count(value: &mut Bytes) -> Result<u32, String> {
@@ -236,7 +240,7 @@ fn skip_tags(value: &mut Bytes) -> Result<(), String> {
 }
 
 fn take(value: &mut Bytes, size: usize) -> Result<Bytes, String> {
-    if value.len() < size { Err("a length goes past the end".into()) } else { Ok(value.split_to(size)) }
+    if value.len() < size { Err("a field extends past the end of the record".into()) } else { Ok(value.split_to(size)) }
 }
 
 fn truncated(error: TryGetError) -> String {

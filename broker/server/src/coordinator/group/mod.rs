@@ -66,7 +66,7 @@ impl Role for Groups {
 
     fn risks(&self) -> Vec<String> {
         let risk = "groups of this partition may resume from older committed offsets, or have none, and process records again, \
-                    also those of committed transactions; check them with `broker group describe`";
+                    including those of committed transactions; check them with `broker group describe`";
         vec![risk.into()]
     }
 

@@ -83,7 +83,7 @@ pub(crate) struct Names {
 
 /// Decodes a name, and reuses `last` if it is equal.
 fn name(from: &mut Bytes, last: &mut Name) -> Result<Name, String> {
-    let text = string_bytes(from)?.ok_or("a name is missing")?;
+    let text = string_bytes(from)?.ok_or("a name is null")?;
     let text = std::str::from_utf8(&text).map_err(|error| error.to_string())?;
     if **last != *text {
         *last = text.into();
@@ -161,7 +161,7 @@ fn committed(mut value: Bytes) -> Result<Committed, String> {
     let read = |error: TryGetError| error.to_string();
     let version = value.try_get_i16().map_err(read)?;
     if !(0..=OFFSET_VALUE).contains(&version) {
-        return Err(format!("an offset of version {version}"));
+        return Err(format!("unsupported offset record version {version}"));
     }
     let offset = value.try_get_i64().map_err(read)?;
     let epoch = if version < 3 { Ok(-1) } else { value.try_get_i32() };
@@ -197,7 +197,7 @@ fn classic(mut value: Bytes) -> Result<ClassicState, String> {
     let read = |error: TryGetError| error.to_string();
     let version = value.try_get_i16().map_err(read)?;
     if !(0..=CLASSIC_VALUE).contains(&version) {
-        return Err(format!("a group of version {version}"));
+        return Err(format!("unsupported group record version {version}"));
     }
     let protocol_type = text(&mut value)?;
     let generation = value.try_get_i32().map_err(read)?;
@@ -256,12 +256,15 @@ fn put_text_or_null(out: &mut Vec<u8>, text: Option<&Name>) {
 }
 
 fn put_bytes(out: &mut Vec<u8>, bytes: &Bytes) {
-    out.put_i32(i32::try_from(bytes.len()).unwrap_or_else(|_| panic!("bytes came with a length of four bytes")));
+    out.put_i32(
+        i32::try_from(bytes.len())
+            .unwrap_or_else(|_| panic!("the bytes come from a request, so their length fits in 32 bits")),
+    );
     out.put_slice(bytes);
 }
 
 fn text(from: &mut Bytes) -> Result<Name, String> {
-    text_or_null(from)?.ok_or_else(|| "a text is missing".into())
+    text_or_null(from)?.ok_or_else(|| "a required string is null".into())
 }
 
 fn text_or_null(from: &mut Bytes) -> Result<Option<Name>, String> {
@@ -276,7 +279,7 @@ fn string_bytes(from: &mut Bytes) -> Result<Option<Bytes>, String> {
     let length = from.try_get_i16().map_err(|error| error.to_string())?;
     let Ok(length) = usize::try_from(length) else { return Ok(None) };
     if from.len() < length {
-        return Err("a text goes past the end".into());
+        return Err("a string extends past the end of the record".into());
     }
     Ok(Some(from.split_to(length)))
 }
@@ -286,7 +289,7 @@ fn bytes(from: &mut Bytes) -> Result<Bytes, String> {
     let length = usize::try_from(length).unwrap_or(0);
     // Copied, so that it does not keep its batch in memory.
     if from.len() < length {
-        Err("bytes go past the end".into())
+        Err("a byte array extends past the end of the record".into())
     } else {
         Ok(Bytes::copy_from_slice(&from.split_to(length)))
     }

@@ -103,7 +103,7 @@ impl<H: Host, R: Role> Coordinator<H, R> {
             self.host.sleep(crate::LATE).await;
         }
         let took_ms = u64::try_from(self.host.now().since(began).as_millis()).unwrap_or(u64::MAX);
-        tracing::debug!(partition = %self.partition.id, %end, took_ms, "coordinates");
+        tracing::debug!(partition = %self.partition.id, %end, took_ms, "coordinator loaded its log");
         Ok(role)
     }
 

@@ -152,7 +152,7 @@ impl<H: Host, R: Role> Coordinator<H, R> {
     /// Classifies a log error and reports it to the replica manager. Nothing else would report it if only coordinators
     /// write to this log directory.
     fn on_log_error(&self, error: PartitionError) -> Interruption {
-        tracing::debug!(partition = %self.partition.id, %error, "a coordinator's decisions are not in its log");
+        tracing::debug!(partition = %self.partition.id, %error, "coordinator cannot read or write its log");
         self.coordinators.replicas.note(self.partition.id, &error);
         match error {
             PartitionError::Refused(roles::replica::Refusal::NotEnoughReplicas) => Interruption::Reload,
@@ -299,7 +299,7 @@ impl<'a, H: Host, R: Role> ActiveCoordinator<'a, H, R> {
                     if R::may_write(&request)
                         && let Err(refusal) = self.coordinator.partition.may_decide(self.coordinator.epoch)
                     {
-                        tracing::debug!(%refusal, "a coordinator cannot decide");
+                        tracing::debug!(error = %refusal, "coordinator cannot write to its log; refusing the request");
                         let _client_gone = reply.send(Err(CoordinatorError::Unavailable));
                     } else {
                         let ticket = Ticket(self.next_ticket);

@@ -27,7 +27,10 @@ const BUMPS_EPOCH: i16 = 2;
 pub(super) fn encode(record: &transaction::Record, clock: Timestamp) -> Record {
     let mut key = Vec::new();
     key.put_i16(KEY);
-    key.put_i16(i16::try_from(record.id.len()).unwrap_or_else(|_| panic!("an id came with a length of two bytes")));
+    key.put_i16(
+        i16::try_from(record.id.len())
+            .unwrap_or_else(|_| panic!("a transactional id comes from a request, so its length fits in 16 bits")),
+    );
     key.put_slice(record.id.as_bytes());
     let value = record.state.as_ref().map(|state| Bytes::from(put_state(state)));
     Record { timestamp: clock, key: Some(key.into()), value, headers: Vec::new() }
@@ -84,13 +87,13 @@ fn state(mut value: Bytes) -> Result<State, String> {
     let read = |error: TryGetError| error.to_string();
     let version = value.try_get_i16().map_err(read)?;
     if !(0..=VALUE).contains(&version) {
-        return Err(format!("a transaction of version {version}"));
+        return Err(format!("unsupported transaction record version {version}"));
     }
     let is_flexible = version == VALUE;
     let (producer, epoch) = (ProducerId(value.try_get_i64().map_err(read)?), value.try_get_i16().map_err(read)?);
     let timeout = Duration::from_millis(u64::try_from(value.try_get_i32().map_err(read)?).unwrap_or(0));
     let status = value.try_get_i8().map_err(read)?;
-    let status = Status::ALL.into_iter().find(|known| *known as i8 == status).ok_or("a status that is unknown")?;
+    let status = Status::ALL.into_iter().find(|known| *known as i8 == status).ok_or("unknown transaction status")?;
     let mut partitions = BTreeSet::new();
     for _ in 0..count(&mut value, is_flexible, 4)? {
         let length = count(&mut value, is_flexible, 2)?;
@@ -128,7 +131,7 @@ fn tags(from: &mut Bytes) -> Result<BTreeMap<u32, Bytes>, String> {
     for _ in 0..varint(from)? {
         let (tag, length) = (varint(from)?, varint(from)? as usize);
         if from.len() < length {
-            return Err("a tagged field goes past the end".into());
+            return Err("a tagged field extends past the end of the record".into());
         }
         tags.insert(tag, from.split_to(length));
     }
@@ -148,7 +151,7 @@ fn count(from: &mut Bytes, is_flexible: bool, width: usize) -> Result<usize, Str
 
 fn text(from: &mut Bytes, length: usize) -> Result<Name, String> {
     if from.len() < length {
-        return Err("a text goes past the end".into());
+        return Err("a string extends past the end of the record".into());
     }
     let text = from.split_to(length);
     Ok(std::str::from_utf8(&text).map_err(|error| error.to_string())?.into())
@@ -176,7 +179,7 @@ fn varint(from: &mut Bytes) -> Result<u32, String> {
             return Ok(number);
         }
     }
-    Err("a number has too many bytes".into())
+    Err("a varint is longer than 5 bytes".into())
 }
 
 #[cfg(test)]

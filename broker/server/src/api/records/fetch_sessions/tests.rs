@@ -154,9 +154,9 @@ fn only_the_next_epoch_is_accepted() {
     let mut fixture = Fixture::new(10);
     let id = fixture.create_session(at(0), 1, false);
     let begin = |epoch| fixture.sessions.begin(at(0), BY_NAME, &request(id, epoch, &[]), None).map(drop);
-    assert_eq!(begin(2), Err(ErrorCode::InvalidFetchSessionEpoch), "one was lost");
+    assert_eq!(begin(2), Err(ErrorCode::InvalidFetchSessionEpoch), "a request was lost");
     assert_eq!(begin(1), Ok(()));
-    assert_eq!(begin(1), Err(ErrorCode::InvalidFetchSessionEpoch), "it comes again");
+    assert_eq!(begin(1), Err(ErrorCode::InvalidFetchSessionEpoch), "a duplicate request");
     assert_eq!(begin(2), Ok(()));
     let unknown = fixture.sessions.begin(at(0), BY_NAME, &request(id + 1, 3, &[]), None);
     assert_eq!(unknown.map(drop), Err(ErrorCode::FetchSessionIdNotFound));
@@ -209,15 +209,15 @@ fn a_partition_that_returned_records_is_read_last_next_time() {
 fn a_full_cache_evicts_the_session_with_the_lowest_priority() {
     let mut fixture = Fixture::new(2);
     let (small, large) = (fixture.create_session(at(0), 1, false), fixture.create_session(at(1), 3, false));
-    assert_eq!(fixture.create_session(at(60), 2, false), NO_SESSION, "both are young, and in use");
+    assert_eq!(fixture.create_session(at(60), 2, false), NO_SESSION, "both sessions are new and in use");
     let follower = fixture.create_session(at(60), 1, true);
-    assert!(follower != NO_SESSION && !fixture.keeps(small), "a follower's goes before a consumer's");
+    assert!(follower != NO_SESSION && !fixture.keeps(small), "a follower's session evicts a consumer's");
     fixture.fetch(at(121), &request(large, 1, &[]), false, |_| quiet(0)).unwrap();
     assert_eq!(fixture.create_session(at(122), 2, false), NO_SESSION, "the old one is larger");
     let larger = fixture.create_session(at(122), 4, false);
     assert!(larger != NO_SESSION && !fixture.keeps(large));
     let next = fixture.create_session(at(181), 1, false);
-    assert!(next != NO_SESSION && !fixture.keeps(follower), "nobody used it for two minutes");
+    assert!(next != NO_SESSION && !fixture.keeps(follower), "it was unused for two minutes");
     assert_eq!(fixture.sessions.slots.lock().partitions, 5);
     assert_eq!(Fixture::new(0).create_session(at(0), 1, true), NO_SESSION);
 }
@@ -263,7 +263,7 @@ impl Fixture {
 fn settled_session() -> (Fixture, i32) {
     let mut fixture = Fixture::new(10);
     let (id, _) = fixture.fetch(at(0), &request(0, 0, &[(0, 0), (1, 0), (2, 0)]), true, |_| settled(0)).unwrap();
-    assert_eq!(fixture.reads(at(9), FOLLOWER, &request(id, 1, &[])), [0, 1, 2], "the first is told of nothing yet");
+    assert_eq!(fixture.reads(at(9), FOLLOWER, &request(id, 1, &[])), [0, 1, 2], "no partition has settled yet");
     assert_eq!(fixture.reads(at(9), FOLLOWER, &request(id, 2, &[])), NOTHING);
     (fixture, id)
 }
@@ -306,11 +306,7 @@ fn all_partitions_are_read_periodically_and_after_a_new_broker_epoch() {
     assert_eq!(fixture.reads(at(9) + after, again, &request(id, 5, &[])), [0, 1, 2]);
     assert_eq!(fixture.reads(at(9) + after, again, &request(id, 6, &[])), NOTHING);
     let short_lag = FetchSessions::new(1, Duration::from_millis(800), Planted::NONE);
-    assert_eq!(
-        short_lag.scan_interval,
-        Duration::from_millis(100),
-        "who falls out of sync so soon is heard of in time"
-    );
+    assert_eq!(short_lag.scan_interval, Duration::from_millis(100), "a short lag limit shortens the interval");
 }
 
 #[test]
@@ -319,7 +315,7 @@ fn all_partitions_are_read_after_an_abandoned_fetch() {
     let abandoned = fixture.sessions.begin(at(9), BY_NAME, &request(id, 3, &[]), Some(FOLLOWER)).unwrap();
     let next = fixture.sessions.begin(at(9), BY_NAME, &request(id, 4, &[]), Some(FOLLOWER)).unwrap();
     assert_eq!(next.requests.len(), 3);
-    assert!(!Arc::ptr_eq(&abandoned.changes, &next.changes), "they do not take each other's news");
+    assert!(!Arc::ptr_eq(&abandoned.changes, &next.changes), "the fetches do not share changes");
 }
 
 #[test]

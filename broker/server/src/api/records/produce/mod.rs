@@ -95,7 +95,7 @@ impl EagerHandler for ProduceRequest {
                 outcomes.iter().flat_map(|(_, outcomes)| outcomes).find_map(|outcome| outcome.accepted.as_ref().err());
             if let Some(Refused { code, message }) = refused {
                 model::reached!("a producer that wants no answer was refused, and its connection closed");
-                tracing::debug!(code, message, "closes the connection of a producer that wants no answer");
+                tracing::debug!(code, error = message, "Produce with acks=0 failed; closing the connection");
                 return Handled::close();
             }
             return Handled::no_response();
@@ -151,7 +151,7 @@ fn append<H: Host>(
     params: &ProduceParams,
 ) -> Result<Accepted, Refused> {
     if is_internal(name) {
-        return Err(Refused::new(ErrorCode::InvalidTopicException, "only coordinators write to an internal topic"));
+        return Err(Refused::new(ErrorCode::InvalidTopicException, format!("Cannot append to internal topic {name}")));
     }
     let id = topic.map(|topic| PartitionId { topic, index });
     let partition = services.replicas.held(id).map_err(|code| Refused { code: code.code(), message: None })?;
@@ -186,7 +186,7 @@ fn append<H: Host>(
         return append.now(Transaction::None).map(Accepted::Now);
     };
     if params.acks != Acks::All {
-        return Err(Refused::new(ErrorCode::InvalidRequiredAcks, "a transaction needs acks=all"));
+        return Err(Refused::new(ErrorCode::InvalidRequiredAcks, "a transactional producer must use acks=all"));
     }
     let key = (append.partition.id, stamp.id);
     let transaction = append.partition.transaction_of(&stamp);
@@ -194,7 +194,7 @@ fn append<H: Host>(
         return append.now(transaction).map(Accepted::Now);
     }
     let id = params.transactional_id.clone().ok_or_else(|| {
-        Refused::new(ErrorCode::InvalidRequest, "a batch of a transaction comes with its transactional id")
+        Refused::new(ErrorCode::InvalidRequest, "the request has a transactional batch but no transactional id")
     })?;
     let writer = Writer { id, producer: stamp.id, epoch: stamp.epoch };
     let (partition, adds, mut permit) =
@@ -206,7 +206,7 @@ fn append<H: Host>(
             let verified = verify_partition(&append.services, &writer, partition, adds).await;
             verified.map_err(|code| Refused {
                 code,
-                message: Some("the transaction does not have the partition".into()),
+                message: Some("Partition was not added to the transaction.".into()),
             })?;
             if adds {
                 transaction = Transaction::Begun;

@@ -58,7 +58,7 @@ impl Limits {
     fn refused(&self, time: Timestamp, limit: &str, allowed: Duration) -> Refused {
         model::reached!("a record was refused for its time");
         let message = format!(
-            "a record has the time {}, and the leader's clock says {}: {limit} allows {} ms between them; times are in milliseconds",
+            "Timestamp {} is out of range: the leader's clock is {}, and {limit} allows a difference of {} ms; timestamps are in milliseconds",
             time.0,
             self.now.0,
             allowed.as_millis()
@@ -112,7 +112,7 @@ mod tests {
         assert_eq!(check(&[NOW * 1_000], NOW * 1_000, NEVER), refused, "microseconds");
         assert_eq!(check(&[NOW - 10, NOW], NOW, "10"), Ok(None));
         assert_eq!(check(&[NOW, NOW - 11, NOW], NOW, "10"), refused);
-        assert_eq!(check(&[-1, -1], -1, "10"), Ok(None), "no time is no wrong time");
+        assert_eq!(check(&[-1, -1], -1, "10"), Ok(None), "a missing timestamp is valid");
     }
 
     #[test]

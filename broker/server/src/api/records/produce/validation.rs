@@ -14,36 +14,45 @@ use crate::topic_settings::TopicSettings;
 pub(super) fn validate(records: &[u8], batch_bytes_max: usize) -> Result<Option<ProducerStamp>, Refused> {
     let mut stamp = None;
     if records.is_empty() {
-        return Err(Refused::new(ErrorCode::InvalidRecord, "the request holds no batch for this partition"));
+        return Err(Refused::new(ErrorCode::InvalidRecord, "the request has no record batch for this partition"));
     }
     // The log verifies the checksums when it appends the batches.
     for item in batches(records) {
         let (header, batch) = item.map_err(corrupt)?;
         if batch_bytes_max < header.size {
-            let message = format!("a batch of {} bytes exceeds max.message.bytes, {batch_bytes_max}", header.size);
+            let message = format!(
+                "the record batch has {} bytes, which exceeds max.message.bytes ({batch_bytes_max})",
+                header.size
+            );
             return Err(Refused::new(ErrorCode::MessageTooLarge, message));
         }
         if Compression::from_number(header.compression()).is_none() {
-            let message = format!("compression type {} is unknown", header.compression());
+            let message = format!("unknown compression type {}", header.compression());
             return Err(Refused::new(ErrorCode::UnsupportedCompressionType, message));
         }
         if header.record_count == 0 || !header.has_all_records() {
-            return Err(Refused::new(ErrorCode::InvalidRecord, "a producer's offsets must have no holes"));
+            return Err(Refused::new(
+                ErrorCode::InvalidRecord,
+                "a record batch must have at least one record, and consecutive offsets",
+            ));
         }
         if header.has_log_append_time() {
             return Err(Refused::new(
                 ErrorCode::InvalidTimestamp,
-                "a producer may not say when its leader took a batch",
+                "a producer must not set the timestamp type to LogAppendTime",
             ));
         }
         if header.has_delete_horizon() {
-            return Err(Refused::new(ErrorCode::InvalidRecord, "only compaction says when a tombstone may go"));
+            return Err(Refused::new(
+                ErrorCode::InvalidRecord,
+                "a producer must not set the delete horizon of a batch",
+            ));
         }
         if header.is_control() {
-            return Err(Refused::new(ErrorCode::InvalidRecord, "a producer may not write control records"));
+            return Err(Refused::new(ErrorCode::InvalidRecord, "Clients are not allowed to write control records"));
         }
         if header.is_transactional() && header.producer_id < 0 {
-            return Err(Refused::new(ErrorCode::InvalidRecord, "a batch of a transaction has a producer id"));
+            return Err(Refused::new(ErrorCode::InvalidRecord, "a transactional batch must have a producer id"));
         }
         if 0 <= header.producer_id {
             stamp = Some(producer_stamp(&header, batch.len() == records.len())?);
@@ -92,8 +101,9 @@ pub(super) fn pack(
         }
         if settings.batch_bytes_max < batch.len() {
             let (size, size_max) = (batch.len(), settings.batch_bytes_max);
-            let message =
-                format!("with the topic's compression.type a batch has {size} bytes, max.message.bytes is {size_max}");
+            let message = format!(
+                "with the topic's compression.type the batch has {size} bytes, which exceeds max.message.bytes ({size_max})"
+            );
             return Err(Refused::new(ErrorCode::MessageTooLarge, message));
         }
         accepted.push(batch);
@@ -102,7 +112,7 @@ pub(super) fn pack(
 }
 
 fn corrupt(error: BatchError) -> Refused {
-    Refused::new(ErrorCode::CorruptMessage, format!("cannot take the batch: {error}"))
+    Refused::new(ErrorCode::CorruptMessage, format!("record batch rejected: {error}"))
 }
 
 /// A batch that decompresses to too many bytes may succeed when it is split. Other decoding errors are permanent.
@@ -111,19 +121,22 @@ fn undecodable(error: DecodeError) -> Refused {
         DecodeError::Decompress(DecompressError::Bomb { .. }) => ErrorCode::MessageTooLarge,
         _ => ErrorCode::InvalidRecord,
     };
-    Refused::new(code, format!("cannot take the batch: {error}"))
+    Refused::new(code, format!("record batch rejected: {error}"))
 }
 
 /// An idempotent producer may send only one batch per partition: of several, only some might be duplicates.
 fn producer_stamp(header: &BatchHeader, is_alone: bool) -> Result<ProducerStamp, Refused> {
     let stamp = header.stamp().filter(|stamp| 0 <= stamp.epoch);
     let Some(stamp) = stamp else {
-        return Err(Refused::new(ErrorCode::InvalidRecord, "a batch with a producer id has an epoch and a sequence"));
+        return Err(Refused::new(
+            ErrorCode::InvalidRecord,
+            "a batch with a producer id must have a producer epoch and a sequence number",
+        ));
     };
     if !is_alone {
         return Err(Refused::new(
             ErrorCode::InvalidRecord,
-            "a request has one batch a partition of an idempotent producer",
+            "an idempotent producer must send only one batch per partition in a request",
         ));
     }
     Ok(stamp)
@@ -149,7 +162,7 @@ pub(super) fn keys_of(records: &Bytes) -> Result<Vec<KeySent>, Refused> {
             each_key(&header, &batch, take).map_err(undecodable)?;
         }
         if lacks_key {
-            let message = "a record has no key, and the topic's cleanup.policy is compact";
+            let message = "Compacted topic cannot accept message without key; set the key";
             return Err(Refused::new(ErrorCode::InvalidRecord, message));
         }
     }
