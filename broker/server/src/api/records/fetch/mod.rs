@@ -1,20 +1,22 @@
 //! Fetch: consumers read committed batches, followers read all batches. Both may wait for more data.
 
+mod failed_send;
 mod partition_response;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use host::{FileRange, Host, buggify, on_disk, timeout};
+use host::{FileRange, Host, buggify, timeout};
 use model::{BrokerEpoch, BrokerId, Offset, PartitionId, Time};
 use protocol::messages::fetch_response::FetchableTopicResponse;
-use protocol::messages::{ApiKey, FetchRequest, FetchResponse, topic_id, uuid};
-use protocol::{ErrorCode, Listeners, Response};
+use protocol::messages::{ApiKey, FetchRequest, FetchResponse, uuid};
+use protocol::{ErrorCode, Listeners};
 use roles::controller::Registration;
 use roles::replica::{ConsumerFetch, FollowerFetch, Refusal};
-use storage::{ReadLimits, StorageError};
+use storage::ReadLimits;
 
+pub(crate) use self::failed_send::check_failed_send;
 pub(crate) use self::partition_response::PartitionResponse;
 use super::fetch_sessions::{FetchParams, Key, PartitionRequest, PartitionResult, SessionContext, SessionFetch, Topic};
 use crate::api::older_codes::code_for_version;
@@ -408,41 +410,6 @@ impl<H: Host> Fetch<H> {
             }
             Err((error, id)) => response.with_session_id(id).with_error_code(error.code()).into(),
         }
-    }
-}
-
-/// Called when the records of the partition at `position` in a response could not be sent from their file. Reads them
-/// again and reports a disk error to the replica manager, or else the client would retry forever.
-pub(crate) async fn check_failed_send<H: Host>(
-    services: &Services<H>,
-    response: &Response,
-    position: usize,
-    range: &FileRange,
-) {
-    let Response::Fetch(response) = response else { return };
-    let unsent = response
-        .responses
-        .iter()
-        .flat_map(|topic| topic.partitions.iter().map(move |data| (topic, data.partition_index)))
-        .nth(position);
-    let Some((topic, index)) = unsent else { return };
-    let id = match topic.topic_id.is_nil() {
-        false => Some(topic_id(topic.topic_id)),
-        true => services.cluster.applied.borrow().topic_by_name(&topic.topic).map(|topic| topic.id),
-    };
-    let Some(partition) = id.and_then(|topic| services.replicas.partition(PartitionId { topic, index })) else {
-        return;
-    };
-    let (directory, own) = (services.replicas.directories.path(partition.directory), range.clone());
-    match on_disk(&services.host, directory, async move { own.read().map(|_| ()) }).await {
-        // A range that has been truncated in the meantime is not a disk error.
-        Err(error) if error.kind() != std::io::ErrorKind::UnexpectedEof => {
-            model::reached!("records could not be read while they were sent");
-            let (file, position) = (format!("{directory}/{}", partition.id), range.position());
-            let unreadable = StorageError::Unreadable { file, position, reason: error.to_string() };
-            services.replicas.note(partition.id, &unreadable.into());
-        }
-        Ok(()) | Err(_) => {}
     }
 }
 
