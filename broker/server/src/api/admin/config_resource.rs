@@ -16,7 +16,8 @@ pub(super) fn resource(kind: i8, name: &str) -> Result<ConfigResource, (i16, Str
             Ok(id @ 0..) => Ok(ConfigResource::Broker(Some(BrokerId(id)))),
             Ok(_) | Err(_) => {
                 let message = format!(
-                    "invalid broker id \"{id}\"; use a non-negative integer, or an empty name for the cluster-wide default"
+                    "invalid broker id \"{id}\"; use a non-negative integer, or an empty name for the \
+                     cluster-wide default"
                 );
                 Err((ErrorCode::InvalidRequest.code(), message))
             }

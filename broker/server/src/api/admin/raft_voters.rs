@@ -166,7 +166,8 @@ fn refused(refusal: ChangeRefusal) -> ApiError {
         ChangeRefusal::DoesNotVote => (ErrorCode::VoterNotFound, "the node is not a voter"),
         ChangeRefusal::LagsBehind => (
             ErrorCode::RequestTimedOut,
-            "the node is not fetching the metadata log or has not caught up; start it with the same cluster.id, then retry",
+            "the node is not fetching the metadata log or has not caught up; start it with the same \
+             cluster.id, then retry",
         ),
         ChangeRefusal::NoController => (
             ErrorCode::InvalidRequest,
@@ -174,12 +175,14 @@ fn refused(refusal: ChangeRefusal) -> ApiError {
         ),
         ChangeRefusal::BelowLevel => (
             ErrorCode::UnsupportedVersion,
-            "metadata.version is below 2, so voters cannot be changed; once every node runs this release, run `broker features upgrade`",
+            "metadata.version is below 2, so voters cannot be changed; once every node runs this release, \
+             run `broker features upgrade`",
         ),
         ChangeRefusal::LastVoter => (ErrorCode::InvalidRequest, "cannot remove the last voter; add another one first"),
         ChangeRefusal::NoMajority => (
             ErrorCode::RequestTimedOut,
-            "a majority of the new set of voters would be unreachable; start the voters that are down, or remove them first",
+            "a majority of the new set of voters would be unreachable; start the voters that are down, or \
+             remove them first",
         ),
         ChangeRefusal::InDoubt => (
             ErrorCode::RequestTimedOut,

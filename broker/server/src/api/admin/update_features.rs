@@ -127,7 +127,8 @@ async fn voter_versions<H: Host>(cluster: &Cluster<H>) -> Result<Vec<(BrokerId, 
             Err(error) => Err(ApiError {
                 code: ErrorCode::RequestTimedOut.code(),
                 message: format!(
-                    "cannot get the supported metadata versions of controller {} ({error}); start it, or remove it from the voters",
+                    "cannot get the supported metadata versions of controller {} ({error}); start it, or \
+                     remove it from the voters",
                     voter.id
                 ),
             }),

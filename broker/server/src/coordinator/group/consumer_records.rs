@@ -76,7 +76,7 @@ pub(super) fn put_member(out: &mut Vec<u8>, consumer: &ConsumerMember) {
     put_varint(&mut field, 0);
     put_varint(out, 1);
     put_varint(out, CLASSIC_PROTOCOLS);
-    put_varint(out, u32::try_from(field.len()).unwrap_or_else(|_| panic!("what is consumer here came in one request")));
+    put_varint(out, u32::try_from(field.len()).unwrap_or_else(|_| panic!("the metadata comes from one request")));
     out.put_slice(&field);
 }
 

@@ -65,8 +65,9 @@ impl Role for Groups {
     fn replay_gap(&mut self) {}
 
     fn risks(&self) -> Vec<String> {
-        let risk = "groups of this partition may resume from older committed offsets, or have none, and process records again, \
-                    including those of committed transactions; check them with `broker group describe`";
+        let risk = "groups of this partition may resume from older committed offsets, or have none, and \
+                    process records again, including those of committed transactions; \
+                    check them with `broker group describe`";
         vec![risk.into()]
     }
 

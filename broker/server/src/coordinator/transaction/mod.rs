@@ -72,7 +72,8 @@ impl Role for Transactions {
                     "is aborted; if its commit was among the skipped records, some partitions may have committed it"
                 }
                 Status::PrepareCommit => {
-                    "is committed; if the next transaction began in the skipped records, part of it may be committed too"
+                    "is committed; if the next transaction began in the skipped records, part of it may be \
+                     committed too"
                 }
                 Status::PrepareAbort => "is aborted",
                 Status::Empty | Status::CompleteCommit | Status::CompleteAbort => {
@@ -82,11 +83,12 @@ impl Role for Transactions {
                 }
             };
             format!(
-                "transactional id {id:?} (producer {producer}) may have lost its state and is fenced: its transaction in {partitions:?} {outcome}"
+                "transactional id {id:?} (producer {producer}) may have lost its state and is fenced: its \
+                 transaction in {partitions:?} {outcome}"
             )
         };
-        let hanging = "a transaction that was recorded only in the skipped records stays open and blocks read_committed consumers; \
-                       find and abort it with `broker transaction hanging`";
+        let hanging = "a transaction that was recorded only in the skipped records stays open and blocks \
+                       read_committed consumers; find and abort it with `broker transaction hanging`";
         self.in_doubt().map(risk).chain([hanging.into()]).collect()
     }
 

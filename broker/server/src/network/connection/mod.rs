@@ -1,7 +1,7 @@
 //! One connection: reads requests, and writes their responses in the same order.
 //!
-//! Requests take effect in the order in which they were sent. A request starts when the previous response has been sent,
-//! unless the dispatcher allows the two to overlap.
+//! Requests take effect in the order in which they were sent. A request starts when the previous response has been
+//! sent, unless the dispatcher allows the two to overlap.
 
 mod inbox;
 mod outbox;

@@ -58,7 +58,8 @@ impl Limits {
     fn refused(&self, time: Timestamp, limit: &str, allowed: Duration) -> Refused {
         model::reached!("a record was refused for its time");
         let message = format!(
-            "Timestamp {} is out of range: the leader's clock is {}, and {limit} allows a difference of {} ms; timestamps are in milliseconds",
+            "Timestamp {} is out of range: the leader's clock is {}, and {limit} allows a difference of {} \
+             ms; timestamps are in milliseconds",
             time.0,
             self.now.0,
             allowed.as_millis()

@@ -102,7 +102,8 @@ pub(super) fn pack(
         if settings.batch_bytes_max < batch.len() {
             let (size, size_max) = (batch.len(), settings.batch_bytes_max);
             let message = format!(
-                "with the topic's compression.type the batch has {size} bytes, which exceeds max.message.bytes ({size_max})"
+                "with the topic's compression.type the batch has {size} bytes, which exceeds \
+                 max.message.bytes ({size_max})"
             );
             return Err(Refused::new(ErrorCode::MessageTooLarge, message));
         }
