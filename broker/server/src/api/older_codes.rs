@@ -1,10 +1,10 @@
-//! Error codes for clients that are older than a code.
+//! Replaces error codes that the client's API version does not know.
 
 use protocol::ErrorCode;
 use protocol::messages::ApiKey;
 
-/// Codes that came later than the first versions of their APIs: up to which version clients may not know one, and what they are told in its
-/// place. Both have a client look for the leader, and try again; of a code that it does not know it would make an error for its user.
+/// Codes that are newer than their API: the API, the last version without the code, the code, and its replacement. Both
+/// make a client refresh its metadata and retry, whereas an unknown code would be an error for the application.
 const NEWER_CODES: [(ApiKey, i16, ErrorCode, ErrorCode); 4] = [
     (ApiKey::Produce, 3, ErrorCode::KafkaStorageError, ErrorCode::NotLeaderOrFollower),
     (ApiKey::Fetch, 5, ErrorCode::KafkaStorageError, ErrorCode::NotLeaderOrFollower),
@@ -12,8 +12,8 @@ const NEWER_CODES: [(ApiKey, i16, ErrorCode, ErrorCode); 4] = [
     (ApiKey::DeleteRecords, 1, ErrorCode::OffsetNotAvailable, ErrorCode::LeaderNotAvailable),
 ];
 
-/// `code` in words that clients know which ask in this version.
-pub(crate) fn known_to(api: ApiKey, version: i16, code: i16) -> i16 {
+/// `code`, or its replacement if clients of this version may not know it.
+pub(super) fn code_for_version(api: ApiKey, version: i16, code: i16) -> i16 {
     let is_newer = |&&(of, last, newer, _): &&(ApiKey, i16, ErrorCode, ErrorCode)| {
         of == api && version <= last && newer.code() == code
     };
@@ -25,10 +25,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn clients_are_told_no_code_that_is_younger_than_they_are() {
-        let told = |version, code: ErrorCode| known_to(ApiKey::ListOffsets, version, code.code());
-        assert_eq!(told(4, ErrorCode::OffsetNotAvailable), ErrorCode::LeaderNotAvailable.code());
-        assert_eq!(told(5, ErrorCode::OffsetNotAvailable), ErrorCode::OffsetNotAvailable.code());
-        assert_eq!(told(1, ErrorCode::NotLeaderOrFollower), ErrorCode::NotLeaderOrFollower.code());
+    fn a_client_gets_no_code_that_is_newer_than_its_version() {
+        let sent = |version, code: ErrorCode| code_for_version(ApiKey::ListOffsets, version, code.code());
+        assert_eq!(sent(4, ErrorCode::OffsetNotAvailable), ErrorCode::LeaderNotAvailable.code());
+        assert_eq!(sent(5, ErrorCode::OffsetNotAvailable), ErrorCode::OffsetNotAvailable.code());
+        assert_eq!(sent(1, ErrorCode::NotLeaderOrFollower), ErrorCode::NotLeaderOrFollower.code());
     }
 }

@@ -1,4 +1,4 @@
-//! CreateTopics: decided by the active controller; any other node passes the request on, and answers once it knows the topics itself.
+//! CreateTopics. Other nodes forward it to the active controller, and respond once they have applied the result.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,26 +14,26 @@ use protocol::{ErrorCode, NO_ERROR};
 use roles::controller::{Command, CreateTopics, CreatedTopic, NewTopic, Refusal, Reply};
 
 use super::describe_configs::describe_topic;
-use crate::api::forward::{Undecided, decide, patience, wait_until_applied};
+use crate::api::forward::{ApiError, request_timeout, submit_or_forward, wait_until_applied};
 use crate::api::{Handler, RequestContext, Services};
 use crate::cluster::errors::controller_code;
 use crate::coordinator::{InternalTopic, kind_of};
 
-/// What a forwarded request is spoken in.
+/// The version in which the request is forwarded.
 const VERSION: i16 = 7;
 
 impl Handler for CreateTopicsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> CreateTopicsResponse {
         let (services, version) = (&context.services, context.version);
-        let wait_max = patience(request.timeout_ms);
+        let wait_max = request_timeout(request.timeout_ms);
         let response = create(services, request).await;
-        wait_until_known(services, &response, wait_max).await;
-        in_version(version, with_settings(services, response))
+        wait_until_created(services, &response, wait_max).await;
+        for_version(version, with_settings(services, response))
     }
 }
 
-/// Creates topics as the configuration has them, by one decision, and returns when this node knows them.
-pub(crate) async fn create_by_default<H: Host>(services: &Services<H>, names: impl Iterator<Item = TopicName>) {
+/// Creates topics with the configured defaults in one controller command, and waits until this node has them.
+pub(super) async fn create_by_default<H: Host>(services: &Services<H>, names: impl Iterator<Item = TopicName>) {
     let topic = |name: TopicName| {
         let topic = match kind_of(&name) {
             Some(kind) => internal_topic((kind.new_topic)(&services.config)),
@@ -46,9 +46,9 @@ pub(crate) async fn create_by_default<H: Host>(services: &Services<H>, names: im
     let request = CreateTopicsRequest::default().with_topics(names.map(topic).collect()).with_timeout_ms(timeout_ms);
     let response = create(services, request).await;
     for refused in response.topics.iter().filter(|topic| topic.error_code != NO_ERROR) {
-        tracing::debug!(topic = refused.name.as_str(), code = refused.error_code, "cannot create the topic");
+        tracing::debug!(topic = refused.name.as_str(), code = refused.error_code, "topic auto-creation failed");
     }
-    wait_until_known(services, &response, wait_max).await;
+    wait_until_created(services, &response, wait_max).await;
 }
 
 fn internal_topic(
@@ -75,19 +75,21 @@ async fn create<H: Host>(services: &Services<H>, mut request: CreateTopicsReques
         topics: request.topics.iter().map(new_topic).collect(),
         validate_only: request.validate_only,
     });
-    let decided = decide(&services.cluster, VERSION, &request, command, |reply| match reply {
+    let result = submit_or_forward(&services.cluster, VERSION, &request, command, |reply| match reply {
         Reply::TopicsCreated(created) => {
             let results = created.into_iter().map(|(name, result)| outcome(&name, result));
             Some(CreateTopicsResponse::default().with_topics(results.collect()))
         }
         _ => None,
-    });
-    let mut response = decided.await.unwrap_or_else(|undecided| refuse_all(&request, &undecided));
+    })
+    .await;
+    let mut response = result.unwrap_or_else(|error| refuse_all(&request, &error));
     response.topics.extend(refused);
     response
 }
 
-/// Takes out the topics of which this broker could not open its share: the others are taken to be like it.
+/// Removes the topics whose share of replicas would exceed this broker's open file limit, and returns their errors. The
+/// other brokers are assumed to have the same limit.
 async fn refuse_too_many_files<H: Host>(
     services: &Services<H>,
     request: &mut CreateTopicsRequest,
@@ -111,7 +113,10 @@ async fn refuse_too_many_files<H: Host>(
         rest.is_none()
     });
     let refused = |topic: CreatableTopic| {
-        let message = format!("there are too few open files for so many partitions: {}", TooManyFiles { limit });
+        let message = format!(
+            "the topic has too many partitions for the broker's limit on open files: {}",
+            TooManyFiles { limit }
+        );
         CreatableTopicResult::default()
             .with_name(topic.name)
             .with_error_code(ErrorCode::PolicyViolation.code())
@@ -126,9 +131,7 @@ fn new_topic(topic: &CreatableTopic) -> NewTopic {
     let brokers = |ids: &[protocol::messages::BrokerId]| ids.iter().map(|id| BrokerId(id.0)).collect();
     let assignments: BTreeMap<i32, Vec<BrokerId>> =
         topic.assignments.iter().map(|each| (each.partition_index, brokers(&each.broker_ids))).collect();
-    let config = |each: &protocol::messages::create_topics_request::CreatableTopicConfig| {
-        (each.name.to_string(), each.value.as_ref().map(ToString::to_string))
-    };
+    let config = |each: &CreatableTopicConfig| (each.name.to_string(), each.value.as_ref().map(ToString::to_string));
     NewTopic {
         name: topic.name.to_string(),
         partitions: topic.num_partitions,
@@ -139,14 +142,14 @@ fn new_topic(topic: &CreatableTopic) -> NewTopic {
 }
 
 fn outcome(name: &str, result: Result<CreatedTopic, Refusal>) -> CreatableTopicResult {
-    let answer = CreatableTopicResult::default().with_name(topic_name(name));
+    let response = CreatableTopicResult::default().with_name(topic_name(name));
     match result {
-        Ok(created) => answer
+        Ok(created) => response
             .with_topic_id(created.id.map_or_else(Default::default, uuid))
             .with_num_partitions(created.partitions)
             .with_replication_factor(created.replication_factor)
             .with_configs(Some(Vec::new())),
-        Err(refusal) => answer
+        Err(refusal) => response
             .with_error_code(controller_code(&refusal))
             .with_error_message(Some(error_message(&refusal.to_string())))
             .with_num_partitions(-1)
@@ -154,18 +157,18 @@ fn outcome(name: &str, result: Result<CreatedTopic, Refusal>) -> CreatableTopicR
     }
 }
 
-fn refuse_all(request: &CreateTopicsRequest, undecided: &Undecided) -> CreateTopicsResponse {
+fn refuse_all(request: &CreateTopicsRequest, error: &ApiError) -> CreateTopicsResponse {
     let refused = |topic: &CreatableTopic| {
         CreatableTopicResult::default()
             .with_name(topic.name.clone())
-            .with_error_code(undecided.code)
-            .with_error_message(Some(error_message(&undecided.message)))
+            .with_error_code(error.code)
+            .with_error_message(Some(error_message(&error.message)))
     };
     CreateTopicsResponse::default().with_topics(request.topics.iter().map(refused).collect())
 }
 
-/// The controller has the topics; whoever asks this node next should find them here too, each with its leaders.
-async fn wait_until_known<H: Host>(services: &Services<H>, response: &CreateTopicsResponse, wait_max: Duration) {
+/// Waits until this node has the created topics and their leaders, so that the client's next request finds them.
+async fn wait_until_created<H: Host>(services: &Services<H>, response: &CreateTopicsResponse, wait_max: Duration) {
     let ids: Vec<TopicId> = created(response).map(|topic| topic_id(topic.topic_id)).collect();
     wait_until_applied(&services.cluster, wait_max, |image| ids.iter().all(|id| image.topics.contains_key(id))).await;
 }
@@ -174,7 +177,7 @@ fn created(response: &CreateTopicsResponse) -> impl Iterator<Item = &CreatableTo
     response.topics.iter().filter(|topic| topic.error_code == NO_ERROR && !topic.topic_id.is_nil())
 }
 
-/// Tells of each topic that was made which settings it has (KIP-525).
+/// Adds the configuration of each created topic (KIP-525).
 fn with_settings<H: Host>(services: &Services<H>, mut response: CreateTopicsResponse) -> CreateTopicsResponse {
     let image = services.cluster.image();
     for topic in &mut response.topics {
@@ -190,8 +193,8 @@ fn with_settings<H: Host>(services: &Services<H>, mut response: CreateTopicsResp
     response
 }
 
-/// Older versions cannot say everything.
-fn in_version(version: i16, mut response: CreateTopicsResponse) -> CreateTopicsResponse {
+/// Clears the fields that older versions do not have.
+fn for_version(version: i16, mut response: CreateTopicsResponse) -> CreateTopicsResponse {
     if version < 5 {
         for topic in &mut response.topics {
             *topic = CreatableTopicResult::default()

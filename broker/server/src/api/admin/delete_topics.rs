@@ -1,7 +1,8 @@
-//! DeleteTopics: decided by the active controller; any other node passes the request on, and answers once it has given them up itself.
+//! DeleteTopics. Other nodes forward it to the active controller, and respond once they have applied the result.
 
 use host::Host;
 use model::TopicId;
+use protocol::messages::delete_topics_request::DeleteTopicState;
 use protocol::messages::delete_topics_response::DeletableTopicResult;
 use protocol::messages::{
     DeleteTopicsRequest, DeleteTopicsResponse, TopicName, Uuid, error_message, topic_id, topic_name, uuid,
@@ -9,80 +10,79 @@ use protocol::messages::{
 use protocol::{ErrorCode, NO_ERROR};
 use roles::controller::{Command, Refusal, Reply, TopicReference};
 
-use crate::api::forward::{decide, patience, wait_until_applied};
+use crate::api::forward::{request_timeout, submit_or_forward, wait_until_applied};
 use crate::api::{Handler, RequestContext};
 use crate::cluster::Cluster;
 use crate::cluster::errors::controller_code;
 
-/// What a forwarded request is spoken in.
+/// The version in which the request is forwarded.
 const VERSION: i16 = 6;
 
-/// A topic as a request names it: by its name, or by its id.
-type Named = (Option<TopicName>, Uuid);
+/// A topic in a request: its name or its id.
+type NameOrId = (Option<TopicName>, Uuid);
 
 impl Handler for DeleteTopicsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> DeleteTopicsResponse {
         let (cluster, version) = (&context.services.cluster, context.version);
         let (topics, names) = (request.topics.into_iter(), request.topic_names.into_iter());
-        let named: Vec<Named> = if version < 6 {
+        let named: Vec<NameOrId> = if version < 6 {
             names.map(|name| (Some(name), Uuid::nil())).collect()
         } else {
             topics.map(|topic| (topic.name, topic.topic_id)).collect()
         };
         let known = cluster.image();
         let response = delete(cluster, &named, request.timeout_ms).await;
-        let gone: Vec<TopicId> = response
+        let deleted: Vec<TopicId> = response
             .responses
             .iter()
             .filter(|topic| topic.error_code == NO_ERROR)
             .map(|topic| topic_id(topic.topic_id))
             .filter(|id| known.topics.contains_key(id))
             .collect();
-        wait_until_applied(cluster, patience(request.timeout_ms), |image| {
-            gone.iter().all(|id| !image.topics.contains_key(id))
+        wait_until_applied(cluster, request_timeout(request.timeout_ms), |image| {
+            deleted.iter().all(|id| !image.topics.contains_key(id))
         })
         .await;
-        in_version(version, response)
+        for_version(version, response)
     }
 }
 
-async fn delete<H: Host>(cluster: &Cluster<H>, named: &[Named], timeout_ms: i32) -> DeleteTopicsResponse {
-    use protocol::messages::delete_topics_request::DeleteTopicState;
-
-    let is_named_once = |(name, id): &Named| name.is_some() == id.is_nil();
-    let reference = |(name, id): &Named| match name {
+async fn delete<H: Host>(cluster: &Cluster<H>, named: &[NameOrId], timeout_ms: i32) -> DeleteTopicsResponse {
+    let is_named_once = |(name, id): &NameOrId| name.is_some() == id.is_nil();
+    let reference = |(name, id): &NameOrId| match name {
         Some(name) => TopicReference::Name(name.to_string()),
         None => TopicReference::Id(topic_id(*id)),
     };
     let command = Command::DeleteTopics(named.iter().filter(|named| is_named_once(named)).map(reference).collect());
-    let state = |(name, id): &Named| DeleteTopicState::default().with_name(name.clone()).with_topic_id(*id);
+    let state = |(name, id): &NameOrId| DeleteTopicState::default().with_name(name.clone()).with_topic_id(*id);
     let request =
         DeleteTopicsRequest::default().with_topics(named.iter().map(state).collect()).with_timeout_ms(timeout_ms);
-    let decided = decide(cluster, VERSION, &request, command, |reply| {
+    let result = submit_or_forward(cluster, VERSION, &request, command, |reply| {
         let Reply::TopicsDeleted(results) = reply else { return None };
         let mut results = results.into_iter();
         let outcomes = named.iter().map(|each| {
             if !is_named_once(each) {
-                let why = "name a topic by its name or by its id, and not by both".into();
+                let why = "specify either a topic name or a topic id, but not both".into();
                 return Some(outcome(each, Err(Refusal::InvalidRequest(why))));
             }
             Some(outcome(each, results.next()?))
         });
         Some(DeleteTopicsResponse::default().with_responses(outcomes.collect::<Option<Vec<_>>>()?))
-    });
-    decided.await.unwrap_or_else(|undecided| {
-        let refused = |(name, id): &Named| {
+    })
+    .await;
+    result.unwrap_or_else(|error| {
+        let refused = |(name, id): &NameOrId| {
             DeletableTopicResult::default()
                 .with_name(name.clone())
                 .with_topic_id(*id)
-                .with_error_code(undecided.code)
-                .with_error_message(Some(error_message(&undecided.message)))
+                .with_error_code(error.code)
+                .with_error_message(Some(error_message(&error.message)))
         };
         DeleteTopicsResponse::default().with_responses(named.iter().map(refused).collect())
     })
 }
 
-fn outcome((name, id): &Named, result: Result<(TopicId, String), Refusal>) -> DeletableTopicResult {
+fn outcome((name, id): &NameOrId, result: Result<(TopicId, String), Refusal>) -> DeletableTopicResult {
     match result {
         Ok((id, name)) => DeletableTopicResult::default().with_name(Some(topic_name(&name))).with_topic_id(uuid(id)),
         Err(refusal) => DeletableTopicResult::default()
@@ -93,8 +93,8 @@ fn outcome((name, id): &Named, result: Result<(TopicId, String), Refusal>) -> De
     }
 }
 
-/// Older versions cannot say everything: they know topics by name alone, and the oldest only codes.
-fn in_version(version: i16, mut response: DeleteTopicsResponse) -> DeleteTopicsResponse {
+/// Adapts the response to older versions: before 6 there are no topic ids, and before 5 no error messages.
+fn for_version(version: i16, mut response: DeleteTopicsResponse) -> DeleteTopicsResponse {
     for topic in &mut response.responses {
         if version < 6 {
             topic.topic_id = Uuid::nil();

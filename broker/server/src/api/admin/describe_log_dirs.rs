@@ -1,7 +1,6 @@
-//! DescribeLogDirs: what this broker keeps on its disks, by directory and partition (KIP-113, KIP-827). Each broker is asked for its own.
+//! DescribeLogDirs: this broker's disk usage, by log directory and partition (KIP-113, KIP-827).
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use host::{Disk, Host, Space};
 use protocol::ErrorCode;
@@ -34,17 +33,17 @@ fn with_space(result: DescribeLogDirsResult, space: Space) -> DescribeLogDirsRes
     result.with_total_bytes(bytes(space.total)).with_usable_bytes(bytes(space.free))
 }
 
-/// What is in one directory of what is asked for; no topics at all ask for everything.
+/// The requested partitions in one directory. A null list of topics requests all of them.
 fn topics<H: Host>(
-    services: &Arc<Services<H>>,
+    services: &Services<H>,
     directory: usize,
-    asked: Option<&[DescribableLogDirTopic]>,
+    requested: Option<&[DescribableLogDirTopic]>,
 ) -> Vec<DescribeLogDirsTopic> {
     let image = services.cluster.image();
     let mut topics: BTreeMap<&str, Vec<DescribeLogDirsPartition>> = BTreeMap::new();
     for partition in services.replicas.partitions().iter().filter(|partition| partition.directory == directory) {
         let Some(topic) = image.topics.get(&partition.id.topic) else { continue };
-        if is_asked_for(asked, &topic.name, partition.id.index) {
+        if is_requested(requested, &topic.name, partition.id.index) {
             let standing = partition.standing();
             let described = DescribeLogDirsPartition::default()
                 .with_partition_index(partition.id.index)
@@ -59,6 +58,8 @@ fn topics<H: Host>(
     topics.collect()
 }
 
-fn is_asked_for(asked: Option<&[DescribableLogDirTopic]>, topic: &str, index: i32) -> bool {
-    asked.is_none_or(|asked| asked.iter().any(|one| one.topic.as_str() == topic && one.partitions.contains(&index)))
+fn is_requested(requested: Option<&[DescribableLogDirTopic]>, topic: &str, index: i32) -> bool {
+    requested.is_none_or(|requested| {
+        requested.iter().any(|one| one.topic.as_str() == topic && one.partitions.contains(&index))
+    })
 }

@@ -1,4 +1,4 @@
-//! DescribeQuorum: answered by the leader of the metadata quorum; any other node passes the request on.
+//! DescribeQuorum: served by the leader of the metadata quorum. Other nodes forward it.
 
 use host::Host;
 use protocol::ErrorCode;
@@ -7,31 +7,33 @@ use protocol::messages::{DescribeQuorumRequest, DescribeQuorumResponse, director
 use crate::api::{Handler, RequestContext};
 use crate::cluster::controller_channel::ControllerError;
 
-/// What a forwarded request is spoken in.
+/// The version in which the request is forwarded.
 const VERSION: i16 = 2;
-/// From here on the answer says where the voters listen, and on which disk each replica is.
+/// First version whose response has the voters' listeners and the replicas' directory ids.
 const NODES_VERSION: i16 = 2;
 
 impl Handler for DescribeQuorumRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> DescribeQuorumResponse {
         let (cluster, version) = (&context.services.cluster, context.version);
-        let mut described = match cluster.metadata.describe(&request).await {
+        let mut response = match cluster.metadata.describe(&request).await {
             Some(response) => response,
-            None => cluster.controller.pass_on(VERSION, &request).await.unwrap_or_else(|error| unanswered(&error)),
+            None => {
+                cluster.controller.pass_on(VERSION, &request).await.unwrap_or_else(|error| forwarding_failed(&error))
+            }
         };
         if version < NODES_VERSION {
-            described.nodes.clear();
-            let partitions = described.topics.iter_mut().flat_map(|topic| &mut topic.partitions);
+            response.nodes.clear();
+            let partitions = response.topics.iter_mut().flat_map(|topic| &mut topic.partitions);
             for replica in partitions.flat_map(|each| each.current_voters.iter_mut().chain(&mut each.observers)) {
                 replica.replica_directory_id = directory_uuid(None);
             }
         }
-        described
+        response
     }
 }
 
-fn unanswered(error: &ControllerError) -> DescribeQuorumResponse {
-    tracing::debug!(%error, "cannot ask the leader of the quorum");
+fn forwarding_failed(error: &ControllerError) -> DescribeQuorumResponse {
+    tracing::debug!(%error, "cannot forward DescribeQuorum to the quorum leader");
     let code = match error {
         ControllerError::Unknown | ControllerError::Unreachable(_) => ErrorCode::NotController,
         ControllerError::InDoubt(_) => ErrorCode::RequestTimedOut,

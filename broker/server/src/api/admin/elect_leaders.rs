@@ -1,4 +1,4 @@
-//! ElectLeaders: decided by the active controller; any other node passes the request on, and answers once it knows the leaders itself.
+//! ElectLeaders. Other nodes forward it to the active controller, and respond once they have applied the result.
 
 use std::collections::BTreeMap;
 
@@ -9,12 +9,12 @@ use protocol::messages::{ElectLeadersRequest, ElectLeadersResponse, error_messag
 use protocol::{ErrorCode, NO_ERROR};
 use roles::controller::{Command, ElectLeaders, Election, Image, Reply};
 
-use crate::api::forward::{decide, patience, wait_until_applied};
+use crate::api::forward::{request_timeout, submit_or_forward, wait_until_applied};
 use crate::api::{Handler, RequestContext};
 use crate::cluster::Cluster;
 use crate::cluster::errors::controller_code;
 
-/// What a forwarded request is spoken in.
+/// The version in which the request is forwarded.
 const VERSION: i16 = 2;
 
 const PREFERRED: i8 = 0;
@@ -29,13 +29,13 @@ impl Handler for ElectLeadersRequest {
         };
         let elected: Vec<(String, i32)> = elected(&response).collect();
         if !cluster.host.planted().has(Bug::UncleanElectionAnsweredOnly) {
-            wait_until_applied(cluster, patience(request.timeout_ms), |image| {
-                elected.iter().all(|(topic, index)| is_led(image, topic, *index))
+            wait_until_applied(cluster, request_timeout(request.timeout_ms), |image| {
+                elected.iter().all(|(topic, index)| has_leader(image, topic, *index))
             })
             .await;
         }
         if version == 0 {
-            // It has no code of its own.
+            // Version 0 has no top-level error code.
             response.error_code = NO_ERROR;
         }
         response
@@ -56,12 +56,13 @@ async fn elect<H: Host>(
     election: Election,
 ) -> ElectLeadersResponse {
     let named = request.topic_partitions.as_ref().map(|topics| {
-        let partitions =
-            topics.iter().flat_map(|asked| asked.partitions.iter().map(|&index| (asked.topic.to_string(), index)));
+        let partitions = topics
+            .iter()
+            .flat_map(|requested| requested.partitions.iter().map(|&index| (requested.topic.to_string(), index)));
         partitions.collect()
     });
     let command = Command::ElectLeaders(ElectLeaders { election, partitions: named });
-    let decided = decide(cluster, VERSION, request, command, |reply| {
+    let result = submit_or_forward(cluster, VERSION, request, command, |reply| {
         let Reply::LeadersElected(results) = reply else { return None };
         let mut topics: BTreeMap<String, Vec<PartitionResult>> = BTreeMap::new();
         for ((topic, index), result) in results {
@@ -77,8 +78,9 @@ async fn elect<H: Host>(
             ReplicaElectionResult::default().with_topic(topic_name(&topic)).with_partition_result(partitions)
         };
         Some(ElectLeadersResponse::default().with_replica_election_results(topics.into_iter().map(result).collect()))
-    });
-    decided.await.unwrap_or_else(|undecided| ElectLeadersResponse::default().with_error_code(undecided.code))
+    })
+    .await;
+    result.unwrap_or_else(|error| ElectLeadersResponse::default().with_error_code(error.code))
 }
 
 fn elected(response: &ElectLeadersResponse) -> impl Iterator<Item = (String, i32)> {
@@ -88,7 +90,7 @@ fn elected(response: &ElectLeadersResponse) -> impl Iterator<Item = (String, i32
     })
 }
 
-fn is_led(image: &Image, topic: &str, index: i32) -> bool {
+fn has_leader(image: &Image, topic: &str, index: i32) -> bool {
     let partition = image.topic_by_name(topic).and_then(|topic| topic.partitions.get(usize::try_from(index).ok()?));
     partition.is_none_or(|partition| partition.leader.is_some())
 }

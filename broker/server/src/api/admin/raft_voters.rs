@@ -1,5 +1,7 @@
-//! AddRaftVoter, RemoveRaftVoter and UpdateRaftVoter (KIP-853): who votes on the metadata changes, one at a time, or where a voter listens. Done by
-//! the leader of the quorum, which is the active controller; any other node passes the request on, but for what a voter says of itself.
+//! AddRaftVoter, RemoveRaftVoter and UpdateRaftVoter (KIP-853): change one voter of the metadata quorum at a time.
+//!
+//! The quorum's leader, which is the active controller, makes the change. Other nodes forward AddRaftVoter and
+//! RemoveRaftVoter, but not UpdateRaftVoter, which a voter sends about itself.
 
 use host::Host;
 use model::{BrokerId, Bug, Endpoint, LeaderEpoch};
@@ -12,13 +14,12 @@ use protocol::{ErrorCode, NO_ERROR};
 use roles::quorum::{ChangeRefusal, Replica, Voter, VoterChange};
 
 use crate::api::discovery::api_versions;
-use crate::api::forward::{Undecided, pass_on};
-use crate::api::wire_id;
-use crate::api::{Handler, RequestContext};
+use crate::api::forward::{ApiError, forward};
+use crate::api::{Handler, RequestContext, wire_id};
 use crate::cluster::Cluster;
 use crate::cluster::own_voter::KRAFT_VERSION;
 
-/// What a forwarded request is spoken in.
+/// The version in which the request is forwarded.
 const VERSION: i16 = 0;
 
 impl Handler for AddRaftVoterRequest {
@@ -33,31 +34,34 @@ impl Handler for AddRaftVoterRequest {
                 };
                 add(cluster, &request, voter).await
             }
-            None => Err(Undecided {
+            None => Err(ApiError {
                 code: ErrorCode::InvalidRequest.code(),
-                message: "say where the new voter listens".into(),
+                message: "the request has no listener for the new voter".into(),
             }),
         };
-        let answer = AddRaftVoterResponse::default().with_error_message(None);
-        added.map(|passed_on| passed_on.unwrap_or(answer.clone())).unwrap_or_else(|refused| {
-            answer.with_error_code(refused.code).with_error_message(Some(string(&refused.message)))
-        })
+        let response = AddRaftVoterResponse::default().with_error_message(None);
+        match added {
+            Ok(forwarded) => forwarded.unwrap_or(response),
+            Err(error) => response.with_error_code(error.code).with_error_message(Some(string(&error.message))),
+        }
     }
 }
 
-/// The others will look for it where it is said to listen: somebody must.
+/// Checks first that a node responds at the new voter's endpoint, because the other voters will connect to it there.
 async fn add<H: Host>(
     cluster: &Cluster<H>,
     request: &AddRaftVoterRequest,
     voter: Voter,
-) -> Result<Option<AddRaftVoterResponse>, Undecided> {
+) -> Result<Option<AddRaftVoterResponse>, ApiError> {
     if cluster.is_active_controller()
-        && let Err(error) = api_versions::ask(cluster, &voter.endpoint).await
+        && let Err(error) = api_versions::query(cluster, &voter.endpoint).await
     {
         let Voter { id, endpoint, .. } = &voter;
-        return Err(Undecided {
+        return Err(ApiError {
             code: ErrorCode::RequestTimedOut.code(),
-            message: format!("nobody answers at {endpoint} ({error}): start node {id}, or say where else it listens"),
+            message: format!(
+                "cannot reach node {id} at {endpoint} ({error}); start it, or specify its correct address"
+            ),
         });
     }
     change(cluster, request.cluster_id.as_ref(), request, VoterChange::Add(voter)).await
@@ -69,15 +73,16 @@ impl Handler for RemoveRaftVoterRequest {
         let (id, directory) = (BrokerId(request.voter_id), directory_id(request.voter_directory_id));
         let removal = VoterChange::Remove(Replica { id, directory });
         let removed = change(cluster, request.cluster_id.as_ref(), &request, removal).await;
-        let answer = RemoveRaftVoterResponse::default().with_error_message(None);
-        removed.map(|passed_on| passed_on.unwrap_or(answer.clone())).unwrap_or_else(|refused| {
-            answer.with_error_code(refused.code).with_error_message(Some(string(&refused.message)))
-        })
+        let response = RemoveRaftVoterResponse::default().with_error_message(None);
+        match removed {
+            Ok(forwarded) => forwarded.unwrap_or(response),
+            Err(error) => response.with_error_code(error.code).with_error_message(Some(string(&error.message))),
+        }
     }
 }
 
 impl Handler for UpdateRaftVoterRequest {
-    /// A voter that came back elsewhere says where, to whom it takes for the leader.
+    /// A voter that restarted at another endpoint reports it to the node that it believes to be the leader.
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> UpdateRaftVoterResponse {
         let cluster = &context.services.cluster;
         let epoch = cluster.metadata.epoch();
@@ -87,21 +92,20 @@ impl Handler for UpdateRaftVoterRequest {
             .with_leader_epoch(epoch.0)
             .with_host(string(at.as_ref().map_or("", |at| at.host.as_str())))
             .with_port(at.as_ref().map_or(-1, |at| i32::from(at.port)));
-        let code = match updated(cluster, &request, epoch).await {
+        let code = match update(cluster, &request, epoch).await {
             Ok(()) => NO_ERROR,
             Err(code) => code,
         };
-        let answer = UpdateRaftVoterResponse::default().with_error_code(code).with_current_leader(current);
-        answer
+        UpdateRaftVoterResponse::default().with_error_code(code).with_current_leader(current)
     }
 }
 
-async fn updated<H: Host>(
+async fn update<H: Host>(
     cluster: &Cluster<H>,
     request: &UpdateRaftVoterRequest,
     epoch: LeaderEpoch,
 ) -> Result<(), i16> {
-    if request.cluster_id.as_ref().is_some_and(|asked| asked.as_str() != cluster.id.0) {
+    if request.cluster_id.as_ref().is_some_and(|id| id.as_str() != cluster.id.0) {
         return Err(ErrorCode::InconsistentClusterId.code());
     }
     if request.current_leader_epoch < epoch.0 {
@@ -127,59 +131,63 @@ async fn updated<H: Host>(
     }
 }
 
-/// None once the change is committed; the answer of whoever leads, if that is another node.
+/// Returns `None` once the change is committed, or the leader's response if the request was forwarded.
 async fn change<H: Host, R: RequestMessage + Sync>(
     cluster: &Cluster<H>,
     cluster_id: Option<&StrBytes>,
     request: &R,
     change: VoterChange,
-) -> Result<Option<R::Response>, Undecided> {
-    if cluster_id.is_some_and(|asked| asked.as_str() != cluster.id.0) {
-        let message = format!("this is cluster {}", cluster.id);
-        return Err(Undecided { code: ErrorCode::InconsistentClusterId.code(), message });
+) -> Result<Option<R::Response>, ApiError> {
+    if cluster_id.is_some_and(|id| id.as_str() != cluster.id.0) {
+        let message = format!("the request has the wrong cluster id; this cluster's id is {}", cluster.id);
+        return Err(ApiError { code: ErrorCode::InconsistentClusterId.code(), message });
     }
     if cluster.host.planted().has(Bug::VoterChangeAnsweredOnly) {
         return Ok(None);
     }
     match cluster.metadata.change_voters(change).await {
         Ok(()) => Ok(None),
-        Err(ChangeRefusal::NotLeader) => pass_on(cluster, VERSION, request).await.map(Some),
+        Err(ChangeRefusal::NotLeader) => forward(cluster, VERSION, request).await.map(Some),
         Err(refusal) => Err(refused(refusal)),
     }
 }
 
-fn refused(refusal: ChangeRefusal) -> Undecided {
+fn refused(refusal: ChangeRefusal) -> ApiError {
     let (code, message) = match refusal {
-        ChangeRefusal::NotLeader => (ErrorCode::NotController, "another node leads the quorum"),
+        ChangeRefusal::NotLeader => (ErrorCode::NotController, "this node is not the active controller"),
         ChangeRefusal::TooEarly => (
             ErrorCode::RequestTimedOut,
-            "the controller has just been elected and has committed nothing yet: try again",
+            "the controller was just elected and has not committed a record yet; try again",
         ),
         ChangeRefusal::Pending => {
-            (ErrorCode::RequestTimedOut, "another change of the voters is not committed yet: try again")
+            (ErrorCode::RequestTimedOut, "an earlier change of the voters is still pending; retry soon")
         }
-        ChangeRefusal::AlreadyVotes => (ErrorCode::DuplicateVoter, "a node of this id votes already"),
-        ChangeRefusal::DoesNotVote => (ErrorCode::VoterNotFound, "no such node votes"),
+        ChangeRefusal::AlreadyVotes => (ErrorCode::DuplicateVoter, "the node is already a voter"),
+        ChangeRefusal::DoesNotVote => (ErrorCode::VoterNotFound, "the node is not a voter"),
         ChangeRefusal::LagsBehind => (
             ErrorCode::RequestTimedOut,
-            "the node does not follow the metadata, or has not caught up: start it, with the same cluster.id, and try again",
+            "the node is not fetching the metadata log or has not caught up; start it with the same \
+             cluster.id, then retry",
         ),
         ChangeRefusal::NoController => (
             ErrorCode::InvalidRequest,
-            "the node is a broker and nothing else: give it process.roles = \"broker,controller\" and start it again",
+            "the node does not have the controller role; set process.roles = \"broker,controller\" and restart it",
         ),
         ChangeRefusal::BelowLevel => (
             ErrorCode::UnsupportedVersion,
-            "metadata.version is below 2, which changes of the voters need: when every node runs this release, raise it with broker features upgrade",
+            "metadata.version is below 2, so voters cannot be changed; once every node runs this release, \
+             run `broker features upgrade`",
         ),
-        ChangeRefusal::LastVoter => (ErrorCode::InvalidRequest, "it is the last voter: add another one first"),
+        ChangeRefusal::LastVoter => (ErrorCode::InvalidRequest, "cannot remove the last voter; add another one first"),
         ChangeRefusal::NoMajority => (
             ErrorCode::RequestTimedOut,
-            "of the voters that there would be, no majority is there: start those that are down, or remove them first",
+            "a majority of the new set of voters would be unreachable; start the voters that are down, or \
+             remove them first",
         ),
-        ChangeRefusal::InDoubt => {
-            (ErrorCode::RequestTimedOut, "the controller changed before it was committed: look whether it was done")
-        }
+        ChangeRefusal::InDoubt => (
+            ErrorCode::RequestTimedOut,
+            "the controller changed before the commit; check the voters to see whether the change took effect",
+        ),
     };
-    Undecided { code: code.code(), message: message.into() }
+    ApiError { code: code.code(), message: message.into() }
 }

@@ -1,4 +1,4 @@
-//! ApiVersions: what we speak, and which features we know and the cluster has (KIP-584).
+//! ApiVersions: the supported API versions, and the supported and finalized features (KIP-584).
 
 use client::CallError;
 use host::Host;
@@ -12,13 +12,13 @@ use crate::api::{Handler, RequestContext};
 use crate::cluster::Cluster;
 use crate::cluster::dialer::Purpose;
 
-/// From here on a request says who asks, and an answer tells features.
+/// First version with the client's software name in the request and features in the response.
 const FEATURES_VERSION: i16 = 3;
 
-/// By this feature clients know how transactions go (KIP-890).
+/// The feature by which clients choose their transaction protocol (KIP-890).
 const TRANSACTION_VERSION: &str = "transaction.version";
-/// A producer has a new epoch for each of them.
-const EPOCH_BY_TRANSACTION: i16 = 2;
+/// The level at which the producer epoch is bumped with every transaction.
+const EPOCH_BUMP_LEVEL: i16 = 2;
 
 impl Handler for ApiVersionsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> ApiVersionsResponse {
@@ -31,49 +31,53 @@ impl Handler for ApiVersionsRequest {
         if version < FEATURES_VERSION {
             return served;
         }
-        // KIP-511: a client says who it is in words that fit into metrics.
-        if !(is_word(&request.client_software_name) && is_word(&request.client_software_version)) {
-            let refused = ApiVersionsResponse::default().with_error_code(ErrorCode::InvalidRequest.code());
-            return refused;
+        // KIP-511: the software name and version must be usable as metric tags.
+        if !(is_valid_software_field(&request.client_software_name)
+            && is_valid_software_field(&request.client_software_version))
+        {
+            return ApiVersionsResponse::default().with_error_code(ErrorCode::InvalidRequest.code());
         }
-        let told = |level| kafka_levels::told_to(&request.client_software_name, on_the_wire(level));
+        let reported = |level| kafka_levels::level_for_client(&request.client_software_name, on_the_wire(level));
         let known = MetadataVersions::up_to(newest);
         let supported = SupportedFeatureKey::default()
             .with_name(string(MetadataVersion::FEATURE))
-            .with_min_version(told(known.oldest))
-            .with_max_version(told(known.newest));
+            .with_min_version(reported(known.oldest))
+            .with_max_version(reported(known.newest));
         let transactions = SupportedFeatureKey::default()
             .with_name(string(TRANSACTION_VERSION))
             .with_min_version(0)
-            .with_max_version(EPOCH_BY_TRANSACTION);
-        let answer = served.with_supported_features(vec![supported, transactions]);
+            .with_max_version(EPOCH_BUMP_LEVEL);
+        let response = served.with_supported_features(vec![supported, transactions]);
         let image = cluster.image();
         if image.end.0 == 0 {
-            // Nobody has told this node what the cluster has.
-            return answer;
+            // This node has no metadata yet, so it does not know the finalized features.
+            return response;
         }
-        let level = told(image.metadata_version());
+        let level = reported(image.metadata_version());
         let finalized = FinalizedFeatureKey::default()
             .with_name(string(MetadataVersion::FEATURE))
             .with_min_version_level(level)
             .with_max_version_level(level);
         let transactions = FinalizedFeatureKey::default()
             .with_name(string(TRANSACTION_VERSION))
-            .with_min_version_level(EPOCH_BY_TRANSACTION)
-            .with_max_version_level(EPOCH_BY_TRANSACTION);
+            .with_min_version_level(EPOCH_BUMP_LEVEL)
+            .with_max_version_level(EPOCH_BUMP_LEVEL);
         let finalized = vec![finalized, transactions];
-        answer.with_finalized_features_epoch(image.end.0).with_finalized_features(finalized)
+        response.with_finalized_features_epoch(image.end.0).with_finalized_features(finalized)
     }
 }
 
-/// The metadata that a node says it knows.
-pub(crate) fn versions_told(answer: &ApiVersionsResponse) -> MetadataVersions {
-    let told = answer.supported_features.iter().find(|feature| feature.name.as_str() == MetadataVersion::FEATURE);
-    told.and_then(|feature| versions(feature.min_version, feature.max_version)).unwrap_or_default()
+/// The metadata versions that a node supports, according to its response.
+pub(crate) fn supported_metadata_versions(response: &ApiVersionsResponse) -> MetadataVersions {
+    let feature = response.supported_features.iter().find(|feature| feature.name.as_str() == MetadataVersion::FEATURE);
+    feature.and_then(|feature| versions(feature.min_version, feature.max_version)).unwrap_or_default()
 }
 
-/// Asks the node that listens at `endpoint` what it speaks and knows.
-pub(crate) async fn ask<H: Host>(cluster: &Cluster<H>, endpoint: &Endpoint) -> Result<ApiVersionsResponse, CallError> {
+/// Sends ApiVersions to the node at `endpoint`.
+pub(crate) async fn query<H: Host>(
+    cluster: &Cluster<H>,
+    endpoint: &Endpoint,
+) -> Result<ApiVersionsResponse, CallError> {
     let wait_max = cluster.config.request_timeout;
     let request = ApiVersionsRequest::default()
         .with_client_software_name(string("broker"))
@@ -82,18 +86,18 @@ pub(crate) async fn ask<H: Host>(cluster: &Cluster<H>, endpoint: &Endpoint) -> R
     channel.call(FEATURES_VERSION, &request, wait_max).await
 }
 
-/// What stands on the wire, if it is a range of levels.
+/// Decodes a range of levels; `None` if either end is negative.
 pub(crate) fn versions(min: i16, max: i16) -> Option<MetadataVersions> {
     let level = |level: i16| u16::try_from(level).ok().map(MetadataVersion);
     Some(MetadataVersions { oldest: level(min)?, newest: level(max)? })
 }
 
-/// A level as the wire says it.
+/// Encodes a level for the protocol.
 pub(crate) fn on_the_wire(level: MetadataVersion) -> i16 {
     i16::try_from(level.0).unwrap_or(i16::MAX)
 }
 
-fn is_word(text: &str) -> bool {
+fn is_valid_software_field(text: &str) -> bool {
     let alphanumeric = |c: char| c.is_ascii_alphanumeric();
     text.starts_with(alphanumeric)
         && text.ends_with(alphanumeric)

@@ -1,4 +1,4 @@
-//! Metadata: which brokers there are, and who leads what.
+//! Metadata: the live brokers, and the leader and replicas of each partition.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,13 +11,12 @@ use protocol::{ErrorCode, NO_ERROR};
 use roles::controller::{Image, Partition, Topic, check_topic_name};
 
 use crate::api::admin::auto_create;
-use crate::api::{Handler, RequestContext, Services};
-use crate::api::{wire_id, wire_ids};
+use crate::api::{Handler, RequestContext, Services, wire_id, wire_ids};
 use crate::cluster::Cluster;
 use crate::coordinator::is_internal;
 
-/// How long a client is held that comes while the cluster starts, or this broker: told of no brokers, it would not ask again for long; told
-/// of what was when this broker went down, it would look for leaders and topics that are others by now.
+/// How long a request waits while the cluster or this broker is starting. After a response without brokers a client
+/// would not retry for a long time, and metadata from before the restart would give it stale leaders and topics.
 const START_WAIT_MAX: Duration = Duration::from_secs(5);
 
 impl Handler for MetadataRequest {
@@ -31,7 +30,7 @@ impl Handler for MetadataRequest {
             let started = applied.wait_for(|image| is_ready(image));
             let _in_time = host::timeout(&services.host, START_WAIT_MAX, started).await.is_ok();
         }
-        answer(services, version, listener, request)
+        build_response(services, version, listener, request)
     }
 }
 
@@ -39,15 +38,15 @@ fn has_live_broker(image: &Image) -> bool {
     image.brokers.values().any(|registration| !registration.fenced)
 }
 
-/// The cluster as those see it who came by one listener.
+/// The cluster as the clients of one listener see it.
 struct View<'a> {
     image: &'a Image,
     listener: &'a str,
-    /// For a leader that has no such listener: older clients do not know that word.
+    /// The error for a leader that lacks this listener. Older clients do not know LISTENER_NOT_FOUND.
     unreachable: ErrorCode,
 }
 
-fn answer<H: Host>(
+fn build_response<H: Host>(
     services: &Arc<Services<H>>,
     version: i16,
     listener: &str,
@@ -56,18 +55,18 @@ fn answer<H: Host>(
     let image = services.cluster.image();
     let unreachable = if version < 6 { ErrorCode::LeaderNotAvailable } else { ErrorCode::ListenerNotFound };
     let view = View { image: &image, listener, unreachable };
-    // Before version 1 there was no null: an empty list asked for everything (KIP-4).
+    // Version 0 has no null list: an empty one requests all topics (KIP-4).
     let all = request.topics.is_none() || (version == 0 && request.topics.as_ref().is_some_and(Vec::is_empty));
     let topics = if all {
         image.topics.values().map(|topic| view.topic(topic)).collect()
     } else {
-        let asked = request.topics.unwrap_or_default();
+        let requested = request.topics.unwrap_or_default();
         let may_create = services.config.auto_create_topics && (version < 4 || request.allow_auto_topic_creation);
-        let mut wanted = Vec::new();
-        let told = asked
+        let mut to_create = Vec::new();
+        let topics = requested
             .into_iter()
             .map(|topic| match topic.name {
-                Some(name) => by_name(services, &view, name, may_create.then_some(&mut wanted)),
+                Some(name) => by_name(services, &view, name, may_create.then_some(&mut to_create)),
                 None => match image.topics.get(&topic_id(topic.topic_id)) {
                     Some(known) => view.topic(known),
                     None => MetadataResponseTopic::default()
@@ -76,8 +75,8 @@ fn answer<H: Host>(
                 },
             })
             .collect();
-        auto_create::create(services, wanted);
-        told
+        auto_create::create(services, to_create);
+        topics
     };
     let live = image.brokers.iter().filter(|(_, registration)| !registration.fenced);
     let brokers = live.filter_map(|(id, registration)| {
@@ -96,19 +95,20 @@ fn answer<H: Host>(
         .with_topics(topics)
 }
 
-/// Whom clients should send administrative requests to: any live broker forwards them, this one with the fewest steps.
-pub(crate) fn some_live_broker<H: Host>(cluster: &Cluster<H>, image: &Image) -> Option<BrokerId> {
+/// The broker that clients should send admin requests to. Any live broker forwards them, but the controller saves a
+/// hop.
+pub(super) fn some_live_broker<H: Host>(cluster: &Cluster<H>, image: &Image) -> Option<BrokerId> {
     let controller = cluster.metadata.leader().map(|(id, _)| id);
     let is_live = |id: &BrokerId| image.brokers.get(id).is_some_and(|registration| !registration.fenced);
     controller.filter(is_live).or_else(|| image.brokers.keys().copied().find(is_live))
 }
 
-/// `wanted` takes the name of a topic that is to be made; none: whoever asks wants none made.
+/// A missing topic is added to `to_create`, which is `None` if auto-creation is not allowed.
 fn by_name<H: Host>(
     services: &Services<H>,
     view: &View<'_>,
     name: TopicName,
-    wanted: Option<&mut Vec<TopicName>>,
+    to_create: Option<&mut Vec<TopicName>>,
 ) -> MetadataResponseTopic {
     if let Some(topic) = view.image.topic_by_name(&name) {
         return view.topic(topic);
@@ -117,8 +117,8 @@ fn by_name<H: Host>(
         ErrorCode::InvalidTopicException
     } else if !services.cluster.is_caught_up(view.image) {
         ErrorCode::LeaderNotAvailable
-    } else if let Some(wanted) = wanted {
-        wanted.push(name.clone());
+    } else if let Some(to_create) = to_create {
+        to_create.push(name.clone());
         ErrorCode::LeaderNotAvailable
     } else {
         ErrorCode::UnknownTopicOrPartition
@@ -137,12 +137,12 @@ impl View<'_> {
     }
 
     fn partition(&self, index: i32, partition: &Partition) -> MetadataResponsePartition {
-        let is_elsewhere = |leader: &BrokerId| {
+        let lacks_listener = |leader: &BrokerId| {
             self.image.brokers.get(leader).is_some_and(|known| known.endpoint_by(self.listener).is_none())
         };
         let (leader, error) = match partition.leader {
             None => (None, ErrorCode::LeaderNotAvailable.code()),
-            Some(leader) if is_elsewhere(&leader) => (None, self.unreachable.code()),
+            Some(leader) if lacks_listener(&leader) => (None, self.unreachable.code()),
             leader => (leader, NO_ERROR),
         };
         MetadataResponsePartition::default()
@@ -156,11 +156,11 @@ impl View<'_> {
     }
 }
 
-/// Who holds a replica and is not there, or whose disk that had it is not.
-pub(crate) fn offline_replicas(image: &Image, partition: &Partition) -> Vec<BrokerId> {
+/// The replicas whose broker is fenced or unregistered, or whose log directory is offline.
+pub(super) fn offline_replicas(image: &Image, partition: &Partition) -> Vec<BrokerId> {
     let is_offline = |id: &BrokerId| {
-        let is_gone = image.brokers.get(id).is_none_or(|registration| registration.fenced);
-        is_gone || image.is_in_lost_directory(partition, *id)
+        let is_down = image.brokers.get(id).is_none_or(|registration| registration.fenced);
+        is_down || image.is_in_lost_directory(partition, *id)
     };
     partition.replicas.iter().copied().filter(is_offline).collect()
 }

@@ -1,4 +1,4 @@
-//! Heartbeat: a member of a classic group lives, and hears whether the group meets anew.
+//! Heartbeat: a member of a classic group renews its session, and learns whether the group is rebalancing.
 
 use host::Host;
 use protocol::NO_ERROR;
@@ -18,16 +18,19 @@ impl Handler for HeartbeatRequest {
             instance: name_or_none(request.group_instance_id.as_ref()),
             generation: request.generation_id,
         };
-        let answer = services.coordinators.send::<Groups>(Ask::Heartbeat(heartbeat));
-        let code = answer.await.map_or_else(|why| code(&why), |_| NO_ERROR);
+        let code = services
+            .coordinators
+            .send::<Groups>(Ask::Heartbeat(heartbeat))
+            .await
+            .map_or_else(|error| code(&error), |_| NO_ERROR);
         HeartbeatResponse::default().with_error_code(code)
     }
 }
 
-/// A coordinator that has not taken in its groups yet cannot tell who is a member, and keeps nobody waiting: it answers as Kafka's does. Some
-/// clients, such as kafka-python, know no other answer.
-fn code(why: &CoordinatorError) -> i16 {
-    if matches!(why, CoordinatorError::Loading) { NO_ERROR } else { why.code() }
+/// A coordinator that is still loading cannot check membership. Like Kafka's, it responds with success at once, because
+/// some clients, such as kafka-python, do not handle COORDINATOR_LOAD_IN_PROGRESS here.
+fn code(error: &CoordinatorError) -> i16 {
+    if matches!(error, CoordinatorError::Loading) { NO_ERROR } else { error.code() }
 }
 
 #[cfg(test)]
@@ -37,7 +40,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_asks_while_groups_are_taken_in_is_a_member_still() {
+    fn a_heartbeat_succeeds_while_the_coordinator_loads() {
         assert_eq!(code(&CoordinatorError::Loading), NO_ERROR);
         assert_eq!(code(&CoordinatorError::NotCoordinator), ErrorCode::NotCoordinator.code());
     }

@@ -1,4 +1,4 @@
-//! LeaveGroup: members go, or are sent away by an operator.
+//! LeaveGroup: members leave a group, or an operator removes them.
 
 use host::Host;
 use protocol::messages::leave_group_request::MemberIdentity;
@@ -11,13 +11,13 @@ use super::{name, name_or_none};
 use crate::api::{Handler, RequestContext};
 use crate::coordinator::errors::group_code;
 
-/// From here on one request names many.
-const MANY: i16 = 3;
+/// First version with several members in one request.
+const BATCHED_SINCE: i16 = 3;
 
 impl Handler for LeaveGroupRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> LeaveGroupResponse {
         let (services, version) = (&context.services, context.version);
-        let members = if version < MANY {
+        let members = if version < BATCHED_SINCE {
             vec![MemberIdentity::default().with_member_id(request.member_id)]
         } else {
             request.members
@@ -27,12 +27,11 @@ impl Handler for LeaveGroupRequest {
             instance: name_or_none(member.group_instance_id.as_ref()),
         };
         let leave = Ask::Leave { group: name(&request.group_id), members: members.iter().map(identity).collect() };
-        let answer = services.coordinators.send::<Groups>(leave);
         let response = LeaveGroupResponse::default();
-        match answer.await {
+        match services.coordinators.send::<Groups>(leave).await {
             Ok(Answer::Left(left)) => {
                 let codes = left.iter().map(|one| one.as_ref().map_or_else(group_code, |()| NO_ERROR));
-                if version < MANY {
+                if version < BATCHED_SINCE {
                     response.with_error_code(codes.sum())
                 } else {
                     let one = |(member, code): (MemberIdentity, i16)| {
@@ -45,7 +44,7 @@ impl Handler for LeaveGroupRequest {
                 }
             }
             Ok(_) => response.with_error_code(ErrorCode::UnknownServerError.code()),
-            Err(why) => response.with_error_code(why.code()),
+            Err(error) => response.with_error_code(error.code()),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! ListGroups: the groups that this broker coordinates. Whoever wants all asks every broker.
+//! ListGroups: the groups that this broker coordinates. To list all groups, a client sends it to every broker.
 
 use futures_util::future::join_all;
 use host::Host;
@@ -12,22 +12,22 @@ use crate::api::{Handler, RequestContext};
 impl Handler for ListGroupsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> ListGroupsResponse {
         let services = &context.services;
-        let answers = services.coordinators.send_to_all::<Groups>(&Ask::List);
+        let replies = services.coordinators.send_to_all::<Groups>(&Ask::List);
         let ListGroupsRequest { states_filter, types_filter, .. } = request;
-        let is_wanted = |filter: &[StrBytes], is: &str| {
-            filter.is_empty() || filter.iter().any(|wanted| wanted.eq_ignore_ascii_case(is))
+        let passes = |filter: &[StrBytes], value: &str| {
+            filter.is_empty() || filter.iter().any(|entry| entry.eq_ignore_ascii_case(value))
         };
         let (mut groups, mut error_code) = (Vec::new(), protocol::NO_ERROR);
-        for answer in join_all(answers).await {
-            match answer {
+        for reply in join_all(replies).await {
+            match reply {
                 Ok(Answer::Listed(listed)) => groups.extend(listed),
                 Ok(_) => {}
-                // Some groups are missing, which whoever asked must know.
-                Err(why) => error_code = why.code(),
+                // The list is incomplete, and the client must know that.
+                Err(error) => error_code = error.code(),
             }
         }
         groups.retain(|group: &Listed| {
-            is_wanted(&states_filter, state(group.state)) && is_wanted(&types_filter, kind(group.kind))
+            passes(&states_filter, state(group.state)) && passes(&types_filter, kind(group.kind))
         });
         groups.sort_unstable_by(|one, other| one.group.cmp(&other.group));
         let listed = |group: Listed| {
@@ -43,8 +43,8 @@ impl Handler for ListGroupsRequest {
     }
 }
 
-/// Kafka's names.
-pub(crate) fn state(state: State) -> &'static str {
+/// Kafka's name for a group state.
+pub(super) fn state(state: State) -> &'static str {
     match state {
         State::Empty => "Empty",
         State::PreparingRebalance => "PreparingRebalance",

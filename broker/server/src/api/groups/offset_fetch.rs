@@ -1,4 +1,4 @@
-//! OffsetFetch: how far groups have read.
+//! OffsetFetch: the committed offsets of groups.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,27 +21,31 @@ use crate::api::{Handler, RequestContext, Services};
 use crate::coordinator::errors::group_code;
 use crate::coordinator::{CoordinatorError, GROUPS_TOPIC, partition_of};
 
-/// From here on one request asks for many groups.
-const MANY: i16 = 8;
-/// Before this an error is said of each partition.
-const HAS_ERROR: i16 = 2;
-const HAS_EPOCH: i16 = 5;
-/// From here on topics have no names.
-const BY_ID: i16 = 10;
+/// First version with several groups in one request.
+const BATCHED_SINCE: i16 = 8;
+/// First version with a top-level error code. Earlier ones report the error for each partition.
+const TOP_LEVEL_ERROR_SINCE: i16 = 2;
+const LEADER_EPOCH_SINCE: i16 = 5;
+/// First version that identifies topics by id.
+const TOPIC_IDS_SINCE: i16 = 10;
 
 impl Handler for OffsetFetchRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> OffsetFetchResponse {
         let (services, version) = (&context.services, context.version);
         let only_stable = request.require_stable;
-        if BY_ID <= version {
+        if TOPIC_IDS_SINCE <= version {
             let image = services.cluster.image();
-            let groups: Vec<_> =
-                request.groups.into_iter().map(|group| one(services, only_stable, with_names(group, &image))).collect();
+            let groups: Vec<_> = request
+                .groups
+                .into_iter()
+                .map(|group| fetch_group(services, only_stable, with_names(group, &image)))
+                .collect();
             let groups = join_all(groups).await.into_iter().map(|group| with_ids(group, &image)).collect();
             return OffsetFetchResponse::default().with_groups(groups);
         }
-        if MANY <= version {
-            let groups: Vec<_> = request.groups.into_iter().map(|group| one(services, only_stable, group)).collect();
+        if BATCHED_SINCE <= version {
+            let groups: Vec<_> =
+                request.groups.into_iter().map(|group| fetch_group(services, only_stable, group)).collect();
             return OffsetFetchResponse::default().with_groups(join_all(groups).await);
         }
         let topics = request.topics.map(|topics| {
@@ -52,16 +56,16 @@ impl Handler for OffsetFetchRequest {
             };
             topics.into_iter().map(topic).collect()
         });
-        let group = one(
+        let group = fetch_group(
             services,
             only_stable,
             OffsetFetchRequestGroup::default().with_group_id(request.group_id).with_topics(topics),
         );
-        in_version(version, group.await)
+        for_version(version, group.await)
     }
 }
 
-/// A topic that is not there keeps its id alone.
+/// Resolves topic ids to names. An unknown topic keeps only its id.
 fn with_names(mut group: OffsetFetchRequestGroup, image: &Image) -> OffsetFetchRequestGroup {
     for topic in group.topics.iter_mut().flatten() {
         if let Some(known) = image.topics.get(&topic_id(topic.topic_id)) {
@@ -71,7 +75,7 @@ fn with_names(mut group: OffsetFetchRequestGroup, image: &Image) -> OffsetFetchR
     group
 }
 
-/// Of topics that are gone nothing is told but to whoever asked for them.
+/// Resolves topic names to ids. A deleted topic is left out unless the request named it.
 fn with_ids(mut group: OffsetFetchResponseGroup, image: &Image) -> OffsetFetchResponseGroup {
     group.topics.retain_mut(|topic| {
         if !topic.topic_id.is_nil() {
@@ -85,13 +89,13 @@ fn with_ids(mut group: OffsetFetchResponseGroup, image: &Image) -> OffsetFetchRe
     group
 }
 
-fn one<H: Host>(
+fn fetch_group<H: Host>(
     services: &Arc<Services<H>>,
     only_stable: bool,
     mut group: OffsetFetchRequestGroup,
 ) -> impl Future<Output = OffsetFetchResponseGroup> + Send + use<H> {
     let nameless = |topic: &mut OffsetFetchRequestTopics| topic.name.is_empty() && !topic.topic_id.is_nil();
-    let gone: Vec<_> = group.topics.iter_mut().flat_map(|topics| topics.extract_if(.., nameless)).collect();
+    let unknown_topics: Vec<_> = group.topics.iter_mut().flat_map(|topics| topics.extract_if(.., nameless)).collect();
     let partitions = group.topics.as_ref().map(|topics| {
         let of_topic = |topic: &OffsetFetchRequestTopics| {
             let name = name(&topic.name);
@@ -103,7 +107,7 @@ fn one<H: Host>(
         group.member_id.as_ref().filter(|_| 0 <= group.member_epoch).map(|member| (name(member), group.member_epoch));
     let fetch = OffsetFetch { group: name(&group.group_id), by, only_stable, partitions };
     let partition_of_group = partition_of(&services.cluster.image(), GROUPS_TOPIC, &fetch.group);
-    let answer = services.coordinators.send::<Groups>(Ask::Fetch(fetch));
+    let result = services.coordinators.send::<Groups>(Ask::Fetch(fetch));
     let services = services.clone();
     async move {
         let response = OffsetFetchResponseGroup::default().with_group_id(group.group_id);
@@ -114,29 +118,35 @@ fn one<H: Host>(
                 .with_topic_id(topic.topic_id)
                 .with_partitions(topic.partition_indexes.iter().map(partition).collect())
         };
-        let mut answer = answer.await;
-        // Members of a group go on from there.
-        if only_stable && answer.is_ok() && !coordinates(&services, partition_of_group).await {
-            answer = Err(CoordinatorError::NotCoordinator);
+        let mut result = result.await;
+        // Group members resume from these offsets, so they must not come from a stale coordinator.
+        if only_stable && result.is_ok() && !is_still_coordinator(&services, partition_of_group).await {
+            result = Err(CoordinatorError::NotCoordinator);
         }
-        match answer {
+        match result {
             Ok(Answer::Offsets(offsets)) => {
-                let gone = gone.into_iter().map(|topic| refused(topic, ErrorCode::UnknownTopicId.code()));
-                response.with_topics(by_topic(offsets).into_iter().chain(gone).collect())
+                let unknown_topics =
+                    unknown_topics.into_iter().map(|topic| refused(topic, ErrorCode::UnknownTopicId.code()));
+                response.with_topics(by_topic(offsets).into_iter().chain(unknown_topics).collect())
             }
             Ok(_) => response.with_error_code(ErrorCode::UnknownServerError.code()),
-            Err(why) => {
-                // Whoever cannot read the error beside the topics finds it in each of them.
-                let topics =
-                    group.topics.into_iter().flatten().chain(gone).map(|topic| refused(topic, why.code())).collect();
-                response.with_error_code(why.code()).with_topics(topics)
+            Err(error) => {
+                // Older clients have no top-level error, so every partition has it too.
+                let topics = group
+                    .topics
+                    .into_iter()
+                    .flatten()
+                    .chain(unknown_topics)
+                    .map(|topic| refused(topic, error.code()))
+                    .collect();
+                response.with_error_code(error.code()).with_topics(topics)
             }
         }
     }
 }
 
-/// Is it certain that nobody else had coordinated the group when this was asked?
-async fn coordinates<H: Host>(services: &Arc<Services<H>>, partition: Option<PartitionId>) -> bool {
+/// True if it is certain that no other broker had become the group's coordinator when the request arrived.
+async fn is_still_coordinator<H: Host>(services: &Services<H>, partition: Option<PartitionId>) -> bool {
     let Ok(partition) = services.replicas.held(partition) else { return false };
     let Ok(certain) = partition.make_certain() else { return false };
     matches!(timeout(&services.host, services.config.request_timeout, certain).await, Ok(Ok(Ok(_))))
@@ -153,36 +163,40 @@ fn by_topic(offsets: Vec<(Name, i32, Result<Option<Committed>, Refusal>)>) -> Ve
     topics.into_iter().map(topic).collect()
 }
 
-/// -1 where nothing was committed.
+/// The offset is -1 if none was committed.
 fn partition(index: i32, committed: Result<Option<Committed>, Refusal>) -> OffsetFetchResponsePartitions {
-    let answer = OffsetFetchResponsePartitions::default().with_partition_index(index);
+    let response = OffsetFetchResponsePartitions::default().with_partition_index(index);
     match committed {
-        Ok(Some(Committed { offset, leader_epoch, metadata, .. })) => answer
+        Ok(Some(Committed { offset, leader_epoch, metadata, .. })) => response
             .with_committed_offset(offset)
             .with_committed_leader_epoch(leader_epoch.0)
             .with_metadata(Some(wire(&metadata))),
-        Ok(None) => answer.with_committed_offset(-1).with_committed_leader_epoch(-1).with_metadata(Some(string(""))),
-        Err(why) => answer
+        Ok(None) => response.with_committed_offset(-1).with_committed_leader_epoch(-1).with_metadata(Some(string(""))),
+        Err(error) => response
             .with_committed_offset(-1)
             .with_committed_leader_epoch(-1)
             .with_metadata(Some(string("")))
-            .with_error_code(group_code(&why)),
+            .with_error_code(group_code(&error)),
     }
 }
 
-fn in_version(version: i16, group: OffsetFetchResponseGroup) -> OffsetFetchResponse {
+fn for_version(version: i16, group: OffsetFetchResponseGroup) -> OffsetFetchResponse {
     let partition = |one: OffsetFetchResponsePartitions| {
-        let answer = OffsetFetchResponsePartition::default()
+        let response = OffsetFetchResponsePartition::default()
             .with_partition_index(one.partition_index)
             .with_committed_offset(one.committed_offset)
             .with_metadata(one.metadata)
             .with_error_code(one.error_code);
-        if version < HAS_EPOCH { answer } else { answer.with_committed_leader_epoch(one.committed_leader_epoch) }
+        if version < LEADER_EPOCH_SINCE {
+            response
+        } else {
+            response.with_committed_leader_epoch(one.committed_leader_epoch)
+        }
     };
     let topic = |topic: OffsetFetchResponseTopics| {
         let partitions = topic.partitions.into_iter().map(partition).collect();
         OffsetFetchResponseTopic::default().with_name(topic.name).with_partitions(partitions)
     };
-    let answer = OffsetFetchResponse::default().with_topics(group.topics.into_iter().map(topic).collect());
-    if version < HAS_ERROR { answer } else { answer.with_error_code(group.error_code) }
+    let response = OffsetFetchResponse::default().with_topics(group.topics.into_iter().map(topic).collect());
+    if version < TOP_LEVEL_ERROR_SINCE { response } else { response.with_error_code(group.error_code) }
 }

@@ -1,4 +1,4 @@
-//! SyncGroup: what a member is to read, once the group's leader has said it.
+//! SyncGroup: a member's assignment, sent once the group leader has provided it.
 
 use host::Host;
 use protocol::ErrorCode;
@@ -24,15 +24,14 @@ impl Handler for SyncGroupRequest {
                 .map(|one| (name(&one.member_id), one.assignment.to_vec().into()))
                 .collect(),
         };
-        let answer = services.coordinators.send::<Groups>(Ask::Sync(sync));
         let refused = |code| SyncGroupResponse::default().with_error_code(code);
-        match answer.await {
+        match services.coordinators.send::<Groups>(Ask::Sync(sync)).await {
             Ok(Answer::Synced(synced)) => SyncGroupResponse::default()
                 .with_protocol_type(Some(wire(&synced.protocol_type)))
                 .with_protocol_name(Some(wire(&synced.protocol)))
                 .with_assignment(synced.assignment),
             Ok(_) => refused(ErrorCode::UnknownServerError.code()),
-            Err(why) => refused(why.code()),
+            Err(error) => refused(error.code()),
         }
     }
 }

@@ -1,7 +1,7 @@
-//! InitProducerId: an idempotent producer begins, and gets an id that nobody else has (KIP-98). One with a transactional id gets the id that
-//! belongs to that, and puts an end to whoever had it before.
+//! InitProducerId: gives an idempotent producer a unique producer id (KIP-98).
+//!
+//! A transactional producer gets the producer id of its transactional id, which fences the previous instance.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use host::Host;
@@ -12,41 +12,41 @@ use roles::transaction::{Answer, Ask, Transactions};
 
 use crate::api::{Handler, RequestContext, Services};
 
-/// Since KIP-588 clients know that they can be fenced.
-const KNOWS_FENCED: i16 = 4;
+/// First version with PRODUCER_FENCED (KIP-588).
+const PRODUCER_FENCED_SINCE: i16 = 4;
 
 impl Handler for InitProducerIdRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> InitProducerIdResponse {
         let (services, version) = (&context.services, context.version);
-        let answer = InitProducerIdResponse::default();
+        let response = InitProducerIdResponse::default();
         match begin(services, version, request).await {
-            Ok((id, epoch)) => answer.with_producer_id(WireProducerId(id.0)).with_producer_epoch(epoch),
-            Err(code) => answer.with_error_code(code).with_producer_id(WireProducerId(-1)).with_producer_epoch(-1),
+            Ok((id, epoch)) => response.with_producer_id(WireProducerId(id.0)).with_producer_epoch(epoch),
+            Err(code) => response.with_error_code(code).with_producer_id(WireProducerId(-1)).with_producer_epoch(-1),
         }
     }
 }
 
 async fn begin<H: Host>(
-    services: &Arc<Services<H>>,
+    services: &Services<H>,
     version: i16,
     request: InitProducerIdRequest,
 ) -> Result<(ProducerId, i16), i16> {
     let spare = services.cluster.next_producer_id().await?;
-    // What a producer of before was called does not matter without transactions: it gets another id.
+    // Without a transactional id, the previous producer id does not matter: the producer gets a new one.
     let Some(id) = request.transactional_id else { return Ok((spare, 0)) };
     if id.is_empty() {
         return Err(ErrorCode::InvalidRequest.code());
     }
     let known = (ProducerId(request.producer_id.0), request.producer_epoch);
-    let ask = Ask::Begin {
+    let command = Ask::Begin {
         id: id.as_str().into(),
         timeout: Duration::from_millis(u64::try_from(request.transaction_timeout_ms).unwrap_or(0)),
         known: Some(known).filter(|(id, epoch)| 0 <= id.0 && 0 <= *epoch),
         spare,
     };
-    match services.coordinators.send::<Transactions>(ask).await {
+    match services.coordinators.send::<Transactions>(command).await {
         Ok(Answer::Producer(id, epoch)) => Ok((id, epoch)),
         Ok(_) => Err(ErrorCode::UnknownServerError.code()),
-        Err(why) => Err(why.transaction_code(KNOWS_FENCED <= version)),
+        Err(error) => Err(error.transaction_code(PRODUCER_FENCED_SINCE <= version)),
     }
 }

@@ -1,23 +1,23 @@
-//! What producers with a transactional id ask, and brokers of each other for their sake (KIP-98, KIP-890).
+//! Requests of transactional producers, and those that brokers send each other on their behalf (KIP-98, KIP-890).
 
-pub(crate) mod add_offsets;
-pub(crate) mod add_partitions;
-pub(crate) mod describe;
-pub(crate) mod end;
-pub(crate) mod init_producer_id;
-pub(crate) mod list;
-pub(crate) mod offset_commit;
-pub(crate) mod verification;
-pub(crate) mod write_markers;
+mod add_offsets;
+mod add_partitions;
+mod describe;
+mod end;
+mod init_producer_id;
+mod list;
+mod offset_commit;
+mod verification;
+mod write_markers;
 
 use model::ProducerId;
 use protocol::messages::{TransactionalId, WireProducerId};
 use roles::transaction::Writer;
 
-pub(crate) use self::verification::join;
+pub(super) use self::verification::verify_partition;
 
-/// Since KIP-588 clients know that they can be fenced; before, they were told that their epoch was not valid.
-const KNOWS_FENCED: i16 = 2;
+/// First version with PRODUCER_FENCED (KIP-588). Earlier ones get INVALID_PRODUCER_EPOCH.
+const PRODUCER_FENCED_SINCE: i16 = 2;
 
 fn writer(id: &TransactionalId, producer: WireProducerId, epoch: i16) -> Writer {
     Writer { id: id.as_str().into(), producer: ProducerId(producer.0), epoch }

@@ -1,10 +1,9 @@
-//! Groups as a role whose decisions `__consumer_offsets` keeps.
+//! The group coordinator as a [`Role`], with its state in `__consumer_offsets`.
 
-pub(crate) mod consumer_records;
+mod consumer_records;
 pub(crate) mod records;
 
 use std::convert::Infallible;
-use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 
@@ -14,9 +13,8 @@ use protocol::records::Record;
 use roles::group::{self, Answer, Ask, Groups, Input, Name, Output, Refusal};
 use roles::replica::Ticket;
 
-use super::Coordinators;
-use super::GROUPS_TOPIC;
 use super::role::{Decision, InternalTopic, Kind, Moment, Role};
+use super::{Coordinators, GROUPS_TOPIC};
 use crate::config::Config;
 use crate::config::groups::GroupConfig;
 
@@ -33,7 +31,7 @@ impl Role for Groups {
     type Request = Ask;
     type Response = Answer;
     type Error = Refusal;
-    /// Topics that are no more.
+    /// The names of deleted topics.
     type Event = Vec<Name>;
     type Effect = Infallible;
     type ReplayState = records::Names;
@@ -63,12 +61,13 @@ impl Role for Groups {
         self.replay_marker(marker);
     }
 
-    /// What is lost makes a group rebalance or read again, never skip.
+    /// Lost records can make a group rebalance or read records again, but never skip any.
     fn replay_gap(&mut self) {}
 
     fn risks(&self) -> Vec<String> {
-        let risk = "groups of this partition may resume from older committed offsets, or have none, and process records again, \
-                    also those of committed transactions; check them with `broker group describe`";
+        let risk = "groups of this partition may resume from older committed offsets, or have none, and \
+                    process records again, including those of committed transactions; \
+                    check them with `broker group describe`";
         vec![risk.into()]
     }
 
@@ -80,12 +79,12 @@ impl Role for Groups {
         self.deadline()
     }
 
-    fn may_write(ask: &Ask) -> bool {
-        ask.may_write()
+    fn may_write(request: &Ask) -> bool {
+        request.may_write()
     }
 
-    fn on_request(&mut self, moment: Moment<'_>, ticket: Ticket, ask: Box<Ask>, out: &mut Vec<Decision<Groups>>) {
-        step(self, moment, Input::Asked { ticket, ask }, out);
+    fn on_request(&mut self, moment: Moment<'_>, ticket: Ticket, request: Box<Ask>, out: &mut Vec<Decision<Groups>>) {
+        step(self, moment, Input::Asked { ticket, ask: request }, out);
     }
 
     fn on_event(&mut self, moment: Moment<'_>, topics: Vec<Name>, out: &mut Vec<Decision<Groups>>) {

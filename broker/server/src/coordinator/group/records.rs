@@ -1,22 +1,29 @@
-//! The records of `__consumer_offsets`, in the formats that Kafka has for them: its own tools read them, and people's monitoring.
+//! The records of `__consumer_offsets`. They have Kafka's formats, because Kafka's tools and monitoring read them.
+//!
+//! A key is the record type (2 bytes) and the fields below. A value starts with its version (2 bytes), and a null value
+//! is a tombstone.
 //!
 //! ```text
-//!   key:    type of the record (2 bytes), then what it is about        value: version (2 bytes), then what holds; none: nothing does
-//!   1 offset    group, topic, partition                                3, or 1 where the client set an end to it
-//!   2 group     group                                                  3
-//!   3 epoch, 6 epoch of the target      group                          0: see `consumer_records.rs`
-//!   5 member, 7 its target, 8 where it is      group, member           0
+//!   type                         key fields                value version
+//!   1 offset                     group, topic, partition   3, or 1 if the client set a retention time
+//!   2 classic group              group                     3
+//!   3 group epoch                group                     0: see `consumer_records.rs`
+//!   5 member                     group, member             0
+//!   6 target assignment epoch    group                     0
+//!   7 target assignment          group, member             0
+//!   8 current assignment         group, member             0
 //! ```
 
 use std::time::Duration;
 
-use super::consumer_records;
 use bytes::{Buf, BufMut, Bytes, TryGetError};
 use model::{LeaderEpoch, Timestamp};
 use protocol::consumer_protocol::Subscription;
 use protocol::records::Record;
 use roles::group::{self, ClassicMember, ClassicState, Committed, Name};
 use roles::limits::NAME_BYTES_MAX;
+
+use super::consumer_records;
 
 const OFFSET: i16 = 1;
 const CLASSIC: i16 = 2;
@@ -26,14 +33,14 @@ const TARGET_EPOCH: i16 = 6;
 const TARGET: i16 = 7;
 const CURRENT: i16 = 8;
 
-/// An offset whose client set an end to it says so in this version alone.
-const OFFSET_WITH_END: i16 = 1;
+/// The only value version that has an expiration timestamp.
+const OFFSET_WITH_EXPIRY: i16 = 1;
 const OFFSET_VALUE: i16 = 3;
 const CLASSIC_VALUE: i16 = 3;
 
 pub(crate) fn encode(record: &group::Record, clock: Timestamp) -> Record {
     let (mut key, mut value) = (Vec::new(), Vec::new());
-    let is_there = match record {
+    let has_value = match record {
         group::Record::Offset { group, topic, partition, committed } => {
             put_key(&mut key, OFFSET, &[group, topic]);
             key.put_i32(*partition);
@@ -47,9 +54,9 @@ pub(crate) fn encode(record: &group::Record, clock: Timestamp) -> Record {
             put_key(&mut key, EPOCH, &[group]);
             epoch.map(|epoch| consumer_records::put_epoch(&mut value, epoch))
         }
-        group::Record::Member { group, member, said } => {
+        group::Record::Member { group, member, said: metadata } => {
             put_key(&mut key, MEMBER, &[group, member]);
-            said.as_ref().map(|said| consumer_records::put_member(&mut value, said))
+            metadata.as_ref().map(|metadata| consumer_records::put_member(&mut value, metadata))
         }
         group::Record::TargetEpoch { group, epoch } => {
             put_key(&mut key, TARGET_EPOCH, &[group]);
@@ -64,19 +71,19 @@ pub(crate) fn encode(record: &group::Record, clock: Timestamp) -> Record {
             current.as_ref().map(|current| consumer_records::put_current(&mut value, current))
         }
     };
-    Record { timestamp: clock, key: Some(key.into()), value: is_there.map(|()| value.into()), headers: Vec::new() }
+    Record { timestamp: clock, key: Some(key.into()), value: has_value.map(|()| value.into()), headers: Vec::new() }
 }
 
-/// Names that came last: most records speak of the group and the topic of the one before, and share them.
+/// The last names that were decoded. Most records have the group and topic of the previous one, and share the strings.
 #[derive(Default)]
 pub(crate) struct Names {
     group: Name,
     topic: Name,
 }
 
-/// A name, which may be the one that came last.
+/// Decodes a name, and reuses `last` if it is equal.
 fn name(from: &mut Bytes, last: &mut Name) -> Result<Name, String> {
-    let text = piece(from)?.ok_or("a name is missing")?;
+    let text = string_bytes(from)?.ok_or("a name is null")?;
     let text = std::str::from_utf8(&text).map_err(|error| error.to_string())?;
     if **last != *text {
         *last = text.into();
@@ -84,13 +91,13 @@ fn name(from: &mut Bytes, last: &mut Name) -> Result<Name, String> {
     Ok(last.clone())
 }
 
-/// None: a record of a kind that is of no use here.
+/// Returns `None` for a record type that this broker does not use.
 pub(crate) fn decode(record: &Record, names: &mut Names) -> Result<Option<group::Record>, String> {
     let mut key = record.key.clone().unwrap_or_default();
     let value = record.value.clone();
     let read = |error: TryGetError| error.to_string();
     match key.try_get_i16().map_err(read)? {
-        // Zero is the same, as Kafka wrote it before there were versions of it.
+        // Type 0 is Kafka's older key for an offset, with the same fields.
         0 | OFFSET => {
             let (group, topic) = (name(&mut key, &mut names.group)?, name(&mut key, &mut names.topic)?);
             let partition = key.try_get_i32().map_err(read)?;
@@ -131,14 +138,14 @@ pub(crate) fn decode(record: &Record, names: &mut Names) -> Result<Option<group:
     }
 }
 
-fn put_key(out: &mut Vec<u8>, kind: i16, about: &[&Name]) {
+fn put_key(out: &mut Vec<u8>, kind: i16, fields: &[&Name]) {
     out.put_i16(kind);
-    about.iter().for_each(|name| put_text(out, name));
+    fields.iter().for_each(|name| put_text(out, name));
 }
 
 fn put_committed(out: &mut Vec<u8>, committed: &Committed) {
     let Committed { offset, leader_epoch, metadata, at, expires_at } = committed;
-    out.put_i16(if expires_at.is_some() { OFFSET_WITH_END } else { OFFSET_VALUE });
+    out.put_i16(if expires_at.is_some() { OFFSET_WITH_EXPIRY } else { OFFSET_VALUE });
     out.put_i64(*offset);
     if expires_at.is_none() {
         out.put_i32(leader_epoch.0);
@@ -154,14 +161,14 @@ fn committed(mut value: Bytes) -> Result<Committed, String> {
     let read = |error: TryGetError| error.to_string();
     let version = value.try_get_i16().map_err(read)?;
     if !(0..=OFFSET_VALUE).contains(&version) {
-        return Err(format!("an offset of version {version}"));
+        return Err(format!("unsupported offset record version {version}"));
     }
     let offset = value.try_get_i64().map_err(read)?;
     let epoch = if version < 3 { Ok(-1) } else { value.try_get_i32() };
     let leader_epoch = LeaderEpoch(epoch.map_err(read)?);
     let metadata = text(&mut value)?;
     let at = Timestamp(value.try_get_i64().map_err(read)?);
-    let expires_at = if version == OFFSET_WITH_END { Some(value.try_get_i64().map_err(read)?) } else { None };
+    let expires_at = if version == OFFSET_WITH_EXPIRY { Some(value.try_get_i64().map_err(read)?) } else { None };
     let expires_at = expires_at.filter(|at| 0 <= *at).map(Timestamp);
     Ok(Committed { offset, leader_epoch, metadata, at, expires_at })
 }
@@ -190,7 +197,7 @@ fn classic(mut value: Bytes) -> Result<ClassicState, String> {
     let read = |error: TryGetError| error.to_string();
     let version = value.try_get_i16().map_err(read)?;
     if !(0..=CLASSIC_VALUE).contains(&version) {
-        return Err(format!("a group of version {version}"));
+        return Err(format!("unsupported group record version {version}"));
     }
     let protocol_type = text(&mut value)?;
     let generation = value.try_get_i32().map_err(read)?;
@@ -213,7 +220,7 @@ fn classic(mut value: Bytes) -> Result<ClassicState, String> {
             rebalance_timeout: duration(rebalance.unwrap_or(session)),
             session_timeout: duration(session),
             topics: self::subscription(&protocol_type, &subscription)
-                .map(|said| said.topics.into_iter().map(Name::from).collect()),
+                .map(|decoded| decoded.topics.into_iter().map(Name::from).collect()),
             subscription,
             assignment,
         });
@@ -221,9 +228,9 @@ fn classic(mut value: Bytes) -> Result<ClassicState, String> {
     Ok(ClassicState { protocol_type, generation, protocol, leader, since, members })
 }
 
-/// What a member of a classic group wants and has, if it is a consumer and says so.
-pub(crate) fn subscription(protocol_type: &str, said: &Bytes) -> Option<Subscription> {
-    (protocol_type == "consumer").then(|| Subscription::decode(said)).flatten()
+/// Decodes the subscription of a classic group's member, if the group uses the consumer protocol.
+pub(crate) fn subscription(protocol_type: &str, metadata: &Bytes) -> Option<Subscription> {
+    (protocol_type == "consumer").then(|| Subscription::decode(metadata)).flatten()
 }
 
 fn milliseconds(duration: Duration) -> i32 {
@@ -234,7 +241,7 @@ fn duration(milliseconds: i32) -> Duration {
     Duration::from_millis(u64::try_from(milliseconds).unwrap_or(0))
 }
 
-/// No request has a longer name. One in a record that a client produced here, as earlier releases allowed, is cut.
+/// No request has a longer name. One from a record that a client produced, as earlier releases allowed, is truncated.
 fn put_text(out: &mut Vec<u8>, text: &str) {
     let text = &text[..text.floor_char_boundary(NAME_BYTES_MAX)];
     out.put_i16(text.len() as i16);
@@ -249,27 +256,30 @@ fn put_text_or_null(out: &mut Vec<u8>, text: Option<&Name>) {
 }
 
 fn put_bytes(out: &mut Vec<u8>, bytes: &Bytes) {
-    out.put_i32(i32::try_from(bytes.len()).unwrap_or_else(|_| panic!("bytes came with a length of four bytes")));
+    out.put_i32(
+        i32::try_from(bytes.len())
+            .unwrap_or_else(|_| panic!("the bytes come from a request, so their length fits in 32 bits")),
+    );
     out.put_slice(bytes);
 }
 
 fn text(from: &mut Bytes) -> Result<Name, String> {
-    text_or_null(from)?.ok_or_else(|| "a text is missing".into())
+    text_or_null(from)?.ok_or_else(|| "a required string is null".into())
 }
 
 fn text_or_null(from: &mut Bytes) -> Result<Option<Name>, String> {
-    let Some(text) = piece(from)? else { return Ok(None) };
+    let Some(text) = string_bytes(from)? else { return Ok(None) };
     let text = std::str::from_utf8(&text).map_err(|error| error.to_string())?;
-    // Nothing takes no memory.
+    // The empty name needs no allocation.
     Ok(Some(if text.is_empty() { Name::default() } else { text.into() }))
 }
 
-/// The bytes of a text; none if there is none.
-fn piece(from: &mut Bytes) -> Result<Option<Bytes>, String> {
+/// The bytes of a nullable string.
+fn string_bytes(from: &mut Bytes) -> Result<Option<Bytes>, String> {
     let length = from.try_get_i16().map_err(|error| error.to_string())?;
     let Ok(length) = usize::try_from(length) else { return Ok(None) };
     if from.len() < length {
-        return Err("a text goes past the end".into());
+        return Err("a string extends past the end of the record".into());
     }
     Ok(Some(from.split_to(length)))
 }
@@ -277,9 +287,9 @@ fn piece(from: &mut Bytes) -> Result<Option<Bytes>, String> {
 fn bytes(from: &mut Bytes) -> Result<Bytes, String> {
     let length = from.try_get_i32().map_err(|error| error.to_string())?;
     let length = usize::try_from(length).unwrap_or(0);
-    // A copy: the batch that it came in is not to stay for it.
+    // Copied, so that it does not keep its batch in memory.
     if from.len() < length {
-        Err("bytes go past the end".into())
+        Err("a byte array extends past the end of the record".into())
     } else {
         Ok(Bytes::copy_from_slice(&from.split_to(length)))
     }

@@ -1,9 +1,8 @@
-//! Transactions as a role whose decisions `__transaction_state` keeps.
+//! The transaction coordinator as a [`Role`], with its state in `__transaction_state`.
 
 pub(crate) mod markers;
-pub(crate) mod records;
+mod records;
 
-use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 
@@ -14,9 +13,8 @@ use roles::group::Name;
 use roles::replica::Ticket;
 use roles::transaction::{self, Answer, Ask, Input, Markers, Output, Refusal, Settings, State, Status, Transactions};
 
-use super::Coordinators;
-use super::TRANSACTIONS_TOPIC;
 use super::role::{Decision, InternalTopic, Kind, Moment, Role};
+use super::{Coordinators, TRANSACTIONS_TOPIC};
 use crate::config::Config;
 use crate::config::transactions::TransactionConfig;
 
@@ -34,7 +32,7 @@ impl Role for Transactions {
     type Request = Ask;
     type Response = Answer;
     type Error = Refusal;
-    /// Markers that are committed.
+    /// Markers that have been committed in all their partitions.
     type Event = Markers;
     type Effect = Markers;
     type ReplayState = ();
@@ -74,7 +72,8 @@ impl Role for Transactions {
                     "is aborted; if its commit was among the skipped records, some partitions may have committed it"
                 }
                 Status::PrepareCommit => {
-                    "is committed; if the next one began among the skipped records, a part of that may be committed too"
+                    "is committed; if the next transaction began in the skipped records, part of it may be \
+                     committed too"
                 }
                 Status::PrepareAbort => "is aborted",
                 Status::Empty | Status::CompleteCommit | Status::CompleteAbort => {
@@ -84,11 +83,12 @@ impl Role for Transactions {
                 }
             };
             format!(
-                "transactional id {id:?} (producer {producer}) may have lost its state and is fenced: its transaction in {partitions:?} {outcome}"
+                "transactional id {id:?} (producer {producer}) may have lost its state and is fenced: its \
+                 transaction in {partitions:?} {outcome}"
             )
         };
-        let hanging = "a transaction that only the skipped records knew stays open and blocks read_committed consumers; \
-                       find and abort it with `broker transaction hanging`";
+        let hanging = "a transaction that was recorded only in the skipped records stays open and blocks \
+                       read_committed consumers; find and abort it with `broker transaction hanging`";
         self.in_doubt().map(risk).chain([hanging.into()]).collect()
     }
 
@@ -102,12 +102,18 @@ impl Role for Transactions {
         self.deadline()
     }
 
-    fn may_write(ask: &Ask) -> bool {
-        ask.may_write()
+    fn may_write(request: &Ask) -> bool {
+        request.may_write()
     }
 
-    fn on_request(&mut self, moment: Moment<'_>, ticket: Ticket, ask: Box<Ask>, out: &mut Vec<Decision<Transactions>>) {
-        step(self, moment, Input::Asked { ticket, ask }, out);
+    fn on_request(
+        &mut self,
+        moment: Moment<'_>,
+        ticket: Ticket,
+        request: Box<Ask>,
+        out: &mut Vec<Decision<Transactions>>,
+    ) {
+        step(self, moment, Input::Asked { ticket, ask: request }, out);
     }
 
     fn on_event(&mut self, moment: Moment<'_>, markers: Markers, out: &mut Vec<Decision<Transactions>>) {

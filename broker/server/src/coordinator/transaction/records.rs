@@ -1,10 +1,10 @@
-//! The records of `__transaction_state`, in the formats that Kafka has for them.
+//! The records of `__transaction_state`, in Kafka's formats.
 //!
 //! ```text
 //!   key    version 0, transactional id
-//!   value  version 1: producer id and epoch, timeout, status, partitions by topic, last update, begin
-//!          tagged: 0 the producer id before, 1 the next one, 2 the generation of the client's protocol
-//!          version 0 is the same without tags, and with lengths of two and four bytes
+//!   value  version 1: producer id and epoch, timeout, status, partitions by topic, last update time, start time
+//!          tagged fields: 0 previous producer id, 1 next producer id, 2 the client's transaction version
+//!          version 0 is the same without tagged fields, and with lengths of two and four bytes
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,14 +20,17 @@ const KEY: i16 = 0;
 const VALUE: i16 = 1;
 const PREVIOUS: u32 = 0;
 const NEXT: u32 = 1;
-const GENERATION: u32 = 2;
-/// Clients that take a new epoch with each transaction (KIP-890).
+const TRANSACTION_VERSION: u32 = 2;
+/// The transaction version of clients whose epoch is bumped with every transaction (KIP-890).
 const BUMPS_EPOCH: i16 = 2;
 
-pub(crate) fn encode(record: &transaction::Record, clock: Timestamp) -> Record {
+pub(super) fn encode(record: &transaction::Record, clock: Timestamp) -> Record {
     let mut key = Vec::new();
     key.put_i16(KEY);
-    key.put_i16(i16::try_from(record.id.len()).unwrap_or_else(|_| panic!("an id came with a length of two bytes")));
+    key.put_i16(
+        i16::try_from(record.id.len())
+            .unwrap_or_else(|_| panic!("a transactional id comes from a request, so its length fits in 16 bits")),
+    );
     key.put_slice(record.id.as_bytes());
     let value = record.state.as_ref().map(|state| Bytes::from(put_state(state)));
     Record { timestamp: clock, key: Some(key.into()), value, headers: Vec::new() }
@@ -56,7 +59,7 @@ fn put_state(state: &State) -> Vec<u8> {
     tags.extend(state.previous.map(|id| (PREVIOUS, id.0.to_be_bytes().to_vec())));
     tags.extend(state.next.map(|id| (NEXT, id.0.to_be_bytes().to_vec())));
     if state.bumps_epoch {
-        tags.push((GENERATION, BUMPS_EPOCH.to_be_bytes().to_vec()));
+        tags.push((TRANSACTION_VERSION, BUMPS_EPOCH.to_be_bytes().to_vec()));
     }
     put_varint(&mut out, tags.len() as u32);
     for (tag, value) in tags {
@@ -67,8 +70,8 @@ fn put_state(state: &State) -> Vec<u8> {
     out
 }
 
-/// None: a record of a kind that is of no use here.
-pub(crate) fn decode(record: &Record) -> Result<Option<transaction::Record>, String> {
+/// Returns `None` for a record type that this broker does not use.
+pub(super) fn decode(record: &Record) -> Result<Option<transaction::Record>, String> {
     let read = |error: TryGetError| error.to_string();
     let mut key = record.key.clone().unwrap_or_default();
     if key.try_get_i16().map_err(read)? != KEY {
@@ -84,13 +87,13 @@ fn state(mut value: Bytes) -> Result<State, String> {
     let read = |error: TryGetError| error.to_string();
     let version = value.try_get_i16().map_err(read)?;
     if !(0..=VALUE).contains(&version) {
-        return Err(format!("a transaction of version {version}"));
+        return Err(format!("unsupported transaction record version {version}"));
     }
     let is_flexible = version == VALUE;
     let (producer, epoch) = (ProducerId(value.try_get_i64().map_err(read)?), value.try_get_i16().map_err(read)?);
     let timeout = Duration::from_millis(u64::try_from(value.try_get_i32().map_err(read)?).unwrap_or(0));
     let status = value.try_get_i8().map_err(read)?;
-    let status = Status::ALL.into_iter().find(|known| *known as i8 == status).ok_or("a status that is unknown")?;
+    let status = Status::ALL.into_iter().find(|known| *known as i8 == status).ok_or("unknown transaction status")?;
     let mut partitions = BTreeSet::new();
     for _ in 0..count(&mut value, is_flexible, 4)? {
         let length = count(&mut value, is_flexible, 2)?;
@@ -106,7 +109,8 @@ fn state(mut value: Bytes) -> Result<State, String> {
     let began = Some(value.try_get_i64().map_err(read)?).filter(|began| 0 <= *began).map(Timestamp);
     let tags = if is_flexible { tags(&mut value)? } else { BTreeMap::new() };
     let id = |tag| Some(ProducerId(tags.get(&tag)?.clone().try_get_i64().ok()?)).filter(|id| 0 <= id.0);
-    let generation = tags.get(&GENERATION).and_then(|bytes| bytes.clone().try_get_i16().ok()).unwrap_or(0);
+    let transaction_version =
+        tags.get(&TRANSACTION_VERSION).and_then(|bytes| bytes.clone().try_get_i16().ok()).unwrap_or(0);
     Ok(State {
         producer,
         previous: id(PREVIOUS),
@@ -118,7 +122,7 @@ fn state(mut value: Bytes) -> Result<State, String> {
         partitions,
         began,
         updated,
-        bumps_epoch: BUMPS_EPOCH <= generation,
+        bumps_epoch: BUMPS_EPOCH <= transaction_version,
     })
 }
 
@@ -127,14 +131,14 @@ fn tags(from: &mut Bytes) -> Result<BTreeMap<u32, Bytes>, String> {
     for _ in 0..varint(from)? {
         let (tag, length) = (varint(from)?, varint(from)? as usize);
         if from.len() < length {
-            return Err("a tagged field goes past the end".into());
+            return Err("a tagged field extends past the end of the record".into());
         }
         tags.insert(tag, from.split_to(length));
     }
     Ok(tags)
 }
 
-/// A length, and zero where there is nothing.
+/// Decodes a length. Null counts as zero.
 fn count(from: &mut Bytes, is_flexible: bool, width: usize) -> Result<usize, String> {
     let read = |error: TryGetError| error.to_string();
     let count = match (is_flexible, width) {
@@ -147,13 +151,13 @@ fn count(from: &mut Bytes, is_flexible: bool, width: usize) -> Result<usize, Str
 
 fn text(from: &mut Bytes, length: usize) -> Result<Name, String> {
     if from.len() < length {
-        return Err("a text goes past the end".into());
+        return Err("a string extends past the end of the record".into());
     }
     let text = from.split_to(length);
     Ok(std::str::from_utf8(&text).map_err(|error| error.to_string())?.into())
 }
 
-/// Lengths are one more than they are: zero is for what is not there.
+/// A compact length is stored plus one, because zero means null.
 fn put_length(out: &mut Vec<u8>, length: usize) {
     put_varint(out, length as u32 + 1);
 }
@@ -175,7 +179,7 @@ fn varint(from: &mut Bytes) -> Result<u32, String> {
             return Ok(number);
         }
     }
-    Err("a number has too many bytes".into())
+    Err("a varint is longer than 5 bytes".into())
 }
 
 #[cfg(test)]
@@ -199,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn records_read_back() {
+    fn records_round_trip() {
         let rotated = State { previous: Some(ProducerId(7)), next: Some(ProducerId(9)), ..state() };
         let empty = State { partitions: BTreeSet::new(), began: None, bumps_epoch: false, ..state() };
         for state in [Some(state()), Some(rotated), Some(empty), None] {
@@ -222,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_cut_short_is_an_error() {
+    fn a_truncated_value_is_an_error() {
         let record = encode(&transaction::Record { id: "billing".into(), state: Some(state()) }, Timestamp(0));
         let whole = record.value.clone().unwrap();
         for end in 0..whole.len() {

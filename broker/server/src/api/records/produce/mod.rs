@@ -1,70 +1,65 @@
-//! Produce: a producer's batches into the logs that this broker leads.
+//! Produce: appends a producer's batches to the partitions that this broker leads.
 
 mod times;
+mod validation;
 
-use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use futures_util::future;
 use host::{Elapsed, Host, buggify, timeout};
-use model::{
-    BatchError, BatchHeader, Bug, Event, KeySent, Offset, PartitionId, ProducerStamp, SequenceError, Timestamp,
-    TopicId, batch_checksum, batches, patch_max_timestamp,
-};
-use protocol::messages::produce_request::TopicProduceData;
+use model::{BatchHeader, Bug, Event, KeySent, Offset, PartitionId, ProducerStamp, SequenceError, Timestamp, TopicId};
+use protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
 use protocol::messages::{ApiKey, ProduceRequest, ProduceResponse, TopicName, string, topic_name};
-use protocol::records::{
-    Compression, DecodeError, DecompressError, batch_records, check_records, each_key, recompress,
-};
 use protocol::{ErrorCode, NO_ERROR};
 use roles::group::Name;
 use roles::replica::{Acks, Refusal};
 use roles::transaction::Writer;
 
-use crate::api::older_codes::known_to;
-use crate::api::transactions::join;
+use self::validation::{keys_of, pack, validate};
+use crate::api::older_codes::code_for_version;
+use crate::api::transactions::verify_partition;
 use crate::api::{EagerHandler, Handled, RequestContext, Services};
+use crate::coordinator::is_internal;
 use crate::replication::errors::{error_code, refusal_code};
-use crate::replication::partition::{Answer as Waiting, Partition, Transaction};
-use crate::topic_settings::TopicSettings;
+use crate::replication::partition::{Answer as PendingAcks, Partition, Transaction};
 
-/// From here on a leader adds its partition to the transaction by itself.
-const ADDS_PARTITIONS: i16 = 12;
+/// First version in which the leader adds the partition to the transaction (KIP-890).
+const ADDS_PARTITIONS_SINCE: i16 = 12;
 
 /// One partition of the request, appended or refused.
-struct Outcome {
+struct PartitionOutcome {
     index: i32,
-    taken: Result<Taken, Refused>,
+    accepted: Result<Accepted, Refused>,
 }
 
-/// What all partitions of a request have in common.
+/// The parameters that all partitions of a request share.
 #[derive(Clone)]
-struct Asked {
+struct ProduceParams {
     acks: Acks,
     /// `transactional.id`, if there is one.
     transactional_id: Option<Name>,
-    /// Nobody has said before that a partition belongs to the transaction (KIP-890).
+    /// The producer does not send AddPartitionsToTxn first (KIP-890).
     adds_partitions: bool,
 }
 
-type Later = Pin<Box<dyn Future<Output = Result<Written, Refused>> + Send>>;
+type Deferred = Pin<Box<dyn Future<Output = Result<Appended, Refused>> + Send>>;
 
-/// Records that are in the leader's log, or will be.
-enum Taken {
-    Now(Written),
-    /// The coordinator of their transaction is asked first.
-    Later(Later),
+/// Records that have been appended to the leader's log, or are queued for it.
+enum Accepted {
+    Now(Appended),
+    /// The transaction coordinator must verify the partition first.
+    Deferred(Deferred),
 }
 
-struct Written {
-    waiting: Waiting,
-    /// The leader's time, where the topic's records carry it.
+struct Appended {
+    pending_acks: PendingAcks,
+    /// Set if the topic uses `LogAppendTime`.
     append_time: Option<Timestamp>,
-    /// Where the log begins.
+    /// The log start offset.
     log_start: Offset,
 }
 
@@ -88,19 +83,19 @@ impl EagerHandler for ProduceRequest {
             -1 => Some(Acks::All),
             _ => None,
         };
-        let asked = acks.map(|acks| Asked {
+        let params = acks.map(|acks| ProduceParams {
             acks,
             transactional_id: request.transactional_id.as_ref().map(|id| id.as_str().into()),
-            adds_partitions: ADDS_PARTITIONS <= version,
+            adds_partitions: ADDS_PARTITIONS_SINCE <= version,
         });
-        let outcomes: Vec<(TopicName, Vec<Outcome>)> =
-            request.topic_data.into_iter().map(|topic| append_topic(services, topic, asked.as_ref())).collect();
+        let outcomes: Vec<(TopicName, Vec<PartitionOutcome>)> =
+            request.topic_data.into_iter().map(|topic| append_topic(services, topic, params.as_ref())).collect();
         if acks == Some(Acks::None) {
             let refused =
-                outcomes.iter().flat_map(|(_, outcomes)| outcomes).find_map(|outcome| outcome.taken.as_ref().err());
+                outcomes.iter().flat_map(|(_, outcomes)| outcomes).find_map(|outcome| outcome.accepted.as_ref().err());
             if let Some(Refused { code, message }) = refused {
                 model::reached!("a producer that wants no answer was refused, and its connection closed");
-                tracing::debug!(code, message, "closes the connection of a producer that wants no answer");
+                tracing::debug!(code, error = message, "Produce with acks=0 failed; closing the connection");
                 return Handled::close();
             }
             return Handled::no_response();
@@ -116,11 +111,11 @@ impl EagerHandler for ProduceRequest {
             for (name, outcomes) in outcomes {
                 let waits = outcomes.into_iter().map(|outcome| {
                     let rest = deadline.since(host.now());
-                    settle(&host, outcome, rest)
+                    wait_for_acks(&host, outcome, rest)
                 });
                 let mut partitions = future::join_all(waits).await;
                 for partition in &mut partitions {
-                    partition.error_code = known_to(ApiKey::Produce, version, partition.error_code);
+                    partition.error_code = code_for_version(ApiKey::Produce, version, partition.error_code);
                 }
                 topics.push(TopicProduceResponse::default().with_name(name).with_partition_responses(partitions));
             }
@@ -132,18 +127,18 @@ impl EagerHandler for ProduceRequest {
 fn append_topic<H: Host>(
     services: &Arc<Services<H>>,
     topic: TopicProduceData,
-    asked: Option<&Asked>,
-) -> (TopicName, Vec<Outcome>) {
+    params: Option<&ProduceParams>,
+) -> (TopicName, Vec<PartitionOutcome>) {
     let id = services.cluster.applied.borrow().topic_ids.get(topic.name.as_str()).copied();
-    let append = |data: protocol::messages::produce_request::PartitionProduceData| {
-        let taken = match (asked, id) {
+    let append = |data: PartitionProduceData| {
+        let accepted = match (params, id) {
             (None, _) => Err(Refused::new(ErrorCode::InvalidRequiredAcks, "acks must be 0, 1 or -1")),
-            (Some(asked), id) => append(services, &topic.name, id, data.index, data.records, asked),
+            (Some(params), id) => append(services, &topic.name, id, data.index, data.records, params),
         };
-        Outcome { index: data.index, taken }
+        PartitionOutcome { index: data.index, accepted }
     };
     let outcomes = topic.partition_data.into_iter().map(append).collect();
-    // A copy: the name is a slice of the request, whose records would stay in memory until the answer.
+    // Copied: the name is a slice of the request, and would keep its records in memory until the response is sent.
     (topic_name(&topic.name), outcomes)
 }
 
@@ -153,10 +148,10 @@ fn append<H: Host>(
     topic: Option<TopicId>,
     index: i32,
     records: Option<Bytes>,
-    asked: &Asked,
-) -> Result<Taken, Refused> {
-    if crate::coordinator::is_internal(name) {
-        return Err(Refused::new(ErrorCode::InvalidTopicException, "only coordinators write to an internal topic"));
+    params: &ProduceParams,
+) -> Result<Accepted, Refused> {
+    if is_internal(name) {
+        return Err(Refused::new(ErrorCode::InvalidTopicException, format!("Cannot append to internal topic {name}")));
     }
     let id = topic.map(|topic| PartitionId { topic, index });
     let partition = services.replicas.held(id).map_err(|code| Refused { code: code.code(), message: None })?;
@@ -186,30 +181,32 @@ fn append<H: Host>(
         services.host.witness(Event::BatchRecompressed { partition: partition.id, sent, crc });
     })?;
     let keys = if settings.log.cleanup_policy.compacts() { keys_of(&records)? } else { Vec::new() };
-    let append = Append { services: services.clone(), partition, records, stamp, acks: asked.acks, append_time, keys };
-    let (Some(stamp), true) = (stamp, is_transactional) else { return append.now(Transaction::None).map(Taken::Now) };
-    if asked.acks != Acks::All {
-        return Err(Refused::new(ErrorCode::InvalidRequiredAcks, "a transaction needs acks=all"));
+    let append = Append { services: services.clone(), partition, records, stamp, acks: params.acks, append_time, keys };
+    let (Some(stamp), true) = (stamp, is_transactional) else {
+        return append.now(Transaction::None).map(Accepted::Now);
+    };
+    if params.acks != Acks::All {
+        return Err(Refused::new(ErrorCode::InvalidRequiredAcks, "a transactional producer must use acks=all"));
     }
     let key = (append.partition.id, stamp.id);
     let transaction = append.partition.transaction_of(&stamp);
     if transaction == Transaction::Open && services.append_order.is_free(key) {
-        return append.now(transaction).map(Taken::Now);
+        return append.now(transaction).map(Accepted::Now);
     }
-    let id = asked.transactional_id.clone().ok_or_else(|| {
-        Refused::new(ErrorCode::InvalidRequest, "a batch of a transaction comes with its transactional id")
+    let id = params.transactional_id.clone().ok_or_else(|| {
+        Refused::new(ErrorCode::InvalidRequest, "the request has a transactional batch but no transactional id")
     })?;
     let writer = Writer { id, producer: stamp.id, epoch: stamp.epoch };
-    let (partition, adds, mut turn) =
-        ((Name::from(name), index), asked.adds_partitions, services.append_order.take(key));
-    Ok(Taken::Later(Box::pin(async move {
-        turn.comes().await;
+    let (partition, adds, mut permit) =
+        ((Name::from(name), index), params.adds_partitions, services.append_order.take(key));
+    Ok(Accepted::Deferred(Box::pin(async move {
+        permit.ready().await;
         let mut transaction = append.partition.transaction_of(&stamp);
         if transaction != Transaction::Open && !append.services.host.planted().has(Bug::UnverifiedTransaction) {
-            let joined = join(&append.services, &writer, partition, adds).await;
-            joined.map_err(|code| Refused {
+            let verified = verify_partition(&append.services, &writer, partition, adds).await;
+            verified.map_err(|code| Refused {
                 code,
-                message: Some("the transaction does not have the partition".into()),
+                message: Some("Partition was not added to the transaction.".into()),
             })?;
             if adds {
                 transaction = Transaction::Begun;
@@ -219,7 +216,7 @@ fn append<H: Host>(
     })))
 }
 
-/// A batch that may be written.
+/// A validated batch that is ready to be appended.
 struct Append<H: Host> {
     services: Arc<Services<H>>,
     partition: Arc<Partition<H>>,
@@ -231,171 +228,26 @@ struct Append<H: Host> {
 }
 
 impl<H: Host> Append<H> {
-    fn now(self, transaction: Transaction) -> Result<Written, Refused> {
+    fn now(self, transaction: Transaction) -> Result<Appended, Refused> {
         let Append { services, partition, records, stamp, acks, append_time, keys } = self;
-        let waiting = partition.produce(&records, stamp, transaction, acks, append_time, &keys).map_err(|error| {
-            services.replicas.note(partition.id, &error);
-            Refused { code: error_code(&error), message: Some(error.to_string()) }
-        })?;
-        Ok(Written { waiting, append_time, log_start: partition.log_start() })
+        let pending_acks =
+            partition.produce(&records, stamp, transaction, acks, append_time, &keys).map_err(|error| {
+                services.replicas.note(partition.id, &error);
+                Refused { code: error_code(&error), message: Some(error.to_string()) }
+            })?;
+        Ok(Appended { pending_acks, append_time, log_start: partition.log_start() })
     }
 }
 
-/// Refuses what no log may hold, and gives the stamp of an idempotent producer's batch. The records themselves stay opaque.
-fn validate(records: &[u8], batch_bytes_max: usize) -> Result<Option<ProducerStamp>, Refused> {
-    let mut stamp = None;
-    if records.is_empty() {
-        return Err(Refused::new(ErrorCode::InvalidRecord, "the request holds no batch for this partition"));
-    }
-    // Checksums are the log's to verify, as it takes the batches.
-    for item in batches(records) {
-        let (header, batch) = item.map_err(corrupt)?;
-        if batch_bytes_max < header.size {
-            let message = format!("a batch of {} bytes exceeds max.message.bytes, {batch_bytes_max}", header.size);
-            return Err(Refused::new(ErrorCode::MessageTooLarge, message));
-        }
-        if Compression::from_number(header.compression()).is_none() {
-            let message = format!("compression type {} is unknown", header.compression());
-            return Err(Refused::new(ErrorCode::UnsupportedCompressionType, message));
-        }
-        if header.record_count == 0 || !header.has_all_records() {
-            return Err(Refused::new(ErrorCode::InvalidRecord, "a producer's offsets must have no holes"));
-        }
-        if header.has_log_append_time() {
-            return Err(Refused::new(
-                ErrorCode::InvalidTimestamp,
-                "a producer may not say when its leader took a batch",
-            ));
-        }
-        if header.has_delete_horizon() {
-            return Err(Refused::new(ErrorCode::InvalidRecord, "only compaction says when a tombstone may go"));
-        }
-        if header.is_control() {
-            return Err(Refused::new(ErrorCode::InvalidRecord, "a producer may not write control records"));
-        }
-        if header.is_transactional() && header.producer_id < 0 {
-            return Err(Refused::new(ErrorCode::InvalidRecord, "a batch of a transaction has a producer id"));
-        }
-        if 0 <= header.producer_id {
-            stamp = Some(stamp_of_only(&header, batch.len() == records.len())?);
-        }
-    }
-    Ok(stamp)
-}
-
-/// Proves that what is compressed can be read, and compresses otherwise what the topic wants otherwise. What is neither is left as it is:
-/// its records stay opaque, but for their times, if those are the producer's. `changed` hears of each batch that is written anew its
-/// checksum before and after.
-fn pack(
-    records: Bytes,
-    settings: TopicSettings,
-    times: Option<times::Limits>,
-    changed: impl Fn(u32, u32),
-) -> Result<Bytes, Refused> {
-    let is_plain = |header: &BatchHeader| header.compression() == Compression::None as i16;
-    let wanted =
-        |header: &BatchHeader| settings.recompression.filter(|wanted| wanted.codec as i16 != header.compression());
-    let (mut rest, mut taken, mut has_changed) = (records.clone(), Vec::with_capacity(1), false);
-    while !rest.is_empty() {
-        let header = BatchHeader::parse(&rest).map_err(corrupt)?;
-        let mut batch = rest.split_to(header.size);
-        let (wanted, mut read) = (wanted(&header), None);
-        if wanted.is_some() || !is_plain(&header) {
-            // Damage on the way is told as such: it may be sent again.
-            BatchHeader::verify(&batch).map_err(corrupt)?;
-            read = Some(check_records(&header, &batch).map_err(unreadable)?);
-        }
-        let latest = times.as_ref().map_or(Ok(None), |times| times.check(&header, &batch, read))?;
-        if let Some(wanted) = wanted {
-            batch = recompress(&header, &batch, wanted).map_err(unreadable)?;
-            model::reached!("a leader packed a batch as its topic wants it");
-        }
-        if let Some(latest) = latest {
-            // The checksum of damaged bytes must not be made to fit.
-            BatchHeader::verify(&batch).map_err(corrupt)?;
-            let mut mended = BytesMut::from(&batch[..]);
-            patch_max_timestamp(&mut mended, latest);
-            batch = mended.freeze();
-        }
-        if wanted.is_some() || latest.is_some() {
-            changed(header.crc, batch_checksum(&batch));
-            has_changed = true;
-        }
-        if settings.batch_bytes_max < batch.len() {
-            let (has, may) = (batch.len(), settings.batch_bytes_max);
-            let message =
-                format!("with the topic's compression.type a batch has {has} bytes, max.message.bytes is {may}");
-            return Err(Refused::new(ErrorCode::MessageTooLarge, message));
-        }
-        taken.push(batch);
-    }
-    Ok(if has_changed { taken.concat().into() } else { records })
-}
-
-fn corrupt(error: BatchError) -> Refused {
-    Refused::new(ErrorCode::CorruptMessage, format!("cannot take the batch: {error}"))
-}
-
-/// Smaller batches of the same records may be below the limit; nothing else helps what cannot be read.
-fn unreadable(error: DecodeError) -> Refused {
-    let code = match error {
-        DecodeError::Decompress(DecompressError::Bomb { .. }) => ErrorCode::MessageTooLarge,
-        _ => ErrorCode::InvalidRecord,
-    };
-    Refused::new(code, format!("cannot take the batch: {error}"))
-}
-
-/// An idempotent producer's batch comes alone: of several, some could be repeated and others not.
-fn stamp_of_only(header: &BatchHeader, is_alone: bool) -> Result<ProducerStamp, Refused> {
-    let stamp = header.stamp().filter(|stamp| 0 <= stamp.epoch);
-    let Some(stamp) = stamp else {
-        return Err(Refused::new(ErrorCode::InvalidRecord, "a batch with a producer id has an epoch and a sequence"));
-    };
-    if !is_alone {
-        return Err(Refused::new(
-            ErrorCode::InvalidRecord,
-            "a request has one batch a partition of an idempotent producer",
-        ));
-    }
-    Ok(stamp)
-}
-
-/// The keys of all records, each of which needs one where the log is compacted.
-fn keys_of(records: &Bytes) -> Result<Vec<KeySent>, Refused> {
-    let mut keys = Vec::new();
-    let mut rest = records.clone();
-    while !rest.is_empty() {
-        let header = BatchHeader::verify(&rest).map_err(corrupt)?;
-        let (batch, mut lacks_key) = (rest.split_to(header.size), false);
-        let mut take = |key: Option<&[u8]>, is_tombstone| match key {
-            Some(key) => keys.push(KeySent::new(key, is_tombstone)),
-            None => lacks_key = true,
-        };
-        if header.compression() == Compression::None as i16 {
-            let mut decoded = Vec::new();
-            batch_records(&header, batch, &mut decoded).map_err(unreadable)?;
-            decoded.iter().for_each(|stored| take(stored.record.key.as_deref(), stored.record.value.is_none()));
-        } else {
-            // Decompressed as a whole, a batch can be thousands of times its size.
-            each_key(&header, &batch, take).map_err(unreadable)?;
-        }
-        if lacks_key {
-            let message = "a record has no key, and the topic's cleanup.policy is compact";
-            return Err(Refused::new(ErrorCode::InvalidRecord, message));
-        }
-    }
-    Ok(keys)
-}
-
-async fn settle<H: Host>(host: &H, outcome: Outcome, wait_max: Duration) -> PartitionProduceResponse {
+async fn wait_for_acks<H: Host>(host: &H, outcome: PartitionOutcome, wait_max: Duration) -> PartitionProduceResponse {
     let mut response = PartitionProduceResponse::default().with_index(outcome.index).with_base_offset(-1);
-    let written = match outcome.taken {
-        Ok(Taken::Now(written)) => Ok(written),
-        Ok(Taken::Later(later)) => later.await,
+    let appended = match outcome.accepted {
+        Ok(Accepted::Now(appended)) => Ok(appended),
+        Ok(Accepted::Deferred(later)) => later.await,
         Err(refused) => Err(refused),
     };
-    let refused = match written {
-        Ok(Written { waiting, append_time, log_start }) => match timeout(host, wait_max, waiting).await {
+    let refused = match appended {
+        Ok(Appended { pending_acks, append_time, log_start }) => match timeout(host, wait_max, pending_acks).await {
             Ok(Ok(Ok(Offset(base)))) => {
                 return response
                     .with_base_offset(base)
@@ -405,12 +257,12 @@ async fn settle<H: Host>(host: &H, outcome: Outcome, wait_max: Duration) -> Part
             }
             Ok(Ok(Err(refusal))) => {
                 if let Refusal::OutOfSequence(SequenceError::UnknownProducer { log_start, .. }) = refusal {
-                    // By this the Java client sees that what it wrote was deleted, and goes on under a new epoch.
+                    // From this the Java client sees that its records were deleted, and continues with a new epoch.
                     response.log_start_offset = log_start.0;
                 }
                 Refused { code: refusal_code(refusal), message: Some(refusal.to_string()) }
             }
-            // The partition dropped the right to answer: the node is stopping.
+            // The partition dropped the sender: the node is stopping.
             Ok(Err(_)) => Refused { code: refusal_code(Refusal::NotLeaderOrFollower), message: None },
             Err(Elapsed) => {
                 model::reached!("a produce request's time was up before its records were committed");

@@ -1,4 +1,4 @@
-//! What a producer says of when its records are from: refused where it cannot be, and mended where the batch's header does not say it.
+//! Validates the timestamps that a producer set, and finds batch headers whose maximum timestamp must be corrected.
 
 use std::time::Duration;
 
@@ -9,8 +9,8 @@ use protocol::records::{Times, times_of_plain};
 use super::Refused;
 use crate::topic_settings::TopicSettings;
 
-/// How far the times of records may lie from the leader's clock.
-pub(crate) struct Limits {
+/// How far record timestamps may differ from the leader's clock.
+pub(super) struct Limits {
     now: Timestamp,
     /// `message.timestamp.before.max.ms`, if there is such a limit.
     before_max: Option<Duration>,
@@ -19,21 +19,22 @@ pub(crate) struct Limits {
 }
 
 impl Limits {
-    pub(crate) fn new(settings: &TopicSettings, now: Timestamp) -> Limits {
+    pub(super) fn new(settings: &TopicSettings, now: Timestamp) -> Limits {
         Limits { now, before_max: settings.timestamp_before_max, after_max: settings.log.timestamp_after_max }
     }
 
-    /// The latest time of a batch's records, if that is not what its header says; `read` if its records were looked at anyway.
-    pub(crate) fn check(
+    /// Checks the timestamps of a batch, and returns the highest one if the header has a different value. `read` has
+    /// the timestamps if the records have already been decoded.
+    pub(super) fn check(
         &self,
         header: &BatchHeader,
         batch: &[u8],
         read: Option<Times>,
     ) -> Result<Option<Timestamp>, Refused> {
-        if read.is_none() && self.suffices(header) {
+        if read.is_none() && self.can_trust_header(header) {
             return Ok(None);
         }
-        // What makes no sense stays as it is: plain records are opaque.
+        // Uncompressed records are opaque, so a batch that cannot be parsed is accepted unchanged.
         let Some(times) = read.or_else(|| times_of_plain(header, batch)) else { return Ok(None) };
         if milliseconds(self.after_max) < times.latest.0.saturating_sub(self.now.0) {
             return Err(self.refused(times.latest, "message.timestamp.after.max.ms", self.after_max));
@@ -47,9 +48,9 @@ impl Limits {
         Ok(Some(times.latest).filter(|latest| *latest != header.max_timestamp))
     }
 
-    /// A producer that says when its last record is from, and that it is later than the first, has looked at all of them. One that says the
-    /// same of both may have left out the other.
-    fn suffices(&self, header: &BatchHeader) -> bool {
+    /// True if the header can be trusted. A maximum timestamp above the base timestamp shows that the producer computed
+    /// it from the records. If the two are equal, it may not have.
+    fn can_trust_header(&self, header: &BatchHeader) -> bool {
         let (first, last) = (header.base_timestamp, header.max_timestamp);
         self.before_max.is_none() && first < last && last.0.saturating_sub(self.now.0) <= milliseconds(self.after_max)
     }
@@ -57,7 +58,8 @@ impl Limits {
     fn refused(&self, time: Timestamp, limit: &str, allowed: Duration) -> Refused {
         model::reached!("a record was refused for its time");
         let message = format!(
-            "a record has the time {}, and the leader's clock says {}: {limit} allows {} ms between them; times are in milliseconds",
+            "Timestamp {} is out of range: the leader's clock is {}, and {limit} allows a difference of {} \
+             ms; timestamps are in milliseconds",
             time.0,
             self.now.0,
             allowed.as_millis()
@@ -81,7 +83,7 @@ mod tests {
     const NOW: i64 = 1_700_000_000_000;
     const HOUR: i64 = 3_600_000;
 
-    /// What becomes of a batch whose records have these times, and whose header says `max`: the same whether it is compressed or not.
+    /// Checks a batch with these record timestamps and `max` in its header. Compression must not change the result.
     fn check(times: &[i64], max: i64, before_max: &str) -> Result<Option<i64>, i16> {
         let key = "message.timestamp.before.max.ms".to_owned();
         let topic = Topic { configs: [(key, before_max.to_owned())].into(), ..Topic::default() };
@@ -104,18 +106,18 @@ mod tests {
     const NEVER: &str = "9223372036854775807";
 
     #[test]
-    fn a_record_may_be_as_far_from_now_as_its_topic_allows() {
+    fn timestamps_outside_the_topic_limits_are_refused() {
         let refused = Err(ErrorCode::InvalidTimestamp.code());
         assert_eq!(check(&[0, NOW + HOUR], NOW + HOUR, NEVER), Ok(None));
         assert_eq!(check(&[NOW, NOW + HOUR + 1], NOW + HOUR + 1, NEVER), refused);
         assert_eq!(check(&[NOW * 1_000], NOW * 1_000, NEVER), refused, "microseconds");
         assert_eq!(check(&[NOW - 10, NOW], NOW, "10"), Ok(None));
         assert_eq!(check(&[NOW, NOW - 11, NOW], NOW, "10"), refused);
-        assert_eq!(check(&[-1, -1], -1, "10"), Ok(None), "no time is no wrong time");
+        assert_eq!(check(&[-1, -1], -1, "10"), Ok(None), "a missing timestamp is valid");
     }
 
     #[test]
-    fn a_header_that_does_not_say_the_latest_time_is_mended() {
+    fn a_wrong_max_timestamp_in_the_header_is_corrected() {
         assert_eq!(check(&[NOW, NOW + 2, NOW + 1], -1, NEVER), Ok(Some(NOW + 2)));
         assert_eq!(check(&[NOW, NOW + 2, NOW + 1], NOW, NEVER), Ok(Some(NOW + 2)));
         assert_eq!(check(&[NOW, NOW], NOW, NEVER), Ok(None));
