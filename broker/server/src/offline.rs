@@ -44,7 +44,8 @@ pub async fn restore<H: Host>(config: &Config, host: &H, mode: Mode) -> Result<V
         repair::mark_restored(config, host.disk()).await?;
     }
     Ok(vec![format!(
-        "mark the metadata in {} as restored, so that the next controller moves all leader epochs past those that clients have seen",
+        "mark the metadata in {} as restored, so that the next controller moves all leader epochs past those that \
+         clients have seen",
         config.metadata_directory()
     )])
 }
@@ -57,7 +58,7 @@ pub async fn recover_quorum<H: Host>(config: &Config, host: &H, mode: Mode) -> R
     let id = config.node_id;
     if !config.is_controller() && !config.may_join_quorum {
         let why = format!(
-            "node {id} is no controller: add \"controller\" to its process.roles, or recover from another node"
+            "node {id} is not a controller: add \"controller\" to its process.roles, or recover from another node"
         );
         return Err(OfflineError::Refused(why));
     }
@@ -78,7 +79,7 @@ pub async fn recover_quorum<H: Host>(config: &Config, host: &H, mode: Mode) -> R
 /// # Errors
 /// If the node is running, or the directories are not this node's.
 pub async fn reset_metadata<H: Host>(config: &Config, host: &H, mode: Mode) -> Result<Vec<String>, OfflineError> {
-    const REASON: &str = "the metadata was given up with `broker quorum reset`";
+    const REASON: &str = "the metadata was reset with `broker quorum reset`";
     let disk = host.disk();
     let _locked = data_directory::lock(config, host)?;
     let mut steps = Vec::new();
@@ -107,7 +108,7 @@ pub async fn reset_metadata<H: Host>(config: &Config, host: &H, mode: Mode) -> R
         }
     }
     steps.push(
-        "forget what was committed; the next start sets aside the partitions that its metadata does not have".into(),
+        "clear the record of committed metadata; the next start sets aside the partitions that the new metadata does not have".into(),
     );
     if mode == Mode::Apply {
         repair::forget_history(config, disk).await?;
@@ -150,7 +151,8 @@ pub async fn restore_set_aside<H: Host>(
             && let Some(other) = config.log_directories.iter().find(exists)
         {
             return Err(OfflineError::Refused(format!(
-                "{other}/{name} exists, and its offsets may have other records by now: copy the records to a topic with `broker set-aside replay`"
+                "{other}/{name} exists, and its offsets may have other records by now: copy the records to a topic \
+                 with `broker set-aside replay`"
             )));
         }
         steps.push(format!("move {}/{name} back to {directory}", entry.path));

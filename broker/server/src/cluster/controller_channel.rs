@@ -28,7 +28,7 @@ pub(crate) enum ControllerError {
     #[error("cannot reach the controller: {0}")]
     Unreachable(CallError),
     /// The request left and no answer came: it may have been done.
-    #[error("the controller did not answer: {0}")]
+    #[error("the controller did not respond: {0}")]
     InDoubt(CallError),
 }
 

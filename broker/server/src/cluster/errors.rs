@@ -43,9 +43,11 @@ pub(crate) fn controller_code(refusal: &controller::Refusal) -> i16 {
 /// The same for people.
 pub(crate) fn submit_message(error: &SubmitError) -> String {
     match error {
-        SubmitError::NotController => "this node is not the active controller: ask that one".into(),
+        SubmitError::NotController => {
+            "this node is not the active controller; send the request to the active controller".into()
+        }
         SubmitError::Refused(refusal) => refusal.to_string(),
-        SubmitError::InDoubt => "nobody knows yet whether it was done: look, and ask again".into(),
+        SubmitError::InDoubt => "the change may or may not have been applied; check, and retry if it was not".into(),
     }
 }
 

@@ -53,7 +53,7 @@ pub(crate) async fn run<H: Host>(cluster: Arc<Cluster<H>>) {
                 let (of_task, tell, endpoint) = (cluster.clone(), tell.clone(), known.endpoint.clone());
                 spawn(&cluster.host, async move {
                     until_refused(&of_task, &endpoint).await;
-                    tracing::info!(broker = %id, %endpoint, "nobody listens there any more: the broker's session is over");
+                    tracing::info!(broker = %id, %endpoint, "the broker refuses connections; ending its session");
                     let _node_stops = tell.send(registration);
                 })
             });

@@ -76,13 +76,15 @@ async fn replace<H: Host>(cluster: &Cluster<H>, directory: Option<DirectoryId>, 
         // The old voter may still be running at its own address.
         tracing::warn!(
             voter = %old.endpoint,
-            "this node does not vote: voter {id} has another disk and address. If it is gone, run `broker quorum remove {id}` and `broker quorum add {id}`"
+            "this node does not vote: voter {id} has a different disk and address. If that voter is gone, run `broker \
+             quorum remove {id}` and `broker quorum add {id}`"
         );
         let _changed = cluster.metadata.watch_voters().wait_for(|voters| voters.get(id) != Some(old)).await.map(drop);
         return;
     }
     tracing::warn!(
-        "this voter has a new disk; replacing the old one in the quorum, which `broker quorum describe` shows"
+        "this voter has a new disk; replacing its old entry in the quorum. Follow the progress with `broker quorum \
+         describe`"
     );
     let cluster_id = Some(string(&cluster.id.0));
     let remove = RemoveRaftVoterRequest::default()
@@ -137,9 +139,15 @@ async fn tell<H: Host>(cluster: &Cluster<H>, voter: Voter) {
     match told {
         Ok(()) => {
             model::reached!("the quorum heard that a voter listens elsewhere");
-            tracing::info!(%at, "the quorum knows where this voter listens now");
+            tracing::info!(endpoint = %at, "updated this voter's endpoint in the quorum");
         }
-        Err(why) => tracing::debug!(%at, why, "the quorum does not take note of where this voter listens"),
+        Err(why) => {
+            tracing::debug!(
+                endpoint = %at,
+                error = why,
+                "cannot update this voter's endpoint in the quorum; will retry"
+            )
+        }
     }
 }
 

@@ -43,12 +43,12 @@ async fn allocate<H: Host>(cluster: &Cluster<H>) -> Result<Range<i64>, i16> {
             Ok(first..first + i64::from(block.producer_id_len))
         }
         Ok(refused) => {
-            tracing::debug!(code = refused.error_code, "the controller gives no producer ids");
+            tracing::debug!(error_code = refused.error_code, "the controller refused to allocate producer ids");
             cluster.controller.forget().await;
             Err(not_now)
         }
         Err(error) => {
-            tracing::debug!(%error, "cannot ask for producer ids");
+            tracing::debug!(%error, "cannot request producer ids from the controller");
             Err(not_now)
         }
     }

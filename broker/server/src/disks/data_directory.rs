@@ -40,27 +40,29 @@ pub enum DataDirectoryError {
     #[error("the data directory {0} is in use by another process: stop it, or choose another directory")]
     InUse(String),
     #[error(
-        "the data directory {directory} belongs to cluster {found}, and this node to cluster {expected}: choose another \
-         directory, or set cluster.id to {found}"
+        "the data directory {directory} belongs to cluster {found}, and this node to cluster {expected}: choose \
+         another directory, or set cluster.id to {found}"
     )]
     OtherCluster { directory: String, found: ClusterId, expected: ClusterId },
     #[error(
-        "the data directory {directory} belongs to node {found}, and this is node {expected}: choose another directory, or set \
-         node.id to {found}"
+        "the data directory {directory} belongs to node {found}, and this is node {expected}: choose another \
+         directory, or set node.id to {found}"
     )]
     OtherNode { directory: String, found: BrokerId, expected: BrokerId },
     #[error(
-        "{directory}/{FILE} cannot be understood: {line:?} is not one of version=1, cluster.id=…, node.id=… and directory.id=…"
+        "cannot parse {directory}/{FILE}: found {line:?}, expected version=1, cluster.id=…, node.id=… or directory.id=…"
     )]
     Malformed { directory: String, line: String },
-    #[error("{one} and {other} have the same directory.id: one is a copy of the other, take it out of log.dirs")]
+    #[error(
+        "{one} and {other} have the same directory.id, so one is a copy of the other; remove the copy from log.dirs"
+    )]
     Copy { one: String, other: String },
     #[error(
-        "{partition} is in {one} and in {other}: nobody here can tell which is right; move one of the two away, if in doubt that \
-         which was changed less lately"
+        "{partition} exists in both {one} and {other}; move one of the two out of log.dirs, if in doubt the one that \
+         was modified less recently"
     )]
     Twice { partition: String, one: String, other: String },
-    #[error("cluster.id is missing: a node of a quorum of several must be told which cluster it belongs to")]
+    #[error("cluster.id is missing: set it to the same value on all nodes. Only a single voter can generate it")]
     NoClusterId,
     #[error("cannot use the data directory {directory}: {source}")]
     Disk { directory: String, source: std::io::Error },
@@ -118,7 +120,11 @@ pub(crate) async fn open<H: Host>(config: &Config, host: &H) -> Result<DataDirec
                 Ok(taken.known)
             }
             Err(DataDirectoryError::Disk { source, .. }) if path != metadata => {
-                tracing::error!(directory = path, error = %source, "cannot use a data directory: goes on with the others");
+                tracing::error!(
+                    directory = path,
+                    error = %source,
+                    "cannot use a data directory; continuing with the others"
+                );
                 Err(source.to_string())
             }
             Err(error) => return Err(error),
@@ -287,7 +293,7 @@ fn parse(directory: &str, text: &str) -> Result<Identity, DataDirectoryError> {
             _ => return Err(malformed(line)),
         }
     }
-    let (Some(cluster), Some(node)) = (cluster_id, node_id) else { return Err(malformed("(the file ends)")) };
+    let (Some(cluster), Some(node)) = (cluster_id, node_id) else { return Err(malformed("(end of file)")) };
     Ok(Identity { cluster, node, directory: directory_id })
 }
 

@@ -32,7 +32,10 @@ pub(crate) fn read(disk: &impl Disk, directories: &LogDirectories) -> DirectoryE
             Err(_) => None,
         };
         if epoch.is_none() {
-            tracing::warn!(path, "cannot read the file; this start cannot detect a rollback of its log directory");
+            tracing::warn!(
+                path,
+                "cannot read the broker epoch checkpoint; this start cannot detect a rollback of the log directory"
+            );
         }
         Some((id, epoch?))
     });
@@ -58,7 +61,11 @@ pub(crate) async fn write(
                 fail_directory(number, &StorageError::of(&path, &error).to_string());
             }
             Err(error) => {
-                tracing::warn!(path, %error, "cannot write the file; a rollback to before this start will not be detected");
+                tracing::warn!(
+                    path,
+                    %error,
+                    "cannot write the broker epoch checkpoint; a rollback to before this start will not be detected"
+                );
             }
         }
     }

@@ -92,7 +92,10 @@ impl<D: Disk> FreeSpace<D> {
             return;
         }
         model::reached!("a disk was full");
-        tracing::error!(directory = self.directory, "the disk is full: takes no records there until there is room");
+        tracing::error!(
+            directory = self.directory,
+            "the disk is full; rejecting writes to this directory until space is freed"
+        );
         self.remove_files();
     }
 
@@ -127,7 +130,11 @@ impl<D: Disk> FreeSpace<D> {
         let has_room = 2 * spare <= space.free && self.take_reserve(probe).await;
         if has_room {
             model::reached!("a disk that was full had room again");
-            tracing::info!(directory = self.directory, free = space.free, "the disk has room again: takes records");
+            tracing::info!(
+                directory = self.directory,
+                free_bytes = space.free,
+                "the disk has room again; accepting writes"
+            );
             self.is_full.send_replace(false);
         }
         has_room
@@ -141,7 +148,12 @@ impl<D: Disk> FreeSpace<D> {
         // A full disk was reported already, and is tested every second.
         if !self.is_full() {
             let (directory, bytes) = (&self.directory, self.reserve);
-            tracing::warn!(directory, bytes, %error, "cannot write the reserve; a quota must be far above log.dir.reserve.bytes");
+            tracing::warn!(
+                directory,
+                bytes,
+                %error,
+                "cannot write the reserve file; if the disk has a quota, it must be well above log.dir.reserve.bytes"
+            );
         }
         self.remove_files();
         let was_released = error.kind() == io::ErrorKind::NotFound && self.is_full();

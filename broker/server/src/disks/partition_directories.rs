@@ -44,7 +44,7 @@ fn read_claim<D: Disk>(disk: &D, directory: &str) -> io::Result<Option<(TopicId,
     let text = String::from_utf8_lossy(&bytes);
     let field = |key| text.lines().find_map(|line| line.strip_prefix(key));
     let id = field("topic_id: ").and_then(|id| u128::from_str_radix(id, 16).ok()).ok_or_else(|| {
-        let why = format!("{path} does not name a topic: if its partition has other replicas, remove its directory");
+        let why = format!("{path} has no valid topic id; if the partition has other replicas, remove its directory");
         io::Error::new(io::ErrorKind::InvalidData, why)
     })?;
     Ok(Some((TopicId(id), field("directory: ").map(str::to_owned))))

@@ -55,8 +55,8 @@ impl ProducerLimit {
         if !self.was_full.swap(was_full, Ordering::Relaxed) && is_full {
             tracing::warn!(
                 bytes = producers,
-                "producer state takes half of memory.budget.bytes; new idempotent producers are refused until others expire. \
-                 Raise the budget, or reuse producers instead of creating new ones"
+                "producer state takes half of memory.budget.bytes; new idempotent producers are refused until others \
+                 expire. Raise the budget, or reuse producers instead of creating new ones"
             );
         }
         self.is_full.store(is_full, Ordering::Relaxed);

@@ -87,14 +87,17 @@ fn replicas_are_in_sync(image: &Image, id: BrokerId, serving_for: Duration) -> R
     let is_lost = |partition: &Partition| image.is_in_lost_directory(partition, id);
     if let Some(lost) = partitions(image, id, |one| has_leader(one) && is_behind(one) && is_lost(one)) {
         return Err(format!(
-            "this broker cannot catch up in {lost}: the log directory is offline. Repair it or remove it from log.dirs, and restart"
+            "this broker cannot catch up on {lost}: the log directory is offline. Repair it or remove it from \
+             log.dirs, and restart"
         ));
     }
     if let Some(behind) = partitions(image, id, |one| has_leader(one) && is_behind(one)) {
         return Err(format!("this broker is catching up: it is not yet in the in-sync set of {behind}"));
     }
     match without_leader(image, id) {
-        Some(offline) if serving_for < LEADER_WAIT_MAX => Err(format!("this broker waits for a leader of {offline}")),
+        Some(offline) if serving_for < LEADER_WAIT_MAX => {
+            Err(format!("this broker is waiting for a leader of {offline}"))
+        }
         Some(_) | None => Ok(()),
     }
 }
@@ -144,7 +147,7 @@ fn metadata_is_in_sync(quorum: &PartitionData, id: BrokerId, uptime: Duration) -
     match (has_caught_up(&quorum.current_voters), has_caught_up(&quorum.observers)) {
         (true, _) => Ok(()),
         (false, true) if is_voter => {
-            Err(format!("this node does not vote yet: the quorum knows voter {id} by another disk"))
+            Err(format!("this node does not vote yet: the quorum has another disk registered for voter {id}"))
         }
         (false, true) => Ok(()),
         (false, false) => Err("this controller is catching up with the metadata log".into()),

@@ -96,9 +96,9 @@ async fn ready<H: Host>(replicas: &ReplicaManager<H>, catch_up: &CatchUp) -> Res
     readiness(replicas)?;
     catch_up.check(replicas).await?;
     let count = replicas.failed.damaged_count();
-    let damaged = (0 < count).then(|| format!("{count} damaged logs wait for another replica to restore them"));
+    let damaged = (0 < count).then(|| format!("{count} damaged logs are waiting to be restored from another replica"));
     let offline = catch_up::without_leader(&replicas.cluster.image(), replicas.config.node_id);
-    let offline = offline.map(|partitions| format!("there is no leader of {partitions}"));
+    let offline = offline.map(|partitions| format!("there is no leader for {partitions}"));
     let remarks: Vec<String> = damaged.into_iter().chain(offline).collect();
     Ok(if remarks.is_empty() { "ok".into() } else { format!("ok, but {}", remarks.join(", and ")) })
 }
@@ -123,7 +123,8 @@ pub(crate) fn readiness<H: Host>(replicas: &ReplicaManager<H>) -> Result<(), Str
         let voters: Vec<_> =
             replicas.cluster.metadata.voters().iter().map(|voter| format!("{}@{}", voter.id, voter.endpoint)).collect();
         return Err(format!(
-            "no controller is known: a majority of the voters must be up ({}); if most are gone for good, see `broker quorum recover`",
+            "no controller is known: a majority of the voters must be up ({}); if most are permanently lost, see \
+             `broker quorum recover`",
             voters.join(", ")
         ));
     }
@@ -134,16 +135,19 @@ pub(crate) fn readiness<H: Host>(replicas: &ReplicaManager<H>) -> Result<(), Str
         return Err(refusal);
     }
     if replicas.cluster.is_recovering() {
-        return Err("this broker recovers its partitions".into());
+        return Err("this broker is recovering its partitions".into());
     }
     if let Some(room) = replicas.free_space.iter().find(|room| room.is_full()) {
-        return Err(format!("the disk of {} is full: no record is taken there until there is room", room.directory()));
+        return Err(format!(
+            "the disk of {} is full; writes to it are rejected until space is freed",
+            room.directory()
+        ));
     }
     let image = replicas.cluster.image();
     let is_fenced = || image.brokers.get(&replicas.config.node_id).is_none_or(|registration| !registration.is_active());
     match replicas.cluster.is_registered_in(&image) {
         false => Err("this broker is not registered yet".into()),
-        true if is_fenced() => Err("this broker is fenced, or stopping".into()),
+        true if is_fenced() => Err("this broker is fenced or shutting down".into()),
         true => Ok(()),
     }
 }

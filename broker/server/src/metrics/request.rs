@@ -27,7 +27,7 @@ pub(super) struct Refused {
 pub(super) const HEAD_MAX: usize = 8 << 10;
 const HEADERS_MAX: usize = 64;
 
-const PATHS: &str = "ask for /metrics, /health or /ready\n";
+const PATHS: &str = "use /metrics, /health or /ready\n";
 
 /// Reads a request; none while more of it is to come.
 pub(super) fn parse(bytes: &[u8]) -> Option<Asked> {
@@ -43,7 +43,7 @@ pub(super) fn parse(bytes: &[u8]) -> Option<Asked> {
         Err(_) => {
             return Some(refused(
                 "400 Bad Request",
-                "this speaks HTTP/1.1; clients of the log connect to `listeners`\n",
+                "this port serves HTTP/1.1; Kafka clients connect to an address in `listeners`\n",
                 true,
             ));
         }
@@ -68,7 +68,8 @@ pub(super) fn answer(status: &str, content_type: &str, body: &str, wants_body: b
     let length = body.len();
     let body = if wants_body { body } else { "" };
     format!(
-        "HTTP/1.1 {status}\r\nContent-Type: {content_type}\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n{body}"
+        "HTTP/1.1 {status}\r\nContent-Type: {content_type}\r\nContent-Length: {length}\r\nConnection: \
+         close\r\n\r\n{body}"
     )
 }
 

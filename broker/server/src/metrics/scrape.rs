@@ -74,12 +74,16 @@ impl<H: Host> Collector for Scrape<H> {
 fn node_wide<H: Host>(page: &mut Page<'_>, services: &Services<H>, connections: &Connections) -> fmt::Result {
     let metrics = &services.counters;
     let connections = connections.count();
-    page.gauge("kafka_server_socketservermetrics_connection_count", "connections that are open", connections)?;
+    page.gauge("kafka_server_socketservermetrics_connection_count", "open connections", connections)?;
     let refused = &metrics.connections_refused;
-    page.counter("kafka_server_socketservermetrics_connection_refused", "connections beyond max.connections", refused)?;
+    page.counter(
+        "kafka_server_socketservermetrics_connection_refused",
+        "connections refused or closed because of max.connections",
+        refused,
+    )?;
     let mut times = page.0.encode_descriptor(
         "kafka_network_requestmetrics_totaltime_seconds",
-        "from the arrival of a request to the departure of its answer",
+        "time from receiving a request to sending its response",
         None,
         MetricType::Histogram,
     )?;
@@ -89,33 +93,41 @@ fn node_wide<H: Host>(page: &mut Page<'_>, services: &Services<H>, connections: 
         }
     }
     let name = "kafka_log_logflushstats_logflush_seconds";
-    let flushes = page.0.encode_descriptor(name, "syncs of partitions' logs", None, MetricType::Histogram)?;
+    let flushes = page.0.encode_descriptor(name, "duration of partition log syncs", None, MetricType::Histogram)?;
     metrics.flushes.encode(flushes)
 }
 
 fn memory<H: Host>(page: &mut Page<'_>, services: &Services<H>, connections: &Connections) -> fmt::Result {
     let Usage { transfers, state, waiting, waits, .. } = services.memory.usage();
-    page.gauge("kafka_server_memory_limit_bytes", "memory.budget.bytes", services.config.memory_bytes_max)?;
-    page.gauge("kafka_server_memory_used_bytes", "requests, responses and producer state", transfers + state)?;
-    page.gauge("kafka_server_memory_producer_state_bytes", "producer state and aborted transactions", state)?;
-    page.gauge("kafka_server_memory_waiting_connections", "connections that wait for memory", waiting)?;
-    let help = "how often a connection had to wait for memory";
+    page.gauge("kafka_server_memory_limit_bytes", "value of memory.budget.bytes", services.config.memory_bytes_max)?;
+    page.gauge(
+        "kafka_server_memory_used_bytes",
+        "memory used by requests, responses and producer state",
+        transfers + state,
+    )?;
+    page.gauge(
+        "kafka_server_memory_producer_state_bytes",
+        "memory used by producer state and aborted transactions",
+        state,
+    )?;
+    page.gauge("kafka_server_memory_waiting_connections", "connections waiting for memory", waiting)?;
+    let help = "times a connection had to wait for memory";
     encode_count(&mut page.0.encode_descriptor("kafka_server_memory_waits", help, None, MetricType::Counter)?, waits)?;
-    let stalled = "connections that were closed because they held memory without making progress";
+    let stalled = "connections closed because they held memory without making progress";
     page.counter("kafka_server_memory_stalled_connections", stalled, &connections.stalled)
 }
 
 /// What the process takes of its machine, by the names that Prometheus' own clients give it.
 fn process<H: Host>(page: &mut Page<'_>, services: &Services<H>) -> fmt::Result {
     let Some(usage) = services.host.usage() else { return Ok(()) };
-    page.gauge("process_resident_memory_bytes", "memory that the process holds", usage.resident_bytes)?;
-    page.gauge("process_virtual_memory_bytes", "addresses that it has", usage.virtual_bytes)?;
-    page.gauge("process_open_fds", "files and connections that are open", usage.open_files)?;
-    page.gauge("process_max_fds", "how many may be", usage.open_files_max)?;
-    page.gauge("process_threads", "its threads", usage.threads)?;
-    let started = "when it started, in seconds since 1970";
+    page.gauge("process_resident_memory_bytes", "resident memory in bytes", usage.resident_bytes)?;
+    page.gauge("process_virtual_memory_bytes", "virtual memory in bytes", usage.virtual_bytes)?;
+    page.gauge("process_open_fds", "open file descriptors", usage.open_files)?;
+    page.gauge("process_max_fds", "limit on open file descriptors", usage.open_files_max)?;
+    page.gauge("process_threads", "threads of the process", usage.threads)?;
+    let started = "start time of the process in seconds since the Unix epoch";
     page.gauge("process_start_time_seconds", started, usage.started.0 / 1000)?;
-    let used = "processor time, in the program and in the system for it";
+    let used = "user and system CPU time in seconds";
     let mut metric = page.0.encode_descriptor("process_cpu_seconds", used, None, MetricType::Counter)?;
     metric.encode_counter::<NoLabelSet, f64, f64>(&usage.cpu_time.as_secs_f64(), None)
 }
@@ -135,7 +147,7 @@ fn disks<H: Host>(page: &mut Page<'_>, services: &Services<H>) -> fmt::Result {
         }
         Ok(())
     };
-    let (all, free) = ("bytes of the device that has the directory", "of these, those that can still be written");
+    let (all, free) = ("size of the directory's device", "free space on the directory's device");
     gauges("kafka_log_logmanager_totalbytes", all, |space| space.total)?;
     gauges("kafka_log_logmanager_usablebytes", free, |space| space.free)
 }
@@ -159,23 +171,23 @@ fn logs<H: Host>(page: &mut Page<'_>, services: &Services<H>, image: &Image) -> 
     counters("kafka_server_brokertopicmetrics_messagesin", "records from producers", |traffic| &traffic.records_in)?;
     counters("kafka_server_brokertopicmetrics_bytesin", "bytes from producers", |traffic| &traffic.bytes_in)?;
     counters("kafka_server_brokertopicmetrics_bytesout", "bytes to consumers", |traffic| &traffic.bytes_out)?;
-    let from_leaders = "bytes from leaders that this broker follows";
+    let from_leaders = "bytes fetched from the leader";
     counters("kafka_server_brokertopicmetrics_replicationbytesin", from_leaders, |one| &one.replication_bytes_in)?;
-    let to_followers = "bytes to followers of this broker";
+    let to_followers = "bytes sent to followers";
     counters("kafka_server_brokertopicmetrics_replicationbytesout", to_followers, |one| &one.replication_bytes_out)?;
 
     let mut gauges = |name, help, get: fn(&Standing) -> i64| {
         page.gauges(name, help, partitions.iter().map(|(place, _, standing)| (place, get(standing))))
     };
-    gauges("kafka_log_log_size", "bytes of the log's segments", |log| log.bytes as i64)?;
-    gauges("kafka_log_log_numlogsegments", "segments of the log", |log| log.segments as i64)?;
-    gauges("kafka_log_log_logstartoffset", "the log's first offset", |log| log.start.0)?;
-    gauges("kafka_log_log_logendoffset", "the offset after the log's last", |log| log.end.0)?;
-    gauges("kafka_log_log_highwatermark", "up to where the log is committed", |log| log.high_watermark.0)?;
-    let lag = "records that the leader has committed and this follower has not";
+    gauges("kafka_log_log_size", "size of the log in bytes", |log| log.bytes as i64)?;
+    gauges("kafka_log_log_numlogsegments", "number of log segments", |log| log.segments as i64)?;
+    gauges("kafka_log_log_logstartoffset", "log start offset", |log| log.start.0)?;
+    gauges("kafka_log_log_logendoffset", "log end offset", |log| log.end.0)?;
+    gauges("kafka_log_log_highwatermark", "high watermark", |log| log.high_watermark.0)?;
+    let lag = "committed records that this follower has not fetched yet";
     gauges("kafka_server_fetcherlagmetrics_consumerlag", lag, |log| log.lag)?;
     let most = partitions.iter().map(|(_, _, log)| log.lag).max().unwrap_or(0);
-    page.gauge("kafka_server_replicafetchermanager_maxlag", "the most that this broker lags in any partition", most)
+    page.gauge("kafka_server_replicafetchermanager_maxlag", "largest follower lag on this broker", most)
 }
 
 /// The groups that this broker coordinates, by the names that people's dashboards know from `kafka_exporter`.
@@ -198,9 +210,9 @@ fn groups(page: &mut Page<'_>, readers: &Readers) -> fmt::Result {
         }
         Ok(())
     };
-    gauges("kafka_consumergroup_current_offset", "the next offset that the group reads", &|_, _, offset| Some(offset))?;
+    gauges("kafka_consumergroup_current_offset", "the group's committed offset", &|_, _, offset| Some(offset))?;
     let lag = |topic: &str, partition: i32, offset: i64| Some((readers.end(topic, partition)? - offset).max(0));
-    gauges("kafka_consumergroup_lag", "committed records that the group has not read", &lag)
+    gauges("kafka_consumergroup_lag", "records from the group's offset to the high watermark", &lag)
 }
 
 /// What the metadata says of the partitions that this broker holds.
@@ -223,57 +235,57 @@ fn replicas<H: Host>(page: &mut Page<'_>, services: &Services<H>, image: &Image)
             moving += i64::from(partition.is_moving());
         }
     }
-    page.gauge("kafka_server_replicamanager_partitioncount", "partitions that this broker holds", held)?;
-    page.gauge("kafka_server_replicamanager_leadercount", "partitions that it leads", led)?;
-    let lacks = "partitions that it leads and whose replicas are not all in sync";
+    page.gauge("kafka_server_replicamanager_partitioncount", "partitions with a replica on this broker", held)?;
+    page.gauge("kafka_server_replicamanager_leadercount", "partitions led by this broker", led)?;
+    let lacks = "partitions led by this broker with out-of-sync replicas";
     page.gauge("kafka_server_replicamanager_underreplicatedpartitions", lacks, lacking)?;
-    let too_few = "partitions that it leads and that have fewer in sync than min.insync.replicas";
+    let too_few = "partitions led by this broker with fewer in-sync replicas than min.insync.replicas";
     page.gauge("kafka_server_replicamanager_underminisrpartitioncount", too_few, below)?;
-    let just_enough = "partitions that it leads and that have just min.insync.replicas in sync";
+    let just_enough = "partitions led by this broker with exactly min.insync.replicas in-sync replicas";
     page.gauge("kafka_server_replicamanager_atminisrpartitioncount", just_enough, at)?;
     page.gauge(
         "kafka_server_replicamanager_offlinereplicacount",
-        "replicas here of partitions without a leader",
+        "replicas on this broker whose partition has no leader",
         offline,
     )?;
     let failed = services.replicas.directories.offline_count();
     page.gauge(
         "kafka_log_logmanager_offlinelogdirectorycount",
-        "log directories that cannot be used any more",
+        "log directories that are offline after a disk failure",
         failed,
     )?;
     let full = services.replicas.free_space.iter().filter(|room| room.is_full()).count();
-    let help = "log directories whose disk is full: no record is taken there";
+    let help = "log directories that reject writes because their disk is full";
     page.gauge("kafka_log_logmanager_fulllogdirectorycount", help, full)?;
-    let damaged = "replicas here whose log is damaged, and is not restored from another replica yet";
+    let damaged = "damaged logs that are not yet restored from another replica";
     page.gauge("kafka_log_logmanager_damagedlogcount", damaged, services.replicas.failed.damaged_count())?;
-    page.gauge("kafka_server_replicamanager_reassigningpartitions", "partitions that it leads and that move", moving)?;
+    page.gauge(
+        "kafka_server_replicamanager_reassigningpartitions",
+        "partitions led by this broker that are being reassigned",
+        moving,
+    )?;
     throttles(page, services, image)?;
     cleaner(page, services)?;
     let metrics = &services.counters;
-    let (shrinks, expands) = ("in-sync sets that lost a member", "in-sync sets that gained one");
+    let (shrinks, expands) = ("times an in-sync set lost a replica", "times an in-sync set gained a replica");
     page.counter("kafka_server_replicamanager_isrshrinks", shrinks, &metrics.in_sync_shrinks)?;
     page.counter("kafka_server_replicamanager_isrexpands", expands, &metrics.in_sync_expands)?;
-    let unclean = "times that this broker was made leader without having been in sync";
+    let unclean = "times this broker became leader without being in sync";
     page.counter("kafka_controller_controllerstats_uncleanleaderelections", unclean, &metrics.unclean_elections)
 }
 
 /// Compaction, which goes on behind everybody's back.
 fn cleaner<H: Host>(page: &mut Page<'_>, services: &Services<H>) -> fmt::Result {
     let (max_dirty_percent, uncleanable, looked) = services.counters.cleaner.last_look();
-    let percent = "how dirty the dirtiest log was that was due for compaction at the last look; 0: none was";
+    let percent = "highest dirty percentage among the logs due for compaction at the last check; 0 if none was due";
     page.gauge("kafka_log_logcleanermanager_max_dirty_percent", percent, max_dirty_percent)?;
-    let alone = "logs that are not compacted until the next start, since their records make no sense";
+    let alone = "logs that the cleaner skips until restart because their records are invalid";
     page.gauge("kafka_log_logcleanermanager_uncleanable_partitions_count", alone, uncleanable)?;
     let since = services.host.now().since(looked).as_millis();
-    let last = "milliseconds since the cleaner last looked for a log to compact";
+    let last = "milliseconds since the cleaner last checked for logs to compact";
     page.gauge("kafka_log_logcleanermanager_time_since_last_run_ms", last, i64::try_from(since).unwrap_or(i64::MAX))?;
-    page.counter(
-        "kafka_log_logcleaner_runs",
-        "logs that were compacted to their end",
-        &services.counters.cleaner.runs,
-    )?;
-    let read = "bytes that compaction has read";
+    page.counter("kafka_log_logcleaner_runs", "completed log compactions", &services.counters.cleaner.runs)?;
+    let read = "bytes read by the cleaner";
     page.counter("kafka_log_logcleaner_readbytes", read, &services.counters.cleaner.read_bytes)
 }
 
@@ -294,20 +306,20 @@ fn throttles<H: Host>(page: &mut Page<'_>, services: &Services<H>, image: &Image
         let is_out_of_sync = known.leader != Some(id) && !known.in_sync.contains(&id);
         waiting += usize::from(is_out_of_sync && partition.throttled().as_follower && is_closed(fetches));
     }
-    let no_limit = "bytes a second at most for replicas that are named and out of sync; -1: no limit";
+    let no_limit = "rate limit for throttled out-of-sync replicas in bytes per second; -1 if unlimited";
     page.gauge("kafka_server_leaderreplication_throttled_rate", no_limit, limit(sends))?;
     page.gauge("kafka_server_followerreplication_throttled_rate", no_limit, limit(fetches))?;
     page.counter(
         "kafka_server_leaderreplication_bytes",
-        "bytes sent to such replicas while there was a limit",
+        "bytes sent to throttled replicas while a limit was set",
         &sends.passed,
     )?;
     page.counter(
         "kafka_server_followerreplication_bytes",
-        "bytes fetched by such replicas while there was a limit",
+        "bytes fetched by throttled replicas while a limit was set",
         &fetches.passed,
     )?;
-    let held = "such replicas that are held back at this moment";
+    let held = "throttled replicas that are waiting because of the limit";
     page.gauge("kafka_server_leaderreplication_heldback", held, kept_waiting)?;
     page.gauge("kafka_server_followerreplication_heldback", held, waiting)
 }
@@ -324,11 +336,15 @@ fn cluster<H: Host>(page: &mut Page<'_>, services: &Services<H>, image: &Image) 
     let is_active = leader == Some(services.config.node_id);
     page.gauge(
         "kafka_server_raft_metrics_current_leader",
-        "the active controller; -1 if none is known",
+        "node id of the active controller; -1 if unknown",
         leader.map_or(-1, |BrokerId(id)| id),
     )?;
-    page.gauge("kafka_server_raft_metrics_current_epoch", "the quorum's epoch", services.cluster.metadata.epoch().0)?;
-    page.gauge("kafka_server_raft_metrics_high_watermark", "up to where metadata is applied here", image.end.0)?;
+    page.gauge(
+        "kafka_server_raft_metrics_current_epoch",
+        "epoch of the metadata quorum",
+        services.cluster.metadata.epoch().0,
+    )?;
+    page.gauge("kafka_server_raft_metrics_high_watermark", "metadata offset that this node has applied", image.end.0)?;
     page.gauge(
         "kafka_controller_kafkacontroller_activecontrollercount",
         "1 if this node is the active controller",
@@ -345,12 +361,16 @@ fn cluster<H: Host>(page: &mut Page<'_>, services: &Services<H>, image: &Image) 
     )?;
     page.gauge("kafka_controller_kafkacontroller_fencedbrokercount", "brokers that are fenced", fenced)?;
     let partitions = || image.topics.values().flat_map(|topic| &topic.partitions);
-    page.gauge("kafka_controller_kafkacontroller_globaltopiccount", "topics", image.topics.len())?;
-    page.gauge("kafka_controller_kafkacontroller_globalpartitioncount", "partitions", partitions().count())?;
+    page.gauge("kafka_controller_kafkacontroller_globaltopiccount", "topics in the cluster", image.topics.len())?;
+    page.gauge(
+        "kafka_controller_kafkacontroller_globalpartitioncount",
+        "partitions in the cluster",
+        partitions().count(),
+    )?;
     let offline = partitions().filter(|partition| partition.leader.is_none()).count();
     page.gauge("kafka_controller_kafkacontroller_offlinepartitionscount", "partitions without a leader", offline)?;
     let elsewhere = partitions().filter(|partition| partition.leader != partition.replicas.first().copied()).count();
-    let help = "partitions that their preferred replica does not lead";
+    let help = "partitions whose leader is not the preferred replica";
     page.gauge("kafka_controller_kafkacontroller_preferredreplicaimbalancecount", help, elsewhere)
 }
 

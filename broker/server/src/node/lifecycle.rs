@@ -98,7 +98,8 @@ async fn register<H: Host>(replicas: &ReplicaManager<H>, incarnation: u128, epoc
             Ok(response) if response.error_code == NO_ERROR => return BrokerEpoch(response.broker_epoch),
             Ok(response) if response.error_code == ErrorCode::UnsupportedVersion.code() => {
                 replicas.cluster.fail(Failure::Release(format!(
-                    "the controller refuses this broker, since it knows metadata.version {known} and the cluster is at another: run a newer release here"
+                    "the controller refused the registration: this broker supports metadata.version {known}, and the \
+                     cluster uses a different one; run a newer release here"
                 )));
                 std::future::pending().await
             }
@@ -114,10 +115,10 @@ async fn register<H: Host>(replicas: &ReplicaManager<H>, incarnation: u128, epoc
             }
             Ok(response) => {
                 let error = ErrorCode::try_from_code(response.error_code);
-                tracing::debug!(?error, "the controller refused our registration");
+                tracing::debug!(?error, "the controller refused the registration; will retry");
                 replicas.cluster.controller.forget().await;
             }
-            Err(error) => tracing::debug!(%error, "cannot register"),
+            Err(error) => tracing::debug!(%error, "cannot register with the controller; will retry"),
         }
         replicas.host.sleep(BACKOFF).await;
     }
@@ -127,9 +128,9 @@ fn duplicate_message<H: Host>(replicas: &ReplicaManager<H>) -> String {
     let id = replicas.config.node_id;
     let place = replicas.cluster.endpoint(id).map(|endpoint| format!(" at {endpoint}")).unwrap_or_default();
     format!(
-        "the controller refused the registration (DUPLICATE_BROKER_REGISTRATION): another process with replicas.id {id} is registered\
-         {place}. If that broker is running, stop this process and give it its own replicas.id and empty log.dirs. If it has stopped, this \
-         process registers when its session expires (broker.session.timeout.ms)"
+        "the controller refused the registration (DUPLICATE_BROKER_REGISTRATION): another process with node.id {id} is \
+         registered{place}. If that broker is running, stop this process and give it its own node.id and empty \
+         log.dirs. If it has stopped, this process registers when its session expires (broker.session.timeout.ms)"
     )
 }
 
@@ -187,7 +188,7 @@ async fn keep_session<H: Host>(
                     return;
                 }
                 Some(error) => {
-                    tracing::debug!(?error, "the controller refused our heartbeat");
+                    tracing::debug!(?error, "the controller refused the heartbeat");
                     replicas.cluster.controller.forget().await;
                 }
             },

@@ -44,7 +44,7 @@ pub enum StartError {
     Listen { endpoint: Endpoint, source: std::io::Error },
     #[error("cannot open the metadata log: {0}")]
     Metadata(String),
-    #[error("a disk failed, and nothing that was written to it since can be trusted: {0}")]
+    #[error("a disk failed, and recent writes to it may be lost: {0}")]
     Storage(String),
     #[error("this release is too old for the cluster: {0}")]
     Release(String),
@@ -55,9 +55,11 @@ pub enum StartError {
 
 fn explain(error: &std::io::Error) -> String {
     match error.kind() {
-        std::io::ErrorKind::AddrInUse => "somebody else listens there; stop it, or choose another port".into(),
-        std::io::ErrorKind::AddrNotAvailable => "the address is not one of this machine's".into(),
-        std::io::ErrorKind::PermissionDenied => "this user may not; choose a port above 1023".into(),
+        std::io::ErrorKind::AddrInUse => {
+            "the address is already in use; stop the process that listens there, or choose another port".into()
+        }
+        std::io::ErrorKind::AddrNotAvailable => "the address does not belong to this machine".into(),
+        std::io::ErrorKind::PermissionDenied => "permission denied; choose a port above 1023".into(),
         _ => error.to_string(),
     }
 }

@@ -68,7 +68,12 @@ impl<H: Host> ReplicaManager<H> {
                     known.is_some_and(|known| known.replicas == state.replicas && known.adding == state.adding);
                 let is_placed_anew = opened.contains(&id) || !has_same_replicas;
                 if let Err(error) = self.assign(&partition, state, is_placed_anew, settings) {
-                    tracing::error!(%id, topic = topic.name, %error, "cannot hold the partition");
+                    tracing::error!(
+                        partition = %id,
+                        topic = topic.name,
+                        %error,
+                        "cannot apply the partition's new state"
+                    );
                     self.note(id, &error);
                 }
                 partition.throttle(Throttled::of(topic, index, self.config.node_id));

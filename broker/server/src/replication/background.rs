@@ -86,7 +86,7 @@ pub(crate) fn synced<H: Host>(
     let partition = replicas.partition(id)?;
     let next = result.map_err(PartitionError::from).and_then(|done| partition.synced(done));
     next.unwrap_or_else(|error| {
-        tracing::error!(%id, %error, "cannot sync the log");
+        tracing::error!(partition = %id, %error, "cannot sync the log");
         replicas.note(id, &error);
         None
     })
@@ -96,7 +96,7 @@ pub(crate) fn synced<H: Host>(
 fn start_moved<H: Host>(replicas: &ReplicaManager<H>, id: PartitionId, done: Result<StartStepDone, StorageError>) {
     let Some(partition) = replicas.partition(id) else { return };
     if let Err(error) = partition.start_moved(done) {
-        tracing::error!(%id, %error, "cannot delete records");
+        tracing::error!(partition = %id, %error, "cannot delete records");
         replicas.note(id, &error);
     }
 }
@@ -109,7 +109,7 @@ fn step_of_giving_up_done<H: Host>(
 ) {
     let Some(partition) = replicas.partition(id) else { return };
     if let Err(error) = partition.given_up(done) {
-        tracing::error!(%id, %error, "cannot begin a log anew");
+        tracing::error!(partition = %id, %error, "cannot reset the log");
         replicas.note(id, &error);
     }
 }

@@ -88,18 +88,30 @@ async fn compact<H: Host>(replicas: &ReplicaManager<H>, partition: &Partition<H>
     let end = match run_compaction(replicas, partition, &mut tally).await {
         Ok(end) => end,
         Err(PartitionError::Storage(error @ StorageError::Uncompactable { .. })) => {
-            tracing::warn!(id = %partition.id, %error, "leaves a log as it is until the next start");
+            tracing::warn!(
+                partition = %partition.id,
+                %error,
+                "compaction failed; the partition is skipped until restart"
+            );
             End::Hopeless
         }
         Err(_) if partition.is_given_up() => End::GivenUp,
         Err(error) => {
-            tracing::warn!(id = %partition.id, %error, "cannot compact a log");
+            tracing::warn!(partition = %partition.id, %error, "compaction failed; will retry");
             replicas.note(partition.id, &error);
             End::GivenUp
         }
     };
     let Tally { read_bytes, files, records_kept, batches_rewritten } = tally;
-    tracing::info!(id = %partition.id, ?end, read_bytes, files, batches_rewritten, records_kept, "compacted a log");
+    tracing::info!(
+        partition = %partition.id,
+        outcome = ?end,
+        read_bytes,
+        files,
+        batches_rewritten,
+        records_kept,
+        "compaction ended"
+    );
     end
 }
 

@@ -71,10 +71,10 @@ pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>) {
                 Ok(response) if response.error_code == NO_ERROR => assignments.take_refusals(&replicas, &response),
                 Ok(response) => {
                     let error = ErrorCode::try_from_code(response.error_code);
-                    tracing::debug!(?error, "the controller did not take where replicas lie");
+                    tracing::debug!(?error, "the controller refused the directory assignments");
                     replicas.cluster.controller.forget().await;
                 }
-                Err(error) => tracing::debug!(%error, "cannot tell where replicas lie"),
+                Err(error) => tracing::debug!(%error, "cannot send directory assignments to the controller"),
             }
             replicas.host.sleep(BACKOFF).await;
             continue;
@@ -147,7 +147,9 @@ impl Assignments {
                         self.refused.insert(id, known.partition_epoch);
                         offline.push(id);
                     }
-                    (error, _) => tracing::debug!(%id, ?error, "the controller did not take where a replica lies"),
+                    (error, _) => {
+                        tracing::debug!(partition = %id, ?error, "the controller refused a directory assignment")
+                    }
                 }
             }
         }
@@ -156,17 +158,19 @@ impl Assignments {
         if !rolled_back.is_empty() {
             tracing::error!(
                 partitions = names(&image, &rolled_back),
-                "these partitions have no leader: this broker's replicas were rolled back and may lack acknowledged records. Start the \
-                 brokers of the other replicas. If no in-sync replica is left, `broker elect TOPIC --unclean` elects another replica, or \
-                 this one if there is no other, and gives up the records that it lacks"
+                "these partitions have no leader: this broker's replicas were rolled back and may lack acknowledged \
+                 records. Start the brokers of the other replicas. If no in-sync replica is left, `broker elect TOPIC \
+                 --unclean` elects another replica, or this one if there is no other, and loses the records that it \
+                 lacks"
             );
         }
         if !offline.is_empty() {
             tracing::error!(
                 partitions = names(&image, &offline),
-                "nobody leads these partitions: this broker was the last in sync, and the log directory that has their records is not here. \
-                 If its disk is only not mounted, or log.dirs names another place, stop this broker, mend that and start it again. If it is \
-                 gone for good, `broker elect TOPIC --unclean` gives up what nobody else has"
+                "these partitions have no leader: this broker was the last in-sync replica, and the log directory with \
+                 their records is missing. If its disk is not mounted or log.dirs is wrong, stop this broker, fix that \
+                 and restart. If the disk is permanently lost, `broker elect TOPIC --unclean` elects a leader and \
+                 loses the records that no other replica has"
             );
         }
     }
@@ -188,8 +192,8 @@ fn report_rollback<H: Host>(replicas: &ReplicaManager<H>, image: &Image) -> bool
     tracing::error!(
         partitions = names(image, &rolled_back),
         log_dirs = replicas.config.log_directories.join(","),
-        "a log directory was rolled back: it is older than this broker's previous run, as after a restore from a snapshot. Its replicas \
-         do not count as in sync until they have caught up with their leaders"
+        "a log directory was rolled back: it is older than this broker's previous run, as after a restore from a \
+         snapshot. Its replicas do not count as in sync until they have caught up with their leaders"
     );
     true
 }
@@ -211,8 +215,8 @@ fn warn_of_missing<H: Host>(replicas: &ReplicaManager<H>, image: &Image) {
             replicas = lost.len(),
             partitions = names(image, &lost),
             log_dirs = replicas.config.log_directories.join(","),
-            "a log directory with replicas of this broker is not here any more: they count as lost, and are copied anew from their leaders. If \
-             its disk is only not mounted, or log.dirs names another place, stop this broker, mend that and start it again"
+            "a log directory is missing; its replicas count as lost and are fetched again from their leaders. If its \
+             disk is not mounted or log.dirs is wrong, stop this broker, fix that and restart"
         );
     }
 }

@@ -26,7 +26,7 @@ impl<H: Host> ReplicaManager<H> {
 
     pub(crate) fn note_in(&self, directory: usize, partition: PartitionId, storage: &StorageError) {
         if self.may_warn() {
-            tracing::warn!(%partition, error = %storage, "a log cannot be written or read");
+            tracing::warn!(%partition, error = %storage, "cannot read or write the log");
         }
         if storage.is_damage() {
             if self.failed.is_damaged(partition) {
@@ -58,7 +58,11 @@ impl<H: Host> ReplicaManager<H> {
         if path == self.config.metadata_directory() || self.directories.online().is_empty() {
             return self.cluster.fail(Failure::Disk(why.to_owned()));
         }
-        tracing::error!(directory = path, why, "a log directory failed: goes on with the others, until the next start");
+        tracing::error!(
+            directory = path,
+            error = why,
+            "a log directory failed and is offline until restart; continuing with the others"
+        );
         let gone = self.take_out_of(directory);
         gone.iter().for_each(|partition| partition.abandon());
         // And those that could not even be opened.

@@ -175,12 +175,12 @@ pub(crate) async fn leave_in_sync_sets<H: Host>(replicas: Arc<ReplicaManager<H>>
             Ok(response) if response.error_code == NO_ERROR => BACKOFF,
             Ok(response) => {
                 let error = ErrorCode::try_from_code(response.error_code);
-                tracing::debug!(?error, "the controller did not hear that replicas leave their in-sync sets");
+                tracing::debug!(?error, "the controller refused to remove failed replicas from their in-sync sets");
                 replicas.cluster.controller.forget().await;
                 BACKOFF
             }
             Err(error) => {
-                tracing::debug!(%error, "cannot leave in-sync sets");
+                tracing::debug!(%error, "cannot remove failed replicas from their in-sync sets; will retry");
                 BACKOFF
             }
         };
@@ -197,7 +197,12 @@ fn is_unknown_word(response: &AlterPartitionResponse) -> bool {
 impl<H: Host> ReplicaManager<H> {
     /// The log of a replica in this directory does not give back what was written to it.
     pub(crate) fn found_damaged(&self, directory: usize, id: PartitionId, error: &StorageError) {
-        tracing::error!(%id, %error, "a log is damaged: another replica is to restore it; the last one in sync goes on with the rest of it");
+        tracing::error!(
+            partition = %id,
+            %error,
+            "the log is damaged and will be restored from another replica; if this is the last in-sync replica, it \
+             keeps serving the intact records"
+        );
         let fetched_in = self.partition(id).map_or(LeaderEpoch::NONE, |partition| partition.fetch_no_more());
         self.failed.add(id, directory, Cause::Damaged { fetched_in });
     }
@@ -250,7 +255,7 @@ impl<H: Host> ReplicaManager<H> {
             // Another word with the controller brings metadata, and the next attempt.
             self.failed.add(id, directory, Cause::Damaged { fetched_in: state.leader_epoch });
             if let Err(error) = &begun {
-                tracing::error!(%id, %error, "cannot begin a damaged log anew: tries again");
+                tracing::error!(partition = %id, %error, "cannot reset the damaged log; will retry");
             }
             if let Err(PartitionError::Storage(error)) = &begun {
                 self.note_in(directory, id, error);

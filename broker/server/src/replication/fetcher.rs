@@ -124,7 +124,7 @@ async fn follow<H: Host>(replicas: Arc<ReplicaManager<H>>, leader: BrokerId) {
                 delayed.extend(failed.into_iter().map(|id| (id, until)));
             }
             Err(error) => {
-                tracing::debug!(%leader, %error, "cannot fetch");
+                tracing::debug!(%leader, %error, "cannot fetch from the leader");
                 channel = None;
                 replicas.host.sleep(BACKOFF).await;
             }
@@ -282,7 +282,7 @@ async fn take<H: Host>(
             match take_one(replicas, id, position, data) {
                 Ok(syncing) => syncs.running.extend(syncing.map(|syncing| (id, syncing))),
                 Err(error) => {
-                    tracing::debug!(%id, %error, "cannot follow");
+                    tracing::debug!(partition = %id, %error, "cannot replicate the partition; will retry");
                     replicas.note(id, &error);
                     failed.push(id);
                 }
@@ -336,7 +336,7 @@ fn take_one<H: Host>(
         if error == ErrorCode::OffsetOutOfRange && 0 <= data.log_start_offset {
             partition.out_of_range(position.leader_epoch, position.offset, Offset(data.log_start_offset))?;
         }
-        tracing::debug!(%id, ?error, leader = %position.leader, "the leader refused the fetch");
+        tracing::debug!(partition = %id, ?error, leader = %position.leader, "the leader refused the fetch");
         return Err(roles::replica::Refusal::NotLeaderOrFollower.into());
     }
     if 0 <= data.diverging_epoch.end_offset {

@@ -62,7 +62,7 @@ pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>) {
         };
         match offsets {
             Some(offsets) => _ = replicas.high_watermarks.known.lock().insert(directory, offsets),
-            None => tracing::warn!(path, "cannot read the file; it will be replaced"),
+            None => tracing::warn!(path, "cannot read the high watermark checkpoint; it will be replaced"),
         }
     }
     loop {
@@ -104,7 +104,7 @@ pub(crate) async fn write<H: Host>(replicas: &ReplicaManager<H>) {
         if let Err(error) = on_disk(&replicas.host, replicas.directories.path(directory), writing).await {
             match first.filter(|_| error.is_final()) {
                 Some(partition) => replicas.note_in(directory, partition, &error),
-                None => tracing::debug!(%error, "cannot write the high watermarks; will retry"),
+                None => tracing::debug!(%error, "cannot write the high watermark checkpoint; will retry"),
             }
         }
     }

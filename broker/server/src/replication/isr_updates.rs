@@ -38,7 +38,7 @@ pub(super) async fn run<H: Host>(
             }
             Ok(response) => on_response(&replicas, &proposals, &response).await,
             Err(error) => {
-                tracing::debug!(%error, "cannot change in-sync sets");
+                tracing::debug!(%error, "cannot send in-sync set changes to the controller");
                 let never_left = matches!(error, ControllerError::Unknown | ControllerError::Unreachable(_));
                 if never_left {
                     model::reached!("the controller could not be asked for an in-sync set");

@@ -75,7 +75,7 @@ impl<H: Host> ReplicaManager<H> {
         let opened: Vec<_> = stream::iter(opening).buffered(LOGS_OPENED_AT_ONCE).collect().await;
         for (id, directory, opened) in opened {
             if let Err(error) = &opened {
-                tracing::error!(%id, %error, "cannot open the log of a partition");
+                tracing::error!(partition = %id, %error, "cannot open the log of a partition");
                 self.note_in(directory, id, error);
             }
             match opened {
@@ -128,7 +128,7 @@ impl<H: Host> ReplicaManager<H> {
         let topics: BTreeSet<&str> = refused.iter().map(|one| one.topic).collect();
         let topics = topics.into_iter().collect::<Vec<_>>().join(", ");
         let (partitions, why) = (refused.len(), TooManyFiles { limit });
-        tracing::error!(topics, partitions, %why, "cannot open the logs of some partitions");
+        tracing::error!(topics, partitions, error = %why, "cannot open the logs of some partitions");
         for one in refused {
             self.directories.let_go(one.directory);
             self.unopened.lock().insert(one.id);
@@ -293,7 +293,7 @@ impl<H: Host> ReplicaManager<H> {
         let closing = self.partitions().into_iter().map(|partition| async move {
             let closed = partition.close().await;
             if let Err(error) = &closed {
-                tracing::error!(id = %partition.id, %error, "cannot sync the log for the last time");
+                tracing::error!(partition = %partition.id, %error, "cannot sync the log at shutdown");
             }
             (partition.directory, closed.is_ok())
         });
@@ -305,7 +305,11 @@ impl<H: Host> ReplicaManager<H> {
             let is_in_order = closed.iter().all(|&(of, is_safe)| of != directory || is_safe)
                 && (metadata_is_safe || path != self.config.metadata_directory());
             if is_in_order && let Err(error) = clean_shutdown::leave(self.host.disk(), path, epoch).await {
-                tracing::warn!(directory = path, %error, "cannot say that all is in order: the next start takes longer");
+                tracing::warn!(
+                    directory = path,
+                    %error,
+                    "cannot write the clean shutdown marker; the next start will take longer"
+                );
             }
         }
     }

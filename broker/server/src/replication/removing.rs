@@ -69,7 +69,11 @@ impl<H: Host> ReplicaManager<H> {
                 if let storage::StorageError::Full { .. } = storage::StorageError::of(&name, &error) {
                     self.free_space[directory].refused();
                 }
-                tracing::error!(name, %error, "cannot remove the directory of a partition that is gone: it is tried again");
+                tracing::error!(
+                    directory = name,
+                    %error,
+                    "cannot delete the directory of a removed partition; will retry"
+                );
                 self.leave_over(Leftover { directory, name, topic });
             }
         }
@@ -125,7 +129,7 @@ impl<H: Host> ReplicaManager<H> {
             let removed =
                 on_disk(&host, &path, async move { partition_directories::remove(&removing, &doomed).await }).await;
             if let Err(error) = removed {
-                tracing::warn!(doomed = path, %error, "cannot remove a directory: the next start will");
+                tracing::warn!(directory = path, %error, "cannot delete a directory; will retry at the next start");
             }
         });
     }

@@ -30,7 +30,7 @@ impl<H: Host> ReplicaManager<H> {
         };
         let (doomed, mut strays, mark) = match on_disk(&self.host, log_directory, looking).await {
             Ok(found) => found,
-            Err(error) => return tracing::error!(log_directory, %error, "cannot look for stray partitions"),
+            Err(error) => return tracing::error!(log_directory, %error, "cannot scan for stray partitions"),
         };
         for doomed in doomed {
             model::reached!("a start found a directory that a crash had left to remove");
@@ -62,7 +62,7 @@ impl<H: Host> ReplicaManager<H> {
             return self.leave_over(Leftover { directory, name, topic });
         }
         model::reached!("a start found a partition that is not this broker's any more");
-        tracing::info!(name, "deleting a partition that was deleted or moved while this broker was down");
+        tracing::info!(directory = name, "deleting a partition that was deleted or moved while this broker was down");
         self.bury(directory, &name, topic, Duration::ZERO).await;
         if let Some(index) = partition_directories::index_of(&name) {
             self.host.witness(Event::ReplicaRemoved { partition: PartitionId { topic, index } });
@@ -76,9 +76,16 @@ impl<H: Host> ReplicaManager<H> {
         let moving = async move { set_aside::move_partitions(&host, &path, &partitions, NO_PROOF).await };
         let moved = on_disk(&self.host, log_directory, moving).await;
         match &moved {
-            Ok(entry) => tracing::warn!(entry, count, "set partitions aside: {NO_PROOF}; see `broker set-aside`"),
+            Ok(entry) => {
+                tracing::warn!(directory = entry, count, "set partitions aside: {NO_PROOF}; see `broker set-aside`")
+            }
             Err(error) => {
-                tracing::error!(log_directory, count, %error, "cannot set stray partitions aside; leaving them in place")
+                tracing::error!(
+                    log_directory,
+                    count,
+                    %error,
+                    "cannot set stray partitions aside; leaving them in place"
+                )
             }
         }
         moved.map(drop)
@@ -126,10 +133,11 @@ impl<H: Host> ReplicaManager<H> {
                     topic,
                     other = other.name,
                     log_directory,
-                    "the partition stays offline: this file system ignores case, and another topic has its directory; delete one of the topics"
+                    "the partition stays offline: this file system ignores case, and another topic has its directory; \
+                     delete one of the topics"
                 );
             }
-            Err(error) => tracing::error!(%id, topic, %error, "cannot create the directory of a partition"),
+            Err(error) => tracing::error!(partition = %id, topic, %error, "cannot create the directory of a partition"),
         }
         false
     }

@@ -63,17 +63,18 @@ pub(crate) struct Leadership {
 pub(super) enum TaskFailure {
     #[error(transparent)]
     Storage(#[from] StorageError),
-    #[error("the quorum's state cannot be written: {0}")]
+    #[error("cannot write the quorum state: {0}")]
     State(#[from] io::Error),
-    #[error("the metadata log cannot be applied: {0}")]
+    #[error("cannot apply the metadata log: {0}")]
     Read(#[from] ReadError),
-    #[error("the metadata leader's snapshot cannot be read: {0}")]
+    #[error("cannot read the leader's metadata snapshot: {0}")]
     SnapshotTooNew(String),
     #[error(
-        "the quorum's metadata lacks records that this node knows to be committed (up to offset {0}). Most voters have lost their disks or \
-         were restored from an older backup, or this node once ran as a cluster of its own. Nothing was deleted. To keep this node's \
-         metadata, stop all nodes, run `broker quorum recover` here and `broker quorum reset` on the nodes that disagree. To join the others \
-         instead, list them in controller.quorum.voters and run `broker quorum reset` here"
+        "the quorum's metadata lacks records that this node knows to be committed (up to offset {0}). Most voters have \
+         lost their disks or were restored from an older backup, or this node once ran as a cluster of its own. \
+         Nothing was deleted. To keep this node's metadata, stop all nodes, run `broker quorum recover` here and \
+         `broker quorum reset` on the nodes that disagree. To join the others instead, list them in \
+         controller.quorum.voters and run `broker quorum reset` here"
     )]
     OtherHistory(Offset),
 }

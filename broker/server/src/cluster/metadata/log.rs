@@ -31,11 +31,11 @@ const READ_BYTES_MAX: usize = 1 << 20;
 pub(crate) enum ReadError {
     #[error(transparent)]
     Storage(#[from] StorageError),
-    #[error("a batch of the metadata log cannot be read: {0}")]
+    #[error("cannot decode a batch of the metadata log: {0}")]
     Batch(#[from] DecodeError),
     #[error(transparent)]
     Record(#[from] RecordError),
-    #[error("who votes cannot be read from the metadata log: {0}")]
+    #[error("cannot read the voter set from the metadata log: {0}")]
     Voters(#[from] VotersError),
 }
 

@@ -218,7 +218,7 @@ impl<H: Host> Peer<H> {
         let mut channel = match channel {
             Ok(channel) => channel,
             Err(error) => {
-                tracing::debug!(peer = %self.id, %error, "cannot reach a voter");
+                tracing::debug!(peer = %self.id, %error, "cannot connect to a voter");
                 let is_gone = matches!(error, CallError::Refused(_)) && *self.responded.borrow() == endpoint;
                 return if is_gone { Told::Refused } else { Told::Nothing };
             }
@@ -256,7 +256,7 @@ impl<H: Host> Peer<H> {
                 Told::Nothing
             }
             Err(error) => {
-                tracing::debug!(peer = %self.id, %error, "a voter does not answer");
+                tracing::debug!(peer = %self.id, %error, "a request to a voter failed");
                 Told::Nothing
             }
         }

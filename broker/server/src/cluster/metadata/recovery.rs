@@ -29,36 +29,40 @@ pub(crate) enum OpenError {
     Storage(#[from] StorageError),
     #[error(transparent)]
     Read(#[from] ReadError),
-    #[error("the quorum's state in {path} cannot be read: {source}")]
+    #[error("cannot read the quorum state in {path}: {source}")]
     State { path: String, source: std::io::Error },
     #[error(
-        "the quorum's state in {path} is damaged ({reason}): this node cannot know how it voted; if the other voters are healthy, \
-         run `broker quorum reset` here and start it again"
+        "the quorum state in {path} is damaged ({reason}), so this node does not know how it voted. If the other \
+         voters are healthy, run `broker quorum reset` here and restart the node"
     )]
     StateDamaged { path: String, reason: String },
-    #[error("the metadata log in {directory} begins at {start}, and no complete snapshot has the records before that")]
+    #[error(
+        "the metadata log in {directory} starts at offset {start}, and no complete snapshot covers the earlier records"
+    )]
     SnapshotMissing { directory: String, start: Offset },
-    #[error("this release is too old for its snapshot of the metadata: {0}")]
+    #[error("this release is too old to read its metadata snapshot: {0}")]
     SnapshotTooNew(String),
     #[error(
-        "{0}. No other voter is configured to fetch the log from: restore a backup (`broker restore`), or give up the metadata with \
-         `broker quorum reset` and copy the records to new topics with `broker set-aside replay`"
+        "{0}. No other voter is configured to fetch the log from: restore a backup (`broker restore`), or reset the \
+         metadata with `broker quorum reset` and copy the records to new topics with `broker set-aside replay`"
     )]
     OnlyCopyDamaged(Box<OpenError>),
     #[error(
-        "{metadata} has no metadata, but {data} has partitions: is a disk not mounted, or has the order of log.dirs changed? Nothing was \
-         deleted. If this node was one of several voters, list them all in controller.quorum.voters. If the metadata is lost for good, \
-         `broker quorum reset` sets the partitions aside and lets the node start a new cluster"
+        "{metadata} has no metadata, but {data} has partitions: is a disk not mounted, or has the order of log.dirs \
+         changed? Nothing was deleted. If this node was one of several voters, list them all in \
+         controller.quorum.voters. If the metadata is permanently lost, `broker quorum reset` sets the partitions \
+         aside and lets the node start a new cluster"
     )]
     MetadataMissing { metadata: String, data: String },
     #[error(
-        "controller.quorum.voters no longer lists all voters of this cluster, which are {0}: with two lists, two controllers could be \
-         elected. List them again and use `broker quorum remove`, or `broker quorum recover` if most of them are gone for good"
+        "controller.quorum.voters no longer lists all voters of this cluster, which are {0}: with two lists, two \
+         controllers could be elected. List them again and use `broker quorum remove`, or `broker quorum recover` if \
+         most of them are permanently lost"
     )]
     VotersDropped(String),
     #[error(
-        "the metadata log is in {found}, but this node looks for it in {expected}: has the order of log.dirs changed? Restore the order, \
-         or set metadata.log.dir to {found}"
+        "the metadata log is in {found}, but this node looks for it in {expected}: has the order of log.dirs changed? \
+         Restore the order, or set metadata.log.dir to {found}"
     )]
     MetadataElsewhere { expected: String, found: String },
 }
@@ -131,7 +135,11 @@ pub(super) async fn find<H: Host>(
             let reason = format!("the metadata log is damaged: {error}");
             let entry = give_up_log(config, disk, state, &known_voters, &reason).await?;
             host.witness(Event::ReplicaSetAside { partition: PartitionId::METADATA });
-            tracing::error!(%error, entry, "the metadata log is damaged; set it aside, and fetching it from the quorum");
+            tracing::error!(
+                %error,
+                directory = entry,
+                "the metadata log is damaged and was set aside; fetching it from the quorum"
+            );
             open_stored(config, host, room, has_other_voters).await?
         }
         opened => opened?,
@@ -230,8 +238,9 @@ fn check_listed_voters(config: &Config, first: &VoterSet) -> Result<(), OpenErro
     }
     if first.len() < configured.len() {
         tracing::warn!(
-            before = ids,
-            "controller.quorum.voters lists more voters than this cluster began with; voters are added with `broker quorum add`"
+            initial_voters = ids,
+            "controller.quorum.voters lists more voters than this cluster started with; use `broker quorum add` to add \
+             voters"
         );
     }
     Ok(())

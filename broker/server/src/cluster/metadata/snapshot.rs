@@ -26,15 +26,15 @@ const BATCH_RECORDS_MAX: usize = 1000;
 pub(super) enum SnapshotError {
     #[error("a batch is damaged: {0}")]
     Batch(#[from] BatchError),
-    #[error("a batch cannot be read: {0}")]
+    #[error("cannot decode a batch: {0}")]
     Records(#[from] DecodeError),
     #[error(transparent)]
     Record(#[from] RecordError),
-    #[error("its header or its footer cannot be read: {0}")]
+    #[error("cannot decode the snapshot's header or footer: {0}")]
     Frame(#[from] minicbor::decode::Error),
-    #[error("it is of version {0}, which a newer program wrote: run that one here")]
+    #[error("the snapshot has format version {0}, written by a newer release; upgrade this node")]
     Version(u32),
-    #[error("it is not whole")]
+    #[error("the snapshot is incomplete")]
     Torn,
 }
 
@@ -145,9 +145,8 @@ impl Writer {
 }
 
 fn frame(content: &impl Encode<()>) -> Bytes {
-    let encoded = minicbor::to_vec(content).unwrap_or_else(|never: minicbor::encode::Error<_>| {
-        unreachable!("a vector takes all that is written: {never}")
-    });
+    let encoded = minicbor::to_vec(content)
+        .unwrap_or_else(|never: minicbor::encode::Error<_>| unreachable!("writing to a vector cannot fail: {never}"));
     encoded.into()
 }
 

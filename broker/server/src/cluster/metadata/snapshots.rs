@@ -134,7 +134,12 @@ impl<H: Host> Snapshots<H> {
                     return Err(OpenError::SnapshotTooNew(error.to_string()));
                 }
                 Err(error) => {
-                    tracing::warn!(%snapshot, directory = self.directory, %error, "a snapshot of the metadata is of no use");
+                    tracing::warn!(
+                        %snapshot,
+                        directory = self.directory,
+                        %error,
+                        "ignoring a damaged metadata snapshot"
+                    );
                 }
             }
         }
@@ -189,7 +194,7 @@ impl<H: Host> Snapshots<H> {
             match stored.map_err(|error| StorageError::of(&directory, &error)) {
                 Ok(()) => Ok(Done::Taken { kept, digest, content }),
                 Err(error) if error.is_for_want() => {
-                    tracing::warn!(%error, "no snapshot of the metadata is taken");
+                    tracing::warn!(%error, "cannot write a metadata snapshot; skipping it");
                     Ok(Done::NotTaken)
                 }
                 Err(error) => Err(error),
@@ -222,7 +227,11 @@ impl<H: Host> Snapshots<H> {
         let gone = self.kept.partition_point(|kept| kept.snapshot.end < start);
         for kept in self.kept.drain(..gone) {
             if let Err(error) = log_snapshot::remove(self.host.disk(), &self.directory, kept.snapshot) {
-                tracing::warn!(snapshot = %kept.snapshot, %error, "cannot remove an old snapshot of the metadata: the next start will");
+                tracing::warn!(
+                    snapshot = %kept.snapshot,
+                    %error,
+                    "cannot remove an old metadata snapshot; will retry at the next start"
+                );
             }
         }
     }
@@ -257,13 +266,13 @@ impl<H: Host> Snapshots<H> {
                 Ok(content) => content,
                 Err(error) if error.is_of_a_newer_release() => return Ok(Done::TooNew(error.to_string())),
                 Err(error) => {
-                    tracing::warn!(%snapshot, %error, "the leader's snapshot of the metadata is refused");
+                    tracing::warn!(%snapshot, %error, "rejecting a damaged metadata snapshot from the leader");
                     return Ok(Done::Refused(snapshot));
                 }
             };
             let refused = |error: StorageError| match error {
                 error if error.is_for_want() => {
-                    tracing::warn!(%error, "there is no room for the leader's snapshot of the metadata");
+                    tracing::warn!(%error, "cannot store the leader's metadata snapshot");
                     Ok(Done::Refused(snapshot))
                 }
                 error => Err(error),

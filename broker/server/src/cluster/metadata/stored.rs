@@ -48,7 +48,7 @@ fn read_log<D: Disk>(disk: &D, directory: &str, stored: &mut Stored) -> io::Resu
     let Some(Stock { start, end, segments, .. }) = take_stock(disk, directory)? else { return Ok(()) };
     if stored.image.end < start {
         return Err(io::Error::other(format!(
-            "the log begins at offset {start}, and no snapshot has what lies before"
+            "the log starts at offset {start}, and no snapshot covers the earlier records"
         )));
     }
     for (number, base) in segments.iter().enumerate() {

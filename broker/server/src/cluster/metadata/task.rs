@@ -150,7 +150,7 @@ impl<H: Host> MetadataTask<H> {
         failed: watch::Sender<Option<Failure>>,
     ) {
         if let Err(failure) = self.serve(calls, answers).await {
-            tracing::error!(%failure, "the metadata task failed; shutting down");
+            tracing::error!(error = %failure, "the metadata task failed; shutting down");
             let failure = if failure.is_of_a_newer_release() {
                 model::reached!("a node stopped at metadata that it does not know");
                 Failure::Release(failure.to_string())
@@ -436,7 +436,7 @@ impl<H: Host> MetadataTask<H> {
             Ok(()) => self.step(Input::Appended { end: self.log.end() }),
             // The controller is ahead of its log: another node's disk may have room.
             Err(error) if error.is_for_want() => {
-                tracing::error!(%error, "gives up the metadata's leadership");
+                tracing::error!(%error, "cannot append to the metadata log; resigning as leader");
                 self.step(Input::Resign)
             }
             Err(error) => Err(error.into()),
@@ -529,13 +529,13 @@ impl<H: Host> MetadataTask<H> {
             }
             Output::RoleChanged { epoch, standing } => self.change_role(epoch, standing),
             Output::BeganAnew => tracing::warn!(
-                "this voter's metadata is gone, and the cluster has some: it votes again when it has caught up. If its disk is only not mounted, \
-                 stop this node, mount it and start it again"
+                "this voter has lost its metadata and will not vote until it has caught up. If its disk is not \
+                 mounted, stop this node, mount the disk and restart"
             ),
-            Output::VotesAgain => tracing::info!("this voter has caught up with the metadata: it votes again"),
+            Output::VotesAgain => tracing::info!("this voter has caught up with the metadata and votes again"),
             Output::IdInUse => tracing::error!(
                 node = %self.node_id,
-                "another process is voting with this node.id: give this node an id of its own, or stop the other process"
+                "another process is voting with this node.id; give this node a unique id, or stop the other process"
             ),
             Output::CommittedIsMissing { high_watermark, .. } => return Err(TaskFailure::OtherHistory(high_watermark)),
         }

@@ -58,9 +58,9 @@ pub(crate) enum PartitionError {
     Batch(#[from] BatchError),
     #[error(transparent)]
     Storage(#[from] StorageError),
-    #[error("the producer has no transaction here")]
+    #[error("the producer has no ongoing transaction in this partition")]
     NoTransaction,
-    #[error("another coordinator decides over the producer's transactions now")]
+    #[error("the transaction coordinator is fenced by a newer one")]
     CoordinatorDeposed,
 }
 
@@ -367,7 +367,8 @@ impl<H: Host> Partition<H> {
                 log = state.log.directory(),
                 %log_epoch,
                 metadata_epoch = %assignment.leader_epoch,
-                "the log is newer than the metadata, as after a restore of the controllers; asking for a higher leader epoch"
+                "the log is newer than the metadata, as after a restore of the controllers; requesting a higher leader \
+                 epoch"
             );
         }
         self.step(state, Input::Assigned(assignment))?;
@@ -431,7 +432,7 @@ impl<H: Host> Partition<H> {
     pub(crate) fn abandon(&self) {
         let removed = self.step(&mut self.state.lock(), Input::Removed);
         if let Err(error) = removed {
-            tracing::debug!(id = %self.id, %error, "cannot be removed in order");
+            tracing::debug!(partition = %self.id, %error, "cannot stop the replica cleanly");
         }
         let mut state = self.state.lock();
         state.is_given_up = true;
@@ -554,7 +555,8 @@ impl<H: Host> Partition<H> {
                         tracing::warn!(
                             log = state.log.directory(),
                             %successor,
-                            "a follower has records that this leader lacks since its restart; handing the partition over to it"
+                            "a follower has records that this leader lacks since its restart; handing the partition \
+                             over to it"
                         );
                     }
                     let _node_stops = self.background.send(BackgroundTask::AlterInSync(self.id, proposal));

@@ -74,8 +74,8 @@ impl<H: Host> Partition<H> {
         let name = log.rsplit('/').next().unwrap_or_default();
         let Tail { leader_epoch, from, end } = tail;
         let reason = format!(
-            "offsets {from}..{end} of {name} were truncated and may have been committed: the leader of epoch {leader_epoch} lacks them, \
-             as after an unclean election or a restore of its disk"
+            "offsets {from}..{end} of {name} were truncated and may have been committed: the leader of epoch \
+             {leader_epoch} lacks them, as after an unclean election or a restore of its disk"
         );
         let (disk, log_directory) = (self.host.disk(), replicas.directories.path(self.directory));
         let error = match set_aside::create(disk, log_directory, name, self.id.topic, &reason).await {
@@ -90,7 +90,7 @@ impl<H: Host> Partition<H> {
                     // The log still has all of it.
                     let entry = directory.rsplit_once('/').map_or(&*directory, |(entry, _)| entry);
                     if let Err(error) = disk.remove_directory(entry) {
-                        tracing::warn!(entry, %error, "cannot remove an incomplete copy");
+                        tracing::warn!(directory = entry, %error, "cannot remove an incomplete copy");
                     }
                     let Err(error) = incomplete else { return Saving::Idle };
                     error
@@ -98,7 +98,11 @@ impl<H: Host> Partition<H> {
             },
             Err(error) => StorageError::of(log_directory, &error),
         };
-        tracing::error!(log, %error, "cannot save committed records that the leader lacks; the replica stays out of sync and retries");
+        tracing::error!(
+            log,
+            %error,
+            "cannot save committed records that the leader lacks; the replica stays out of sync and retries"
+        );
         replicas.note_in(self.directory, self.id, &error);
         self.host.sleep(BACKOFF).await;
         Saving::Idle

@@ -45,17 +45,17 @@ const FETCH_BYTES_MAX: i32 = 1 << 20;
 /// Why a message of a peer says nothing.
 #[derive(Debug, Error)]
 pub(super) enum WireError {
-    #[error("it speaks of another partition than the metadata log's")]
+    #[error("the response is not for the metadata partition")]
     NotMetadata,
     #[error("the peer belongs to another cluster")]
     OtherCluster,
-    #[error("the peer answers with error {0:?}")]
+    #[error("the peer responded with error {0:?}")]
     Error(Option<ErrorCode>),
-    #[error("its snapshot makes no sense")]
+    #[error("the snapshot's size or position is negative")]
     Snapshot,
-    #[error("its records are damaged: {0}")]
+    #[error("the fetched records are damaged: {0}")]
     Batch(#[from] BatchError),
-    #[error("who votes cannot be read: {0}")]
+    #[error("cannot read the voter set: {0}")]
     Voters(#[from] VotersError),
 }
 
@@ -66,7 +66,7 @@ pub(crate) enum VotersError {
     Batch(#[from] DecodeError),
     #[error(transparent)]
     Record(#[from] RecordError),
-    #[error("it is another control record, or names nobody")]
+    #[error("the control batch does not contain a non-empty voter set")]
     Other,
 }
 
