@@ -8,8 +8,8 @@ use model::Time;
 use prometheus_client::metrics::histogram::Histogram;
 use protocol::SUPPORTED;
 
-/// Upper bounds of the classes of durations that are counted together, in seconds.
-const BOUNDS: [f64; 16] =
+/// The upper bounds of the histogram buckets, in seconds.
+const BUCKETS: [f64; 16] =
     [0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0];
 
 /// A number that only rises.
@@ -26,10 +26,10 @@ impl Count {
     }
 }
 
-/// What a node counts over its life.
+/// A node's counters since its start.
 #[derive(Debug)]
 pub(crate) struct Counters {
-    /// From the arrival of a request to the departure of its answer, by API key: a fetch's patience is part of it.
+    /// The time from receiving a request to sending its response, by API key. It includes a fetch's wait for records.
     pub(crate) requests: BTreeMap<i16, Histogram>,
     /// How long syncs of partitions' logs took.
     pub(crate) flushes: Histogram,
@@ -43,36 +43,36 @@ pub(crate) struct Counters {
     pub(crate) cleaner: Cleaner,
 }
 
-/// What the cleaner did, and found when it last looked for a log to compact.
+/// The cleaner's totals, and the result of its last check for a log to compact.
 #[derive(Debug, Default)]
 pub(crate) struct Cleaner {
     pub(crate) runs: Count,
     pub(crate) read_bytes: Count,
     /// Nanoseconds of the host's time.
-    looked: AtomicU64,
+    checked_at: AtomicU64,
     max_dirty_percent: AtomicUsize,
     uncleanable: AtomicUsize,
 }
 
 impl Cleaner {
-    /// It looked, and found the dirtiest log to be due, if any; others it leaves alone, since their records make no sense.
-    pub(crate) fn looked(&self, now: Time, dirtiest: Option<f64>, uncleanable: usize) {
-        self.looked.store(now.0, Ordering::Relaxed);
+    /// Records a check: the dirty ratio of the dirtiest log that is due, if any, and how many logs are uncleanable.
+    pub(crate) fn record_check(&self, now: Time, dirtiest: Option<f64>, uncleanable: usize) {
+        self.checked_at.store(now.0, Ordering::Relaxed);
         self.max_dirty_percent.store((dirtiest.unwrap_or(0.0) * 100.0) as usize, Ordering::Relaxed);
         self.uncleanable.store(uncleanable, Ordering::Relaxed);
     }
 
-    /// How dirty the dirtiest log was, in percent; how many are left alone; when that was.
-    pub(crate) fn last_look(&self) -> (usize, usize, Time) {
+    /// The highest dirty percentage, the number of uncleanable logs, and the time of the last check.
+    pub(crate) fn last_check(&self) -> (usize, usize, Time) {
         let [percent, uncleanable] =
             [&self.max_dirty_percent, &self.uncleanable].map(|seen| seen.load(Ordering::Relaxed));
-        (percent, uncleanable, Time(self.looked.load(Ordering::Relaxed)))
+        (percent, uncleanable, Time(self.checked_at.load(Ordering::Relaxed)))
     }
 }
 
 impl Default for Counters {
     fn default() -> Counters {
-        let histogram = || Histogram::new(BOUNDS);
+        let histogram = || Histogram::new(BUCKETS);
         Counters {
             requests: SUPPORTED.iter().map(|api| (api.key as i16, histogram())).collect(),
             flushes: histogram(),
@@ -97,7 +97,7 @@ impl Counters {
     }
 }
 
-/// What came into one partition's log and was read from it, in this node's life.
+/// The traffic of one partition since the node's start.
 #[derive(Debug, Default)]
 pub(crate) struct Traffic {
     /// From producers.

@@ -1,4 +1,4 @@
-//! What the data directory of a stopped node holds, for `broker doctor`. Only reads, and judges nothing.
+//! What the data directory of a stopped node contains, for `broker doctor`. It only reads; the caller judges.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -8,8 +8,7 @@ use model::{BrokerId, TopicId};
 
 use crate::cluster::metadata::{LOG_NAME, stored};
 pub use crate::disks::data_directory::Identity;
-use crate::disks::set_aside;
-use crate::disks::set_aside::SetAside;
+use crate::disks::set_aside::{self, SetAside};
 use crate::disks::{data_directory, partition_directories};
 
 /// A node's copy of the metadata. Its last records may not be committed, and the cluster may have gone on since.
@@ -64,7 +63,7 @@ pub fn entry<D: Disk>(disk: &D, data_directory: &str, name: &str) -> Entry {
     if name == LOG_NAME {
         return Entry::MetadataLog;
     }
-    if partition_directories::is_doomed(name) || name == set_aside::DIRECTORY {
+    if partition_directories::is_pending_deletion(name) || name == set_aside::DIRECTORY {
         return Entry::Retired;
     }
     let Some(index) = partition_directories::index_of(name) else { return Entry::Foreign };

@@ -1,6 +1,7 @@
 //! Procedures on the data directories of a stopped node. The commands of `broker` and the simulator both run these.
 //!
-//! Each locks the directories, deletes no record, and returns its steps as sentences for the operator. If it is interrupted, run it again.
+//! Each locks the directories, deletes no record, and returns its steps as sentences for the operator. If it is
+//! interrupted, run it again.
 
 use std::io;
 
@@ -11,8 +12,7 @@ use thiserror::Error;
 
 use crate::cluster::metadata::{CommitMark, LOG_NAME, repair};
 use crate::config::Config;
-use crate::disks::data_directory;
-use crate::disks::data_directory::{DataDirectoryError, Locked};
+use crate::disks::data_directory::{self, DataDirectoryError, Locked};
 pub use crate::disks::set_aside::SetAside;
 use crate::disks::{partition_directories, set_aside};
 
@@ -74,7 +74,7 @@ pub async fn recover_quorum<H: Host>(config: &Config, host: &H, mode: Mode) -> R
     ])
 }
 
-/// Gives up this node's copy of the metadata, so that it follows the quorum whatever that has (`broker quorum reset`).
+/// Sets this node's copy of the metadata aside, so that it follows whatever the quorum has (`broker quorum reset`).
 ///
 /// # Errors
 /// If the node is running, or the directories are not this node's.
@@ -87,7 +87,7 @@ pub async fn reset_metadata<H: Host>(config: &Config, host: &H, mode: Mode) -> R
     if has_metadata(config, disk) {
         steps.push(format!("set {}/{LOG_NAME} aside", config.metadata_directory()));
         if mode == Mode::Apply {
-            repair::give_up_log(config, disk, REASON).await?;
+            repair::set_log_aside(config, disk, REASON).await?;
             host.witness(Event::ReplicaSetAside { partition: PartitionId::METADATA });
         }
     }

@@ -1,5 +1,5 @@
-//! How this node speaks to the active controller: a connection for each request that is under way, so that none waits behind another. A
-//! heartbeat on time is what a broker lives by, however long the controller takes over what clients ask of it.
+//! Requests to the active controller. Each request in flight has its own connection, so that none waits behind another:
+//! a heartbeat must arrive on time, however long the controller takes over forwarded client requests.
 
 use std::time::Duration;
 
@@ -13,13 +13,12 @@ use tokio::sync::{Mutex, Semaphore};
 use super::dialer::{Dialer, Purpose};
 use super::metadata::Metadata;
 
-/// Requests of clients that are passed on at a time; others wait here, and not at the controller. What this broker has to say itself is
-/// beside them.
-const PASSED_ON_MAX: usize = 8;
-/// Connections that are kept for the next requests.
-const FREE_MAX: usize = 4;
+/// Forwarded client requests in flight; more wait here, not at the controller. The broker's own requests do not count.
+const FORWARDED_MAX: usize = 8;
+/// Idle connections kept for later requests.
+const IDLE_MAX: usize = 4;
 
-/// Why the controller did not answer.
+/// Why the controller did not respond.
 #[derive(Debug, Error)]
 pub(crate) enum ControllerError {
     #[error("no controller is known: a majority of the voters must be up")]
@@ -27,7 +26,7 @@ pub(crate) enum ControllerError {
     /// The request never left: nothing happened.
     #[error("cannot reach the controller: {0}")]
     Unreachable(CallError),
-    /// The request left and no answer came: it may have been done.
+    /// The request was sent and no response came: it may have been processed.
     #[error("the controller did not respond: {0}")]
     InDoubt(CallError),
 }
@@ -36,9 +35,9 @@ pub(crate) struct ControllerChannel<H: Host> {
     dialer: Dialer<H>,
     timeout: Duration,
     metadata: Metadata<H>,
-    /// Connections to who was the controller, on which nothing is under way.
-    free: Mutex<Vec<(BrokerId, Channel<H>)>>,
-    places_to_pass_on: Semaphore,
+    /// Idle connections, each with the controller that it was opened to.
+    idle: Mutex<Vec<(BrokerId, Channel<H>)>>,
+    forward_permits: Semaphore,
 }
 
 impl<H: Host> ControllerChannel<H> {
@@ -47,31 +46,31 @@ impl<H: Host> ControllerChannel<H> {
             dialer,
             timeout,
             metadata,
-            free: Mutex::default(),
-            places_to_pass_on: Semaphore::new(PASSED_ON_MAX),
+            idle: Mutex::default(),
+            forward_permits: Semaphore::new(FORWARDED_MAX),
         }
     }
 
-    /// Asks the active controller what a client asked this broker.
+    /// Forwards a client's request to the active controller.
     pub(crate) async fn pass_on<R: RequestMessage + Sync>(
         &self,
         version: i16,
         request: &R,
     ) -> Result<R::Response, ControllerError> {
         // It is never closed.
-        let _place = self.places_to_pass_on.acquire().await;
+        let _permit = self.forward_permits.acquire().await;
         self.call(version, request).await
     }
 
-    /// Asks the active controller.
+    /// Sends a request to the active controller.
     pub(crate) async fn call<R: RequestMessage + Sync>(
         &self,
         version: i16,
         request: &R,
     ) -> Result<R::Response, ControllerError> {
         let (id, endpoint) = self.metadata.leader().ok_or(ControllerError::Unknown)?;
-        // Taken out, so that a call that is cancelled half way leaves no channel with an answer still to come.
-        let mut channel = match self.take_free(id).await {
+        // Taken out of the pool, so that a cancelled call leaves no channel with a response still to come.
+        let mut channel = match self.take_idle(id).await {
             Some(channel) => channel,
             None => tokio::select! {
                 biased;
@@ -90,22 +89,22 @@ impl<H: Host> ControllerChannel<H> {
                 return Err(ControllerError::InDoubt(CallError::Closed));
             }
         };
-        let mut free = self.free.lock().await;
-        if free.len() < FREE_MAX {
-            free.push((id, channel));
+        let mut idle = self.idle.lock().await;
+        if idle.len() < IDLE_MAX {
+            idle.push((id, channel));
         }
         Ok(response)
     }
 
     /// A connection to this controller that is still open.
-    async fn take_free(&self, controller: BrokerId) -> Option<Channel<H>> {
-        let mut free = self.free.lock().await;
-        free.retain_mut(|(known, channel)| *known == controller && channel.is_open());
-        free.pop().map(|(_, channel)| channel)
+    async fn take_idle(&self, controller: BrokerId) -> Option<Channel<H>> {
+        let mut idle = self.idle.lock().await;
+        idle.retain_mut(|(known, channel)| *known == controller && channel.is_open());
+        idle.pop().map(|(_, channel)| channel)
     }
 
-    /// Forgets all connections: whoever answered was not the controller.
-    pub(crate) async fn forget(&self) {
-        self.free.lock().await.clear();
+    /// Closes the idle connections, because the node that responded was not the controller.
+    pub(crate) async fn disconnect(&self) {
+        self.idle.lock().await.clear();
     }
 }

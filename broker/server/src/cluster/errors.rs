@@ -40,7 +40,7 @@ pub(crate) fn controller_code(refusal: &controller::Refusal) -> i16 {
     .code()
 }
 
-/// The same for people.
+/// The error message for a command that failed.
 pub(crate) fn submit_message(error: &SubmitError) -> String {
     match error {
         SubmitError::NotController => {
@@ -51,7 +51,7 @@ pub(crate) fn submit_message(error: &SubmitError) -> String {
     }
 }
 
-/// Why a command was not carried out, or nobody knows.
+/// The error code for a command that failed or whose outcome is unknown.
 pub(crate) fn submit_code(error: &SubmitError) -> i16 {
     match error {
         SubmitError::NotController => ErrorCode::NotController.code(),

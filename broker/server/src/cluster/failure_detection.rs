@@ -1,14 +1,15 @@
-//! Brokers whose process is gone, which the controller need not wait for.
+//! Detects brokers whose process has died, so that the controller need not wait for their sessions to expire.
 //!
-//! A session ends when its broker was silent for `broker.session.timeout.ms`. That is all there is to go by where a machine is gone, or cut
-//! off. But a process that dies alone leaves a machine that closes its connections, and refuses new ones. So the active controller holds a
-//! connection to each broker, on which nothing is ever said. When it ends the controller makes another; if that is refused, the
-//! session is over.
+//! A session expires after `broker.session.timeout.ms` without a heartbeat. That is the only signal when a machine is
+//! down or unreachable. But when only the process dies, its machine closes its connections and refuses new ones. So the
+//! active controller keeps an idle connection to each broker. When that closes, the controller reconnects, and if the
+//! connection is refused, it ends the session.
 //!
-//! Who lives after all, because it is the network that refuses, comes back with its next heartbeat, as after any session that ended too soon.
-//! It is not looked after any more under that registration: it would be fenced again, and come back again.
+//! If the network refused the connection and the broker is alive, the broker is unfenced by its next heartbeat, as
+//! after any session that ended too early. That registration is not watched again, or the broker would be fenced and
+//! unfenced repeatedly.
 //!
-//! Likewise a broker that is to stop asks nobody for leave where too few voters are left to have a controller.
+//! Likewise, a broker that shuts down does not wait for the controller if too few voters are left to elect one.
 
 use std::collections::BTreeMap;
 use std::future::pending;
@@ -26,35 +27,36 @@ use tokio::sync::mpsc;
 
 use super::Cluster;
 
-/// How long to wait before making another connection, at first and at most.
-const PAUSE: [Duration; 2] = [Duration::from_millis(20), Duration::from_secs(2)];
+/// The first and the longest wait before reconnecting.
+const BACKOFF: [Duration; 2] = [Duration::from_millis(20), Duration::from_secs(2)];
 
-/// Who falls within this time of another has fallen with it: all of them have what was committed, and any may lead when it is back.
-const TOGETHER: Duration = Duration::from_millis(50);
+/// Brokers that die within this time are fenced together: all of them have the committed records, so any may lead when
+/// it returns.
+const BATCH_WINDOW: Duration = Duration::from_millis(50);
 
 /// A broker, as one of its processes.
 type Registration = (BrokerId, BrokerEpoch);
 
-/// Looks after the brokers for as long as this node is the controller, and whenever it is.
+/// Watches the other brokers whenever this node is the active controller.
 pub(crate) async fn run<H: Host>(cluster: Arc<Cluster<H>>) {
     let (mut leadership, mut images) = (cluster.metadata.watch_leadership(), cluster.metadata.images());
     let own = cluster.config.node_id;
-    let mut looked_after: BTreeMap<Registration, Task> = BTreeMap::new();
-    let (tell, mut gone) = mpsc::unbounded_channel();
+    let mut watched: BTreeMap<Registration, Task> = BTreeMap::new();
+    let (report, mut gone) = mpsc::unbounded_channel();
     loop {
         let leads = leadership.borrow_and_update().leader == Some(own);
         let image = images.borrow_and_update().clone();
-        looked_after.retain(|registration, _| {
+        watched.retain(|registration, _| {
             leads && image.brokers.get(&registration.0).is_some_and(|known| known.epoch == registration.1)
         });
         for (&id, known) in image.brokers.iter().filter(|(id, known)| leads && **id != own && !known.fenced) {
             let registration = (id, known.epoch);
-            looked_after.entry(registration).or_insert_with(|| {
-                let (of_task, tell, endpoint) = (cluster.clone(), tell.clone(), known.endpoint.clone());
+            watched.entry(registration).or_insert_with(|| {
+                let (task_cluster, report, endpoint) = (cluster.clone(), report.clone(), known.endpoint.clone());
                 spawn(&cluster.host, async move {
-                    until_refused(&of_task, &endpoint).await;
+                    until_refused(&task_cluster, &endpoint).await;
                     tracing::info!(broker = %id, %endpoint, "the broker refuses connections; ending its session");
-                    let _node_stops = tell.send(registration);
+                    let _node_stops = report.send(registration);
                 })
             });
         }
@@ -63,7 +65,7 @@ pub(crate) async fn run<H: Host>(cluster: Arc<Cluster<H>>) {
             changed = leadership.changed() => if changed.is_err() { return },
             changed = images.changed() => if changed.is_err() { return },
             Some(first) = gone.recv() => {
-                cluster.host.sleep(TOGETHER).await;
+                cluster.host.sleep(BATCH_WINDOW).await;
                 let mut all = vec![first];
                 while let Ok(other) = gone.try_recv() {
                     all.push(other);
@@ -74,11 +76,11 @@ pub(crate) async fn run<H: Host>(cluster: Arc<Cluster<H>>) {
     }
 }
 
-/// Returns when it is decided, or for others to decide.
+/// Returns once the sessions are ended, or this node is no longer the active controller.
 async fn end_sessions<H: Host>(cluster: &Cluster<H>, gone: Vec<Registration>) {
-    // Who has just been elected must first commit a record of its own.
+    // A newly elected controller must first commit a record of its own.
     while cluster.is_active_controller() && cluster.metadata.submit(Command::EndSessions(gone.clone())).await.is_err() {
-        cluster.host.sleep(PAUSE[0]).await;
+        cluster.host.sleep(BACKOFF[0]).await;
     }
 }
 
@@ -95,30 +97,30 @@ pub(crate) async fn until_no_majority_is_left<H: Host>(cluster: &Cluster<H>) {
     model::reached!("a broker that was to stop found no majority of voters");
 }
 
-/// Returns when a connection is refused. As long as there is one, nothing is asked.
+/// Returns when a connection to `endpoint` is refused. Nothing is sent while one is open.
 async fn until_refused<H: Host>(cluster: &Cluster<H>, endpoint: &Endpoint) {
     let host = &cluster.host;
-    let [pause_min, pause_max] = PAUSE;
-    let mut pause = pause_min;
+    let [backoff_min, backoff_max] = BACKOFF;
+    let mut backoff = backoff_min;
     loop {
         let began = host.now();
         match timeout(host, cluster.config.request_timeout, cluster.dialer.probe(endpoint)).await {
-            Ok(Ok(connection)) => until_it_ends(connection).await,
+            Ok(Ok(connection)) => until_closed(connection).await,
             Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused => return,
             Ok(Err(_)) | Err(_) => {}
         }
-        if pause_max <= host.now().since(began) {
-            pause = pause_min;
+        if backoff_max <= host.now().since(began) {
+            backoff = backoff_min;
         }
-        host.sleep(pause).await;
-        pause = pause_max.min(2 * pause);
+        host.sleep(backoff).await;
+        backoff = backoff_max.min(2 * backoff);
     }
 }
 
-async fn until_it_ends(connection: impl Connection) {
+async fn until_closed(connection: impl Connection) {
     let (mut reader, _open) = connection.split();
-    let mut nothing = BytesMut::new();
-    while reader.read(&mut nothing).await.is_ok_and(|read| 0 < read) {
-        nothing.clear();
+    let mut discarded = BytesMut::new();
+    while reader.read(&mut discarded).await.is_ok_and(|read| 0 < read) {
+        discarded.clear();
     }
 }

@@ -47,7 +47,7 @@ pub(crate) struct Cluster<H: Host> {
     /// Wakes the task that applies metadata after each registration.
     pub(crate) registered: Notify,
     /// The broker epoch of the previous process, if it shut down cleanly.
-    pub(crate) left_in_order: Option<BrokerEpoch>,
+    pub(crate) clean_shutdown_epoch: Option<BrokerEpoch>,
     /// The first failure that stops the node.
     pub(crate) failed: watch::Sender<Option<Failure>>,
 }
@@ -83,7 +83,7 @@ impl<H: Host> Cluster<H> {
             broker_epoch: Mutex::new(None),
             process: Mutex::default(),
             registered: Notify::new(),
-            left_in_order: directories.left_in_order,
+            clean_shutdown_epoch: directories.clean_shutdown_epoch,
             failed: watch::Sender::new(None),
         }
     }

@@ -1,9 +1,11 @@
-//! A voter keeps its own entry in the voter set true (KIP-853).
+//! Keeps this node's entry in the voter set up to date (KIP-853).
 //!
-//! If the entry has its address and another disk, the disk was replaced: the node removes the old voter and adds itself, in two changes, as an
-//! operator would. If the entry has its disk and another address, it tells the leader (UpdateRaftVoter).
-//! It moved while it was down, or whoever had it vote named another address. What the cluster's level is says which requests it knows, so the
-//! range of `kraft.version` that goes with each is the same for every node that speaks of voters at all.
+//! If the entry has the node's address and another disk, the disk was replaced: the node removes the old voter and adds
+//! itself, in two changes, as an operator would. If the entry has its disk and another address, the node moved while it
+//! was down or was added with a wrong address, and it sends UpdateRaftVoter to the leader.
+//!
+//! The cluster's `metadata.version` decides which requests are supported, so every node that sends these reports the
+//! same range of `kraft.version`.
 
 use std::convert::Infallible;
 use std::future::pending;
@@ -22,18 +24,18 @@ use super::Cluster;
 use super::metadata::LISTENER;
 
 const VERSION: i16 = 0;
-/// How long to wait before saying it again.
-const PAUSE: Duration = Duration::from_millis(500);
-/// Voters are told by records.
+/// How long to wait before a retry.
+const BACKOFF: Duration = Duration::from_millis(500);
+/// The `kraft.version` at which the voter set is stored in the metadata log.
 pub(crate) const KRAFT_VERSION: i16 = 1;
 
-/// Says where this node listens, whenever the voters of its log have it elsewhere, until they do not.
-pub(crate) async fn keep_told<H: Host>(cluster: &Cluster<H>, directory: Option<DirectoryId>) -> Infallible {
+/// Corrects this node's entry whenever the voter set in its log has another disk or address for it.
+pub(crate) async fn keep_up_to_date<H: Host>(cluster: &Cluster<H>, directory: Option<DirectoryId>) -> Infallible {
     let (mut voters, mut applied) = (cluster.metadata.watch_voters(), cluster.applied.subscribe());
     loop {
-        // Before that level no record tells who votes.
+        // Earlier metadata versions have no voter records.
         if applied.wait_for(|image| image.metadata_version().has_voters()).await.is_err() {
-            return pending().await; // The cluster is ending.
+            return pending().await; // The node is stopping.
         }
         let replaced = replaced(cluster, directory, &voters.borrow_and_update());
         if let Some(old) = replaced {
@@ -43,8 +45,8 @@ pub(crate) async fn keep_told<H: Host>(cluster: &Cluster<H>, directory: Option<D
         let moved = moved(cluster, directory, &voters.borrow_and_update());
         match moved {
             Some(voter) => {
-                tell(cluster, voter).await;
-                cluster.host.sleep(PAUSE).await;
+                update_endpoint(cluster, voter).await;
+                cluster.host.sleep(BACKOFF).await;
             }
             None if voters.changed().await.is_ok() => {}
             None => return pending().await,
@@ -66,13 +68,13 @@ async fn replace<H: Host>(cluster: &Cluster<H>, directory: Option<DirectoryId>, 
     let is_listed = || cluster.metadata.voters().get(id) == Some(old);
     // A node that replays the log passes through voter sets that are long gone.
     while is_listed() && (cluster.metadata.leader().is_none() || !cluster.is_caught_up(&cluster.image())) {
-        cluster.host.sleep(PAUSE).await;
+        cluster.host.sleep(BACKOFF).await;
     }
-    cluster.host.sleep(PAUSE).await;
+    cluster.host.sleep(BACKOFF).await;
     if !is_listed() {
         return;
     }
-    if old.endpoint != own(cluster) {
+    if old.endpoint != own_endpoint(cluster) {
         // The old voter may still be running at its own address.
         tracing::warn!(
             voter = %old.endpoint,
@@ -95,7 +97,7 @@ async fn replace<H: Host>(cluster: &Cluster<H>, directory: Option<DirectoryId>, 
     while is_listed() {
         let response = cluster.controller.call(VERSION, &remove).await;
         may_have_removed |= !response.is_ok_and(|response| response.error_code == ErrorCode::VoterNotFound.code());
-        cluster.host.sleep(PAUSE).await;
+        cluster.host.sleep(BACKOFF).await;
     }
     if !may_have_removed {
         return; // An operator removed it.
@@ -111,7 +113,7 @@ async fn replace<H: Host>(cluster: &Cluster<H>, directory: Option<DirectoryId>, 
         .with_listeners(vec![listener]);
     while !cluster.metadata.voters().contains(id) {
         let _shown_by_the_log = cluster.controller.call(VERSION, &add).await;
-        cluster.host.sleep(PAUSE).await;
+        cluster.host.sleep(BACKOFF).await;
     }
     model::reached!("a voter with a new disk took its place again");
 }
@@ -119,39 +121,39 @@ async fn replace<H: Host>(cluster: &Cluster<H>, directory: Option<DirectoryId>, 
 /// This node as it should stand among the voters, if they have it elsewhere.
 fn moved<H: Host>(cluster: &Cluster<H>, directory: Option<DirectoryId>, voters: &VoterSet) -> Option<Voter> {
     let id = cluster.config.node_id;
-    let own = own(cluster);
+    let own = own_endpoint(cluster);
     let known = voters.get(id).filter(|known| known.is(Replica { id, directory }) && known.endpoint != own)?;
     Some(Voter { endpoint: own, ..known.clone() })
 }
 
-/// Where it listens: for a configured voter, where its own file says that voters look for it.
-fn own<H: Host>(cluster: &Cluster<H>) -> Endpoint {
+/// This node's endpoint: for a configured voter, the one in its own `controller.quorum.voters`.
+fn own_endpoint<H: Host>(cluster: &Cluster<H>) -> Endpoint {
     let configured = cluster.config.voters.iter().find(|voter| voter.id == cluster.config.node_id);
     configured.map_or(cluster.config.advertised(), |voter| &voter.endpoint).clone()
 }
 
-async fn tell<H: Host>(cluster: &Cluster<H>, voter: Voter) {
-    let at = voter.endpoint.clone();
-    let told = match cluster.metadata.change_voters(VoterChange::Update(voter.clone())).await {
-        Err(ChangeRefusal::NotLeader) => tell_leader(cluster, &voter).await,
+async fn update_endpoint<H: Host>(cluster: &Cluster<H>, voter: Voter) {
+    let endpoint = voter.endpoint.clone();
+    let result = match cluster.metadata.change_voters(VoterChange::Update(voter.clone())).await {
+        Err(ChangeRefusal::NotLeader) => send_update(cluster, &voter).await,
         other => other.map_err(|refusal| format!("{refusal:?}")),
     };
-    match told {
+    match result {
         Ok(()) => {
             model::reached!("the quorum heard that a voter listens elsewhere");
-            tracing::info!(endpoint = %at, "updated this voter's endpoint in the quorum");
+            tracing::info!(%endpoint, "updated this voter's endpoint in the quorum");
         }
-        Err(why) => {
+        Err(error) => {
             tracing::debug!(
-                endpoint = %at,
-                error = why,
+                %endpoint,
+                error,
                 "cannot update this voter's endpoint in the quorum; will retry"
             )
         }
     }
 }
 
-async fn tell_leader<H: Host>(cluster: &Cluster<H>, voter: &Voter) -> Result<(), String> {
+async fn send_update<H: Host>(cluster: &Cluster<H>, voter: &Voter) -> Result<(), String> {
     let listener = Listener::default()
         .with_name(string(LISTENER))
         .with_host(string(&voter.endpoint.host))
@@ -165,10 +167,10 @@ async fn tell_leader<H: Host>(cluster: &Cluster<H>, voter: &Voter) -> Result<(),
         .with_voter_directory_id(directory_uuid(voter.directory))
         .with_listeners(vec![listener])
         .with_k_raft_version_feature(versions);
-    let answer = cluster.controller.call(VERSION, &request).await.map_err(|error| error.to_string())?;
-    if answer.error_code == NO_ERROR {
+    let response = cluster.controller.call(VERSION, &request).await.map_err(|error| error.to_string())?;
+    if response.error_code == NO_ERROR {
         Ok(())
     } else {
-        Err(format!("{:?}", ErrorCode::try_from_code(answer.error_code)))
+        Err(format!("{:?}", ErrorCode::try_from_code(response.error_code)))
     }
 }

@@ -1,4 +1,4 @@
-//! How this node speaks to other brokers about transactions: a connection for each request that is under way.
+//! Requests to other brokers about transactions. Each request in flight has its own connection.
 
 use client::{CallError, Channel};
 use host::Host;
@@ -9,8 +9,8 @@ use protocol::messages::RequestMessage;
 use super::Cluster;
 use super::dialer::Purpose;
 
-/// Connections that are kept for the next requests, to all brokers together.
-const FREE_MAX: usize = 32;
+/// Idle connections kept for later requests, to all brokers together.
+const IDLE_MAX: usize = 32;
 
 pub(crate) struct Peers<H: Host>(Mutex<Vec<(BrokerId, Channel<H>)>>);
 
@@ -31,29 +31,29 @@ impl<H: Host> Cluster<H> {
         version: i16,
         request: &R,
     ) -> Result<R::Response, CallError> {
-        let wait_max = self.config.request_timeout;
-        // Taken out, so that a call that is cancelled half way leaves no channel with an answer still to come.
-        let mut channel = match self.peers.take_free(broker) {
+        let timeout = self.config.request_timeout;
+        // Taken out of the pool, so that a cancelled call leaves no channel with a response still to come.
+        let mut channel = match self.peers.take_idle(broker) {
             Some(channel) => channel,
             None => {
                 let endpoint = self.endpoint(broker).ok_or(CallError::Closed)?;
-                self.dialer.connect(Purpose::Broker, &endpoint, wait_max).await?
+                self.dialer.connect(Purpose::Broker, &endpoint, timeout).await?
             }
         };
-        let response = channel.call(version, request, wait_max).await?;
-        let mut free = self.peers.0.lock();
-        if free.len() < FREE_MAX {
-            free.push((broker, channel));
+        let response = channel.call(version, request, timeout).await?;
+        let mut idle = self.peers.0.lock();
+        if idle.len() < IDLE_MAX {
+            idle.push((broker, channel));
         }
         Ok(response)
     }
 }
 
 impl<H: Host> Peers<H> {
-    fn take_free(&self, broker: BrokerId) -> Option<Channel<H>> {
-        let mut free = self.0.lock();
-        free.retain_mut(|(_, channel)| channel.is_open());
-        let place = free.iter().rposition(|(known, _)| *known == broker)?;
-        Some(free.remove(place).1)
+    fn take_idle(&self, broker: BrokerId) -> Option<Channel<H>> {
+        let mut idle = self.0.lock();
+        idle.retain_mut(|(_, channel)| channel.is_open());
+        let index = idle.iter().rposition(|(known, _)| *known == broker)?;
+        Some(idle.remove(index).1)
     }
 }

@@ -1,4 +1,5 @@
-//! Ids for idempotent producers: a block of them is this broker's to hand out, and the controller gives another when it is used up (KIP-730).
+//! Ids for idempotent producers. The broker hands them out from a block, and requests the next block from the
+//! controller when that is used up (KIP-730).
 
 use std::ops::Range;
 
@@ -12,15 +13,16 @@ use super::Cluster;
 
 const VERSION: i16 = 0;
 
-/// What is left of this broker's block. The lock is held while the next block is asked for: whoever else needs an id waits for it too.
+/// The unused ids of this broker's block. The lock is held while the next block is requested, so other callers wait
+/// too.
 #[derive(Default)]
 pub(crate) struct ProducerIds(Mutex<Range<i64>>);
 
 impl<H: Host> Cluster<H> {
-    /// An id that nobody else has.
+    /// A producer id that is unique in the cluster.
     ///
     /// # Errors
-    /// The code to answer with, if the block is used up and the controller does not give another one now.
+    /// The code to respond with if the block is used up and the controller does not allocate another one now.
     pub(crate) async fn next_producer_id(&self) -> Result<ProducerId, i16> {
         let mut left = self.producer_ids.0.lock().await;
         if left.is_empty() {
@@ -31,9 +33,9 @@ impl<H: Host> Cluster<H> {
 }
 
 async fn allocate<H: Host>(cluster: &Cluster<H>) -> Result<Range<i64>, i16> {
-    // All clients ask again on this one.
-    let not_now = ErrorCode::CoordinatorLoadInProgress.code();
-    let epoch = cluster.broker_epoch.lock().ok_or(not_now)?;
+    // Every client retries on this error.
+    let retriable = ErrorCode::CoordinatorLoadInProgress.code();
+    let epoch = cluster.broker_epoch.lock().ok_or(retriable)?;
     let request = AllocateProducerIdsRequest::default()
         .with_broker_id(WireBrokerId(cluster.config.node_id.0))
         .with_broker_epoch(epoch.0);
@@ -44,12 +46,12 @@ async fn allocate<H: Host>(cluster: &Cluster<H>) -> Result<Range<i64>, i16> {
         }
         Ok(refused) => {
             tracing::debug!(error_code = refused.error_code, "the controller refused to allocate producer ids");
-            cluster.controller.forget().await;
-            Err(not_now)
+            cluster.controller.disconnect().await;
+            Err(retriable)
         }
         Err(error) => {
             tracing::debug!(%error, "cannot request producer ids from the controller");
-            Err(not_now)
+            Err(retriable)
         }
     }
 }

@@ -1,11 +1,12 @@
-//! The data directories: whose they are, and that nobody else is in them.
+//! Locks the data directories and checks which cluster and node they belong to.
 //!
-//! `meta.properties` names the cluster and the node, as Kafka's does, so that a directory of another cluster is refused. And it gives the
-//! directory an identity of its own: what lay in one that is gone, or is not mounted, is known by it (KIP-858), and with another disk a node
-//! that joined the quorum is another voter (KIP-853). One of the first release has none, and is given one at the next start.
+//! `meta.properties` names the cluster and the node, as Kafka's does, so that a directory of another cluster is
+//! refused. It also gives the directory an id. The id identifies the replicas of a directory that is lost or not
+//! mounted (KIP-858), and makes a node that joined the quorum a different voter when its disk is replaced (KIP-853). A
+//! directory from the first release has no id, and gets one at the next start.
 //!
-//! A directory that belongs to somebody else, or is in use, stops the node. One whose disk does not work is left out, unless the metadata
-//! is in it or no other is left.
+//! A directory that belongs to another node or is in use stops the node. One whose disk fails is left out, unless it
+//! has the metadata or is the last one.
 
 use std::collections::BTreeMap;
 
@@ -75,8 +76,8 @@ pub(crate) struct DataDirectories {
     pub(crate) metadata_id: Option<DirectoryId>,
     /// Those of `log.dirs`, in their order.
     pub(crate) logs: Vec<DataDirectory>,
-    /// Under which registration the life before left all of those in order; none if it did not.
-    pub(crate) left_in_order: Option<BrokerEpoch>,
+    /// The broker epoch at which the previous process shut down cleanly, if all log directories agree on it.
+    pub(crate) clean_shutdown_epoch: Option<BrokerEpoch>,
     _locks: Vec<Box<dyn Send + Sync>>,
 }
 
@@ -95,10 +96,10 @@ pub(crate) struct DataDirectory {
 /// What `meta.properties` says.
 type Meta = (ClusterId, Option<DirectoryId>);
 
-/// A directory that was taken.
-struct Taken {
+/// A directory that this process has locked.
+struct LockedDirectory {
     lock: Box<dyn Send + Sync>,
-    left_in_order: Option<BrokerEpoch>,
+    clean_shutdown_epoch: Option<BrokerEpoch>,
     known: Option<Meta>,
 }
 
@@ -111,13 +112,13 @@ pub(crate) async fn open<H: Host>(config: &Config, host: &H) -> Result<DataDirec
     }
     let mut locks = Vec::new();
     let mut found: BTreeMap<&str, Result<Option<Meta>, String>> = BTreeMap::new();
-    let mut left: BTreeMap<&str, BrokerEpoch> = BTreeMap::new();
+    let mut clean_epochs: BTreeMap<&str, BrokerEpoch> = BTreeMap::new();
     for &path in &paths {
-        let taken = match take(config, host, path).await {
-            Ok(taken) => {
-                locks.push(taken.lock);
-                left.extend(taken.left_in_order.map(|epoch| (path, epoch)));
-                Ok(taken.known)
+        let locked = match lock_and_read(config, host, path).await {
+            Ok(locked) => {
+                locks.push(locked.lock);
+                clean_epochs.extend(locked.clean_shutdown_epoch.map(|epoch| (path, epoch)));
+                Ok(locked.known)
             }
             Err(DataDirectoryError::Disk { source, .. }) if path != metadata => {
                 tracing::error!(
@@ -129,7 +130,7 @@ pub(crate) async fn open<H: Host>(config: &Config, host: &H) -> Result<DataDirec
             }
             Err(error) => return Err(error),
         };
-        found.insert(path, taken);
+        found.insert(path, locked);
     }
     let known = paths.iter().find_map(|path| found[path].as_ref().ok()?.as_ref().map(|(cluster, _)| cluster.clone()));
     let cluster_id = match known {
@@ -139,7 +140,7 @@ pub(crate) async fn open<H: Host>(config: &Config, host: &H) -> Result<DataDirec
     // A listed voter may be one that was added, which the quorum knows by its directory.
     let is_listed = config.is_controller() && !host.planted().has(Bug::ListedVoterLosesIdentity);
     let has_other_use = 1 < paths.len() || config.may_join_quorum;
-    let is_told_to_quorum = has_other_use || is_listed;
+    let is_reported_to_quorum = has_other_use || is_listed;
     let needs_id = has_other_use || !host.planted().has(Bug::OnlyDirectoryWithoutId);
     let mut ids: BTreeMap<&str, DirectoryId> = BTreeMap::new();
     for &path in &paths {
@@ -181,12 +182,12 @@ pub(crate) async fn open<H: Host>(config: &Config, host: &H) -> Result<DataDirec
         let source = std::io::Error::other(logs.into_iter().find_map(|one| one.failure).unwrap_or_default());
         return Err(DataDirectoryError::Disk { directory, source });
     }
-    look_for_twins(host, &logs)?;
-    let mut epochs = config.log_directories.iter().map(|path| left.get(path.as_str()).copied());
+    check_no_duplicates(host, &logs)?;
+    let mut epochs = config.log_directories.iter().map(|path| clean_epochs.get(path.as_str()).copied());
     let first = epochs.next().flatten();
-    let left_in_order = first.filter(|first| epochs.all(|epoch| epoch == Some(*first)));
-    let metadata_id = ids.get(metadata).copied().filter(|_| is_told_to_quorum);
-    Ok(DataDirectories { cluster_id, metadata_id, logs, left_in_order, _locks: locks })
+    let clean_shutdown_epoch = first.filter(|first| epochs.all(|epoch| epoch == Some(*first)));
+    let metadata_id = ids.get(metadata).copied().filter(|_| is_reported_to_quorum);
+    Ok(DataDirectories { cluster_id, metadata_id, logs, clean_shutdown_epoch, _locks: locks })
 }
 
 /// Locks the directories of a stopped node and checks whose they are, without changing their content.
@@ -215,23 +216,28 @@ fn read_meta<D: Disk>(config: &Config, disk: &D, directory: &str) -> Result<Opti
     bytes.map(|bytes| check(config, directory, &String::from_utf8_lossy(&bytes))).transpose()
 }
 
-/// Takes one directory, and reads whose it is. An earlier life may have died before the names that it gave there were safe, and this one
-/// goes by what it finds: so they are made safe first, unless it left all in order.
-async fn take<H: Host>(config: &Config, host: &H, directory: &str) -> Result<Taken, DataDirectoryError> {
+/// Locks one directory and reads its `meta.properties`. The previous process may have died before its directory entries
+/// were durable, and this one relies on what it finds, so they are synced first unless the shutdown was clean.
+async fn lock_and_read<H: Host>(
+    config: &Config,
+    host: &H,
+    directory: &str,
+) -> Result<LockedDirectory, DataDirectoryError> {
     let failed = |source| DataDirectoryError::Disk { directory: directory.into(), source };
     let disk = host.disk();
     disk.create_directory(directory).map_err(failed)?;
     let lock = lock_one(disk, directory)?;
-    let left_in_order = storage::clean_shutdown::take(disk, directory, host.planted()).await.map_err(failed)?;
-    if left_in_order.is_some() {
+    let clean_shutdown_epoch = storage::clean_shutdown::take(disk, directory, host.planted()).await.map_err(failed)?;
+    if clean_shutdown_epoch.is_some() {
         model::reached!("a start found its directory left in order");
     }
     let known = read_meta(config, disk, directory)?;
-    Ok(Taken { lock, left_in_order, known })
+    Ok(LockedDirectory { lock, clean_shutdown_epoch, known })
 }
 
-/// No partition may be in two directories. Of two topics that had one name each may have its own: which is gone the metadata knows.
-fn look_for_twins<H: Host>(host: &H, logs: &[DataDirectory]) -> Result<(), DataDirectoryError> {
+/// Checks that no partition is in two directories. Two topics that had the same name may each have one: the metadata
+/// decides which of them was deleted.
+fn check_no_duplicates<H: Host>(host: &H, logs: &[DataDirectory]) -> Result<(), DataDirectoryError> {
     if logs.len() < 2 {
         return Ok(());
     }

@@ -1,8 +1,9 @@
-//! `broker-epoch-checkpoint`: the last registration under which a log directory was used. The controller compares it with the metadata to
-//! detect a directory that was rolled back (`roles/controller/rollback`).
+//! `broker-epoch-checkpoint`: the last registration under which a log directory was used. The controller compares it
+//! with the metadata to detect a directory that was rolled back (`roles/controller/rollback`).
 //!
-//! The file has the epoch as a big-endian 64-bit integer after a CRC-32C. BrokerRegistration and BrokerHeartbeat requests carry the epochs
-//! in a tagged field, 24 bytes for each directory: its id, then its epoch. Controllers of earlier releases ignore that field.
+//! The file has the epoch as a big-endian 64-bit integer after a CRC-32C. BrokerRegistration and BrokerHeartbeat
+//! requests carry the epochs in a tagged field, 24 bytes for each directory: its id, then its epoch. Controllers of
+//! earlier releases ignore that field.
 
 use std::collections::BTreeMap;
 

@@ -1,12 +1,13 @@
-//! Room on the disks of a node's log directories, and what becomes of one that is full.
+//! Free space on the disks of the log directories, and what happens when one is full.
 //!
-//! Each directory keeps a file that only takes room. When nothing more fits on the disk that file goes, and so there is room for what makes
-//! room: log starts that retention moves, checkpoints, and the metadata. Until there is enough for the reserve again no record is taken
-//! there; what retention allows goes at once, and what waits for `log.segment.delete.delay.ms`, too. Leaders that were to write hand
-//! their partitions over to replicas that can (`replication/failed_replicas`).
+//! Each directory has a reserve file that only takes up space. When the disk fills up, the file is deleted, which
+//! leaves space for the writes that free more: new log start offsets, checkpoints and metadata. Until the reserve fits
+//! again, the directory accepts no records, retention runs at once, and deletions do not wait for
+//! `log.segment.delete.delay.ms`. Leaders that cannot write hand their partitions over to replicas that can
+//! (`replication/failed_replicas`).
 //!
-//! The free space that a disk reports proves nothing: a quota may be exhausted, or the inodes. So a disk stops being full only when the
-//! reserve and a second file of its size can be written.
+//! The free space that a disk reports proves nothing: a quota or the inodes may be exhausted. So a disk stops being
+//! full only when the reserve and a second file of its size can be written.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -18,39 +19,39 @@ use parking_lot::Mutex;
 use storage::StorageError;
 use tokio::sync::watch;
 
-/// How often it is looked how much room there is.
-pub(crate) const LOOK_INTERVAL: Duration = Duration::from_secs(1);
+/// How often free space is measured.
+pub(crate) const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The reserve is at most this part of the disk.
 const SHARE_MAX: u64 = 100;
 /// A reserve that is smaller holds nothing: then there is none.
 const RESERVE_BYTES_MIN: u64 = 16 << 10;
 /// A disk counts as full when this part of the reserve is all that is left beside it.
 const LEFT_SHARE: u64 = 4;
-/// What the reserve is written in.
-const PIECE_BYTES: usize = 1 << 20;
+/// The size of each write to the reserve file.
+const CHUNK_BYTES: usize = 1 << 20;
 
 /// How soon a partition repeats a step that cannot be taken back and lacked space.
-pub(crate) const RETRY_INTERVAL: Duration = LOOK_INTERVAL;
+pub(crate) const RETRY_INTERVAL: Duration = CHECK_INTERVAL;
 
 const FILE: &str = ".reserve";
 /// Written and removed again, to test for space.
 const PROBE_FILE: &str = ".reserve.probe";
 
-/// The room of one log directory's disk.
+/// The free space of one log directory's disk.
 pub(crate) struct FreeSpace<D: Disk> {
     disk: D,
     directory: String,
     /// Bytes that are kept; zero: none.
     reserve: u64,
-    /// The reserve is there.
-    is_kept: AtomicBool,
+    /// The reserve file exists.
+    has_reserve: AtomicBool,
     is_full: watch::Sender<bool>,
     /// Held while the reserve or the probe is open for a write: an open file keeps its space when it is removed.
     writing: Mutex<()>,
 }
 
 impl<D: Disk> FreeSpace<D> {
-    /// The first look takes the reserve.
+    /// The reserve is written by the first [`FreeSpace::measure`].
     pub(crate) fn new(disk: &D, directory: &str, reserve_bytes_max: u64) -> FreeSpace<D> {
         let total = disk.space(directory).map_or(0, |space| space.total);
         let reserve = Some(reserve_bytes_max.min(total / SHARE_MAX)).filter(|&bytes| RESERVE_BYTES_MIN <= bytes);
@@ -58,7 +59,7 @@ impl<D: Disk> FreeSpace<D> {
             disk: disk.clone(),
             directory: directory.into(),
             reserve: reserve.unwrap_or(0),
-            is_kept: AtomicBool::new(false),
+            has_reserve: AtomicBool::new(false),
             is_full: watch::Sender::new(false),
             writing: Mutex::new(()),
         }
@@ -78,16 +79,16 @@ impl<D: Disk> FreeSpace<D> {
         let _ = self.is_full.subscribe().wait_for(|is_full| *is_full).await;
     }
 
-    /// May records be written?
+    /// Checks that records may be written.
     ///
     /// # Errors
-    /// `Full`: what is left is for what makes room.
+    /// `Full`: the remaining space is for the writes that free more.
     pub(crate) fn check(&self) -> Result<(), StorageError> {
         if self.is_full() { Err(StorageError::Full { file: self.directory.clone() }) } else { Ok(()) }
     }
 
-    /// Something did not fit any more: the reserve is given up, and what cannot wait may be tried again.
-    pub(crate) fn refused(&self) {
+    /// Marks the disk as full and deletes the reserve, so that a write that cannot wait may be retried.
+    pub(crate) fn mark_full(&self) {
         if self.is_full.send_replace(true) {
             return;
         }
@@ -99,36 +100,36 @@ impl<D: Disk> FreeSpace<D> {
         self.remove_files();
     }
 
-    /// The same, for a write that cannot wait: it also gets the space that a test for space is holding at this moment.
+    /// Like [`FreeSpace::mark_full`], for a write that cannot wait: it also frees the space that a probe is holding.
     pub(crate) fn release(&self) {
-        self.refused();
+        self.mark_full();
         self.remove_files();
     }
 
     /// A write of one of them that is under way then fails with `NotFound`.
     fn remove_files(&self) {
         let _writing = self.writing.lock();
-        self.is_kept.store(false, Ordering::Relaxed);
+        self.has_reserve.store(false, Ordering::Relaxed);
         for name in [FILE, PROBE_FILE] {
             let _there_may_be_none = self.disk.remove(&self.path(name));
         }
     }
 
-    /// Looks how much room there is. True if that is enough again, and was not.
-    pub(crate) async fn look(&self, planted: Planted) -> bool {
+    /// Measures the free space. True if the disk was full and no longer is.
+    pub(crate) async fn measure(&self, planted: Planted) -> bool {
         let Ok(space) = self.disk.space(&self.directory) else { return false };
         if !self.is_full() {
-            let is_kept = self.is_kept.load(Ordering::Relaxed) || self.take_reserve(0).await;
-            if !is_kept || space.free <= self.reserve / LEFT_SHARE {
-                self.refused();
+            let has_reserve = self.has_reserve.load(Ordering::Relaxed) || self.take_reserve(0).await;
+            if !has_reserve || space.free <= self.reserve / LEFT_SHARE {
+                self.mark_full();
             }
             return false;
         }
-        // Beside the reserve there must be room for records, or it would be full again at once.
+        // Records must fit beside the reserve, or the disk would be full again at once.
         let spare = self.reserve.max(RESERVE_BYTES_MIN);
         let probe = if planted.has(Bug::FreeSpaceTrusted) { 0 } else { spare };
-        let has_room = 2 * spare <= space.free && self.take_reserve(probe).await;
-        if has_room {
+        let has_space = 2 * spare <= space.free && self.take_reserve(probe).await;
+        if has_space {
             model::reached!("a disk that was full had room again");
             tracing::info!(
                 directory = self.directory,
@@ -137,13 +138,13 @@ impl<D: Disk> FreeSpace<D> {
             );
             self.is_full.send_replace(false);
         }
-        has_room
+        has_space
     }
 
-    /// False if there is no room for it and `spare` bytes more. A disk that fails otherwise is for those to notice who have records there.
+    /// False if the reserve and `spare` more bytes do not fit. Other disk errors are left for the partitions to notice.
     async fn take_reserve(&self, spare: u64) -> bool {
         // Before the writes, so that a release meanwhile is not forgotten.
-        self.is_kept.store(true, Ordering::Relaxed);
+        self.has_reserve.store(true, Ordering::Relaxed);
         let Err(error) = self.write_reserve(spare).await else { return true };
         // A full disk was reported already, and is tested every second.
         if !self.is_full() {
@@ -158,11 +159,11 @@ impl<D: Disk> FreeSpace<D> {
         self.remove_files();
         let was_released = error.kind() == io::ErrorKind::NotFound && self.is_full();
         let is_taken = !was_released && !matches!(StorageError::of(&self.directory, &error), StorageError::Full { .. });
-        self.is_kept.store(is_taken, Ordering::Relaxed);
+        self.has_reserve.store(is_taken, Ordering::Relaxed);
         is_taken
     }
 
-    /// Makes the file, unless an earlier life left it, and tests that `spare` bytes fit beside it.
+    /// Makes the file, unless an earlier process left it, and tests that `spare` bytes fit beside it.
     async fn write_reserve(&self, spare: u64) -> io::Result<()> {
         let (path, probe) = (self.path(FILE), self.path(PROBE_FILE));
         let _a_crash_may_have_left_it = self.disk.remove(&probe);
@@ -184,11 +185,11 @@ impl<D: Disk> FreeSpace<D> {
 
     /// Creates a file of so many bytes; none for zero.
     fn fill(&self, path: &str, bytes: u64) -> io::Result<()> {
-        for position in (0..bytes).step_by(PIECE_BYTES) {
-            let piece = noise(position, (bytes - position).min(PIECE_BYTES as u64) as usize);
+        for position in (0..bytes).step_by(CHUNK_BYTES) {
+            let chunk = noise(position, (bytes - position).min(CHUNK_BYTES as u64) as usize);
             let _writing = self.writing.lock();
             let file = if position == 0 { self.disk.create(path) } else { self.disk.open(path) }?;
-            file.write_at(position, &piece)?;
+            file.write_at(position, &chunk)?;
         }
         Ok(())
     }
@@ -198,7 +199,7 @@ impl<D: Disk> FreeSpace<D> {
     }
 }
 
-/// Bytes that no file system packs: zeros would take no room on some.
+/// Incompressible bytes: zeros would take no space on some file systems.
 fn noise(seed: u64, length: usize) -> Vec<u8> {
     let mut state = seed | 1;
     let words = std::iter::repeat_with(|| {

@@ -1,7 +1,7 @@
-//! The log directories of a node while it runs: which of them can be used, how many replicas are in each, and which replicas are lost with
-//! one whose disk failed (KIP-112, KIP-858).
+//! The log directories of a running node: which are online, how many replicas each has, and which replicas went offline
+//! with a failed disk (KIP-112, KIP-858).
 //!
-//! A directory that failed stays so until the next start: nobody knows what its disk still has of what was written.
+//! A failed directory stays offline until the next start, because it is unknown which writes reached its disk.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +12,7 @@ use tokio::sync::watch;
 
 use super::data_directory::DataDirectory;
 
-/// What a replica is said to lie in of which nobody knows in which of the lost directories it is (KIP-858).
+/// The directory id reported for a replica that is in an unknown one of the lost directories (KIP-858).
 pub(crate) const LOST: DirectoryId = DirectoryId(1);
 
 pub(crate) struct LogDirectories {
@@ -26,18 +26,20 @@ struct State {
     /// Why each cannot be used, by its number.
     failures: Vec<Option<String>>,
     /// How many replicas are in each, by its number.
-    held: Vec<usize>,
+    replica_counts: Vec<usize>,
     /// Replicas that are in a directory that failed.
     lost: BTreeMap<PartitionId, DirectoryId>,
-    /// Replicas from before this start that begin with nothing, and of which the metadata does not say yet that what they had is gone.
-    vanished: BTreeSet<PartitionId>,
+    /// Replicas that existed before this start and were found empty, until the metadata records that their data is
+    /// lost.
+    missing: BTreeSet<PartitionId>,
 }
 
 impl LogDirectories {
     pub(crate) fn new(all: Vec<DataDirectory>) -> LogDirectories {
         let failures: Vec<Option<String>> = all.iter().map(|directory| directory.failure.clone()).collect();
         let failed = failures.iter().flatten().count();
-        let state = State { failures, held: vec![0; all.len()], lost: BTreeMap::new(), vanished: BTreeSet::new() };
+        let state =
+            State { failures, replica_counts: vec![0; all.len()], lost: BTreeMap::new(), missing: BTreeSet::new() };
         LogDirectories { all, state: RwLock::new(state), failures: watch::Sender::new(failed) }
     }
 
@@ -75,12 +77,12 @@ impl LogDirectories {
         failed.filter_map(|(number, _, _)| self.id(number)).collect()
     }
 
-    /// Do replicas say in which one they are?
+    /// True if the directories have ids, so that replicas are assigned to them.
     pub(crate) fn have_ids(&self) -> bool {
         self.all.iter().any(|directory| directory.id.is_some())
     }
 
-    /// Did this start find nothing there?
+    /// True if the directory was empty at this start.
     pub(crate) fn is_new(&self, directory: usize) -> bool {
         self.all[directory].is_new
     }
@@ -102,25 +104,25 @@ impl LogDirectories {
         is_first
     }
 
-    /// Whoever speaks with the controller learns of one that failed, once it is known which replicas go with it.
-    pub(crate) fn announce(&self) {
+    /// Notifies the tasks that report to the controller of a failure. Called once the directory's replicas are known.
+    pub(crate) fn notify_failure(&self) {
         self.failures.send_modify(|failed| *failed = self.state.read().failures.iter().flatten().count());
     }
 
-    /// Where another replica goes: where the controller says; else to the one with the fewest.
+    /// The directory for a new replica: the one that the controller assigned, or else the one with the fewest replicas.
     ///
     /// A replica whose directory is missing goes to one that was empty at this start. If that is only an unmounted disk, a copy on
     /// another disk would be a second one once it is mounted, and stop the node.
-    pub(crate) fn room_for(&self, told: Option<DirectoryId>) -> Option<usize> {
+    pub(crate) fn choose_directory(&self, assigned: Option<DirectoryId>) -> Option<usize> {
         let state = self.state.read();
         let online = || (0..self.all.len()).filter(|&one| state.failures[one].is_none());
-        let as_told = told.and_then(|told| online().find(|&one| self.all[one].id == Some(told)));
-        let is_replacement = |one: usize| told.is_some() && self.all[one].is_new;
-        as_told.or_else(|| online().min_by_key(|&one| (!is_replacement(one), state.held[one])))
+        let as_assigned = assigned.and_then(|assigned| online().find(|&one| self.all[one].id == Some(assigned)));
+        let is_replacement = |one: usize| assigned.is_some() && self.all[one].is_new;
+        as_assigned.or_else(|| online().min_by_key(|&one| (!is_replacement(one), state.replica_counts[one])))
     }
 
-    /// Is a replica lost that is in none of the directories that can be used, and of which metadata says this? `is_old` if it may have
-    /// been here before this start.
+    /// The failed directory that has a replica which is in no online one, judging by its metadata; none if it is not
+    /// lost. `is_old` says that it may have existed before this start.
     pub(crate) fn lost_with(
         &self,
         replica: &controller::Partition,
@@ -139,39 +141,39 @@ impl LogDirectories {
         }
     }
 
-    pub(crate) fn hold(&self, directory: usize) {
-        self.state.write().held[directory] += 1;
+    pub(crate) fn add_replica(&self, directory: usize) {
+        self.state.write().replica_counts[directory] += 1;
     }
 
-    pub(crate) fn let_go(&self, directory: usize) {
-        self.state.write().held[directory] -= 1;
+    pub(crate) fn remove_replica(&self, directory: usize) {
+        self.state.write().replica_counts[directory] -= 1;
     }
 
-    /// The replica is lost with the directory that it lies in.
-    pub(crate) fn lose(&self, replica: PartitionId, directory: DirectoryId) {
+    /// Records that the replica is offline with its directory.
+    pub(crate) fn mark_lost(&self, replica: PartitionId, directory: DirectoryId) {
         self.state.write().lost.insert(replica, directory);
     }
 
-    /// Nobody wants the replica any more.
+    /// Forgets a replica that is no longer assigned to this broker.
     pub(crate) fn forget(&self, replica: PartitionId) {
         let mut state = self.state.write();
         state.lost.remove(&replica);
-        state.vanished.remove(&replica);
+        state.missing.remove(&replica);
     }
 
-    /// The replica was in a directory that is not here any more, and nobody knows in which.
-    pub(crate) fn vanish(&self, replica: PartitionId) {
-        self.state.write().vanished.insert(replica);
+    /// Records that the replica was in an unknown directory that is now missing.
+    pub(crate) fn mark_missing(&self, replica: PartitionId) {
+        self.state.write().missing.insert(replica);
     }
 
-    /// The metadata says by now that what the replica had is gone.
-    pub(crate) fn vanishing_is_known(&self, replica: PartitionId) {
-        self.state.write().vanished.remove(&replica);
+    /// The metadata now records that the replica's data is lost.
+    pub(crate) fn clear_missing(&self, replica: PartitionId) {
+        self.state.write().missing.remove(&replica);
     }
 
-    /// Replicas that the controller takes for whole, and that begin with nothing.
-    pub(crate) fn vanished(&self) -> Vec<PartitionId> {
-        self.state.read().vanished.iter().copied().collect()
+    /// Replicas that were found empty, and that the controller still considers complete.
+    pub(crate) fn missing(&self) -> Vec<PartitionId> {
+        self.state.read().missing.iter().copied().collect()
     }
 
     /// Which directory the replica is lost with.

@@ -1,4 +1,4 @@
-//! Log directories and what is in them: identity, locks, partition directories, free space, records that were set aside.
+//! Log directories and their contents: identity, locks, partition directories, free space, and records set aside.
 
 pub(crate) mod data_directory;
 pub(crate) mod directory_epochs;

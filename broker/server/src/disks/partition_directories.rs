@@ -1,11 +1,12 @@
-//! The directories of partitions: whose each is, and how one goes away.
+//! Partition directories: which topic owns each, and how one is deleted.
 //!
 //! ```text
-//!  orders-0/partition.metadata                      names the topic by its id: one of the same name that is made later is another
-//!  orders-0.<topic id>-delete/                      is going away, and gone after the next start
+//!  orders-0/partition.metadata     has the topic id, so a later topic of the same name is told apart
+//!  orders-0.<topic id>-delete/     is being deleted; the next start finishes that
 //! ```
-//! A directory is given its new name, and the name is made safe, before anything in it is removed: whatever a crash leaves of it
-//! is never taken for a partition again. Directories with other names, such as an operator's `orders-0.bak`, are never touched.
+//! A directory is renamed, and the rename is synced, before any of its files is deleted, so what a crash leaves of it
+//! is never taken for a partition. Directories with other names, such as an operator's `orders-0.bak`, are never
+//! touched.
 
 use std::io;
 use std::time::Duration;
@@ -15,7 +16,7 @@ use model::TopicId;
 use storage::checkpoint::{create_directory, read_file, replace_file};
 
 const METADATA_FILE: &str = "partition.metadata";
-const DOOMED: &str = "-delete";
+const DELETE_SUFFIX: &str = "-delete";
 /// What a name of a directory may have of its topic's, so that file systems take it.
 const NAME_LENGTH_MAX: usize = 200;
 
@@ -32,7 +33,7 @@ pub(crate) fn index_of(name: &str) -> Option<i32> {
     digits.parse().ok().filter(|index: &i32| is_topic && index.to_string() == digits)
 }
 
-/// Whose directory this is; none if it is nobody's yet.
+/// The topic that owns the directory; none if it is unclaimed.
 pub(crate) fn owner<D: Disk>(disk: &D, directory: &str) -> io::Result<Option<TopicId>> {
     Ok(read_claim(disk, directory)?.map(|(topic, _)| topic))
 }
@@ -50,8 +51,8 @@ fn read_claim<D: Disk>(disk: &D, directory: &str) -> io::Result<Option<(TopicId,
     Ok(Some((TopicId(id), field("directory: ").map(str::to_owned))))
 }
 
-/// Is there a directory that this topic left, or nobody claimed?
-pub(crate) fn is_left_of<D: Disk>(disk: &D, directory: &str, topic: TopicId) -> io::Result<bool> {
+/// True if the directory exists and belongs to this topic or to none.
+pub(crate) fn is_owned_or_unclaimed<D: Disk>(disk: &D, directory: &str, topic: TopicId) -> io::Result<bool> {
     match disk.list(directory) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
         Err(error) => Err(error),
@@ -67,23 +68,28 @@ pub(crate) async fn claim<D: Disk>(disk: &D, directory: &str, topic: TopicId) ->
     replace_file(disk, &format!("{directory}/{METADATA_FILE}"), text.as_bytes()).await
 }
 
-/// Gives a directory a name that nobody looks for, for good. Its new path.
-pub(crate) async fn doom<D: Disk>(disk: &D, log_directory: &str, name: &str, topic: TopicId) -> io::Result<String> {
+/// Durably renames a directory for deletion, and returns its new path.
+pub(crate) async fn rename_for_deletion<D: Disk>(
+    disk: &D,
+    log_directory: &str,
+    name: &str,
+    topic: TopicId,
+) -> io::Result<String> {
     let short = name.get(..NAME_LENGTH_MAX).unwrap_or(name);
-    let doomed = format!("{log_directory}/{short}.{:032x}{DOOMED}", topic.0);
-    // One that was given up before and came back may have left it.
-    match disk.remove_directory(&doomed) {
+    let renamed = format!("{log_directory}/{short}.{:032x}{DELETE_SUFFIX}", topic.0);
+    // An earlier replica of the same partition may have left a directory of that name.
+    match disk.remove_directory(&renamed) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-        Ok(()) | Err(_) => disk.rename(&format!("{log_directory}/{name}"), &doomed)?,
+        Ok(()) | Err(_) => disk.rename(&format!("{log_directory}/{name}"), &renamed)?,
     }
     disk.sync_directory(log_directory).await?;
-    Ok(doomed)
+    Ok(renamed)
 }
 
 /// Files that are removed at once. Each is a change of the file system that everybody's syncs wait for.
 const REMOVED_AT_ONCE: usize = 8;
-/// Between them, and as long as removing took: others have their turn.
-const REST_MIN: Duration = Duration::from_millis(1);
+/// The shortest pause between two steps. It lasts at least as long as the step did, so that other I/O gets its turn.
+const PAUSE_MIN: Duration = Duration::from_millis(1);
 
 /// Removes files as `step` does, which says whether any are left: there may be thousands, and large ones.
 pub(crate) async fn remove_in_steps<H: Host, E>(host: &H, mut step: impl FnMut() -> Result<bool, E>) -> Result<(), E> {
@@ -94,18 +100,18 @@ pub(crate) async fn remove_in_steps<H: Host, E>(host: &H, mut step: impl FnMut()
                 return Ok(());
             }
         }
-        host.sleep(host.now().since(began).max(REST_MIN)).await;
+        host.sleep(host.now().since(began).max(PAUSE_MIN)).await;
     }
 }
 
-/// Removes what was doomed, a few files at a time.
-pub(crate) async fn remove<H: Host>(host: &H, doomed: &str) -> io::Result<()> {
+/// Deletes a directory that was renamed for deletion, a few files at a time.
+pub(crate) async fn remove<H: Host>(host: &H, renamed: &str) -> io::Result<()> {
     let disk = host.disk();
-    let mut names = disk.list(doomed)?.into_iter();
+    let mut names = disk.list(renamed)?.into_iter();
     let step = || {
         let Some(name) = names.next() else { return Ok(false) };
-        match disk.remove(&format!("{doomed}/{name}")) {
-            // Its partition came back, and was given up once more.
+        match disk.remove(&format!("{renamed}/{name}")) {
+            // The partition was created and deleted again meanwhile.
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(true),
             // It may be a directory, which goes with the rest.
             Err(error) if error.kind() == io::ErrorKind::IsADirectory => Ok(true),
@@ -113,18 +119,18 @@ pub(crate) async fn remove<H: Host>(host: &H, doomed: &str) -> io::Result<()> {
         }
     };
     remove_in_steps(host, step).await?;
-    disk.remove_directory(doomed)
+    disk.remove_directory(renamed)
 }
 
-/// The directories that an earlier life doomed and did not live to remove.
-pub(crate) fn doomed<D: Disk>(disk: &D, log_directory: &str) -> io::Result<Vec<String>> {
-    let names = disk.list(log_directory)?.into_iter().filter(|name| is_doomed(name));
+/// The directories that an earlier process renamed for deletion and did not finish deleting.
+pub(crate) fn pending_deletions<D: Disk>(disk: &D, log_directory: &str) -> io::Result<Vec<String>> {
+    let names = disk.list(log_directory)?.into_iter().filter(|name| is_pending_deletion(name));
     Ok(names.map(|name| format!("{log_directory}/{name}")).collect())
 }
 
-/// Is this a name that [`doom`] gives? An operator's `to-delete` is not.
-pub(crate) fn is_doomed(name: &str) -> bool {
-    let id = name.strip_suffix(DOOMED).and_then(|name| name.rsplit_once('.')).map(|(_, id)| id);
+/// True for a name that [`rename_for_deletion`] gives, and not for an operator's `to-delete`.
+pub(crate) fn is_pending_deletion(name: &str) -> bool {
+    let id = name.strip_suffix(DELETE_SUFFIX).and_then(|name| name.rsplit_once('.')).map(|(_, id)| id);
     id.is_some_and(|id| id.len() == 32 && id.bytes().all(|digit| digit.is_ascii_hexdigit()))
 }
 
@@ -156,7 +162,7 @@ mod tests {
         for other in ["orders-0.bak", "orders-00", "orders-+1", "orders", "-0", "orders-0 (copy)-1", "set-aside"] {
             assert_eq!(index_of(other), None, "{other}");
         }
-        assert!(is_doomed(&format!("orders-0.{:032x}-delete", 7)));
-        assert!(!is_doomed("to-delete") && !is_doomed("orders-0.old-delete"));
+        assert!(is_pending_deletion(&format!("orders-0.{:032x}-delete", 7)));
+        assert!(!is_pending_deletion("to-delete") && !is_pending_deletion("orders-0.old-delete"));
     }
 }

@@ -11,7 +11,7 @@ use super::{Memory, UNCHARGED_BYTES};
 
 pub(crate) struct Account {
     pub(crate) memory: Arc<Memory>,
-    is_of_a_node: AtomicBool,
+    is_node: AtomicBool,
     /// Bytes of all its charges.
     pub(super) held: AtomicUsize,
     /// Of these, the bytes of a request that cannot be read further because it waits for memory.
@@ -58,13 +58,13 @@ impl Need {
 
 impl Account {
     pub(crate) fn new(memory: &Arc<Memory>) -> Arc<Account> {
-        let (is_of_a_node, held, blocked, progress) = Default::default();
-        Arc::new(Account { memory: memory.clone(), is_of_a_node, held, blocked, progress })
+        let (is_node, held, blocked, progress) = Default::default();
+        Arc::new(Account { memory: memory.clone(), is_node, held, blocked, progress })
     }
 
     /// The connection may use the reserve from now on.
     pub(crate) fn belongs_to_a_node(&self) {
-        self.is_of_a_node.store(true, Ordering::Relaxed);
+        self.is_node.store(true, Ordering::Relaxed);
     }
 
     pub(crate) fn made_progress(&self) {
@@ -92,7 +92,7 @@ impl Account {
     }
 
     fn class(&self) -> Class {
-        if self.is_of_a_node.load(Ordering::Relaxed) { Class::Node } else { Class::Client }
+        if self.is_node.load(Ordering::Relaxed) { Class::Node } else { Class::Client }
     }
 }
 

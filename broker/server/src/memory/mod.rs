@@ -6,9 +6,9 @@
 //!   ├── requests and responses of clients ─────────────────────┤
 //!   ├── requests and responses of other nodes ───────────────────────────┤
 //! ```
-//! Each connection has an [`Account`], and memory is in use for as long as a [`Charge`] to it lives. Small requests and responses
-//! never wait, and neither do fetches: past their share, records are sent from their files. docs/internals/memory.md has the rules
-//! and the reasons why they cannot deadlock.
+//! Each connection has an [`Account`], and memory is in use for as long as a [`Charge`] to it lives. Small requests and
+//! responses never wait, and neither do fetches: past their share, records are sent from their files.
+//! docs/internals/memory.md has the rules and the reasons why they cannot deadlock.
 
 mod account;
 mod pool;
@@ -107,7 +107,7 @@ impl Memory {
 
     /// A trace event, if the highest use or the number of waits has risen since the last call.
     fn report(&self) -> Option<Event> {
-        let (peak, waits) = self.pool.lock().take_news()?;
+        let (peak, waits) = self.pool.lock().take_changes()?;
         Some(Event::MemoryUsed { peak: peak as u64, budget: self.limit as u64, waits })
     }
 

@@ -1,7 +1,8 @@
-//! The counters of the budget, the queues of connections that wait, and the rule that decides which may continue.
+//! The counters of the budget, the queues of waiting connections, and the rule that decides which may continue.
 //!
-//! A request is charged in steps as it arrives, and a step is granted only if all the rest of the request would fit too. So the
-//! request that got the last step can always finish, and partly received requests cannot block each other (the banker's algorithm).
+//! A request is charged in steps as it arrives, and a step is granted only if the rest of the request would fit too. So
+//! the request that got the last step can always finish, and partly received requests cannot block each other (the
+//! banker's algorithm).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -98,7 +99,7 @@ impl Pool {
     }
 
     /// The highest use and the number of waits, unless they are the same as at the last call.
-    pub(super) fn take_news(&mut self) -> Option<(usize, u64)> {
+    pub(super) fn take_changes(&mut self) -> Option<(usize, u64)> {
         let now = (self.peak, self.waits);
         (std::mem::replace(&mut self.reported, now) != now).then_some(now)
     }

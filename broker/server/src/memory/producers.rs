@@ -1,5 +1,5 @@
-//! Back-pressure on producer state. Forgetting a producer that may still retry would write its records twice, so new producers are
-//! refused instead.
+//! Back-pressure on producer state. Forgetting a producer that may still retry would write its records twice, so new
+//! producers are refused instead.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;

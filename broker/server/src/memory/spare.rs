@@ -1,5 +1,5 @@
-//! A few large request buffers, kept for any connection. The allocator would return them to the system after each request, and the
-//! next request would pay for a page fault every 4 KiB.
+//! A few large request buffers, kept for any connection. The allocator would return them to the system after each
+//! request, and the next request would pay for a page fault every 4 KiB.
 
 use std::collections::VecDeque;
 use std::ops::RangeInclusive;

@@ -36,10 +36,10 @@ impl Stalls {
             // A request that waits for more memory is not at fault. It is closed only if the whole queue stands still although the
             // others were closed, which happens if producer state has grown into the space that it needs.
             let is_blocked = held <= account.blocked.load(Ordering::Relaxed);
-            let (queue, patience) = if is_blocked { (grants, 2 * STALL_MAX) } else { (u64::MAX, STALL_MAX) };
+            let (queue, timeout) = if is_blocked { (grants, 2 * STALL_MAX) } else { (u64::MAX, STALL_MAX) };
             let progress = (account.progress.load(Ordering::Relaxed), queue);
             let since = before.get(&number).filter(|(known, _)| *known == progress).map_or(now, |(_, since)| *since);
-            if patience <= now.since(since) {
+            if timeout <= now.since(since) {
                 stalled.push(number);
             }
             self.0.insert(number, (progress, since));

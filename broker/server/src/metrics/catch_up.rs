@@ -1,7 +1,8 @@
 //! Whether a node has caught up since its start: the part of `/ready` that a rolling restart waits for.
 //!
-//! A broker has caught up when it is in the in-sync sets of its partitions, a controller when the quorum's leader has seen it at the end
-//! of the metadata log. The result is kept until the node stops, so a replica that falls behind later does not take the node out of service.
+//! A broker has caught up when it is in the in-sync sets of its partitions, a controller when the quorum's leader has
+//! seen it at the end of the metadata log. The result is kept until the node stops, so a replica that falls behind
+//! later does not take the node out of service.
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};

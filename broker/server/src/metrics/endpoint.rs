@@ -1,4 +1,4 @@
-//! Where metrics, health and readiness are asked for: `metrics.listener`, plain HTTP.
+//! Serves `/metrics`, `/health` and `/ready` over plain HTTP on `metrics.listener`.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -8,23 +8,21 @@ use bytes::{Bytes, BytesMut};
 use futures_util::future::join;
 use host::{Connection, Host, Listener, Reader, Writer, timeout};
 
-use super::catch_up;
-use super::catch_up::CatchUp;
-use super::request;
-use super::request::{Asked, Page};
+use super::catch_up::{self, CatchUp};
+use super::request::{self, Page, Request};
 use super::{Sources, lag, scrape};
 use crate::failure::Failure;
 use crate::replication::ReplicaManager;
 
-/// Who asks does it every few seconds: more at a time are turned away.
+/// Scrapers and probes connect only every few seconds, so connections beyond this are closed.
 const CONNECTIONS_MAX: usize = 32;
-/// How long a request may take to come, and its answer to go.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// The time allowed for reading a request and writing its response.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 const PLAIN: &str = "text/plain; charset=utf-8";
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
-/// Answers for as long as the node lives.
+/// Serves requests until the node stops.
 pub(crate) async fn serve<H: Host>(sources: Arc<Sources<H>>, listener: H::Listener) {
     let replicas = &sources.services.replicas;
     let catch_up = Arc::new(CatchUp::new(replicas.host.now()));
@@ -44,45 +42,47 @@ async fn accept<H: Host>(sources: &Arc<Sources<H>>, catch_up: &Arc<CatchUp>, lis
         }
         let (sources, catch_up, open) = (sources.clone(), catch_up.clone(), open.clone());
         sources.services.host.clone().spawn_detached(async move {
-            // Nobody is told of a scraper that hung up: it asks again.
-            let _gone = timeout(&sources.services.host, PATIENCE, converse(&sources, &catch_up, connection)).await;
+            // A scraper that hung up is not worth a log line: it will retry.
+            let _gone =
+                timeout(&sources.services.host, REQUEST_TIMEOUT, serve_connection(&sources, &catch_up, connection))
+                    .await;
             open.fetch_sub(1, Ordering::Relaxed);
         });
     }
 }
 
-async fn converse<H: Host>(
+async fn serve_connection<H: Host>(
     sources: &Arc<Sources<H>>,
     catch_up: &CatchUp,
     connection: H::Connection,
 ) -> std::io::Result<()> {
     let (mut reader, mut writer) = connection.split();
     let mut buffer = BytesMut::new();
-    let asked = loop {
-        if let Some(asked) = request::parse(&buffer) {
-            break asked;
+    let parsed = loop {
+        if let Some(parsed) = request::parse(&buffer) {
+            break parsed;
         }
         if reader.read(&mut buffer).await? == 0 {
             return Ok(());
         }
     };
-    writer.write(&[Bytes::from(answer(sources, catch_up, &asked).await)]).await?;
+    writer.write(&[Bytes::from(respond(sources, catch_up, &parsed).await)]).await?;
     writer.shutdown().await
 }
 
-async fn answer<H: Host>(sources: &Arc<Sources<H>>, catch_up: &CatchUp, asked: &Asked) -> String {
-    let plain = |status, body: &str| request::answer(status, PLAIN, body, asked.wants_body);
-    let stands = |standing: Result<String, String>| match standing {
+async fn respond<H: Host>(sources: &Arc<Sources<H>>, catch_up: &CatchUp, parsed: &Request) -> String {
+    let plain = |status, body: &str| request::response(status, PLAIN, body, parsed.wants_body);
+    let status = |result: Result<String, String>| match result {
         Ok(body) => plain("200 OK", &format!("{body}\n")),
         Err(why) => plain("503 Service Unavailable", &format!("{why}\n")),
     };
-    match asked.page {
-        Ok(Page::Metrics) => match scrape::text(sources, lag::readers(&sources.services).await) {
-            Ok(text) => request::answer("200 OK", OPEN_METRICS, &text, asked.wants_body),
+    match parsed.page {
+        Ok(Page::Metrics) => match scrape::text(sources, lag::collect(&sources.services).await) {
+            Ok(text) => request::response("200 OK", OPEN_METRICS, &text, parsed.wants_body),
             Err(error) => plain("500 Internal Server Error", &format!("cannot write the metrics: {error}\n")),
         },
-        Ok(Page::Health) => stands(health(&sources.services.replicas).map(|()| "ok".into())),
-        Ok(Page::Readiness) => stands(ready(&sources.services.replicas, catch_up).await),
+        Ok(Page::Health) => status(health(&sources.services.replicas).map(|()| "ok".into())),
+        Ok(Page::Readiness) => status(ready(&sources.services.replicas, catch_up).await),
         Err(refused) => plain(refused.status, refused.remedy),
     }
 }
@@ -103,7 +103,7 @@ async fn ready<H: Host>(replicas: &ReplicaManager<H>, catch_up: &CatchUp) -> Res
     Ok(if remarks.is_empty() { "ok".into() } else { format!("ok, but {}", remarks.join(", and ")) })
 }
 
-/// Nothing failed that only a restart can mend.
+/// Fails if something happened that only a restart can fix.
 fn health<H: Host>(replicas: &ReplicaManager<H>) -> Result<(), String> {
     match &*replicas.cluster.failed.borrow() {
         Some(Failure::Disk(failure)) => Err(format!("a disk failed: {failure}")),
@@ -137,10 +137,10 @@ pub(crate) fn readiness<H: Host>(replicas: &ReplicaManager<H>) -> Result<(), Str
     if replicas.cluster.is_recovering() {
         return Err("this broker is recovering its partitions".into());
     }
-    if let Some(room) = replicas.free_space.iter().find(|room| room.is_full()) {
+    if let Some(space) = replicas.free_space.iter().find(|space| space.is_full()) {
         return Err(format!(
             "the disk of {} is full; writes to it are rejected until space is freed",
-            room.directory()
+            space.directory()
         ));
     }
     let image = replicas.cluster.image();

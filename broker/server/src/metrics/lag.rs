@@ -1,4 +1,5 @@
-//! How far behind groups are: what each has committed, as the coordinators here know it, beside the ends of the partitions, asked of their leaders.
+//! Consumer lag: the offsets committed with this broker's coordinators, and the end offsets from the partitions'
+//! leaders.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,33 +17,34 @@ use roles::group::{Answer, Ask, Groups, Reader};
 use crate::api::Services;
 use crate::cluster::dialer::Purpose;
 
-/// A leader that does not answer by then leaves its partitions without a lag: whoever scrapes waits for the others.
-const PATIENCE: Duration = Duration::from_secs(2);
+/// If a leader does not respond in this time its partitions have no lag metric, so that the scrape still gets the
+/// others.
+const LIST_OFFSETS_TIMEOUT: Duration = Duration::from_secs(2);
 const LIST_OFFSETS_VERSION: i16 = 7;
 const LATEST: i64 = -1;
 
-/// The groups that this broker coordinates, and the ends of what they have read of.
+/// The groups that this broker coordinates, and the end offsets of the partitions that they consume.
 #[derive(Default)]
-pub(super) struct Readers {
+pub(super) struct GroupOffsets {
     pub(super) groups: Vec<Reader>,
     ends: BTreeMap<(String, i32), i64>,
 }
 
-impl Readers {
-    /// The end of a partition; none if its leader did not tell.
+impl GroupOffsets {
+    /// The end offset of a partition; none if its leader did not respond.
     pub(super) fn end(&self, topic: &str, partition: i32) -> Option<i64> {
         self.ends.get(&(topic.to_owned(), partition)).copied()
     }
 }
 
-pub(super) async fn readers<H: Host>(services: &Arc<Services<H>>) -> Readers {
-    let answers = join_all(services.coordinators.send_to_all::<Groups>(&Ask::Readers)).await;
-    let of_one = |answer| match answer {
+pub(super) async fn collect<H: Host>(services: &Arc<Services<H>>) -> GroupOffsets {
+    let responses = join_all(services.coordinators.send_to_all::<Groups>(&Ask::Readers)).await;
+    let of_one = |response| match response {
         Ok(Answer::Readers(readers)) => readers,
         // It is not the coordinator any more, or not yet.
         _ => Vec::new(),
     };
-    let groups: Vec<Reader> = answers.into_iter().flat_map(of_one).collect();
+    let groups: Vec<Reader> = responses.into_iter().flat_map(of_one).collect();
     let image = services.cluster.image();
     let mut by_leader: BTreeMap<BrokerId, BTreeMap<&str, Vec<i32>>> = BTreeMap::new();
     for (topic, partition, _) in groups.iter().flat_map(|group| &group.offsets) {
@@ -57,7 +59,7 @@ pub(super) async fn readers<H: Host>(services: &Arc<Services<H>>) -> Readers {
     }
     let ends = by_leader.into_iter().map(|(leader, topics)| ends(services, &image, leader, topics));
     let ends = join_all(ends).await.into_iter().flatten().collect();
-    Readers { groups, ends }
+    GroupOffsets { groups, ends }
 }
 
 async fn ends<H: Host>(
@@ -67,7 +69,7 @@ async fn ends<H: Host>(
     topics: BTreeMap<&str, Vec<i32>>,
 ) -> Vec<((String, i32), i64)> {
     if leader != services.config.node_id {
-        return asked(services, leader, &topics).await.unwrap_or_default();
+        return request_ends(services, leader, &topics).await.unwrap_or_default();
     }
     let end = |topic: &str, partition: i32| {
         let id = partition_id(image, topic, partition)?;
@@ -77,8 +79,8 @@ async fn ends<H: Host>(
     topics.iter().flat_map(|(topic, own)| own.iter().filter_map(|&partition| end(topic, partition))).collect()
 }
 
-/// What another broker says; none: it does not answer.
-async fn asked<H: Host>(
+/// Requests end offsets from another broker; none if it does not respond.
+async fn request_ends<H: Host>(
     services: &Arc<Services<H>>,
     leader: BrokerId,
     topics: &BTreeMap<&str, Vec<i32>>,
@@ -93,12 +95,12 @@ async fn asked<H: Host>(
     };
     let request =
         ListOffsetsRequest::default().with_replica_id(NodeId(-1)).with_topics(topics.iter().map(topic).collect());
-    let mut channel = services.cluster.dialer.connect(Purpose::Lag, &endpoint, PATIENCE).await.ok()?;
-    let answer = channel.call(LIST_OFFSETS_VERSION, &request, PATIENCE).await.ok()?;
-    let ends = answer.topics.into_iter().flat_map(|topic| {
+    let mut channel = services.cluster.dialer.connect(Purpose::Lag, &endpoint, LIST_OFFSETS_TIMEOUT).await.ok()?;
+    let response = channel.call(LIST_OFFSETS_VERSION, &request, LIST_OFFSETS_TIMEOUT).await.ok()?;
+    let ends = response.topics.into_iter().flat_map(|topic| {
         let name = topic.name.to_string();
-        let told = topic.partitions.into_iter().filter(|partition| partition.error_code == NO_ERROR);
-        told.map(move |partition| ((name.clone(), partition.partition_index), partition.offset))
+        let listed = topic.partitions.into_iter().filter(|partition| partition.error_code == NO_ERROR);
+        listed.map(move |partition| ((name.clone(), partition.partition_index), partition.offset))
     });
     Some(ends.collect())
 }

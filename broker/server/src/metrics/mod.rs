@@ -1,6 +1,7 @@
 //! The HTTP endpoint for metrics, health and readiness.
 //!
-//! Metric names are those of Kafka's JMX exporter, in lower case, so that dashboards carry over. docs/metrics.md lists them.
+//! Metric names are those of Kafka's JMX exporter, in lower case, so that dashboards carry over. docs/metrics.md lists
+//! them.
 
 mod catch_up;
 mod endpoint;

@@ -1,6 +1,6 @@
-//! The little of HTTP that a scraper and a prober speak: one GET or HEAD, one answer, and the connection ends.
+//! The subset of HTTP that scrapers and probes need: one GET or HEAD request and one response per connection.
 
-/// What is asked for.
+/// The requested page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Page {
     Metrics,
@@ -8,11 +8,11 @@ pub(super) enum Page {
     Readiness,
 }
 
-/// A request that was read whole.
+/// A complete request.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Asked {
+pub(super) struct Request {
     pub(super) page: Result<Page, Refused>,
-    /// False if only the head of the answer is wanted.
+    /// False for a HEAD request.
     pub(super) wants_body: bool,
 }
 
@@ -30,8 +30,8 @@ const HEADERS_MAX: usize = 64;
 const PATHS: &str = "use /metrics, /health or /ready\n";
 
 /// Reads a request; none while more of it is to come.
-pub(super) fn parse(bytes: &[u8]) -> Option<Asked> {
-    let refused = |status, remedy, wants_body| Asked { page: Err(Refused { status, remedy }), wants_body };
+pub(super) fn parse(bytes: &[u8]) -> Option<Request> {
+    let refused = |status, remedy, wants_body| Request { page: Err(Refused { status, remedy }), wants_body };
     let mut headers = [httparse::EMPTY_HEADER; HEADERS_MAX];
     let mut request = httparse::Request::new(&mut headers);
     match request.parse(bytes) {
@@ -60,11 +60,11 @@ pub(super) fn parse(bytes: &[u8]) -> Option<Asked> {
         "/ready" => Page::Readiness,
         _ => return Some(refused("404 Not Found", PATHS, wants_body)),
     };
-    Some(Asked { page: Ok(page), wants_body })
+    Some(Request { page: Ok(page), wants_body })
 }
 
-/// The bytes of an answer.
-pub(super) fn answer(status: &str, content_type: &str, body: &str, wants_body: bool) -> String {
+/// Formats a response.
+pub(super) fn response(status: &str, content_type: &str, body: &str, wants_body: bool) -> String {
     let length = body.len();
     let body = if wants_body { body } else { "" };
     format!(
@@ -80,18 +80,18 @@ mod tests {
     use super::*;
 
     fn status(bytes: &[u8]) -> Option<&'static str> {
-        parse(bytes).and_then(|asked| asked.page.err()).map(|refused| refused.status)
+        parse(bytes).and_then(|request| request.page.err()).map(|refused| refused.status)
     }
 
     #[test]
     fn a_request_is_read_once_its_head_is_whole() {
         let whole = b"GET /metrics?x=1 HTTP/1.1\r\nHost: here\r\nAccept: */*\r\n\r\n";
-        assert_eq!(parse(whole), Some(Asked { page: Ok(Page::Metrics), wants_body: true }));
+        assert_eq!(parse(whole), Some(Request { page: Ok(Page::Metrics), wants_body: true }));
         for cut in 0..whole.len() {
             assert_eq!(parse(&whole[..cut]), None, "{cut} bytes are not all");
         }
         let head = b"HEAD /ready HTTP/1.0\r\n\r\n";
-        assert_eq!(parse(head), Some(Asked { page: Ok(Page::Readiness), wants_body: false }));
+        assert_eq!(parse(head), Some(Request { page: Ok(Page::Readiness), wants_body: false }));
     }
 
     #[test]

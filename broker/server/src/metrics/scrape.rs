@@ -1,4 +1,4 @@
-//! One scrape: everything that a node counts and knows, in OpenMetrics' text.
+//! Renders all of a node's metrics in the OpenMetrics text format.
 
 use std::fmt;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use protocol::SUPPORTED;
 use roles::controller::{Image, Partition};
 
 use super::Sources;
-use super::lag::Readers;
+use super::lag::GroupOffsets;
 use crate::api::Services;
 use crate::counters::{Count, Traffic};
 use crate::memory::Usage;
@@ -22,9 +22,9 @@ use crate::replication::partition::Standing;
 use crate::replication::throttle::Throttle;
 use crate::topic_settings::TopicSettings;
 
-pub(super) fn text<H: Host>(sources: &Arc<Sources<H>>, readers: Readers) -> Result<String, fmt::Error> {
+pub(super) fn text<H: Host>(sources: &Arc<Sources<H>>, offsets: GroupOffsets) -> Result<String, fmt::Error> {
     let mut registry = Registry::default();
-    registry.register_collector(Box::new(Scrape { sources: sources.clone(), readers }));
+    registry.register_collector(Box::new(Scrape { sources: sources.clone(), offsets }));
     let mut text = String::new();
     text::encode(&mut text, &registry)?;
     Ok(text)
@@ -32,7 +32,7 @@ pub(super) fn text<H: Host>(sources: &Arc<Sources<H>>, readers: Readers) -> Resu
 
 struct Scrape<H: Host> {
     sources: Arc<Sources<H>>,
-    readers: Readers,
+    offsets: GroupOffsets,
 }
 
 impl<H: Host> fmt::Debug for Scrape<H> {
@@ -42,13 +42,13 @@ impl<H: Host> fmt::Debug for Scrape<H> {
 }
 
 /// The labels of one partition.
-struct Place {
+struct PartitionLabels {
     topic: String,
     partition: String,
 }
 
-impl Place {
-    fn labels(&self) -> [(&'static str, &str); 2] {
+impl PartitionLabels {
+    fn pairs(&self) -> [(&'static str, &str); 2] {
         [("topic", &self.topic), ("partition", &self.partition)]
     }
 }
@@ -65,7 +65,7 @@ impl<H: Host> Collector for Scrape<H> {
         logs(&mut page, services, &image)?;
         if services.config.is_broker {
             replicas(&mut page, services, &image)?;
-            groups(&mut page, &self.readers)?;
+            groups(&mut page, &self.offsets)?;
         }
         cluster(&mut page, services, &image)
     }
@@ -132,7 +132,7 @@ fn process<H: Host>(page: &mut Page<'_>, services: &Services<H>) -> fmt::Result 
     metric.encode_counter::<NoLabelSet, f64, f64>(&usage.cpu_time.as_secs_f64(), None)
 }
 
-/// The room of each directory that can be used.
+/// The size and free space of each usable directory.
 fn disks<H: Host>(page: &mut Page<'_>, services: &Services<H>) -> fmt::Result {
     let space = |directory: String| {
         let space = services.host.disk().space(&directory).ok()?;
@@ -160,13 +160,18 @@ fn logs<H: Host>(page: &mut Page<'_>, services: &Services<H>, image: &Image) -> 
         .partitions()
         .into_iter()
         .filter_map(|partition| {
-            let place = Place { topic: name_of(partition.id.topic)?, partition: partition.id.index.to_string() };
-            let standing = partition.standing();
-            Some((place, partition, standing))
+            let labels =
+                PartitionLabels { topic: name_of(partition.id.topic)?, partition: partition.id.index.to_string() };
+            let status = partition.standing();
+            Some((labels, partition, status))
         })
         .collect();
     let mut counters = |name, help, get: fn(&Traffic) -> &Count| {
-        page.counters(name, help, partitions.iter().map(|(place, partition, _)| (place, get(&partition.traffic).get())))
+        page.counters(
+            name,
+            help,
+            partitions.iter().map(|(labels, partition, _)| (labels, get(&partition.traffic).get())),
+        )
     };
     counters("kafka_server_brokertopicmetrics_messagesin", "records from producers", |traffic| &traffic.records_in)?;
     counters("kafka_server_brokertopicmetrics_bytesin", "bytes from producers", |traffic| &traffic.bytes_in)?;
@@ -177,7 +182,7 @@ fn logs<H: Host>(page: &mut Page<'_>, services: &Services<H>, image: &Image) -> 
     counters("kafka_server_brokertopicmetrics_replicationbytesout", to_followers, |one| &one.replication_bytes_out)?;
 
     let mut gauges = |name, help, get: fn(&Standing) -> i64| {
-        page.gauges(name, help, partitions.iter().map(|(place, _, standing)| (place, get(standing))))
+        page.gauges(name, help, partitions.iter().map(|(labels, _, status)| (labels, get(status))))
     };
     gauges("kafka_log_log_size", "size of the log in bytes", |log| log.bytes as i64)?;
     gauges("kafka_log_log_numlogsegments", "number of log segments", |log| log.segments as i64)?;
@@ -191,16 +196,16 @@ fn logs<H: Host>(page: &mut Page<'_>, services: &Services<H>, image: &Image) -> 
 }
 
 /// The groups that this broker coordinates, by the names that people's dashboards know from `kafka_exporter`.
-fn groups(page: &mut Page<'_>, readers: &Readers) -> fmt::Result {
+fn groups(page: &mut Page<'_>, offsets: &GroupOffsets) -> fmt::Result {
     let count = "members of the group";
     let mut family = page.0.encode_descriptor("kafka_consumergroup_members", count, None, MetricType::Gauge)?;
-    for group in &readers.groups {
+    for group in &offsets.groups {
         let members = i64::try_from(group.members).unwrap_or(i64::MAX);
         family.encode_family(&[("consumergroup", &*group.group)])?.encode_gauge(&members)?;
     }
     let mut gauges = |name, help, get: &dyn Fn(&str, i32, i64) -> Option<i64>| {
         let mut family = page.0.encode_descriptor(name, help, None, MetricType::Gauge)?;
-        for group in &readers.groups {
+        for group in &offsets.groups {
             for (topic, partition, offset) in &group.offsets {
                 let Some(value) = get(topic, *partition, *offset) else { continue };
                 let partition = partition.to_string();
@@ -211,7 +216,7 @@ fn groups(page: &mut Page<'_>, readers: &Readers) -> fmt::Result {
         Ok(())
     };
     gauges("kafka_consumergroup_current_offset", "the group's committed offset", &|_, _, offset| Some(offset))?;
-    let lag = |topic: &str, partition: i32, offset: i64| Some((readers.end(topic, partition)? - offset).max(0));
+    let lag = |topic: &str, partition: i32, offset: i64| Some((offsets.end(topic, partition)? - offset).max(0));
     gauges("kafka_consumergroup_lag", "records from the group's offset to the high watermark", &lag)
 }
 
@@ -254,7 +259,7 @@ fn replicas<H: Host>(page: &mut Page<'_>, services: &Services<H>, image: &Image)
         "log directories that are offline after a disk failure",
         failed,
     )?;
-    let full = services.replicas.free_space.iter().filter(|room| room.is_full()).count();
+    let full = services.replicas.free_space.iter().filter(|space| space.is_full()).count();
     let help = "log directories that reject writes because their disk is full";
     page.gauge("kafka_log_logmanager_fulllogdirectorycount", help, full)?;
     let damaged = "damaged logs that are not yet restored from another replica";
@@ -274,14 +279,14 @@ fn replicas<H: Host>(page: &mut Page<'_>, services: &Services<H>, image: &Image)
     page.counter("kafka_controller_controllerstats_uncleanleaderelections", unclean, &metrics.unclean_elections)
 }
 
-/// Compaction, which goes on behind everybody's back.
+/// The log cleaner.
 fn cleaner<H: Host>(page: &mut Page<'_>, services: &Services<H>) -> fmt::Result {
-    let (max_dirty_percent, uncleanable, looked) = services.counters.cleaner.last_look();
+    let (max_dirty_percent, uncleanable, checked_at) = services.counters.cleaner.last_check();
     let percent = "highest dirty percentage among the logs due for compaction at the last check; 0 if none was due";
     page.gauge("kafka_log_logcleanermanager_max_dirty_percent", percent, max_dirty_percent)?;
     let alone = "logs that the cleaner skips until restart because their records are invalid";
     page.gauge("kafka_log_logcleanermanager_uncleanable_partitions_count", alone, uncleanable)?;
-    let since = services.host.now().since(looked).as_millis();
+    let since = services.host.now().since(checked_at).as_millis();
     let last = "milliseconds since the cleaner last checked for logs to compact";
     page.gauge("kafka_log_logcleanermanager_time_since_last_run_ms", last, i64::try_from(since).unwrap_or(i64::MAX))?;
     page.counter("kafka_log_logcleaner_runs", "completed log compactions", &services.counters.cleaner.runs)?;
@@ -330,7 +335,8 @@ fn is_under_replicated(partition: &Partition) -> bool {
     wanted.into_iter().any(|replica| !partition.in_sync.contains(replica))
 }
 
-/// The quorum as this node knows it; and the cluster as a whole, told by the active controller alone, so that sums count it once.
+/// The quorum as this node knows it, and the cluster-wide metrics. Only the active controller reports those, so that
+/// sums count them once.
 fn cluster<H: Host>(page: &mut Page<'_>, services: &Services<H>, image: &Image) -> fmt::Result {
     let leader = services.cluster.metadata.leader().map(|(leader, _)| leader);
     let is_active = leader == Some(services.config.node_id);
@@ -387,18 +393,28 @@ impl Page<'_> {
         encode_count(&mut self.0.encode_descriptor(name, help, None, MetricType::Counter)?, count.get())
     }
 
-    fn gauges<'p>(&mut self, name: &str, help: &str, values: impl Iterator<Item = (&'p Place, i64)>) -> fmt::Result {
+    fn gauges<'p>(
+        &mut self,
+        name: &str,
+        help: &str,
+        values: impl Iterator<Item = (&'p PartitionLabels, i64)>,
+    ) -> fmt::Result {
         let mut family = self.0.encode_descriptor(name, help, None, MetricType::Gauge)?;
-        for (place, value) in values {
-            family.encode_family(&place.labels())?.encode_gauge(&value)?;
+        for (labels, value) in values {
+            family.encode_family(&labels.pairs())?.encode_gauge(&value)?;
         }
         Ok(())
     }
 
-    fn counters<'p>(&mut self, name: &str, help: &str, values: impl Iterator<Item = (&'p Place, u64)>) -> fmt::Result {
+    fn counters<'p>(
+        &mut self,
+        name: &str,
+        help: &str,
+        values: impl Iterator<Item = (&'p PartitionLabels, u64)>,
+    ) -> fmt::Result {
         let mut family = self.0.encode_descriptor(name, help, None, MetricType::Counter)?;
-        for (place, value) in values {
-            encode_count(&mut family.encode_family(&place.labels())?, value)?;
+        for (labels, value) in values {
+            encode_count(&mut family.encode_family(&labels.pairs())?, value)?;
         }
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! A broker's life with its controller: registration, heartbeats, an orderly end (KIP-631).
+//! A broker's session with the controller: registration, heartbeats and controlled shutdown (KIP-631).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,32 +18,32 @@ use crate::disks::directory_epochs;
 use crate::failure::Failure;
 use crate::replication::ReplicaManager;
 
-/// What a broker says that has nothing to tell of its log directories, one that has (KIP-858), and one that was left in order (KIP-966).
+/// BrokerRegistration versions: without log directory ids, with them (KIP-858), and after a clean shutdown (KIP-966).
 const REGISTRATION_VERSIONS: [i16; 3] = [1, 2, 3];
-/// The same of log directories that were lost.
+/// BrokerHeartbeat versions: without offline log directories, and with them.
 const HEARTBEAT_VERSIONS: [i16; 2] = [0, 1];
-/// How long to wait before asking a controller again that did not answer, or is not one.
+/// How long to wait before a retry if the controller did not respond or is no longer active.
 const BACKOFF: Duration = Duration::from_millis(50);
-/// While fenced or stopping, a broker asks more often: somebody waits for it.
-const EAGER_INTERVAL: Duration = Duration::from_millis(100);
+/// The heartbeat interval while fenced or shutting down, when a start or stop is waiting for the response.
+const FAST_HEARTBEAT_INTERVAL: Duration = Duration::from_millis(100);
 /// How often a process that is refused as a duplicate tries again, and how often it logs the refusal.
 const DUPLICATE_BACKOFF: Duration = Duration::from_millis(250);
 const REMINDER_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Where a broker stands.
+/// The broker's state, according to the last heartbeat response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Standing {
+pub(crate) enum BrokerState {
     Fenced,
-    /// The controller counts on it: it may lead.
+    /// Unfenced: it may lead partitions.
     Serving,
-    /// It leads nothing any more.
+    /// Controlled shutdown has moved all its leaderships away.
     MayStop,
 }
 
-/// Registers and keeps the session for as long as the node lives. `stopping` turns true when the node wants to end in order.
+/// Registers and sends heartbeats until the node stops. `stopping` turns true to request a controlled shutdown.
 pub(crate) async fn run<H: Host>(
     replicas: Arc<ReplicaManager<H>>,
-    standing: watch::Sender<Standing>,
+    broker_state: watch::Sender<BrokerState>,
     mut stopping: watch::Receiver<bool>,
 ) {
     let incarnation = (u128::from(replicas.host.entropy()) << 64) | u128::from(replicas.host.entropy());
@@ -54,7 +54,7 @@ pub(crate) async fn run<H: Host>(
         replicas.cluster.process.lock().refusal = None;
         *replicas.cluster.broker_epoch.lock() = Some(epoch);
         replicas.cluster.registered.notify_one();
-        keep_session(&replicas, epoch, &mut epochs, &standing, &mut stopping).await;
+        send_heartbeats(&replicas, epoch, &mut epochs, &broker_state, &mut stopping).await;
         // Another process may hold the registration for a long time, and until it ends no metadata reaches the partitions.
         for partition in replicas.partitions() {
             if let Err(error) = partition.resign() {
@@ -80,7 +80,7 @@ async fn register<H: Host>(replicas: &ReplicaManager<H>, incarnation: u128, epoc
         .with_max_supported_version(on_the_wire(known.newest));
     let directories: Vec<Uuid> =
         replicas.directories.online_ids().into_iter().map(|id| directory_uuid(Some(id))).collect();
-    let previous = replicas.cluster.left_in_order;
+    let previous = replicas.cluster.clean_shutdown_epoch;
     let version = REGISTRATION_VERSIONS[if previous.is_some() { 2 } else { usize::from(!directories.is_empty()) }];
     let request = BrokerRegistrationRequest::default()
         .with_broker_id(WireBrokerId(replicas.config.node_id.0))
@@ -116,7 +116,7 @@ async fn register<H: Host>(replicas: &ReplicaManager<H>, incarnation: u128, epoc
             Ok(response) => {
                 let error = ErrorCode::try_from_code(response.error_code);
                 tracing::debug!(?error, "the controller refused the registration; will retry");
-                replicas.cluster.controller.forget().await;
+                replicas.cluster.controller.disconnect().await;
             }
             Err(error) => tracing::debug!(%error, "cannot register with the controller; will retry"),
         }
@@ -135,11 +135,11 @@ fn duplicate_message<H: Host>(replicas: &ReplicaManager<H>) -> String {
 }
 
 /// Returns when the registration is not the current one any more.
-async fn keep_session<H: Host>(
+async fn send_heartbeats<H: Host>(
     replicas: &ReplicaManager<H>,
     epoch: BrokerEpoch,
     epochs: &mut DirectoryEpochs,
-    standing: &watch::Sender<Standing>,
+    broker_state: &watch::Sender<BrokerState>,
     stopping: &mut watch::Receiver<bool>,
 ) {
     let mut failures = replicas.directories.failures();
@@ -156,8 +156,8 @@ async fn keep_session<H: Host>(
             .with_broker_id(WireBrokerId(replicas.config.node_id.0))
             .with_broker_epoch(epoch.0)
             .with_current_metadata_offset(replicas.cluster.partitions_end.lock().0)
-            // Nobody may count on what is not here: first the controller hears of that.
-            .with_want_fence(!has_written_epochs || !replicas.directories.vanished().is_empty())
+            // The broker stays fenced until the controller knows which replicas are missing.
+            .with_want_fence(!has_written_epochs || !replicas.directories.missing().is_empty())
             .with_want_shut_down(wants_to_stop)
             .with_offline_log_dirs(lost)
             .with_unknown_tagged_fields(directory_epochs::to_tagged_fields(epochs));
@@ -166,15 +166,16 @@ async fn keep_session<H: Host>(
             Ok(response) => match ErrorCode::try_from_code(response.error_code) {
                 None => {
                     let now = if response.should_shut_down {
-                        Standing::MayStop
+                        BrokerState::MayStop
                     } else if response.is_fenced {
-                        Standing::Fenced
+                        BrokerState::Fenced
                     } else {
-                        Standing::Serving
+                        BrokerState::Serving
                     };
-                    standing.send_replace(now);
-                    let is_settled = now == Standing::Serving && !wants_to_stop;
-                    interval = if is_settled { replicas.config.broker_heartbeat_interval } else { EAGER_INTERVAL };
+                    broker_state.send_replace(now);
+                    let is_settled = now == BrokerState::Serving && !wants_to_stop;
+                    interval =
+                        if is_settled { replicas.config.broker_heartbeat_interval } else { FAST_HEARTBEAT_INTERVAL };
                     if !has_written_epochs {
                         let began = replicas.host.now();
                         let fail = |directory, why: &str| replicas.fail_directory(directory, why);
@@ -189,7 +190,7 @@ async fn keep_session<H: Host>(
                 }
                 Some(error) => {
                     tracing::debug!(?error, "the controller refused the heartbeat");
-                    replicas.cluster.controller.forget().await;
+                    replicas.cluster.controller.disconnect().await;
                 }
             },
             Err(error) => tracing::debug!(%error, "cannot send a heartbeat"),

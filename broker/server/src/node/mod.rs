@@ -1,4 +1,4 @@
-//! One node: opens its directories and listeners, builds its parts, runs their tasks, and stops them in order.
+//! One node: opens its directories and listeners, builds its parts, runs their tasks, and shuts them down.
 
 mod lifecycle;
 mod startup;
@@ -14,7 +14,7 @@ use roles::group::Name;
 use thiserror::Error;
 use tokio::sync::{mpsc, watch};
 
-use self::lifecycle::Standing;
+use self::lifecycle::BrokerState;
 use crate::api::{ListenerScope, Services};
 use crate::cluster::dialer::Dialer;
 use crate::cluster::metadata::{self, Metadata};
@@ -32,8 +32,8 @@ use crate::replication::{
 };
 use crate::{LATE, metrics};
 
-/// How soon partitions are opened that could not be before.
-const TRY_AGAIN: Duration = Duration::from_secs(10);
+/// How soon partitions that could not be opened or deleted are retried.
+const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Why a node did not start, or did not go on.
 #[derive(Debug, Error)]
@@ -73,8 +73,8 @@ struct Opened<H: Host> {
     metadata: Metadata<H>,
 }
 
-/// Runs one node until `stop` resolves, at whatever time that is, then ends in order: leaders move first. `ready` is called once, when
-/// clients can write.
+/// Runs one node until `stop` resolves, which it may at any time, and then shuts down cleanly, moving leaderships away
+/// first. `ready` is called once, when clients can write.
 ///
 /// # Errors
 /// If the node cannot start, or a disk failed for good.
@@ -123,7 +123,7 @@ pub async fn run<H: Host>(
     let (readiness, mut is_ready) = watch::channel(false);
     tasks.push(spawn(&host, startup::until_ready(replicas.clone(), readiness)));
     tasks.push(spawn(&host, retention::watch_free_space(replicas.clone())));
-    let (standing, mut stands) = watch::channel(Standing::Fenced);
+    let (broker_state, mut broker_state_seen) = watch::channel(BrokerState::Fenced);
     let (stopping, wants_to_stop) = watch::channel(false);
     if config.is_broker {
         let coordinators = coordinators.clone();
@@ -135,7 +135,7 @@ pub async fn run<H: Host>(
         tasks.push(spawn(&host, high_watermarks::run(replicas.clone())));
         tasks.push(spawn(&host, fetcher::run(replicas.clone())));
         tasks.push(spawn(&host, failed_replicas::leave_in_sync_sets(replicas.clone())));
-        tasks.push(spawn(&host, lifecycle::run(replicas.clone(), standing, wants_to_stop)));
+        tasks.push(spawn(&host, lifecycle::run(replicas.clone(), broker_state, wants_to_stop)));
         if replicas.directories.have_ids() {
             tasks.push(spawn(&host, directory_assignments::run(replicas.clone())));
         }
@@ -156,12 +156,12 @@ pub async fn run<H: Host>(
             model::reached!("a node was stopped before it was ready");
         }
         stopping.send_replace(true);
-        // Who never registered leads nothing.
+        // A broker that never registered leads nothing.
         if cluster.broker_epoch.lock().is_some() {
             let may_stop = async {
                 tokio::select! {
                     biased;
-                    _ = stands.wait_for(|standing| *standing == Standing::MayStop) => {}
+                    _ = broker_state_seen.wait_for(|broker_state| *broker_state == BrokerState::MayStop) => {}
                     () = failure_detection::until_no_majority_is_left(&cluster) => {}
                 }
             };
@@ -173,7 +173,7 @@ pub async fn run<H: Host>(
         biased;
         Ok(failure) = failed.wait_for(Option::is_some) => failure.clone(),
         Ok(failure) = metadata_failed.wait_for(Option::is_some) => failure.clone(),
-        never = own_voter::keep_told(&cluster, directories.metadata_id) => match never {},
+        never = own_voter::keep_up_to_date(&cluster, directories.metadata_id) => match never {},
         () = end => None,
     };
     if failure.is_none() && cluster.is_recovering() {
@@ -233,7 +233,7 @@ async fn listen<H: Host>(host: &H, endpoint: &Endpoint) -> Result<H::Listener, S
     host.listen(endpoint).await.map_err(|source| StartError::Listen { endpoint: endpoint.clone(), source })
 }
 
-/// Port 0 asks for any free one; everybody must be told which it became.
+/// Replaces port 0, which means any free port, with the bound one in the addresses that are advertised.
 fn take_free_port(config: &mut Config, bound: Endpoint) {
     for endpoint in std::iter::once(&mut config.listener)
         .chain(&mut config.advertised)
@@ -245,14 +245,14 @@ fn take_free_port(config: &mut Config, bound: Endpoint) {
     }
 }
 
-/// Brings committed metadata to this node's partitions, and then to everybody who asks.
+/// Applies committed metadata to this node's partitions, and then publishes it to the rest of the node.
 ///
 /// Partitions hear nothing from before this process registered: until then metadata may still name it leader of an epoch in which
 /// it has written, and lost with its page cache, other records at the same offsets.
 async fn apply_metadata<H: Host>(replicas: Arc<ReplicaManager<H>>, coordinators: Arc<Coordinators<H>>) {
     let ReplicaManager { config, host, cluster, .. } = &*replicas;
     let mut images = cluster.metadata.images();
-    let mut held = Arc::new(Image::default());
+    let mut applied = Arc::new(Image::default());
     loop {
         let image = images.borrow_and_update().clone();
         let may_lead = cluster.is_registered_in(&image) || host.planted().has(Bug::ResumeOldEpoch);
@@ -260,22 +260,22 @@ async fn apply_metadata<H: Host>(replicas: Arc<ReplicaManager<H>>, coordinators:
             if buggify!(replicas.host, "metadata came late to partitions", 0.1) {
                 host.sleep(LATE).await;
             }
-            let deleted = held.topics.values().filter(|topic| !image.topics.contains_key(&topic.id));
+            let deleted = applied.topics.values().filter(|topic| !image.topics.contains_key(&topic.id));
             let deleted: Vec<Name> = deleted.map(|topic| topic.name.as_str().into()).collect();
             if !deleted.is_empty() {
                 coordinators.on_topics_deleted(&deleted);
             }
-            replicas.apply(&held, &image).await;
-            held = image.clone();
+            replicas.apply(&applied, &image).await;
+            applied = image.clone();
             *cluster.partitions_end.lock() = image.end;
         }
         cluster.applied.send_replace(image);
         tokio::select! {
             biased;
             changed = images.changed() => if changed.is_err() { return },
-            // The metadata may have told of it first.
+            // The registration may have reached the metadata before its response reached this node.
             () = cluster.registered.notified() => {}
-            () = host.sleep(TRY_AGAIN), if replicas.has_unfinished() => {}
+            () = host.sleep(RETRY_INTERVAL), if replicas.has_unfinished() => {}
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The way to the first moment at which clients can use a node. Until then its log says what it waits for.
+//! Waits until clients can use the node, and logs what it is waiting for.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,29 +9,29 @@ use tokio::sync::watch;
 use crate::metrics;
 use crate::replication::ReplicaManager;
 
-/// How often the same is said again.
+/// How often an unchanged reason is logged again.
 const REMINDER_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Ends once the node is ready, and says so.
+/// Sets `is_ready` and returns once the node is ready.
 pub(crate) async fn until_ready<H: Host>(replicas: Arc<ReplicaManager<H>>, is_ready: watch::Sender<bool>) {
     let (mut leadership, mut applied) =
         (replicas.cluster.metadata.watch_leadership(), replicas.cluster.applied.subscribe());
-    let mut said = String::new();
-    let mut say_again = replicas.host.now();
+    let mut logged = String::new();
+    let mut remind_at = replicas.host.now();
     loop {
         leadership.mark_unchanged();
         applied.mark_unchanged();
         let Err(awaited) = metrics::readiness(&replicas) else { break };
-        if awaited != said || say_again <= replicas.host.now() {
+        if awaited != logged || remind_at <= replicas.host.now() {
             tracing::info!("not ready: {awaited}");
-            said = awaited;
-            say_again = replicas.host.now() + REMINDER_INTERVAL;
+            logged = awaited;
+            remind_at = replicas.host.now() + REMINDER_INTERVAL;
         }
         tokio::select! {
             biased;
             changed = leadership.changed() => if changed.is_err() { return },
             changed = applied.changed() => if changed.is_err() { return },
-            () = replicas.host.sleep_until(say_again) => {}
+            () = replicas.host.sleep_until(remind_at) => {}
         }
     }
     is_ready.send_replace(true);

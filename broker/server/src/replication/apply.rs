@@ -1,4 +1,4 @@
-//! What the metadata says, done: a node's partitions come, go, and are led by whom it names.
+//! Applies metadata to this broker's partitions: opens and removes them, and assigns their leaders and settings.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -66,8 +66,8 @@ impl<H: Host> ReplicaManager<H> {
                 let Some(partition) = self.partition(id) else { continue };
                 let has_same_replicas =
                     known.is_some_and(|known| known.replicas == state.replicas && known.adding == state.adding);
-                let is_placed_anew = opened.contains(&id) || !has_same_replicas;
-                if let Err(error) = self.assign(&partition, state, is_placed_anew, settings) {
+                let is_newly_placed = opened.contains(&id) || !has_same_replicas;
+                if let Err(error) = self.assign(&partition, state, is_newly_placed, settings) {
                     tracing::error!(
                         partition = %id,
                         topic = topic.name,
@@ -80,7 +80,7 @@ impl<H: Host> ReplicaManager<H> {
             }
         }
         self.remove_leftovers(image).await;
-        self.begin_damaged_anew(image).await;
+        self.reset_damaged_logs(image).await;
     }
 
     /// Counts what changed for a partition that this broker leads.
@@ -102,14 +102,14 @@ impl<H: Host> ReplicaManager<H> {
         &self,
         partition: &Partition<H>,
         state: &roles::controller::Partition,
-        is_placed_anew: bool,
+        is_newly_placed: bool,
         settings: TopicSettings,
     ) -> Result<(), PartitionError> {
         // Never more than there are replicas (KIP-966). As in Kafka, those that are still being added do not count.
         let in_sync_min = settings.in_sync_min.clamp(1, (state.replicas.len() - state.adding.len()).max(1));
         let before = partition.settings();
         partition.configure(settings);
-        if is_placed_anew || before.in_sync_min != settings.in_sync_min {
+        if is_newly_placed || before.in_sync_min != settings.in_sync_min {
             self.host.witness(Event::ReplicaPlaced {
                 partition: partition.id,
                 replicas: state.replicas.clone(),

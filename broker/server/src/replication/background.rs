@@ -11,9 +11,8 @@ use model::{Event, PartitionId};
 use storage::{StorageError, SyncedTo};
 use tokio::sync::mpsc;
 
-use super::ReplicaManager;
-use super::isr_updates;
-use super::partition::{BackgroundTask, PartitionError, StartStep, StartStepDone, StepDone, Syncing};
+use super::partition::{BackgroundTask, PartitionError, ResetStepDone, StartStep, StartStepDone, Syncing};
+use super::{ReplicaManager, isr_updates};
 use crate::LATE;
 use crate::memory::{Memory, StateBytes};
 
@@ -34,11 +33,11 @@ pub(crate) async fn run<H: Host>(
     let _in_sync = host::spawn(&replicas.host, isr_updates::run(replicas.clone(), proposed));
     let mut syncs = FuturesUnordered::new();
     let mut starts = FuturesUnordered::new();
-    let mut starts_to_come: VecDeque<(PartitionId, StartStep)> = VecDeque::new();
-    let mut given_up = FuturesUnordered::new();
+    let mut queued_starts: VecDeque<(PartitionId, StartStep)> = VecDeque::new();
+    let mut resets = FuturesUnordered::new();
     loop {
         while starts.len() < STARTS_MAX
-            && let Some((id, starting)) = starts_to_come.pop_front()
+            && let Some((id, starting)) = queued_starts.pop_front()
         {
             starts.push(async move { (id, starting.await) });
         }
@@ -50,10 +49,10 @@ pub(crate) async fn run<H: Host>(
                 }
             }
             Some((id, done)) = starts.next(), if !starts.is_empty() => start_moved(&replicas, id, done),
-            Some((id, done)) = given_up.next(), if !given_up.is_empty() => step_of_giving_up_done(&replicas, id, done),
+            Some((id, done)) = resets.next(), if !resets.is_empty() => reset_step_done(&replicas, id, done),
             task = tasks.recv() => match task {
-                Some(BackgroundTask::MoveStart(id, starting)) => starts_to_come.push_back((id, starting)),
-                Some(BackgroundTask::GiveUp(id, step)) => given_up.push(async move { (id, step.await) }),
+                Some(BackgroundTask::MoveStart(id, starting)) => queued_starts.push_back((id, starting)),
+                Some(BackgroundTask::Reset(id, step)) => resets.push(async move { (id, step.await) }),
                 Some(BackgroundTask::BeginSync(id)) => {
                     if let Some(syncing) = replicas.partition(id).and_then(|partition| partition.begin_awaited_sync()) {
                         syncs.push(sync(replicas.host.clone(), id, syncing));
@@ -101,14 +100,10 @@ fn start_moved<H: Host>(replicas: &ReplicaManager<H>, id: PartitionId, done: Res
     }
 }
 
-/// Tells the partition what became of its log, which it gives up.
-fn step_of_giving_up_done<H: Host>(
-    replicas: &ReplicaManager<H>,
-    id: PartitionId,
-    done: Result<StepDone, StorageError>,
-) {
+/// Passes the result of a reset step to the partition.
+fn reset_step_done<H: Host>(replicas: &ReplicaManager<H>, id: PartitionId, done: Result<ResetStepDone, StorageError>) {
     let Some(partition) = replicas.partition(id) else { return };
-    if let Err(error) = partition.given_up(done) {
+    if let Err(error) = partition.reset_step_done(done) {
         tracing::error!(partition = %id, %error, "cannot reset the log");
         replicas.note(id, &error);
     }
@@ -116,7 +111,7 @@ fn step_of_giving_up_done<H: Host>(
 
 /// Lets time pass for every partition.
 pub(crate) async fn tick<H: Host>(replicas: Arc<ReplicaManager<H>>, memory: Arc<Memory>) {
-    let mut burden = (0, 0);
+    let mut reported = (0, 0);
     loop {
         replicas
             .host
@@ -125,18 +120,18 @@ pub(crate) async fn tick<H: Host>(replicas: Arc<ReplicaManager<H>>, memory: Arc<
         let (mut now, mut state) = ((0, 0), StateBytes::default());
         let expiration = memory.producers.expiration(replicas.config.producer_silence_max);
         for partition in replicas.partitions() {
-            let result = partition.forget_abandoned().and_then(|()| partition.tick(expiration));
+            let result = partition.drop_abandoned_responses().and_then(|()| partition.tick(expiration));
             if let Err(error) = result {
                 replicas.note(partition.id, &error);
             }
-            let (answers, fetches) = partition.waiting();
-            now = (now.0 + answers, now.1 + fetches);
+            let (responses, fetches) = partition.waiting();
+            now = (now.0 + responses, now.1 + fetches);
             state += partition.state_bytes();
         }
         memory.tick(&replicas.host, state);
-        // Who still owes something says so at each look: then it is known that it looked.
-        if now != burden || 0 < now.0 {
-            burden = now;
+        // While responses are pending, the event is repeated on every tick, which shows that the tick ran.
+        if now != reported || 0 < now.0 {
+            reported = now;
             let count = |waiting| u32::try_from(waiting).unwrap_or(u32::MAX);
             replicas.host.witness(Event::Burden { answers: count(now.0), fetches: count(now.1) });
         }

@@ -1,7 +1,7 @@
-//! The cleaner: compacts the logs of this node, one at a time, the dirtiest first (`log.cleaner.*`).
+//! The log cleaner: compacts this node's logs one at a time, the dirtiest first (`log.cleaner.*`).
 //!
-//! It reads and writes in small steps and rests after each, at least as long as `log.cleaner.io.max.bytes.per.second` asks, so that
-//! it is in nobody's way. A log whose records make no sense is left alone for the rest of this node's life.
+//! It reads and writes in small steps and pauses after each, for as long as `log.cleaner.io.max.bytes.per.second`
+//! requires, so that it does not slow down other I/O. A log with invalid records is skipped until restart.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,25 +15,25 @@ use super::ReplicaManager;
 use super::partition::{Partition, PartitionError};
 use crate::LATE;
 
-/// Between two steps, however fast the cleaner may be: others have their turn.
-const REST_MIN: Duration = Duration::from_micros(100);
+/// The shortest pause between two steps, so that other tasks run even without a rate limit.
+const PAUSE_MIN: Duration = Duration::from_micros(100);
 
-/// However long it rests: whoever gives a partition up waits for its compaction to end.
-const NAP_MAX: Duration = Duration::from_millis(200);
+/// The longest single sleep within a pause: the removal of a partition waits for its compaction to end.
+const SLEEP_MAX: Duration = Duration::from_millis(200);
 
 /// How a compaction ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum End {
+enum Outcome {
     Done,
-    /// There is no room, or the log has changed: later.
-    GivenUp,
-    /// Its records make no sense.
-    Hopeless,
+    /// The disk is full or the log has changed; it is retried later.
+    Aborted,
+    /// The log has invalid records.
+    Uncleanable,
 }
 
-/// What a compaction did, for the operator.
+/// What a compaction did, for the log line.
 #[derive(Debug, Default)]
-struct Tally {
+struct Stats {
     read_bytes: u64,
     files: usize,
     records_kept: usize,
@@ -41,22 +41,22 @@ struct Tally {
 }
 
 pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>) {
-    let mut hopeless: BTreeSet<PartitionId> = BTreeSet::new();
+    let mut uncleanable: BTreeSet<PartitionId> = BTreeSet::new();
     loop {
-        let dirtiest = dirtiest(&replicas, &hopeless);
+        let dirtiest = dirtiest(&replicas, &uncleanable);
         let ratio = dirtiest.as_ref().map(|(due, _)| due.dirty_ratio());
-        replicas.counters.cleaner.looked(replicas.host.now(), ratio, hopeless.len());
-        let end = match dirtiest {
+        replicas.counters.cleaner.record_check(replicas.host.now(), ratio, uncleanable.len());
+        let outcome = match dirtiest {
             Some((_, partition)) => {
-                let end = compact(&replicas, &partition).await;
-                if end == End::Hopeless {
-                    hopeless.insert(partition.id);
+                let outcome = compact(&replicas, &partition).await;
+                if outcome == Outcome::Uncleanable {
+                    uncleanable.insert(partition.id);
                 }
-                end
+                outcome
             }
-            None => End::GivenUp,
+            None => Outcome::Aborted,
         };
-        if end != End::Done {
+        if outcome != Outcome::Done {
             replicas.host.sleep(replicas.config.cleaner_backoff).await;
         }
     }
@@ -65,12 +65,12 @@ pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>) {
 /// The log that is to be compacted next: one that is overdue, else the one of which the largest part is dirty.
 fn dirtiest<H: Host>(
     replicas: &ReplicaManager<H>,
-    hopeless: &BTreeSet<PartitionId>,
+    uncleanable: &BTreeSet<PartitionId>,
 ) -> Option<(storage::Due, Arc<Partition<H>>)> {
     let now = replicas.host.wall_clock();
     // It would come by the same damage again and again.
-    let is_left_alone = |id| hopeless.contains(&id) || replicas.failed.is_damaged(id);
-    let partitions = replicas.partitions().into_iter().filter(|partition| !is_left_alone(partition.id));
+    let is_skipped = |id| uncleanable.contains(&id) || replicas.failed.is_damaged(id);
+    let partitions = replicas.partitions().into_iter().filter(|partition| !is_skipped(partition.id));
     let due = partitions.filter_map(|partition| match partition.compaction_due(now) {
         Ok(due) => due.map(|due| (due, partition)),
         Err(error) => {
@@ -83,60 +83,60 @@ fn dirtiest<H: Host>(
     due.reduce(|most, next| if rank(&most.0) < rank(&next.0) { next } else { most })
 }
 
-async fn compact<H: Host>(replicas: &ReplicaManager<H>, partition: &Partition<H>) -> End {
-    let mut tally = Tally::default();
-    let end = match run_compaction(replicas, partition, &mut tally).await {
-        Ok(end) => end,
+async fn compact<H: Host>(replicas: &ReplicaManager<H>, partition: &Partition<H>) -> Outcome {
+    let mut stats = Stats::default();
+    let outcome = match run_compaction(replicas, partition, &mut stats).await {
+        Ok(outcome) => outcome,
         Err(PartitionError::Storage(error @ StorageError::Uncompactable { .. })) => {
             tracing::warn!(
                 partition = %partition.id,
                 %error,
                 "compaction failed; the partition is skipped until restart"
             );
-            End::Hopeless
+            Outcome::Uncleanable
         }
-        Err(_) if partition.is_given_up() => End::GivenUp,
+        Err(_) if partition.is_removed() => Outcome::Aborted,
         Err(error) => {
             tracing::warn!(partition = %partition.id, %error, "compaction failed; will retry");
             replicas.note(partition.id, &error);
-            End::GivenUp
+            Outcome::Aborted
         }
     };
-    let Tally { read_bytes, files, records_kept, batches_rewritten } = tally;
+    let Stats { read_bytes, files, records_kept, batches_rewritten } = stats;
     tracing::info!(
         partition = %partition.id,
-        outcome = ?end,
+        ?outcome,
         read_bytes,
         files,
         batches_rewritten,
         records_kept,
         "compaction ended"
     );
-    end
+    outcome
 }
 
 async fn run_compaction<H: Host>(
     replicas: &ReplicaManager<H>,
     partition: &Partition<H>,
-    tally: &mut Tally,
-) -> Result<End, PartitionError> {
+    stats: &mut Stats,
+) -> Result<Outcome, PartitionError> {
     let host = &replicas.host;
     let begun = partition.begin_compaction(host.wall_clock(), replicas.config.cleaner_key_bytes_max);
-    let Some(mut compacting) = begun else { return Ok(End::GivenUp) };
+    let Some(mut compacting) = begun else { return Ok(Outcome::Aborted) };
     loop {
-        if partition.is_given_up() {
-            return Ok(End::GivenUp);
+        if partition.is_removed() {
+            return Ok(Outcome::Aborted);
         }
         match compacting.step()? {
             Step::Worked { bytes, rewritten } => {
-                tally.read_bytes += bytes;
+                stats.read_bytes += bytes;
                 replicas.counters.cleaner.read_bytes.add(bytes);
-                tally.batches_rewritten += rewritten.len();
-                tally.records_kept += rewritten.iter().map(|batch| batch.kept.len()).sum::<usize>();
+                stats.batches_rewritten += rewritten.len();
+                stats.records_kept += rewritten.iter().map(|batch| batch.kept.len()).sum::<usize>();
                 partition.will_be_rewritten(rewritten);
-                let until = host.now() + rest(bytes, replicas.config.cleaner_bytes_per_second_max);
-                while host.now() < until && !partition.is_given_up() {
-                    host.sleep(until.since(host.now()).min(NAP_MAX)).await;
+                let until = host.now() + pause(bytes, replicas.config.cleaner_bytes_per_second_max);
+                while host.now() < until && !partition.is_removed() {
+                    host.sleep(until.since(host.now()).min(SLEEP_MAX)).await;
                 }
             }
             Step::Ready(pending) => {
@@ -145,9 +145,9 @@ async fn run_compaction<H: Host>(
                     host.sleep(LATE).await;
                 }
                 if !partition.swap(&compacting, swap)? {
-                    return Ok(End::GivenUp);
+                    return Ok(Outcome::Aborted);
                 }
-                tally.files += 1;
+                stats.files += 1;
             }
             Step::Done => break,
         }
@@ -155,13 +155,13 @@ async fn run_compaction<H: Host>(
     partition.finish_compaction(compacting.keep().await?)?;
     replicas.counters.cleaner.runs.add(1);
     model::reached!("a log was compacted");
-    Ok(End::Done)
+    Ok(Outcome::Done)
 }
 
-/// How long to rest after reading so many bytes.
-fn rest(bytes: u64, bytes_per_second_max: u64) -> Duration {
+/// How long to pause after reading `bytes`.
+fn pause(bytes: u64, bytes_per_second_max: u64) -> Duration {
     let seconds = bytes as f64 / bytes_per_second_max.max(1) as f64;
-    Duration::from_secs_f64(seconds.min(60.0)).max(REST_MIN)
+    Duration::from_secs_f64(seconds.min(60.0)).max(PAUSE_MIN)
 }
 
 #[cfg(test)]
@@ -169,10 +169,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_cleaner_rests_as_long_as_its_speed_asks_and_never_not_at_all() {
-        assert_eq!(rest(1 << 20, 1 << 20), Duration::from_secs(1));
-        assert_eq!(rest(1 << 20, u64::MAX), REST_MIN);
-        assert_eq!(rest(0, 1), REST_MIN);
-        assert_eq!(rest(u64::MAX, 1), Duration::from_secs(60));
+    fn the_pause_follows_the_rate_limit_and_is_never_zero() {
+        assert_eq!(pause(1 << 20, 1 << 20), Duration::from_secs(1));
+        assert_eq!(pause(1 << 20, u64::MAX), PAUSE_MIN);
+        assert_eq!(pause(0, 1), PAUSE_MIN);
+        assert_eq!(pause(u64::MAX, 1), Duration::from_secs(60));
     }
 }

@@ -1,9 +1,10 @@
-//! Tells the controller in which log directory each replica of this broker lies (AssignReplicasToDirs, KIP-858), where the metadata has it
-//! elsewhere, so that it knows what is lost with a disk. A replica that the controller made lies where it said; so this is about disks that
-//! were replaced, or are not mounted, and about replicas from before directories had identities.
+//! Reports the log directory of each replica to the controller where the metadata has another (AssignReplicasToDirs,
+//! KIP-858), so that the controller knows which replicas a failed disk takes offline. A new replica is created in the
+//! directory that the controller assigned, so this concerns disks that were replaced or are not mounted, and replicas
+//! from before directories had ids.
 //!
-//! The controller refuses the new place of the last replica in sync: what it had is still on the old disk, or nowhere. The operator is told
-//! at the start and again now and then, since nobody else can decide which.
+//! The controller refuses a new directory for the last in-sync replica: its records are either still on the old disk or
+//! lost. Only the operator can tell which, so the broker logs an error at the start and repeats it periodically.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -29,18 +30,18 @@ const REPLICAS_MAX: usize = 1000;
 /// How long to wait after a request before the next: the metadata comes meanwhile that shows what was taken.
 const BACKOFF: Duration = Duration::from_millis(200);
 
-/// How long to wait before asking again for what was refused, and reminding the operator of it.
+/// How long to wait before retrying refused assignments and logging them again.
 const REMINDER_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Partitions that a warning names; of the others it says how many there are.
 const NAMES_MAX: usize = 20;
 
-/// Where replicas lie, and where the metadata has them.
+/// What has been reported to the controller, and what it refused.
 #[derive(Default)]
 struct Assignments {
-    /// Up to here there is nothing to tell: topics that are still the same need no second look.
-    told: Arc<Image>,
-    /// The last replicas in sync whose new place was refused, each with the state of its partition: another state, another answer.
+    /// The last image with nothing to report. Topics that have not changed since need no check.
+    reported: Arc<Image>,
+    /// The last in-sync replicas whose new directory was refused. Each is retried when its partition epoch changes.
     refused: BTreeMap<PartitionId, PartitionEpoch>,
 }
 
@@ -57,22 +58,22 @@ pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>) {
     loop {
         applied.mark_unchanged();
         failures.mark_unchanged();
-        let untold = assignments.untold(&replicas);
+        let unreported = assignments.unreported(&replicas);
         let epoch = *replicas.cluster.broker_epoch.lock();
-        if !has_reported_rollback && !untold.is_empty() {
+        if !has_reported_rollback && !unreported.is_empty() {
             has_reported_rollback = report_rollback(&replicas, &replicas.cluster.image());
         }
-        if let Some(epoch) = epoch.filter(|_| !untold.is_empty()) {
+        if let Some(epoch) = epoch.filter(|_| !unreported.is_empty()) {
             let request = AssignReplicasToDirsRequest::default()
                 .with_broker_id(WireBrokerId(replicas.config.node_id.0))
                 .with_broker_epoch(epoch.0)
-                .with_directories(directories(&untold));
+                .with_directories(directories(&unreported));
             match replicas.cluster.controller.call(VERSION, &request).await {
-                Ok(response) if response.error_code == NO_ERROR => assignments.take_refusals(&replicas, &response),
+                Ok(response) if response.error_code == NO_ERROR => assignments.handle_refusals(&replicas, &response),
                 Ok(response) => {
                     let error = ErrorCode::try_from_code(response.error_code);
                     tracing::debug!(?error, "the controller refused the directory assignments");
-                    replicas.cluster.controller.forget().await;
+                    replicas.cluster.controller.disconnect().await;
                 }
                 Err(error) => tracing::debug!(%error, "cannot send directory assignments to the controller"),
             }
@@ -86,7 +87,7 @@ pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>) {
                 if changed.is_err() {
                     return;
                 }
-                assignments.told = Arc::default();
+                assignments.reported = Arc::default();
             }
             () = replicas.host.sleep(REMINDER_INTERVAL), if !assignments.refused.is_empty() => {
                 assignments = Assignments::default();
@@ -96,47 +97,50 @@ pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>) {
 }
 
 impl Assignments {
-    /// Where replicas lie of which the metadata says something else, some of them.
-    fn untold<H: Host>(&mut self, replicas: &ReplicaManager<H>) -> Vec<(DirectoryId, PartitionId)> {
+    /// Up to [`REPLICAS_MAX`] replicas whose directory differs from the one in the metadata.
+    fn unreported<H: Host>(&mut self, replicas: &ReplicaManager<H>) -> Vec<(DirectoryId, PartitionId)> {
         let own = replicas.config.node_id;
         let image = replicas.cluster.image();
-        // First of all, so that nobody counts on them.
-        for id in replicas.directories.vanished() {
+        // Missing replicas are reported first, so that the controller stops counting them as in sync.
+        for id in replicas.directories.missing() {
             if image.partition(id).is_none_or(|partition| partition.directories.contains_key(&own)) {
-                replicas.directories.vanishing_is_known(id);
+                replicas.directories.clear_missing(id);
             }
         }
-        let vanished = replicas.directories.vanished();
-        if !vanished.is_empty() {
-            return vanished.into_iter().take(REPLICAS_MAX).map(|id| (LOST, id)).collect();
+        let missing = replicas.directories.missing();
+        if !missing.is_empty() {
+            return missing.into_iter().take(REPLICAS_MAX).map(|id| (LOST, id)).collect();
         }
         self.refused.retain(|id, epoch| image.partition(*id).is_some_and(|known| known.partition_epoch == *epoch));
-        let is_told = |topic: &Arc<Topic>| self.told.topics.get(&topic.id).is_some_and(|told| Arc::ptr_eq(told, topic));
-        let mut untold = Vec::new();
-        for topic in image.topics.values().filter(|topic| !is_told(topic)) {
+        let is_reported = |topic: &Arc<Topic>| {
+            self.reported.topics.get(&topic.id).is_some_and(|reported| Arc::ptr_eq(reported, topic))
+        };
+        let mut unreported = Vec::new();
+        for topic in image.topics.values().filter(|topic| !is_reported(topic)) {
             for (index, replica) in (0..).zip(&topic.partitions) {
                 let id = PartitionId { topic: topic.id, index };
                 if !replica.replicas.contains(&own) || self.refused.contains_key(&id) {
                     continue;
                 }
-                let held = || replicas.partition(id).and_then(|partition| replicas.directories.id(partition.directory));
-                let Some(directory) = replicas.directories.lost(id).or_else(held) else { continue };
+                let actual =
+                    || replicas.partition(id).and_then(|partition| replicas.directories.id(partition.directory));
+                let Some(directory) = replicas.directories.lost(id).or_else(actual) else { continue };
                 if replica.directories.get(&own) != Some(&directory) {
-                    untold.push((directory, id));
+                    unreported.push((directory, id));
                 }
-                if untold.len() == REPLICAS_MAX {
-                    return untold;
+                if unreported.len() == REPLICAS_MAX {
+                    return unreported;
                 }
             }
         }
-        if untold.is_empty() {
-            self.told = image;
+        if unreported.is_empty() {
+            self.reported = image;
         }
-        untold.sort_unstable();
-        untold
+        unreported.sort_unstable();
+        unreported
     }
 
-    fn take_refusals<H: Host>(&mut self, replicas: &ReplicaManager<H>, response: &AssignReplicasToDirsResponse) {
+    fn handle_refusals<H: Host>(&mut self, replicas: &ReplicaManager<H>, response: &AssignReplicasToDirsResponse) {
         let image = replicas.cluster.image();
         let mut offline = Vec::new();
         for topic in response.directories.iter().flat_map(|directory| &directory.topics) {
@@ -198,7 +202,7 @@ fn report_rollback<H: Host>(replicas: &ReplicaManager<H>, image: &Image) -> bool
     true
 }
 
-/// Says what the metadata knows in directories that this start did not find.
+/// Logs the directories that the metadata has replicas in and that this start did not find.
 fn warn_of_missing<H: Host>(replicas: &ReplicaManager<H>, image: &Image) {
     let own = replicas.config.node_id;
     let mut missing: BTreeMap<DirectoryId, Vec<PartitionId>> = BTreeMap::new();
@@ -232,17 +236,17 @@ fn names(image: &Image, partitions: &[PartitionId]) -> String {
     if others == 0 { named.join(", ") } else { format!("{} and {others} others", named.join(", ")) }
 }
 
-fn directories(untold: &[(DirectoryId, PartitionId)]) -> Vec<DirectoryData> {
+fn directories(unreported: &[(DirectoryId, PartitionId)]) -> Vec<DirectoryData> {
     let mut directories: BTreeMap<DirectoryId, BTreeMap<TopicId, Vec<PartitionData>>> = BTreeMap::new();
-    for (directory, id) in untold {
+    for (directory, id) in unreported {
         let partition = PartitionData::default().with_partition_index(id.index);
         directories.entry(*directory).or_default().entry(id.topic).or_default().push(partition);
     }
-    let told = directories.into_iter().map(|(directory, topics)| {
+    let data = directories.into_iter().map(|(directory, topics)| {
         let topics = topics
             .into_iter()
             .map(|(topic, partitions)| TopicData::default().with_topic_id(uuid(topic)).with_partitions(partitions));
         DirectoryData::default().with_id(directory_uuid(Some(directory))).with_topics(topics.collect())
     });
-    told.collect()
+    data.collect()
 }

@@ -1,4 +1,4 @@
-//! What a node does about errors of its disks: a log, a directory or all of the node is given up, whichever is the least.
+//! Handles disk errors by taking as little offline as possible: one log, one log directory, or the whole node.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,20 +11,20 @@ use super::ReplicaManager;
 use super::partition::PartitionError;
 use crate::failure::Failure;
 
-/// How often the operator is told that a disk refuses.
+/// How often disk errors are logged.
 const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 
 impl<H: Host> ReplicaManager<H> {
-    /// Notes an error of a disk: the operator is told, a log that is damaged is left to other replicas, and an error that no retry can
-    /// mend ends the use of its directory. Any other is the caller's.
+    /// Handles `error` if it is a storage error. It is logged, a damaged log is left to other replicas, and an error
+    /// that no retry can fix takes the directory offline. The caller handles all other errors.
     pub(crate) fn note(&self, partition: PartitionId, error: &PartitionError) {
         let PartitionError::Storage(storage) = error else { return };
         if let Some(directory) = self.partition(partition).map(|partition| partition.directory) {
-            self.note_in(directory, partition, storage);
+            self.handle_storage_error(directory, partition, storage);
         }
     }
 
-    pub(crate) fn note_in(&self, directory: usize, partition: PartitionId, storage: &StorageError) {
+    pub(crate) fn handle_storage_error(&self, directory: usize, partition: PartitionId, storage: &StorageError) {
         if self.may_warn() {
             tracing::warn!(%partition, error = %storage, "cannot read or write the log");
         }
@@ -37,12 +37,12 @@ impl<H: Host> ReplicaManager<H> {
                 _ => Event::StorageFailed { partition },
             });
             if !self.host.planted().has(Bug::DamageStopsNode) {
-                return self.found_damaged(directory, partition, storage);
+                return self.on_log_damaged(directory, partition, storage);
             }
         } else if storage.is_final() {
             self.host.witness(Event::StorageFailed { partition });
         } else if let StorageError::Full { .. } = storage {
-            return self.found_full(directory, partition);
+            return self.on_disk_full(directory, partition);
         } else {
             return;
         }
@@ -63,21 +63,21 @@ impl<H: Host> ReplicaManager<H> {
             error = why,
             "a log directory failed and is offline until restart; continuing with the others"
         );
-        let gone = self.take_out_of(directory);
+        let gone = self.remove_partitions_in(directory);
         gone.iter().for_each(|partition| partition.abandon());
         // And those that could not even be opened.
         let mut replicas: BTreeSet<PartitionId> = self.failed.forget_in(directory).into_iter().collect();
         replicas.extend(gone.iter().map(|partition| partition.id));
-        replicas.iter().for_each(|&id| self.lose(id, self.directories.id(directory)));
+        replicas.iter().for_each(|&id| self.mark_lost(id, self.directories.id(directory)));
         let replicas = replicas.into_iter().collect();
         self.host.witness(Event::LogDirectoryFailed { directory: path.into(), replicas });
-        self.directories.announce();
+        self.directories.notify_failure();
     }
 
-    pub(crate) fn lose(&self, replica: PartitionId, directory: Option<DirectoryId>) {
+    pub(crate) fn mark_lost(&self, replica: PartitionId, directory: Option<DirectoryId>) {
         // Each of several directories has an identity.
         if let Some(directory) = directory {
-            self.directories.lose(replica, directory);
+            self.directories.mark_lost(replica, directory);
         }
     }
 

@@ -7,7 +7,7 @@ use storage::StorageError;
 
 use super::partition::PartitionError;
 
-/// The error code that a client is told.
+/// The error code for the response.
 pub(crate) fn error_code(error: &PartitionError) -> i16 {
     match error {
         PartitionError::Refused(refusal) => refusal_code(*refusal),

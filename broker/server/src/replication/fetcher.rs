@@ -1,6 +1,8 @@
-//! Followers' fetching: one task for each leader that this broker follows, over one connection, one fetch at a time.
+//! The replica fetchers: one task for each leader that this broker follows, with one connection and one fetch in
+//! flight.
 //!
-//! A fetch tells the leader that everything below its offset is safe here, so what came is synced before the next one leaves.
+//! A fetch tells the leader that everything below its offset is durable here, so fetched records are synced before the
+//! next fetch is sent.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,21 +22,20 @@ use roles::controller::Image;
 use roles::replica::{FetchPosition, Parting};
 use tokio::sync::watch;
 
-use super::ReplicaManager;
-use super::background;
 use super::partition::{BackgroundTask, Fetched, Partition, PartitionError, Syncing};
+use super::{ReplicaManager, background};
 use crate::cluster::dialer::Purpose;
 
 /// Fetch with the follower's broker epoch (KIP-903) and topic ids.
 const FETCH_VERSION: i16 = 15;
-/// How long to wait after a leader could not be reached, and before a partition is asked for again that had an error.
+/// How long to wait after a leader could not be reached, and before a partition that had an error is fetched again.
 const BACKOFF: Duration = Duration::from_millis(50);
-/// As long as that, where it is planted that metadata stop it, or that what failed is asked for no more.
+/// The waits of the planted bugs `MetadataChangeStopsFetching` and `FailedFetchNeverRetried`.
 const STOPPED: Duration = Duration::from_secs(2);
 const NEVER: Duration = Duration::from_secs(3_600);
-/// How often all partitions are looked at, though nothing tells that any has moved.
-const LOOK_INTERVAL: Duration = Duration::from_millis(100);
-/// What one answer may hold, over all partitions.
+/// How often all fetch positions are refreshed even if the metadata has not changed.
+const REFRESH_INTERVAL: Duration = Duration::from_millis(100);
+/// The size limit of one response, over all partitions.
 const RESPONSE_BYTES_MAX: i32 = 10 << 20;
 
 /// Starts and ends fetchers as leaders come and go.
@@ -54,9 +55,9 @@ pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>) {
             .filter_map(|partition| partition.leader)
             .filter(|&leader| leader != own)
             .collect();
-        // Who leads nothing any more has nothing to say: what it was asked dies with its fetcher.
-        let hears_anybody = replicas.host.planted().has(Bug::StaleFetchAnswer);
-        fetchers.retain(|leader, _| leaders.contains(leader) || hears_anybody);
+        // Dropping the fetcher of a former leader also drops its fetch in flight, whose response would be stale.
+        let keeps_stale_fetchers = replicas.host.planted().has(Bug::StaleFetchAnswer);
+        fetchers.retain(|leader, _| leaders.contains(leader) || keeps_stale_fetchers);
         for leader in leaders {
             fetchers.entry(leader).or_insert_with(|| host::spawn(&replicas.host, follow(replicas.clone(), leader)));
         }
@@ -69,7 +70,7 @@ pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>) {
 async fn follow<H: Host>(replicas: Arc<ReplicaManager<H>>, leader: BrokerId) {
     let mut channel = None;
     let mut session = FetchSession::default();
-    // Partitions that had an error, and when each is asked for again.
+    // Partitions that had an error, and when each is fetched again.
     let mut delayed: BTreeMap<PartitionId, Time> = BTreeMap::new();
     let mut all = Positions::new(&replicas, leader);
     loop {
@@ -78,7 +79,7 @@ async fn follow<H: Host>(replicas: Arc<ReplicaManager<H>>, leader: BrokerId) {
         {
             replicas.host.sleep(STOPPED).await;
         }
-        all.look(&replicas);
+        all.refresh(&replicas);
         if all.known.is_empty() {
             channel = None;
             session = FetchSession::default();
@@ -88,15 +89,15 @@ async fn follow<H: Host>(replicas: Arc<ReplicaManager<H>>, leader: BrokerId) {
         }
         let now = replicas.host.now();
         delayed.retain(|_, until| now < *until);
-        let held_back = held_back(&replicas, &all.known);
-        let positions = all.without(|id| delayed.contains_key(id) || held_back.contains(id));
+        let throttled = throttled(&replicas, &all.known);
+        let positions = all.without(|id| delayed.contains_key(id) || throttled.contains(id));
         if positions.is_empty() {
             replicas.host.sleep(BACKOFF).await;
             continue;
         }
-        // Who is left out is not to wait for the others.
+        // A short wait, so that the partitions left out of this fetch do not wait for the others.
         let wait_max =
-            if delayed.is_empty() && held_back.is_empty() { replicas.config.replica_fetch_wait_max } else { BACKOFF };
+            if delayed.is_empty() && throttled.is_empty() { replicas.config.replica_fetch_wait_max } else { BACKOFF };
         let request = request(&replicas, session.ask(&positions), wait_max.min(replicas.config.replica_fetch_wait_max));
         match fetch(&replicas, leader, &mut channel, &request).await {
             Ok(response) => {
@@ -114,11 +115,11 @@ async fn follow<H: Host>(replicas: Arc<ReplicaManager<H>>, leader: BrokerId) {
                     replicas.host.sleep(BACKOFF).await;
                     continue;
                 }
-                replicas.hear(leader);
-                let answered = named(&response);
-                let failed = take(&replicas, &positions, response).await;
+                replicas.record_leader_response(leader);
+                let responded = partitions_in(&response);
+                let failed = process_response(&replicas, &positions, response).await;
                 drop(positions);
-                all.look_at(&replicas, answered);
+                all.refresh_partitions(&replicas, responded);
                 let is_tried_again = !replicas.host.planted().has(Bug::FailedFetchNeverRetried);
                 let until = replicas.host.now() + if is_tried_again { BACKOFF } else { NEVER };
                 delayed.extend(failed.into_iter().map(|id| (id, until)));
@@ -132,37 +133,38 @@ async fn follow<H: Host>(replicas: Arc<ReplicaManager<H>>, leader: BrokerId) {
     }
 }
 
-/// Where each partition that follows a leader goes on. Within one epoch of that leader it moves by what the leader answers; whatever else
-/// may move it is looked for when metadata has changed, and now and then: to look at ten thousand takes longer than a fetch.
+/// The fetch position of each partition that follows one leader. Within a leader epoch a position moves with the
+/// leader's responses. Other changes are picked up when the metadata changes and periodically, because reading ten
+/// thousand positions takes longer than a fetch.
 struct Positions {
     leader: BrokerId,
     known: BTreeMap<PartitionId, FetchPosition>,
-    /// When all of them were looked at.
-    looked_at: Option<Time>,
+    /// When all positions were last refreshed.
+    refreshed_at: Option<Time>,
     applied: watch::Receiver<Arc<Image>>,
 }
 
 impl Positions {
     fn new<H: Host>(replicas: &ReplicaManager<H>, leader: BrokerId) -> Positions {
-        Positions { leader, known: BTreeMap::new(), looked_at: None, applied: replicas.cluster.applied.subscribe() }
+        Positions { leader, known: BTreeMap::new(), refreshed_at: None, applied: replicas.cluster.applied.subscribe() }
     }
 
-    /// Looks at all, if it is time.
-    fn look<H: Host>(&mut self, replicas: &ReplicaManager<H>) {
+    /// Refreshes all positions, if that is due.
+    fn refresh<H: Host>(&mut self, replicas: &ReplicaManager<H>) {
         let now = replicas.host.now();
-        let is_new = self.looked_at.is_some_and(|at| now.since(at) < LOOK_INTERVAL);
+        let is_new = self.refreshed_at.is_some_and(|at| now.since(at) < REFRESH_INTERVAL);
         if is_new && matches!(self.applied.has_changed(), Ok(false)) {
             return;
         }
         self.applied.mark_unchanged();
         let position = |partition: &Partition<H>| Some((partition.id, partition.fetch_position_at(self.leader)?));
         self.known = replicas.collect_partitions(position);
-        self.looked_at = Some(now);
+        self.refreshed_at = Some(now);
     }
 
-    /// Looks at these.
-    fn look_at<H: Host>(&mut self, replicas: &ReplicaManager<H>, answered: Vec<PartitionId>) {
-        for id in answered {
+    /// Refreshes the positions of these partitions.
+    fn refresh_partitions<H: Host>(&mut self, replicas: &ReplicaManager<H>, responded: Vec<PartitionId>) {
+        for id in responded {
             match replicas.find_in_partition(id, |partition| partition.fetch_position_at(self.leader)) {
                 Some(position) => _ = self.known.insert(id, position),
                 None => _ = self.known.remove(&id),
@@ -179,8 +181,8 @@ impl Positions {
     }
 }
 
-/// The partitions that an answer speaks of.
-fn named(response: &FetchResponse) -> Vec<PartitionId> {
+/// The partitions in a response.
+fn partitions_in(response: &FetchResponse) -> Vec<PartitionId> {
     let partitions = response.responses.iter().flat_map(|topic| {
         let topic_id = topic_id(topic.topic_id);
         topic.partitions.iter().map(move |data| PartitionId { topic: topic_id, index: data.partition_index })
@@ -188,26 +190,26 @@ fn named(response: &FetchResponse) -> Vec<PartitionId> {
     partitions.collect()
 }
 
-/// Those that a throttle does not let fetch now: they are not in sync, and have had their share.
-fn held_back<H: Host>(
+/// The out-of-sync partitions that may not fetch now because the follower throttle is used up.
+fn throttled<H: Host>(
     replicas: &ReplicaManager<H>,
     positions: &BTreeMap<PartitionId, FetchPosition>,
 ) -> BTreeSet<PartitionId> {
     if replicas.throttles.follower.room(replicas.host.now()) != Some(0) {
         return BTreeSet::new();
     }
-    let held_back =
-        positions.keys().copied().filter(|&id| replicas.partition(id).is_some_and(|one| goes_by(replicas, &one)));
-    let held_back: BTreeSet<PartitionId> = held_back.collect();
-    if !held_back.is_empty() {
+    let throttled =
+        positions.keys().copied().filter(|&id| replicas.partition(id).is_some_and(|one| is_throttled(replicas, &one)));
+    let throttled: BTreeSet<PartitionId> = throttled.collect();
+    if !throttled.is_empty() {
         model::reached!("a follower that was out of sync held itself back");
     }
-    held_back.iter().for_each(|&id| replicas.held_back(id, replicas.config.node_id));
-    held_back
+    throttled.iter().for_each(|&id| replicas.held_back(id, replicas.config.node_id));
+    throttled
 }
 
-/// Does this replica go by the throttle of what its node fetches?
-fn goes_by<H: Host>(replicas: &ReplicaManager<H>, partition: &Partition<H>) -> bool {
+/// True if the follower throttle applies to this replica.
+fn is_throttled<H: Host>(replicas: &ReplicaManager<H>, partition: &Partition<H>) -> bool {
     partition.throttled().as_follower && replicas.may_hold_back(partition.id, replicas.config.node_id)
 }
 
@@ -230,11 +232,11 @@ async fn fetch<H: Host>(
 
 fn request<H: Host>(
     replicas: &ReplicaManager<H>,
-    ask: Ask<PartitionId, FetchPosition>,
+    session_request: Ask<PartitionId, FetchPosition>,
     wait_max: Duration,
 ) -> FetchRequest {
     let mut topics: Vec<FetchTopic> = Vec::new();
-    for (id, position) in ask.named {
+    for (id, position) in session_request.named {
         let partition = FetchPartition::default()
             .with_partition(id.index)
             .with_current_leader_epoch(position.leader_epoch.0)
@@ -247,7 +249,7 @@ fn request<H: Host>(
             None => topics.push(FetchTopic::default().with_topic_id(uuid(id.topic)).with_partitions(vec![partition])),
         }
     }
-    let forgotten = ask
+    let forgotten = session_request
         .forgotten
         .into_iter()
         .map(|id| ForgottenTopic::default().with_topic_id(uuid(id.topic)).with_partitions(vec![id.index]));
@@ -260,15 +262,16 @@ fn request<H: Host>(
     request.max_wait_ms = i32::try_from(wait_max.as_millis()).unwrap_or(i32::MAX);
     request.min_bytes = 1;
     request.max_bytes = RESPONSE_BYTES_MAX;
-    request.session_id = ask.id;
-    request.session_epoch = ask.epoch;
+    request.session_id = session_request.id;
+    request.session_epoch = session_request.epoch;
     request.topics = topics;
     request.forgotten_topics_data = forgotten.collect();
     request
 }
 
-/// Takes what came and makes it safe. Partitions of which nothing came have nothing new. Gives those that had an error.
-async fn take<H: Host>(
+/// Appends and syncs the records of a response, and returns the partitions that had an error. Partitions that it omits
+/// have nothing new.
+async fn process_response<H: Host>(
     replicas: &Arc<ReplicaManager<H>>,
     positions: &BTreeMap<PartitionId, FetchPosition>,
     response: FetchResponse,
@@ -279,7 +282,7 @@ async fn take<H: Host>(
         for data in topic.partitions {
             let id = PartitionId { topic: topic_id(topic.topic_id), index: data.partition_index };
             let Some(position) = positions.get(&id) else { continue };
-            match take_one(replicas, id, position, data) {
+            match process_partition(replicas, id, position, data) {
                 Ok(syncing) => syncs.running.extend(syncing.map(|syncing| (id, syncing))),
                 Err(error) => {
                     tracing::debug!(partition = %id, %error, "cannot replicate the partition; will retry");
@@ -293,8 +296,8 @@ async fn take<H: Host>(
     failed
 }
 
-/// The syncs of what came in one answer. A fetcher ends the moment its leader is another; a sync that was begun must be seen to
-/// its end even so: it becomes an errand.
+/// The syncs for one response. A fetcher is dropped as soon as its leader changes, but a sync that has begun must run
+/// to completion, so it then becomes a background task.
 struct Syncs<'a, H: Host> {
     replicas: &'a Arc<ReplicaManager<H>>,
     running: Vec<(PartitionId, Syncing)>,
@@ -325,7 +328,7 @@ impl<H: Host> Drop for Syncs<'_, H> {
     }
 }
 
-fn take_one<H: Host>(
+fn process_partition<H: Host>(
     replicas: &Arc<ReplicaManager<H>>,
     id: PartitionId,
     position: &FetchPosition,
@@ -351,10 +354,10 @@ fn take_one<H: Host>(
         return syncing;
     }
     let records = data.records.unwrap_or_default();
-    if goes_by(replicas, &partition) {
+    if is_throttled(replicas, &partition) {
         replicas.throttles.follower.passed(replicas.host.now(), records.len());
     }
-    partition.take_fetched(&Fetched {
+    partition.append_fetched(&Fetched {
         leader_epoch: position.leader_epoch,
         offset: position.offset,
         records,

@@ -1,8 +1,8 @@
-//! `high-watermark-checkpoint`: up to which offset the replicas in a log directory were known to be committed, written every few seconds
-//! and at a clean shutdown.
+//! `high-watermark-checkpoint`: the high watermarks of the replicas in a log directory, written every few seconds and
+//! at a clean shutdown.
 //!
-//! It decides only whether a follower saves records before it truncates them (`partition/saving.rs`). Nothing is served or truncated by it,
-//! so a file that is stale, missing or damaged is safe. Partitions with one replica have no entry.
+//! It only decides whether a follower saves records before it truncates them (`partition/saving.rs`). Nothing is served
+//! or truncated based on it, so a stale, missing or damaged file is safe. Partitions with one replica have no entry.
 //!
 //! After a CRC-32C come 28 bytes for each replica, big-endian: topic id, partition index, offset.
 
@@ -40,8 +40,8 @@ impl HighWatermarks {
     /// The offset below which this replica has known its records to be committed, in this run or an earlier one.
     pub(crate) fn committed<H: Host>(&self, partition: &Partition<H>) -> Offset {
         let kept = self.known.lock().get(&partition.directory).and_then(|known| known.get(&partition.id).copied());
-        let standing = partition.standing();
-        standing.high_watermark.max(kept.unwrap_or_default()).min(standing.end)
+        let status = partition.standing();
+        status.high_watermark.max(kept.unwrap_or_default()).min(status.end)
     }
 
     /// The log may have been truncated: what it gets in the place of the removed records is not known to be committed.
@@ -103,7 +103,7 @@ pub(crate) async fn write<H: Host>(replicas: &ReplicaManager<H>) {
         };
         if let Err(error) = on_disk(&replicas.host, replicas.directories.path(directory), writing).await {
             match first.filter(|_| error.is_final()) {
-                Some(partition) => replicas.note_in(directory, partition, &error),
+                Some(partition) => replicas.handle_storage_error(directory, partition, &error),
                 None => tracing::debug!(%error, "cannot write the high watermark checkpoint; will retry"),
             }
         }

@@ -34,19 +34,24 @@ pub(super) async fn run<H: Host>(
         }
         match replicas.cluster.controller.call(ALTER_PARTITION_VERSION, &request(&replicas, &proposals)).await {
             Ok(_) if buggify!(replicas.host, "the answer to a proposal was lost") => {
-                proposals.iter().for_each(|(id, proposal)| settle(&replicas, *id, proposal, Outcome::InDoubt));
+                proposals.iter().for_each(|(id, proposal)| report_outcome(&replicas, *id, proposal, Outcome::InDoubt));
             }
             Ok(response) => on_response(&replicas, &proposals, &response).await,
             Err(error) => {
                 tracing::debug!(%error, "cannot send in-sync set changes to the controller");
-                let never_left = matches!(error, ControllerError::Unknown | ControllerError::Unreachable(_));
-                if never_left {
+                let was_not_sent = matches!(error, ControllerError::Unknown | ControllerError::Unreachable(_));
+                if was_not_sent {
                     model::reached!("the controller could not be asked for an in-sync set");
                 } else {
                     model::reached!("the controller left a proposal unanswered");
                 }
                 for (id, proposal) in &proposals {
-                    settle(&replicas, *id, proposal, if never_left { Outcome::Refused } else { Outcome::InDoubt });
+                    report_outcome(
+                        &replicas,
+                        *id,
+                        proposal,
+                        if was_not_sent { Outcome::Refused } else { Outcome::InDoubt },
+                    );
                 }
                 replicas.host.sleep(Duration::from_millis(50)).await;
             }
@@ -86,7 +91,7 @@ pub(super) fn request<H: Host>(
 /// What became of a proposal.
 #[derive(Clone, Copy)]
 enum Outcome {
-    /// It is committed: the metadata will tell.
+    /// The new set arrives with the metadata.
     Committed,
     Refused,
     InDoubt,
@@ -104,9 +109,9 @@ async fn on_response<H: Host>(
         if is_in_doubt {
             model::reached!("a controller lost its office before it could commit a proposal");
         }
-        replicas.cluster.controller.forget().await;
+        replicas.cluster.controller.disconnect().await;
         for (id, proposal) in proposals {
-            settle(replicas, *id, proposal, if is_in_doubt { Outcome::InDoubt } else { Outcome::Refused });
+            report_outcome(replicas, *id, proposal, if is_in_doubt { Outcome::InDoubt } else { Outcome::Refused });
         }
         replicas.host.sleep(Duration::from_millis(50)).await;
         return;
@@ -125,11 +130,11 @@ async fn on_response<H: Host>(
             Some(Some(ErrorCode::InvalidUpdateVersion | ErrorCode::FencedLeaderEpoch)) | None => Outcome::InDoubt,
             Some(Some(_)) => Outcome::Refused,
         };
-        settle(replicas, *id, proposal, outcome);
+        report_outcome(replicas, *id, proposal, outcome);
     }
 }
 
-fn settle<H: Host>(replicas: &ReplicaManager<H>, id: PartitionId, proposal: &InSyncProposal, outcome: Outcome) {
+fn report_outcome<H: Host>(replicas: &ReplicaManager<H>, id: PartitionId, proposal: &InSyncProposal, outcome: Outcome) {
     let Some(partition) = replicas.partition(id) else { return };
     let result = match outcome {
         Outcome::Committed => Ok(()),

@@ -55,7 +55,7 @@ pub(crate) struct ReplicaManager<H: Host> {
     /// When a disk error was last logged.
     pub(super) warned: Mutex<Option<Time>>,
     /// When each leader that this broker follows last responded.
-    leaders_heard: Mutex<BTreeMap<BrokerId, Time>>,
+    leader_responses: Mutex<BTreeMap<BrokerId, Time>>,
 }
 
 impl<H: Host> ReplicaManager<H> {
@@ -95,33 +95,33 @@ impl<H: Host> ReplicaManager<H> {
             opening: Arc::default(),
             removing: directories.logs.iter().map(|_| Arc::default()).collect(),
             warned: Mutex::new(None),
-            leaders_heard: Mutex::default(),
+            leader_responses: Mutex::default(),
             cluster,
         }
     }
 
-    /// This broker holds the partition from now on.
-    pub(crate) fn put_in(&self, partition: Partition<H>) -> Arc<Partition<H>> {
+    /// Adds an opened partition.
+    pub(crate) fn add_partition(&self, partition: Partition<H>) -> Arc<Partition<H>> {
         let partition = Arc::new(partition);
-        self.directories.hold(partition.directory);
+        self.directories.add_replica(partition.directory);
         self.partitions.write().insert(partition.id, partition.clone());
         partition
     }
 
-    /// It holds it no more.
-    pub(crate) fn take_out(&self, id: PartitionId) -> Option<Arc<Partition<H>>> {
+    /// Removes a partition, without touching its files.
+    pub(crate) fn remove_partition(&self, id: PartitionId) -> Option<Arc<Partition<H>>> {
         let partition = self.partitions.write().remove(&id)?;
-        self.directories.let_go(partition.directory);
+        self.directories.remove_replica(partition.directory);
         Some(partition)
     }
 
-    /// The same of one whose directory is held already.
+    /// Adds a partition that its log directory already counts.
     pub(super) fn insert(&self, partition: Partition<H>) {
         self.partitions.write().insert(partition.id, Arc::new(partition));
     }
 
-    /// A directory failed: takes out all that lie in it.
-    pub(super) fn take_out_of(&self, directory: usize) -> Vec<Arc<Partition<H>>> {
+    /// Removes all partitions of a failed log directory.
+    pub(super) fn remove_partitions_in(&self, directory: usize) -> Vec<Arc<Partition<H>>> {
         self.partitions.write().extract_if(.., |_, one| one.directory == directory).map(|(_, one)| one).collect()
     }
 
@@ -133,20 +133,21 @@ impl<H: Host> ReplicaManager<H> {
         self.partitions.read().values().cloned().collect()
     }
 
-    /// What `find` finds of the partitions that this broker holds, by rising id. It may wait for nothing, and look up no other.
+    /// Collects the results of `find` for all partitions, in order of id. `find` runs under the lock of the map, so it
+    /// must not wait or look up another partition.
     pub(crate) fn collect_partitions<T, C: FromIterator<T>>(&self, find: impl Fn(&Partition<H>) -> Option<T>) -> C {
         self.partitions.read().values().filter_map(|partition| find(partition)).collect()
     }
 
-    /// The same of this one.
+    /// Like [`ReplicaManager::collect_partitions`], for one partition.
     pub(crate) fn find_in_partition<T>(&self, id: PartitionId, find: impl Fn(&Partition<H>) -> Option<T>) -> Option<T> {
         self.partitions.read().get(&id).and_then(|partition| find(partition))
     }
 
-    /// A partition that this broker holds.
+    /// This broker's replica of a partition.
     ///
     /// # Errors
-    /// What to tell whoever asks for it, if it is not here.
+    /// The code to respond with if the broker has no such replica.
     pub(crate) fn held(&self, id: impl Into<Option<PartitionId>>) -> Result<Arc<Partition<H>>, ErrorCode> {
         let image = self.cluster.applied.borrow();
         match id.into() {
@@ -155,7 +156,7 @@ impl<H: Host> ReplicaManager<H> {
         }
     }
 
-    /// The same, by the metadata that is applied now.
+    /// Looks up a replica in the same way, with `image` deciding the error.
     pub(crate) fn held_by(&self, image: &Image, id: PartitionId) -> Result<Arc<Partition<H>>, ErrorCode> {
         self.partition(id).ok_or_else(|| match image.partition(id) {
             Some(_) if self.directories.lost(id).is_some() || self.unopened.lock().contains(&id) => {
@@ -170,7 +171,7 @@ impl<H: Host> ReplicaManager<H> {
         })
     }
 
-    /// True if a replica of a partition is to be held back where a throttle names it: it is not in sync.
+    /// True if a throttle that lists this replica applies to it, because it is out of sync.
     pub(crate) fn may_hold_back(&self, partition: PartitionId, replica: BrokerId) -> bool {
         if self.host.planted().has(Bug::ThrottleInSync) {
             return true;
@@ -178,7 +179,7 @@ impl<H: Host> ReplicaManager<H> {
         self.cluster.applied.borrow().partition(partition).is_some_and(|known| !known.in_sync.contains(&replica))
     }
 
-    /// A throttle has nothing left for this replica now.
+    /// Emits the trace event for a replica that has to wait for a throttle.
     pub(crate) fn held_back(&self, partition: PartitionId, replica: BrokerId) {
         let state = self.cluster.applied.borrow().partition(partition).map(|known| known.partition_epoch);
         if let Some(partition_epoch) = state {
@@ -186,14 +187,14 @@ impl<H: Host> ReplicaManager<H> {
         }
     }
 
-    /// A leader answered what it was asked as a leader.
-    pub(crate) fn hear(&self, leader: BrokerId) {
-        self.leaders_heard.lock().insert(leader, self.host.now());
+    /// Records that `leader` responded to a fetch.
+    pub(crate) fn record_leader_response(&self, leader: BrokerId) {
+        self.leader_responses.lock().insert(leader, self.host.now());
     }
 
-    /// True if this leader answered so lately that it may count this node in sync.
+    /// True if `leader` responded recently enough that it may still count this broker as in sync.
     pub(crate) fn has_heard(&self, leader: BrokerId) -> bool {
-        let heard = self.leaders_heard.lock().get(&leader).copied();
+        let heard = self.leader_responses.lock().get(&leader).copied();
         heard.is_some_and(|at| self.host.now().since(at) <= self.config.replica_lag_time_max)
     }
 }

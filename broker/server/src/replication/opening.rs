@@ -1,5 +1,5 @@
-//! How a node opens the logs of its partitions, and shuts them in the end. What may wait for a disk runs on its threads, and holds up nobody
-//! who is served.
+//! Opens the logs of this broker's partitions, and closes them at shutdown. Work that may wait for a disk runs on that
+//! disk's threads, so that it delays no requests.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,11 +16,11 @@ use super::ReplicaManager;
 use super::apply::Changed;
 use super::partition::{Partition, Shared};
 use super::removing::Leftover;
-use super::strays::look_alikes;
+use super::strays::case_collisions;
 use crate::disks::partition_directories;
 use crate::topic_settings::TopicSettings;
 
-/// Bytes of a segment where a trial wants many.
+/// The segment size when the simulator wants many segments.
 const TINY_SEGMENT_BYTES: u64 = 4096;
 
 /// Logs that are opened at once. Each may hold two files more open meanwhile; and what they sync, they sync together.
@@ -57,26 +57,26 @@ impl<H: Host> ReplicaManager<H> {
                     let is_placed = state.directories.contains_key(&self.config.node_id);
                     if is_first && !is_placed && self.directories.is_new(directory) && self.directories.have_ids() {
                         model::reached!("a start found nothing where the metadata knew of no directory");
-                        self.directories.vanish(id);
+                        self.directories.mark_missing(id);
                     }
-                    self.directories.hold(directory);
+                    self.directories.add_replica(directory);
                     opening.push(Opening { directory, id, topic: &topic.name, settings: *settings });
                 }
             }
         }
         self.refuse_too_many(&mut opening).await;
         self.mark_directories(opening.iter().map(|one| one.directory).collect()).await;
-        self.refuse_look_alikes(image, &mut opening).await;
+        self.refuse_case_collisions(image, &mut opening).await;
         let opening: Vec<_> = opening
             .into_iter()
-            .map(|Opening { directory, id, topic, settings }| self.open_aside(directory, id, topic, settings))
+            .map(|Opening { directory, id, topic, settings }| self.open_on_disk_thread(directory, id, topic, settings))
             .collect();
         let mut open = BTreeSet::new();
         let opened: Vec<_> = stream::iter(opening).buffered(LOGS_OPENED_AT_ONCE).collect().await;
         for (id, directory, opened) in opened {
             if let Err(error) = &opened {
                 tracing::error!(partition = %id, %error, "cannot open the log of a partition");
-                self.note_in(directory, id, error);
+                self.handle_storage_error(directory, id, error);
             }
             match opened {
                 Ok(partition) if self.directories.is_online(directory) => {
@@ -86,30 +86,31 @@ impl<H: Host> ReplicaManager<H> {
                     continue;
                 }
                 // Others of the directory may have failed meanwhile, and that is the end of all of it.
-                _ if !self.directories.is_online(directory) => self.lose(id, self.directories.id(directory)),
+                _ if !self.directories.is_online(directory) => self.mark_lost(id, self.directories.id(directory)),
                 _ if self.failed.is_damaged(id) => {}
                 _ => {
                     self.unopened.lock().insert(id);
                 }
             }
-            self.directories.let_go(directory);
+            self.directories.remove_replica(directory);
         }
         open
     }
 
-    /// Takes out those whose directory another topic has, on a file system that ignores case. One at a time, or two could both claim it.
-    async fn refuse_look_alikes(&self, image: &Image, opening: &mut Vec<Opening<'_>>) {
+    /// Drops the partitions whose directory belongs to another topic, on a file system that ignores case. It checks one
+    /// at a time, or two could claim the same directory.
+    async fn refuse_case_collisions(&self, image: &Image, opening: &mut Vec<Opening<'_>>) {
         if opening.is_empty() {
             return;
         }
-        let look_alikes = look_alikes(image);
+        let case_collisions = case_collisions(image);
         for one in std::mem::take(opening) {
-            if !look_alikes.contains(&one.id.topic)
+            if !case_collisions.contains(&one.id.topic)
                 || self.claim_despite_case(image, one.directory, one.id, one.topic).await
             {
                 opening.push(one);
             } else {
-                self.directories.let_go(one.directory);
+                self.directories.remove_replica(one.directory);
                 self.unopened.lock().insert(one.id);
             }
         }
@@ -130,7 +131,7 @@ impl<H: Host> ReplicaManager<H> {
         let (partitions, why) = (refused.len(), TooManyFiles { limit });
         tracing::error!(topics, partitions, error = %why, "cannot open the logs of some partitions");
         for one in refused {
-            self.directories.let_go(one.directory);
+            self.directories.remove_replica(one.directory);
             self.unopened.lock().insert(one.id);
         }
     }
@@ -140,8 +141,8 @@ impl<H: Host> ReplicaManager<H> {
         !self.unopened.lock().is_empty() || !self.leftovers.lock().is_empty()
     }
 
-    /// Opens a log where that holds up nobody who is served. It goes on even if this is given up, and an orderly stop waits for it.
-    async fn open_aside(
+    /// Opens a log on its disk's threads. That continues if this future is dropped, and a clean shutdown waits for it.
+    async fn open_on_disk_thread(
         self: &Arc<Self>,
         directory: usize,
         id: PartitionId,
@@ -161,7 +162,7 @@ impl<H: Host> ReplicaManager<H> {
             }
             match replicas.open(directory, id, &topic, settings).await {
                 Err(StorageError::Full { .. }) => {
-                    replicas.free_space[directory].refused();
+                    replicas.free_space[directory].mark_full();
                     replicas.open(directory, id, &topic, settings).await
                 }
                 opened => opened,
@@ -188,7 +189,7 @@ impl<H: Host> ReplicaManager<H> {
                     |left: &Leftover| (left.directory, left.topic) == (log_directory, other) && left.name == name;
                 let was_deleted = self.leftovers.lock().iter().any(is_known);
                 if was_deleted {
-                    self.bury(log_directory, name, other, Duration::ZERO).await;
+                    self.delete_directory(log_directory, name, other, Duration::ZERO).await;
                 } else {
                     self.set_aside(log_directory, vec![(name.to_owned(), other)]).await.map_err(failed)?;
                 }
@@ -202,7 +203,7 @@ impl<H: Host> ReplicaManager<H> {
         }
     }
 
-    /// The directory that has the log of a replica, or is to have it; none if it lies in one that failed.
+    /// The directory that has or is to get the replica's log; none if the replica is in a failed one.
     fn directory_of(
         &self,
         id: PartitionId,
@@ -227,15 +228,15 @@ impl<H: Host> ReplicaManager<H> {
                 Ok(Some(other)) if other != id.topic => {}
                 Ok(_) => return Some(directory),
                 Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
-                Err(error) => self.note_in(directory, id, &StorageError::of(&path, &error)),
+                Err(error) => self.handle_storage_error(directory, id, &StorageError::of(&path, &error)),
             }
         }
         if let Some(lost) = self.directories.lost_with(state, self.config.node_id, is_old) {
             model::reached!("a start found no log where a directory was missing");
-            self.directories.lose(id, lost);
+            self.directories.mark_lost(id, lost);
             return None;
         }
-        self.directories.room_for(state.directories.get(&self.config.node_id).copied())
+        self.directories.choose_directory(state.directories.get(&self.config.node_id).copied())
     }
 
     pub(crate) async fn open(
@@ -248,7 +249,7 @@ impl<H: Host> ReplicaManager<H> {
         let directory = partition_directories::directory_of(self.directories.path(directory_number), topic, id.index);
         self.claim(directory_number, &directory, &format!("{topic}-{}", id.index), id.topic).await?;
         let planted = self.host.planted();
-        // What a trial makes tiny stays so until somebody changes a setting.
+        // A size that the simulator makes tiny stays so until a setting changes.
         let is_small = buggify!(self.host, "segments were made tiny");
         let segment_bytes = if is_small { TINY_SEGMENT_BYTES } else { settings.log.segment_bytes };
         let are_many = buggify!(self.host, "checkpoints were taken often");
@@ -286,8 +287,8 @@ impl<H: Host> ReplicaManager<H> {
         Ok(Partition::new(id, directory_number, shared, settings, replica, log))
     }
 
-    /// Syncs every log for the last time, and says so in each directory of which all are in order. No task runs any more but those of
-    /// connections, to whom logs are closed.
+    /// Syncs every log for the last time, and writes the clean shutdown marker to each directory whose logs all
+    /// succeeded. Only connection tasks still run, and they find the logs closed.
     pub(crate) async fn close(&self, metadata_is_safe: bool) {
         let _nobody_opens = self.opening.write().await;
         let closing = self.partitions().into_iter().map(|partition| async move {
@@ -298,13 +299,13 @@ impl<H: Host> ReplicaManager<H> {
             (partition.directory, closed.is_ok())
         });
         let closed: Vec<(usize, bool)> = stream::iter(closing).buffer_unordered(LOGS_CLOSED_AT_ONCE).collect().await;
-        // Who never registered has opened no log: all is as the life before left it.
-        let Some(epoch) = self.cluster.broker_epoch.lock().or(self.cluster.left_in_order) else { return };
+        // A broker that never registered has opened no log, so everything is as the previous process left it.
+        let Some(epoch) = self.cluster.broker_epoch.lock().or(self.cluster.clean_shutdown_epoch) else { return };
         for directory in self.directories.online() {
             let path = self.directories.path(directory);
-            let is_in_order = closed.iter().all(|&(of, is_safe)| of != directory || is_safe)
+            let is_clean = closed.iter().all(|&(of, is_safe)| of != directory || is_safe)
                 && (metadata_is_safe || path != self.config.metadata_directory());
-            if is_in_order && let Err(error) = clean_shutdown::leave(self.host.disk(), path, epoch).await {
+            if is_clean && let Err(error) = clean_shutdown::leave(self.host.disk(), path, epoch).await {
                 tracing::warn!(
                     directory = path,
                     %error,

@@ -1,4 +1,4 @@
-//! How a node gives up replicas, and what is left of them on its disks.
+//! Removes replicas from this broker and deletes their directories.
 
 use std::time::Duration;
 
@@ -10,10 +10,10 @@ use roles::controller::Image;
 use super::ReplicaManager;
 use crate::disks::partition_directories;
 
-/// Logs that are given up at once. Each may hold two files more open meanwhile.
+/// Logs that are removed concurrently. Each may hold two more files open meanwhile.
 const LOGS_REMOVED_AT_ONCE: usize = 256;
 
-/// The directory of a partition that is gone, which could not be given up yet.
+/// The directory of a removed partition that could not be renamed for deletion yet.
 #[derive(Clone)]
 pub(super) struct Leftover {
     pub(super) directory: usize,
@@ -22,18 +22,18 @@ pub(super) struct Leftover {
 }
 
 impl<H: Host> ReplicaManager<H> {
-    /// Gives up these replicas, some at once.
+    /// Removes these replicas, several at a time.
     pub(super) async fn remove_all(&self, replicas: impl Iterator<Item = (PartitionId, &str)>) {
         let removing: Vec<_> = replicas.map(|(id, topic)| self.remove(id, topic)).collect();
         stream::iter(removing).buffered(LOGS_REMOVED_AT_ONCE).collect::<()>().await;
     }
 
-    /// Gives up a replica that nobody wants any more, and its directory.
+    /// Removes a replica that is no longer assigned to this broker, and deletes its directory.
     async fn remove(&self, id: PartitionId, topic: &str) {
         self.directories.forget(id);
         let was_unopened = self.unopened.lock().remove(&id);
         let damaged_in = self.failed.forget(id);
-        let Some(partition) = self.take_out(id) else {
+        let Some(partition) = self.remove_partition(id) else {
             if was_unopened {
                 model::reached!("a replica was removed that had not been opened");
                 let name = format!("{topic}-{}", id.index);
@@ -45,75 +45,76 @@ impl<H: Host> ReplicaManager<H> {
             if let Some(directory) = damaged_in {
                 model::reached!("a replica was removed whose log could not be opened");
                 self.host.witness(Event::ReplicaRemoved { partition: id });
-                self.bury(directory, &format!("{topic}-{}", id.index), id.topic, Duration::ZERO).await;
+                self.delete_directory(directory, &format!("{topic}-{}", id.index), id.topic, Duration::ZERO).await;
             }
             return;
         };
         partition.remove().await;
         self.host.witness(Event::ReplicaRemoved { partition: id });
         let delay = partition.settings().file_delete_delay;
-        self.bury(partition.directory, &format!("{topic}-{}", id.index), id.topic, delay).await;
+        self.delete_directory(partition.directory, &format!("{topic}-{}", id.index), id.topic, delay).await;
     }
 
-    /// Gives a directory another name now, and removes it later (`file.delete.delay.ms`).
-    pub(super) async fn bury(&self, directory: usize, name: &str, topic: TopicId, delay: Duration) {
+    /// Renames a directory now, and deletes it after `delay` (`file.delete.delay.ms`).
+    pub(super) async fn delete_directory(&self, directory: usize, name: &str, topic: TopicId, delay: Duration) {
         if self.host.planted().has(Bug::RemovedLogsStay) {
             return;
         }
         let log_directory = self.directories.path(directory);
         let (disk, path, name) = (self.host.disk().clone(), log_directory.to_owned(), name.to_owned());
-        let dooming = async move { (partition_directories::doom(&disk, &path, &name, topic).await, name) };
-        match on_disk(&self.host, log_directory, dooming).await {
-            (Ok(doomed), _) => self.remove_later(directory, doomed, delay),
+        let renaming =
+            async move { (partition_directories::rename_for_deletion(&disk, &path, &name, topic).await, name) };
+        match on_disk(&self.host, log_directory, renaming).await {
+            (Ok(renamed), _) => self.remove_later(directory, renamed, delay),
             (Err(error), name) => {
                 if let storage::StorageError::Full { .. } = storage::StorageError::of(&name, &error) {
-                    self.free_space[directory].refused();
+                    self.free_space[directory].mark_full();
                 }
                 tracing::error!(
                     directory = name,
                     %error,
                     "cannot delete the directory of a removed partition; will retry"
                 );
-                self.leave_over(Leftover { directory, name, topic });
+                self.retry_deletion_later(Leftover { directory, name, topic });
             }
         }
     }
 
-    pub(super) fn leave_over(&self, leftover: Leftover) {
+    pub(super) fn retry_deletion_later(&self, leftover: Leftover) {
         if let Some(index) = partition_directories::index_of(&leftover.name) {
             self.host.witness(Event::StorageFailed { partition: PartitionId { topic: leftover.topic, index } });
         }
         self.leftovers.lock().push(leftover);
     }
 
-    /// Tries again what could not be given up, unless somebody has claimed it meanwhile.
+    /// Retries the deletions that failed, unless a partition has claimed the directory meanwhile.
     pub(super) async fn remove_leftovers(&self, image: &Image) {
         let leftovers = std::mem::take(&mut *self.leftovers.lock());
         for Leftover { directory, name, topic } in leftovers {
-            if !self.directories.is_online(directory) || self.is_held_here(image, &name, topic) {
+            if !self.directories.is_online(directory) || self.is_assigned_here(image, &name, topic) {
                 continue;
             }
             let log_directory = self.directories.path(directory);
             let (disk, path) = (self.host.disk().clone(), format!("{log_directory}/{name}"));
-            let looking = async move { partition_directories::is_left_of(&disk, &path, topic) };
-            match on_disk(&self.host, log_directory, looking).await {
-                Ok(true) => self.bury(directory, &name, topic, Duration::ZERO).await,
+            let checking = async move { partition_directories::is_owned_or_unclaimed(&disk, &path, topic) };
+            match on_disk(&self.host, log_directory, checking).await {
+                Ok(true) => self.delete_directory(directory, &name, topic, Duration::ZERO).await,
                 Ok(false) => {}
                 Err(_) => self.leftovers.lock().push(Leftover { directory, name, topic }),
             }
         }
     }
 
-    /// Is a directory of this name that of a partition which this broker is to hold?
-    pub(super) fn is_held_here(&self, image: &Image, name: &str, topic: TopicId) -> bool {
+    /// True if a directory of this name belongs to a partition that is assigned to this broker.
+    pub(super) fn is_assigned_here(&self, image: &Image, name: &str, topic: TopicId) -> bool {
         let partition =
             partition_directories::index_of(name).and_then(|index| image.partition(PartitionId { topic, index }));
         partition.is_some_and(|partition| partition.replicas.contains(&self.config.node_id))
     }
 
     /// Removes a directory after `delay`, or as soon as its disk is full.
-    pub(super) fn remove_later(&self, directory: usize, doomed: String, delay: Duration) {
-        let (host, room, turn) =
+    pub(super) fn remove_later(&self, directory: usize, renamed: String, delay: Duration) {
+        let (host, free_space, turn) =
             (self.host.clone(), self.free_space[directory].clone(), self.removing[directory].clone());
         if self.host.planted().has(Bug::RenamedLogsStay) {
             return;
@@ -121,13 +122,13 @@ impl<H: Host> ReplicaManager<H> {
         self.host.spawn_detached(async move {
             tokio::select! {
                 biased;
-                () = room.until_full(), if !delay.is_zero() => {}
+                () = free_space.until_full(), if !delay.is_zero() => {}
                 () = host.sleep(delay) => {}
             }
             let _turn = turn.lock().await;
-            let (path, removing) = (doomed.clone(), host.clone());
+            let (path, removing) = (renamed.clone(), host.clone());
             let removed =
-                on_disk(&host, &path, async move { partition_directories::remove(&removing, &doomed).await }).await;
+                on_disk(&host, &path, async move { partition_directories::remove(&removing, &renamed).await }).await;
             if let Err(error) = removed {
                 tracing::warn!(directory = path, %error, "cannot delete a directory; will retry at the next start");
             }

@@ -6,7 +6,7 @@ use host::{Host, on_disk};
 use model::Bug;
 
 use super::ReplicaManager;
-use crate::disks::free_space::LOOK_INTERVAL;
+use crate::disks::free_space::CHECK_INTERVAL;
 
 /// Applies retention to every partition, once per `log.retention.check.interval.ms`.
 pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>) {
@@ -25,11 +25,11 @@ pub(crate) async fn watch_free_space<H: Host>(replicas: Arc<ReplicaManager<H>>) 
         for (directory, space) in replicas.free_space.iter().enumerate() {
             // The test for space fills the disk for a moment, so retention has an interval to itself first.
             let is_newly_full = space.is_full() && !was_full[directory];
-            let (looking, planted) = (space.clone(), replicas.host.planted());
+            let (measured, planted) = (space.clone(), replicas.host.planted());
             if (!is_newly_full || planted.has(Bug::FreeSpaceTrusted))
-                && on_disk(&replicas.host, space.directory(), async move { looking.look(planted).await }).await
+                && on_disk(&replicas.host, space.directory(), async move { measured.measure(planted).await }).await
             {
-                replicas.has_room(directory);
+                replicas.on_space_freed(directory);
             }
             was_full[directory] = space.is_full();
             if was_full[directory] {
@@ -38,6 +38,6 @@ pub(crate) async fn watch_free_space<H: Host>(replicas: Arc<ReplicaManager<H>>) 
                 partitions.for_each(|partition| partition.retain(now));
             }
         }
-        replicas.host.sleep(LOOK_INTERVAL).await;
+        replicas.host.sleep(CHECK_INTERVAL).await;
     }
 }

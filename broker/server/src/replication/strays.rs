@@ -1,5 +1,6 @@
-//! Partition directories that the metadata does not assign to this broker. They are deleted only with proof that the topic was deleted
-//! or moved, which is the [mark](crate::cluster::metadata::CommitMark) of their log directory. Without proof they are set aside.
+//! Partition directories that the metadata does not assign to this broker. They are deleted only with proof that the
+//! topic was deleted or moved, which is the [mark](crate::cluster::metadata::CommitMark) of their log directory.
+//! Without proof they are set aside.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -21,24 +22,24 @@ impl<H: Host> ReplicaManager<H> {
     pub(super) async fn clear_strays(&self, directory: usize, image: &Image) {
         let log_directory = self.directories.path(directory);
         let (disk, path) = (self.host.disk().clone(), log_directory.to_owned());
-        let looking = async move {
+        let scanning = async move {
             io::Result::Ok((
-                partition_directories::doomed(&disk, &path)?,
+                partition_directories::pending_deletions(&disk, &path)?,
                 partition_directories::owned(&disk, &path)?,
                 CommitMark::read(&disk, &path),
             ))
         };
-        let (doomed, mut strays, mark) = match on_disk(&self.host, log_directory, looking).await {
+        let (pending, mut strays, mark) = match on_disk(&self.host, log_directory, scanning).await {
             Ok(found) => found,
             Err(error) => return tracing::error!(log_directory, %error, "cannot scan for stray partitions"),
         };
-        for doomed in doomed {
+        for renamed in pending {
             model::reached!("a start found a directory that a crash had left to remove");
-            self.remove_later(directory, doomed, Duration::ZERO);
+            self.remove_later(directory, renamed, Duration::ZERO);
         }
         let planted = self.host.planted();
         strays.retain(|(name, topic)| {
-            !self.is_held_here(image, name, *topic)
+            !self.is_assigned_here(image, name, *topic)
                 && !is_copy(image, name, *topic)
                 && !planted.has(Bug::StaleDirectory)
         });
@@ -59,11 +60,11 @@ impl<H: Host> ReplicaManager<H> {
 
     async fn delete_stray(&self, directory: usize, name: String, topic: TopicId) {
         if buggify!(self.host, "a start could not remove what is left of a partition", 0.5) {
-            return self.leave_over(Leftover { directory, name, topic });
+            return self.retry_deletion_later(Leftover { directory, name, topic });
         }
         model::reached!("a start found a partition that is not this broker's any more");
         tracing::info!(directory = name, "deleting a partition that was deleted or moved while this broker was down");
-        self.bury(directory, &name, topic, Duration::ZERO).await;
+        self.delete_directory(directory, &name, topic, Duration::ZERO).await;
         if let Some(index) = partition_directories::index_of(&name) {
             self.host.witness(Event::ReplicaRemoved { partition: PartitionId { topic, index } });
         }
@@ -108,8 +109,8 @@ impl<H: Host> ReplicaManager<H> {
         }
     }
 
-    /// Claims the directory of a partition whose topic has a [look-alike](look_alikes). False if the file system does not tell their names
-    /// apart and the other topic has the directory: the partition stays offline then.
+    /// Claims the directory of a partition whose topic has a [case collision](case_collisions). False if the file
+    /// system does not tell the names apart and the other topic has the directory; the partition then stays offline.
     pub(super) async fn claim_despite_case(
         &self,
         image: &Image,
@@ -144,7 +145,7 @@ impl<H: Host> ReplicaManager<H> {
 }
 
 /// The topics whose names differ from another topic's only in case.
-pub(super) fn look_alikes(image: &Image) -> BTreeSet<TopicId> {
+pub(super) fn case_collisions(image: &Image) -> BTreeSet<TopicId> {
     let mut by_name: BTreeMap<String, Vec<TopicId>> = BTreeMap::new();
     for (name, &id) in &image.topic_ids {
         by_name.entry(name.to_ascii_lowercase()).or_default().push(id);

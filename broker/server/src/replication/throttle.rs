@@ -1,9 +1,11 @@
-//! Throttles of replication (KIP-73): so many bytes a second for replicas that are named and out of sync, as who sends and as who fetches.
+//! Replication throttles (KIP-73): a limit in bytes per second for listed replicas that are out of sync, on the
+//! leader's side and on the follower's.
 //!
-//! What has passed is paid for by waiting: so many bytes close a throttle for as long as its rate takes for them. One answer may hold more
-//! than a moment's worth, and none comes before it is paid; so the rate holds over any longer time, and nothing is saved up.
+//! Bytes are paid for afterwards: they close the throttle for as long as they take at its rate. One response may be
+//! larger than the rate allows for a moment, but the next waits until it is paid for. So the rate holds over any longer
+//! period, and unused quota does not accumulate.
 //!
-//! Those in sync are never held back: producers wait for them.
+//! In-sync replicas are never throttled, because producers wait for them.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -56,7 +58,7 @@ impl Throttle {
         self.is_limited.load(Ordering::Acquire)
     }
 
-    /// How much may pass now: a second's worth at most, or nothing. None: there is no limit.
+    /// The bytes that may be transferred now: one second's worth, or zero. None if there is no limit.
     pub(crate) fn room(&self, now: Time) -> Option<usize> {
         if !self.is_limited() {
             return None;
@@ -72,7 +74,7 @@ impl Throttle {
         self.state.lock().bytes_per_second
     }
 
-    /// So much has passed.
+    /// Records that `bytes` were transferred.
     pub(crate) fn passed(&self, now: Time, bytes: usize) {
         if !self.is_limited() {
             return;
@@ -116,17 +118,17 @@ mod tests {
     }
 
     #[test]
-    fn over_any_time_no_more_passes_than_the_rate_and_one_answer() {
+    fn no_more_passes_than_the_rate_and_one_response() {
         let throttle = Throttle::default();
         throttle.set(Some(1_000));
-        let (mut passed, answer) = (0, 300);
+        let (mut passed, response) = (0, 300);
         for now in (0..60_000).step_by(10).map(at) {
             if throttle.room(now) == Some(1_000) {
-                throttle.passed(now, answer);
-                passed += answer;
+                throttle.passed(now, response);
+                passed += response;
             }
         }
-        assert!((60_000 - answer..=60_000 + answer).contains(&passed), "{passed} bytes in a minute");
+        assert!((60_000 - response..=60_000 + response).contains(&passed), "{passed} bytes in a minute");
         assert_eq!((throttle.passed.get(), throttle.bytes_per_second()), (passed as u64, Some(1_000)));
     }
 

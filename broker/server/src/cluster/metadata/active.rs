@@ -1,4 +1,5 @@
-//! The active controller on this node, while its quorum's leader is here, and the answers that wait for their commit.
+//! The active controller, while this node leads the quorum, and the responses that wait for their records to be
+//! committed.
 
 use std::collections::VecDeque;
 
@@ -9,7 +10,7 @@ use tokio::sync::oneshot;
 
 use super::SubmitError;
 
-/// How a submitter hears; nobody waits for what this node does of its own accord.
+/// Where the result goes; none for a command that this node submits itself.
 pub(super) type Submitter = Option<oneshot::Sender<Result<Reply, SubmitError>>>;
 
 pub(super) struct Active {
@@ -62,10 +63,10 @@ impl Active {
         self.waiting.push_back(Waiting { end, reply, submitter });
     }
 
-    pub(super) fn answer_committed(&mut self, committed: Offset) {
+    pub(super) fn respond_committed(&mut self, committed: Offset) {
         while self.waiting.front().is_some_and(|waiting| waiting.end <= committed) {
             if let Some(Waiting { reply, submitter, .. }) = self.waiting.pop_front() {
-                answer(submitter, Ok(reply));
+                respond(submitter, Ok(reply));
             }
         }
     }
@@ -85,11 +86,11 @@ impl Active {
         if !self.waiting.is_empty() {
             model::reached!("a controller lost its office with decisions that were not committed");
         }
-        self.waiting.into_iter().for_each(|waiting| answer(waiting.submitter, Err(SubmitError::InDoubt)));
+        self.waiting.into_iter().for_each(|waiting| respond(waiting.submitter, Err(SubmitError::InDoubt)));
     }
 }
 
-pub(super) fn answer(submitter: Submitter, result: Result<Reply, SubmitError>) {
+pub(super) fn respond(submitter: Submitter, result: Result<Reply, SubmitError>) {
     if let Some(submitter) = submitter {
         // Whoever asked may be gone.
         let _ = submitter.send(result);

@@ -1,4 +1,4 @@
-//! What committed metadata makes true on this node: the image, record by record, and the facts that are witnessed.
+//! Applies committed metadata to this node's image, record by record, and emits the trace events for it.
 
 use host::Host;
 use model::{BrokerId, Event, MetadataVersion, PartitionId};

@@ -1,4 +1,4 @@
-//! What passes between the metadata task and the rest of the node.
+//! The messages between the metadata task and the rest of the node.
 
 use std::io;
 
@@ -12,24 +12,24 @@ use tokio::sync::oneshot;
 use super::active::Submitter;
 use super::log::ReadError;
 use super::mark::CommitMark;
-use super::wire::Answered;
+use super::wire::QuorumResponse;
 
-/// What the rest of the node asks of the task.
+/// A call to the metadata task.
 pub(super) enum Call {
-    Ask {
+    Request {
         request: Request,
         /// Where the leader listens that asks, if it says so.
         leader_at: Option<Endpoint>,
         /// What the sender of a fetch knows to be committed.
         mark: CommitMark,
-        answer: oneshot::Sender<Answered>,
+        respond_to: oneshot::Sender<QuorumResponse>,
     },
     Contains {
         mark: CommitMark,
-        answer: oneshot::Sender<bool>,
+        respond_to: oneshot::Sender<bool>,
     },
     Describe {
-        answer: oneshot::Sender<Option<(Description, Time)>>,
+        respond_to: oneshot::Sender<Option<(Description, Time)>>,
     },
     Submit {
         command: Command,
@@ -38,7 +38,7 @@ pub(super) enum Call {
     /// Answered when it is committed, or will not be for a reason.
     ChangeVoters {
         change: VoterChange,
-        answer: oneshot::Sender<Result<(), ChangeRefusal>>,
+        respond_to: oneshot::Sender<Result<(), ChangeRefusal>>,
     },
     /// Answered when the other voters have heard, or cannot.
     Resign {
@@ -80,8 +80,8 @@ pub(super) enum TaskFailure {
 }
 
 impl TaskFailure {
-    /// The metadata is whole, and says what this release does not know.
-    pub(super) fn is_of_a_newer_release(&self) -> bool {
+    /// True if the metadata is intact, but this release cannot read it.
+    pub(super) fn is_from_newer_release(&self) -> bool {
         matches!(self, TaskFailure::Read(ReadError::Record(_)) | TaskFailure::SnapshotTooNew(_))
     }
 }

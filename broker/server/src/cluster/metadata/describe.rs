@@ -1,4 +1,4 @@
-//! DescribeQuorum (KIP-836, KIP-853): what a leader knows of every replica of the metadata log.
+//! DescribeQuorum (KIP-836, KIP-853): the leader's view of every replica of the metadata log.
 
 use model::{PartitionId, Time, Timestamp};
 use protocol::messages::describe_quorum_response::{Listener, Node, PartitionData, ReplicaState, TopicData};
@@ -10,8 +10,8 @@ use roles::quorum::{Description, ReplicaProgress, VoterSet};
 
 use super::wire;
 
-/// Does this request ask for the metadata log, and nothing else?
-pub(super) fn is_of_metadata(request: &DescribeQuorumRequest) -> bool {
+/// True if the request names the metadata partition and no other.
+pub(super) fn is_for_metadata_log(request: &DescribeQuorumRequest) -> bool {
     let [topic] = &request.topics[..] else { return false };
     let [partition] = &topic.partitions[..] else { return false };
     topic.topic_name.as_str() == wire::TOPIC && partition.partition_index == PartitionId::METADATA.index
@@ -20,9 +20,9 @@ pub(super) fn is_of_metadata(request: &DescribeQuorumRequest) -> bool {
 /// The answer to a request that asks for partitions that no quorum has.
 pub(super) fn unknown(request: &DescribeQuorumRequest) -> DescribeQuorumResponse {
     let topics = request.topics.iter().map(|topic| {
-        let unknown = topic.partitions.iter().map(|asked| {
+        let unknown = topic.partitions.iter().map(|requested| {
             PartitionData::default()
-                .with_partition_index(asked.partition_index)
+                .with_partition_index(requested.partition_index)
                 .with_error_code(ErrorCode::UnknownTopicOrPartition.code())
         });
         TopicData::default().with_topic_name(topic.topic_name.clone()).with_partitions(unknown.collect())

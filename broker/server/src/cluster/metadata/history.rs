@@ -1,5 +1,5 @@
-//! What a node remembers of the metadata apart from the log itself: its [commit mark](super::mark), the voters, and whether the log was
-//! restored from a backup. It is kept in `quorum-checkpoint`, which may lag by a second.
+//! What a node remembers of the metadata apart from the log itself: its [commit mark](super::mark), the voters, and
+//! whether the log was restored from a backup. This is stored in `quorum-checkpoint`, which may lag by a second.
 
 use std::io;
 use std::time::Duration;

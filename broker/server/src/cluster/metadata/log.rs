@@ -1,4 +1,4 @@
-//! The metadata log: records to batches and back, on the same storage as every partition's.
+//! The metadata log: encodes records as batches and decodes them, on the same storage as the partitions.
 
 use std::sync::Arc;
 
@@ -15,8 +15,7 @@ use storage::{Log, LogConfig, PendingStart, PendingSync, Recovery, StartKept, St
 use thiserror::Error;
 
 use super::mark::CommitMark;
-use super::wire;
-use super::wire::VotersError;
+use super::wire::{self, VotersError};
 use crate::config::Config;
 use crate::disks::free_space::FreeSpace;
 
@@ -45,7 +44,7 @@ pub(super) struct MetadataLog<H: Host> {
     log: Log<H::Disk>,
     /// What this program knows.
     newest: MetadataVersion,
-    room: Arc<FreeSpace<H::Disk>>,
+    free_space: Arc<FreeSpace<H::Disk>>,
 }
 
 /// The records of one batch.
@@ -63,7 +62,7 @@ impl<H: Host> MetadataLog<H> {
     pub(super) async fn open(
         host: &H,
         config: &Config,
-        room: Arc<FreeSpace<H::Disk>>,
+        free_space: Arc<FreeSpace<H::Disk>>,
     ) -> Result<(MetadataLog<H>, Recovery), StorageError> {
         let directory = format!("{}/{NAME}", config.metadata_directory());
         let newest = config.metadata_version_max;
@@ -71,12 +70,12 @@ impl<H: Host> MetadataLog<H> {
         let config = LogConfig { segment_bytes, planted: host.planted(), ..LogConfig::default() };
         let (log, recovery) = match Log::open(host.disk(), &directory, config).await {
             Err(StorageError::Full { .. }) => {
-                room.release();
+                free_space.release();
                 Log::open(host.disk(), &directory, config).await?
             }
             opened => opened?,
         };
-        Ok((MetadataLog { host: host.clone(), directory, log, newest, room }, recovery))
+        Ok((MetadataLog { host: host.clone(), directory, log, newest, free_space }, recovery))
     }
 
     pub(super) fn witness_recovered(&self, recovery: Recovery) {
@@ -172,22 +171,22 @@ impl<H: Host> MetadataLog<H> {
         Ok(())
     }
 
-    /// Writes, and does so again with the room that is kept for when the disk is full.
+    /// Runs `write`. If the disk is full, releases the reserve and runs it again.
     fn with_reserve(
         &mut self,
         write: impl Fn(&mut Log<H::Disk>) -> Result<(), StorageError>,
     ) -> Result<(), StorageError> {
         match write(&mut self.log) {
             Err(StorageError::Full { .. }) => {
-                self.room.release();
+                self.free_space.release();
                 write(&mut self.log)
             }
             written => written,
         }
     }
 
-    pub(super) fn room(&self) -> &Arc<FreeSpace<H::Disk>> {
-        &self.room
+    pub(super) fn free_space(&self) -> &Arc<FreeSpace<H::Disk>> {
+        &self.free_space
     }
 
     fn witness_append(&self, header: &BatchHeader) {
@@ -207,8 +206,8 @@ impl<H: Host> MetadataLog<H> {
         Ok(())
     }
 
-    /// Does this log have what follows the records that `snapshot` stands for, and not the tail of another history?
-    pub(super) fn goes_on_from(&self, snapshot: SnapshotId) -> bool {
+    /// True if this log continues where `snapshot` ends, and is not the tail of another history.
+    pub(super) fn continues_from(&self, snapshot: SnapshotId) -> bool {
         let epochs = self.log.epochs();
         let agrees = if self.log.start() < snapshot.end {
             epochs.epoch_at(snapshot.end.plus(-1)) == Some(snapshot.epoch)
@@ -234,28 +233,28 @@ impl<H: Host> MetadataLog<H> {
 
     /// Moves the log's start up to `to`, and waits for it.
     pub(super) async fn begin_at(&mut self, to: Offset) -> Result<(), StorageError> {
-        self.keep_start(to).await?.map_or(Ok(()), |kept| self.finish_start(kept))
+        self.persist_start(to).await?.map_or(Ok(()), |kept| self.finish_start(kept))
     }
 
     /// Makes a new start durable, with the reserve if the disk is full: otherwise the node could not start there.
-    async fn keep_start(&mut self, to: Offset) -> Result<Option<StartKept>, StorageError> {
+    async fn persist_start(&mut self, to: Offset) -> Result<Option<StartKept>, StorageError> {
         let Some(start) = self.begin_start(to) else { return Ok(None) };
         match start.run().await {
-            Err(StorageError::Full { .. }) => self.room.release(),
+            Err(StorageError::Full { .. }) => self.free_space.release(),
             kept => return kept.map(Some),
         }
         let Some(start) = self.begin_start(to) else { return Ok(None) };
         start.run().await.map(Some)
     }
 
-    /// The log has nothing, and begins at `to`: what it had belongs to another history, or lies below.
-    pub(super) async fn begin_anew(&mut self, to: Offset) -> Result<(), StorageError> {
-        let kept = self.keep_start(to).await?;
-        self.finish_anew(kept)
+    /// Empties the log and makes it start at `to`. Its records belong to another history, or are below `to`.
+    pub(super) async fn reset_to(&mut self, to: Offset) -> Result<(), StorageError> {
+        let kept = self.persist_start(to).await?;
+        self.finish_reset(kept)
     }
 
-    /// The same, where it is safe already that the log begins there.
-    pub(super) fn finish_anew(&mut self, kept: Option<StartKept>) -> Result<(), StorageError> {
+    /// Completes a reset whose new log start offset is already durable.
+    pub(super) fn finish_reset(&mut self, kept: Option<StartKept>) -> Result<(), StorageError> {
         if !self.host.planted().has(Bug::InstallKeepsTail) {
             self.with_reserve(|log| log.truncate_to(log.start()))?;
         }

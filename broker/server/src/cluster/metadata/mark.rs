@@ -1,11 +1,12 @@
 //! Commit marks: how a node recognizes metadata that continues its own.
 //!
-//! Raft assumes that a majority keeps its disks. If most voters are wiped or restored from an older backup, they elect a leader whose log
-//! has other records at the same offsets and epochs. So a node remembers the last batch that it saw committed, and sends that mark with
-//! every metadata fetch. A leader whose log lacks the batch refuses the fetch, and the node stops with its data untouched.
+//! Raft assumes that a majority keeps its disks. If most voters are wiped or restored from an older backup, they elect
+//! a leader whose log has other records at the same offsets and epochs. So a node remembers the last batch that it saw
+//! committed, and sends that mark with every metadata fetch. A leader whose log lacks the batch refuses the fetch, and
+//! the node stops with its data untouched.
 //!
-//! Each log directory has a mark too, written before a partition is created there. If the metadata contains that mark and does not have
-//! the partition, the partition was deleted or moved: that is the proof which a broker needs to delete the files.
+//! Each log directory has a mark too, written before a partition is created there. If the metadata contains that mark
+//! and does not have the partition, the partition was deleted or moved. A broker needs that proof to delete the files.
 
 use std::io;
 

@@ -1,7 +1,8 @@
-//! This node's part in the metadata quorum: the shell around the quorum and controller roles.
+//! This node's part in the metadata quorum: the I/O around the quorum and controller roles.
 //!
-//! [`Metadata`] is what the rest of the server holds; one task owns everything (see `task`), one more task speaks with each other member of the quorum.
-//! A node that is no voter has the same task: its quorum role only ever follows.
+//! The rest of the server holds a [`Metadata`] handle. One task owns all the state (see `task`), and there is one more
+//! task for each other member of the quorum. A node that is not a voter runs the same task, as an observer that only
+//! follows.
 
 mod active;
 mod applied;
@@ -110,11 +111,11 @@ impl<H: Host> Metadata<H> {
 
     /// Does this node's metadata continue the one in which `mark` was taken?
     pub(crate) async fn contains(&self, mark: CommitMark) -> bool {
-        let (answer, answered) = oneshot::channel();
-        self.calls.send(Call::Contains { mark, answer }).await.is_ok() && answered.await.unwrap_or(false)
+        let (respond_to, response) = oneshot::channel();
+        self.calls.send(Call::Contains { mark, respond_to }).await.is_ok() && response.await.unwrap_or(false)
     }
 
-    /// AppendOrder to a reason when this node's metadata cannot go on: its disk failed, or its log cannot be understood.
+    /// Set when the metadata task fails: its disk failed, or its log cannot be read.
     pub(crate) fn failed(&self) -> watch::Receiver<Option<Failure>> {
         self.failed.clone()
     }
@@ -160,12 +161,12 @@ impl<H: Host> Metadata<H> {
 
     /// Has the active controller, if it is this node, decide about `command`; answers once the decision is committed.
     pub(crate) async fn submit(&self, command: Command) -> Result<Reply, SubmitError> {
-        let (submitter, answer) = oneshot::channel();
+        let (submitter, response) = oneshot::channel();
         let call = Call::Submit { command, submitter: Some(submitter) };
         if self.calls.send(call).await.is_err() {
             return Err(SubmitError::NotController);
         }
-        match timeout(&self.host, self.request_timeout, answer).await {
+        match timeout(&self.host, self.request_timeout, response).await {
             Ok(Ok(result)) => result,
             Ok(Err(_)) | Err(_) => Err(SubmitError::InDoubt),
         }
@@ -174,19 +175,19 @@ impl<H: Host> Metadata<H> {
     /// The answer to DescribeQuorum, if this node leads the quorum or the request asks for something else; None if the leader must
     /// be asked.
     pub(crate) async fn describe(&self, request: &DescribeQuorumRequest) -> Option<DescribeQuorumResponse> {
-        if !describe::is_of_metadata(request) {
+        if !describe::is_for_metadata_log(request) {
             return Some(describe::unknown(request));
         }
-        let (answer, described) = oneshot::channel();
-        self.calls.send(Call::Describe { answer }).await.ok()?;
+        let (respond_to, described) = oneshot::channel();
+        self.calls.send(Call::Describe { respond_to }).await.ok()?;
         let (description, now) = described.await.ok()??;
         Some(describe::response(&description, &self.voters.borrow(), now, self.host.wall_clock()))
     }
 
     /// Has somebody vote, or not, if this node leads the quorum; answers once that is committed.
     pub(crate) async fn change_voters(&self, change: VoterChange) -> Result<(), ChangeRefusal> {
-        let (answer, changed) = oneshot::channel();
-        if self.calls.send(Call::ChangeVoters { change, answer }).await.is_err() {
+        let (respond_to, changed) = oneshot::channel();
+        if self.calls.send(Call::ChangeVoters { change, respond_to }).await.is_err() {
             return Err(ChangeRefusal::NotLeader);
         }
         match timeout(&self.host, self.request_timeout, changed).await {
@@ -251,14 +252,14 @@ pub(crate) async fn open<H: Host>(
     let quorum = Quorum::new(quorum_config, recovered, host.now(), host.entropy());
 
     let cluster_id = string(&directories.cluster_id.0);
-    // No request of the quorum is worth more than a follower's whole patience.
-    let patience = config.quorum_fetch_timeout.min(config.request_timeout);
+    // A quorum request that takes longer than the fetch timeout is useless.
+    let peer_timeout = config.quorum_fetch_timeout.min(config.request_timeout);
     let newest = config.metadata_version_max;
-    let (mut peers, answers) =
-        Peers::new(host, config.node_id, dialer, newest, cluster_id.clone(), configured.clone(), patience);
-    peers.speak(image.metadata_version(), quorum.voters());
+    let (mut peers, completions) =
+        Peers::new(host, config.node_id, dialer, newest, cluster_id.clone(), configured.clone(), peer_timeout);
+    peers.set_level(image.metadata_version(), quorum.voters());
     for voter in configured.iter().chain(quorum.voters().iter()) {
-        peers.reach(voter.id, &voter.endpoint);
+        peers.set_endpoint(voter.id, &voter.endpoint);
     }
     let own = configured.get(config.node_id).map_or(config.advertised(), |voter| &voter.endpoint).clone();
     let (voters, voters_seen) = watch::channel(quorum.voters().clone());
@@ -317,6 +318,6 @@ pub(crate) async fn open<H: Host>(
         failed: failed_seen,
         free_space,
         end_at_start,
-        _task: Arc::new(spawn(host, task.run(called, answers, failed))),
+        _task: Arc::new(spawn(host, task.run(called, completions, failed))),
     })
 }

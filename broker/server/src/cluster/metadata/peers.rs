@@ -1,9 +1,11 @@
-//! One task for each other member of the quorum: sends it one request at a time, so that a peer that is slow or gone holds nobody else up.
+//! One task for each other member of the quorum. It sends one request at a time, so that a slow or dead peer delays no
+//! other.
 //!
-//! A newer request to the same peer takes the place of the one under way: whatever that one was about has been overtaken (a fetch by
-//! an election, a pre-vote by a vote), and a peer that cannot be reached must not make the news wait behind it.
+//! A newer request to the same peer replaces the one in flight, which is obsolete by then (a fetch after an election, a
+//! pre-vote after a vote). The newer request must not wait behind one to a peer that cannot be reached.
 //!
-//! If the configuration has another address for a peer than the log, nothing says which is newer: the task tries them in turn.
+//! If the configuration and the log have different addresses for a peer, either may be the newer one, so the task tries
+//! them in turn.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,26 +19,25 @@ use roles::quorum::{Request, RequestId, VoterSet};
 use tokio::sync::{mpsc, watch};
 
 use super::mark::CommitMark;
-use super::wire;
-use super::wire::{Answered, PeerRequest, VotersError, WireError};
+use super::wire::{self, PeerRequest, QuorumResponse, VotersError, WireError};
 use crate::cluster::dialer::{Dialer, Purpose};
 
 /// Requests that wait for a peer's task to look at them; it does so whenever it runs.
 const QUEUE_LENGTH_MAX: usize = 64;
 
 /// How the request `id` to `from` ended.
-pub(super) struct Answer {
+pub(super) struct Completion {
     pub(super) id: RequestId,
     pub(super) from: BrokerId,
-    pub(super) told: Told,
+    pub(super) outcome: Outcome,
 }
 
-/// What a peer told.
-pub(super) enum Told {
-    Answer(Answered),
-    /// There is no answer to be had.
-    Nothing,
-    /// Nobody listens there.
+/// The result of a request to a peer.
+pub(super) enum Outcome {
+    Response(QuorumResponse),
+    /// The request failed, timed out or was replaced.
+    Failed,
+    /// The peer refused the connection.
     Refused,
     /// A record that this program does not know, where it must: whoever has it goes by it, committed or not.
     TooNew(RecordError),
@@ -55,27 +56,27 @@ pub(super) struct Peers<H: Host> {
     cluster_id: StrBytes,
     configured: VoterSet,
     timeout: Duration,
-    answers: mpsc::Sender<Answer>,
-    reached: BTreeMap<BrokerId, Reached>,
+    completions: mpsc::Sender<Completion>,
+    handles: BTreeMap<BrokerId, PeerHandle>,
 }
 
-struct Question {
+struct Queued {
     id: RequestId,
     level: MetadataVersion,
     request: PeerRequest,
 }
 
-/// A peer's task, which ends with this.
-struct Reached {
+/// The handle of a peer's task. Dropping it ends the task.
+struct PeerHandle {
     endpoint: Endpoint,
     /// Where it last responded: there, or at its configured address.
     responds_at: watch::Receiver<Endpoint>,
-    queue: mpsc::Sender<Question>,
+    queue: mpsc::Sender<Queued>,
     _task: Task,
 }
 
 impl<H: Host> Peers<H> {
-    /// Nobody is known yet; answers come out of the receiver. A request fails after `timeout`.
+    /// Starts without peers. Completions arrive on the receiver; a request fails after `timeout`.
     pub(super) fn new(
         host: &H,
         id: BrokerId,
@@ -84,8 +85,8 @@ impl<H: Host> Peers<H> {
         cluster_id: StrBytes,
         configured: VoterSet,
         timeout: Duration,
-    ) -> (Peers<H>, mpsc::Receiver<Answer>) {
-        let (answers, received) = mpsc::channel(QUEUE_LENGTH_MAX);
+    ) -> (Peers<H>, mpsc::Receiver<Completion>) {
+        let (completions, received) = mpsc::channel(QUEUE_LENGTH_MAX);
         let level = MetadataVersion::OLDEST;
         let peers = Peers {
             host: host.clone(),
@@ -96,26 +97,27 @@ impl<H: Host> Peers<H> {
             cluster_id,
             configured,
             timeout,
-            answers,
-            reached: BTreeMap::new(),
+            completions,
+            handles: BTreeMap::new(),
         };
         (peers, received)
     }
 
-    /// Everybody knows metadata of this level, and the requests that came with it. Before a node that was started again knows what is
-    /// committed, voters that are told apart by their disks prove a level: without saying which disk it has no voter would count.
-    pub(super) fn speak(&mut self, level: MetadataVersion, voters: &VoterSet) {
-        let are_told_apart = voters.iter().any(|voter| voter.directory.is_some());
-        if are_told_apart && !level.has_voters() {
+    /// Sets the metadata version, which decides the request versions. After a restart the node does not know the
+    /// committed version yet, but voters with directory ids prove one that has them; and a voter that did not send its
+    /// directory id would not be counted.
+    pub(super) fn set_level(&mut self, level: MetadataVersion, voters: &VoterSet) {
+        let have_directory_ids = voters.iter().any(|voter| voter.directory.is_some());
+        if have_directory_ids && !level.has_voters() {
             model::reached!("voters proved a level of the metadata that this node had not heard of");
         }
-        self.level = if are_told_apart { level.max(MetadataVersion::VOTERS) } else { level };
+        self.level = if have_directory_ids { level.max(MetadataVersion::VOTERS) } else { level };
     }
 
-    /// This peer listens there from now on. What was asked of it elsewhere has no answer.
-    pub(super) fn reach(&mut self, id: BrokerId, endpoint: &Endpoint) {
-        let is_known = |reached: &Reached| reached.endpoint == *endpoint || *reached.responds_at.borrow() == *endpoint;
-        if id == self.id || self.reached.get(&id).is_some_and(is_known) {
+    /// Sets the endpoint of a peer. Requests sent to its previous endpoint get no response.
+    pub(super) fn set_endpoint(&mut self, id: BrokerId, endpoint: &Endpoint) {
+        let is_known = |handle: &PeerHandle| handle.endpoint == *endpoint || *handle.responds_at.borrow() == *endpoint;
+        if id == self.id || self.handles.get(&id).is_some_and(is_known) {
             return;
         }
         let configured = self.configured.get(id).map(|voter| voter.endpoint.clone());
@@ -132,23 +134,23 @@ impl<H: Host> Peers<H> {
             newest: self.newest,
             timeout: self.timeout,
             channel: None,
-            answers: self.answers.clone(),
+            completions: self.completions.clone(),
         };
         let task = spawn(&self.host, peer.run(queue));
-        self.reached.insert(id, Reached { endpoint: endpoint.clone(), responds_at, queue: sender, _task: task });
+        self.handles.insert(id, PeerHandle { endpoint: endpoint.clone(), responds_at, queue: sender, _task: task });
     }
 
     /// Forgets whoever is not to be kept.
     pub(super) fn retain(&mut self, keeps: impl Fn(BrokerId) -> bool) {
-        self.reached.retain(|id, _| keeps(*id));
+        self.handles.retain(|id, _| keeps(*id));
     }
 
     /// Where a peer listens.
     pub(super) fn endpoint(&self, id: BrokerId) -> Option<Endpoint> {
-        self.reached.get(&id).map(|reached| reached.responds_at.borrow().clone())
+        self.handles.get(&id).map(|handle| handle.responds_at.borrow().clone())
     }
 
-    /// False if the request cannot be sent at all; else an [`Answer`] will come. `leader_at`: see [`wire::request`].
+    /// False if the request cannot be sent at all; else a [`Completion`] will come. `leader_at`: see [`wire::request`].
     pub(super) fn send(
         &self,
         id: RequestId,
@@ -162,8 +164,8 @@ impl<H: Host> Peers<H> {
         if let PeerRequest::Fetch(fetch) = &mut request {
             mark.attach_to(fetch);
         }
-        let question = Question { id, level, request };
-        self.reached.get(&to).is_some_and(|reached| reached.queue.try_send(question).is_ok())
+        let queued = Queued { id, level, request };
+        self.handles.get(&to).is_some_and(|handle| handle.queue.try_send(queued).is_ok())
     }
 }
 
@@ -177,26 +179,26 @@ struct Peer<H: Host> {
     newest: MetadataVersion,
     timeout: Duration,
     channel: Option<Channel<H>>,
-    answers: mpsc::Sender<Answer>,
+    completions: mpsc::Sender<Completion>,
 }
 
 impl<H: Host> Peer<H> {
-    async fn run(mut self, mut queue: mpsc::Receiver<Question>) {
+    async fn run(mut self, mut queue: mpsc::Receiver<Queued>) {
         let mut next = queue.recv().await;
-        while let Some(Question { id, level, request }) = next.take() {
-            let told = tokio::select! {
+        while let Some(Queued { id, level, request }) = next.take() {
+            let outcome = tokio::select! {
                 biased;
                 newer = queue.recv() => {
                     model::reached!("a request to a voter was overtaken by a newer one");
                     next = newer;
-                    Told::Nothing
+                    Outcome::Failed
                 }
-                told = self.call(level, request) => match told {
-                    Told::Answer(_) if buggify!(self.host, "a voter's answer was lost", 0.05) => Told::Nothing,
-                    told => told,
+                outcome = self.call(level, request) => match outcome {
+                    Outcome::Response(_) if buggify!(self.host, "a voter's answer was lost", 0.05) => Outcome::Failed,
+                    outcome => outcome,
                 }
             };
-            if self.answers.send(Answer { id, from: self.id, told }).await.is_err() {
+            if self.completions.send(Completion { id, from: self.id, outcome }).await.is_err() {
                 return;
             }
             if next.is_none() {
@@ -205,7 +207,7 @@ impl<H: Host> Peer<H> {
         }
     }
 
-    async fn call(&mut self, level: MetadataVersion, request: PeerRequest) -> Told {
+    async fn call(&mut self, level: MetadataVersion, request: PeerRequest) -> Outcome {
         // Taken out, so that a call that is overtaken leaves no channel with an answer still to come.
         let open = self.channel.take().and_then(|mut channel| channel.is_open().then_some(channel));
         // Until this one has responded, the next call is for the other address: this call may be overtaken while it connects.
@@ -220,44 +222,49 @@ impl<H: Host> Peer<H> {
             Err(error) => {
                 tracing::debug!(peer = %self.id, %error, "cannot connect to a voter");
                 let is_gone = matches!(error, CallError::Refused(_)) && *self.responded.borrow() == endpoint;
-                return if is_gone { Told::Refused } else { Told::Nothing };
+                return if is_gone { Outcome::Refused } else { Outcome::Failed };
             }
         };
         let (timeout, newest) = (self.timeout, self.newest);
-        let answer = match request {
-            PeerRequest::Vote(request) => {
-                channel.call(wire::VOTE_VERSION, &request, timeout).await.map(|answer| wire::vote_answered(&answer))
-            }
+        let response = match request {
+            PeerRequest::Vote(request) => channel
+                .call(wire::VOTE_VERSION, &request, timeout)
+                .await
+                .map(|response| wire::parse_vote_response(&response)),
             PeerRequest::BeginEpoch(request) => channel
                 .call(wire::version_at(level), &request, timeout)
                 .await
-                .map(|answer| wire::begin_answered(&answer)),
-            PeerRequest::EndEpoch(request) => {
-                channel.call(wire::version_at(level), &request, timeout).await.map(|answer| wire::end_answered(&answer))
-            }
+                .map(|response| wire::parse_begin_response(&response)),
+            PeerRequest::EndEpoch(request) => channel
+                .call(wire::version_at(level), &request, timeout)
+                .await
+                .map(|response| wire::parse_end_response(&response)),
             PeerRequest::Fetch(request) => {
                 let version = wire::fetch_version(&request);
-                channel.call(version, &request, timeout).await.map(|answer| wire::fetch_answered(answer, newest))
+                channel
+                    .call(version, &request, timeout)
+                    .await
+                    .map(|response| wire::parse_fetch_response(response, newest))
             }
             PeerRequest::FetchSnapshot(request) => {
-                channel.call(wire::version_at(level), &request, timeout).await.map(wire::fetch_snapshot_answered)
+                channel.call(wire::version_at(level), &request, timeout).await.map(wire::parse_fetch_snapshot_response)
             }
         };
-        match answer {
+        match response {
             Ok(Ok(response)) => {
                 self.channel = Some(channel);
                 self.endpoints.rotate_right(1);
                 self.responded.send_replace(endpoint);
-                Told::Answer(response)
+                Outcome::Response(response)
             }
-            Ok(Err(WireError::Voters(VotersError::Record(record)))) => Told::TooNew(record),
+            Ok(Err(WireError::Voters(VotersError::Record(record)))) => Outcome::TooNew(record),
             Ok(Err(error)) => {
                 tracing::warn!(peer = %self.id, %endpoint, %error, "cannot use a voter's response");
-                Told::Nothing
+                Outcome::Failed
             }
             Err(error) => {
                 tracing::debug!(peer = %self.id, %error, "a request to a voter failed");
-                Told::Nothing
+                Outcome::Failed
             }
         }
     }

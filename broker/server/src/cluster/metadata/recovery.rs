@@ -1,4 +1,4 @@
-//! What a starting node finds of the metadata, and whether it may start on that.
+//! Recovers the metadata of a starting node, and decides whether the node may start with it.
 
 use std::sync::Arc;
 
@@ -9,8 +9,7 @@ use storage::{Recovery, StorageError};
 use thiserror::Error;
 
 use super::history::Checkpoint;
-use super::log;
-use super::log::{MetadataLog, ReadError};
+use super::log::{self, MetadataLog, ReadError};
 use super::mark::CommitMark;
 use super::snapshot::Content;
 use super::snapshots::Snapshots;
@@ -113,7 +112,7 @@ pub(super) fn configured_voters(config: &Config) -> VoterSet {
 pub(super) async fn find<H: Host>(
     config: &Config,
     host: &H,
-    room: &Arc<FreeSpace<H::Disk>>,
+    free_space: &Arc<FreeSpace<H::Disk>>,
 ) -> Result<Found<H>, OpenError> {
     let disk = host.disk();
     let configured = configured_voters(config);
@@ -127,20 +126,20 @@ pub(super) async fn find<H: Host>(
             check_no_partitions(config, disk)?;
         }
     }
-    let stored = match open_stored(config, host, room, has_other_voters).await {
+    let stored = match open_stored(config, host, free_space, has_other_voters).await {
         Err(error) if error.is_damage() && !has_other_voters => return Err(OpenError::OnlyCopyDamaged(error.into())),
         Err(error) if error.is_damage() && !host.planted().has(Bug::DamagedMetadataStopsNode) => {
             model::reached!("a damaged metadata log was set aside");
             let state = state_file::read(disk, &state_file::path(config.metadata_directory()))?;
             let reason = format!("the metadata log is damaged: {error}");
-            let entry = give_up_log(config, disk, state, &known_voters, &reason).await?;
+            let entry = set_log_aside(config, disk, state, &known_voters, &reason).await?;
             host.witness(Event::ReplicaSetAside { partition: PartitionId::METADATA });
             tracing::error!(
                 %error,
                 directory = entry,
                 "the metadata log is damaged and was set aside; fetching it from the quorum"
             );
-            open_stored(config, host, room, has_other_voters).await?
+            open_stored(config, host, free_space, has_other_voters).await?
         }
         opened => opened?,
     };
@@ -172,10 +171,10 @@ pub(super) async fn find<H: Host>(
 pub(super) async fn open_stored<H: Host>(
     config: &Config,
     host: &H,
-    room: &Arc<FreeSpace<H::Disk>>,
+    free_space: &Arc<FreeSpace<H::Disk>>,
     verifies_all: bool,
 ) -> Result<Stored<H>, OpenError> {
-    let (mut log, recovery) = MetadataLog::open(host, config, room.clone()).await?;
+    let (mut log, recovery) = MetadataLog::open(host, config, free_space.clone()).await?;
     let (snapshots, snapshot) = Snapshots::open(config, host, &mut log).await?;
     let from = snapshots.newest_end();
     let voter_records = log.voters_from(from, if verifies_all { Offset::ZERO } else { from }).inspect_err(|_| {
@@ -186,7 +185,7 @@ pub(super) async fn open_stored<H: Host>(
 
 /// Sets the metadata log aside, and returns where it is now. A voter abstains until it has caught up, like one with an empty disk, and
 /// continues in a later epoch, in which no leader counts on what it had.
-pub(super) async fn give_up_log<D: Disk>(
+pub(super) async fn set_log_aside<D: Disk>(
     config: &Config,
     disk: &D,
     state: QuorumState,

@@ -10,8 +10,7 @@ use storage::StorageError;
 
 use super::history::Checkpoint;
 use super::mark::CommitMark;
-use super::recovery;
-use super::recovery::{OpenError, Stored};
+use super::recovery::{self, OpenError, Stored};
 use super::state_file;
 use crate::config::Config;
 use crate::disks::free_space::FreeSpace;
@@ -37,8 +36,8 @@ pub(crate) async fn become_only_voter<H: Host>(
     directory: Option<DirectoryId>,
 ) -> Result<(), OpenError> {
     let disk = host.disk();
-    let room = Arc::new(FreeSpace::new(disk, config.metadata_directory(), config.reserve_bytes_max));
-    let Stored { mut log, recovery, snapshot, .. } = recovery::open_stored(config, host, &room, false).await?;
+    let free_space = Arc::new(FreeSpace::new(disk, config.metadata_directory(), config.reserve_bytes_max));
+    let Stored { mut log, recovery, snapshot, .. } = recovery::open_stored(config, host, &free_space, false).await?;
     log.witness_recovered(recovery);
     let mut image = snapshot.map(|content| content.image).unwrap_or_default();
     while image.end < log.end() {
@@ -74,7 +73,7 @@ pub(crate) async fn become_only_voter<H: Host>(
 }
 
 /// Sets the metadata log aside.
-pub(crate) async fn give_up_log<D: Disk>(config: &Config, disk: &D, reason: &str) -> Result<(), StorageError> {
+pub(crate) async fn set_log_aside<D: Disk>(config: &Config, disk: &D, reason: &str) -> Result<(), StorageError> {
     let (directory, path) = (config.metadata_directory(), state_file::path(config.metadata_directory()));
     let (state, voters) = match state_file::read(disk, &path) {
         Ok(state) => (state, known_voters(config, disk)),
@@ -84,7 +83,7 @@ pub(crate) async fn give_up_log<D: Disk>(config: &Config, disk: &D, reason: &str
             (QuorumState::default(), VoterSet::new([]))
         }
     };
-    recovery::give_up_log(config, disk, state, &voters, reason).await.map(drop)
+    recovery::set_log_aside(config, disk, state, &voters, reason).await.map(drop)
 }
 
 /// Makes the node accept any metadata. Without marks it has no proof of any deletion, so it sets unknown partitions aside.

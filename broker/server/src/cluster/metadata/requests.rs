@@ -11,7 +11,7 @@ use roles::quorum::Request;
 use tokio::sync::oneshot;
 
 use super::call::Call;
-use super::wire::{self, Answered};
+use super::wire::{self, QuorumResponse};
 use super::{CommitMark, Metadata};
 
 impl<H: Host> Metadata<H> {
@@ -20,7 +20,7 @@ impl<H: Host> Metadata<H> {
         if self.is_for_another_voter(request.voter_id) {
             return failed(ErrorCode::InvalidVoterKey.code());
         }
-        let result = self.step(&request.cluster_id, wire::vote_asked(request), None, CommitMark::default());
+        let result = self.step(&request.cluster_id, wire::parse_vote_request(request), None, CommitMark::default());
         result.await.map_or_else(failed, |response| wire::vote_response(&response, version))
     }
 
@@ -29,14 +29,14 @@ impl<H: Host> Metadata<H> {
         if self.is_for_another_voter(request.voter_id) {
             return failed(ErrorCode::InvalidVoterKey.code());
         }
-        let (begin, leader_at) = (wire::begin_asked(request), wire::begins_at(request));
+        let (begin, leader_at) = (wire::parse_begin_request(request), wire::leader_endpoint(request));
         let result = self.step(&request.cluster_id, begin, leader_at, CommitMark::default());
         result.await.map_or_else(failed, |response| wire::begin_response(&response))
     }
 
     pub(crate) async fn end_epoch(&self, request: &EndQuorumEpochRequest) -> EndQuorumEpochResponse {
         let failed = |code| EndQuorumEpochResponse::default().with_error_code(code);
-        let result = self.step(&request.cluster_id, wire::end_asked(request), None, CommitMark::default());
+        let result = self.step(&request.cluster_id, wire::parse_end_request(request), None, CommitMark::default());
         result.await.map_or_else(failed, |response| wire::end_response(&response))
     }
 
@@ -48,14 +48,15 @@ impl<H: Host> Metadata<H> {
     /// A long poll of the metadata log.
     pub(crate) async fn fetch(&self, version: i16, request: &FetchRequest) -> FetchResponse {
         let failed = |code| FetchResponse::default().with_error_code(code);
-        let (fetch, mark) = (wire::fetch_asked(version, request), CommitMark::attached_to(request));
+        let (fetch, mark) = (wire::parse_fetch_request(version, request), CommitMark::attached_to(request));
         let result = self.step(&request.cluster_id, fetch, None, mark);
         result.await.map_or_else(failed, |response| wire::fetch_response(response, version))
     }
 
     pub(crate) async fn fetch_snapshot(&self, request: &FetchSnapshotRequest) -> FetchSnapshotResponse {
         let failed = |code| FetchSnapshotResponse::default().with_error_code(code);
-        let result = self.step(&request.cluster_id, wire::fetch_snapshot_asked(request), None, CommitMark::default());
+        let result =
+            self.step(&request.cluster_id, wire::parse_fetch_snapshot_request(request), None, CommitMark::default());
         result.await.map_or_else(failed, wire::fetch_snapshot_response)
     }
 
@@ -71,13 +72,13 @@ impl<H: Host> Metadata<H> {
         request: Option<Request>,
         leader_at: Option<Endpoint>,
         mark: CommitMark,
-    ) -> Result<Answered, i16> {
+    ) -> Result<QuorumResponse, i16> {
         if cluster_id.as_ref().is_some_and(|id| *id != self.cluster_id) {
             return Err(ErrorCode::InconsistentClusterId.code());
         }
         let request = request.ok_or(ErrorCode::InvalidRequest.code())?;
-        let (answer, response) = oneshot::channel();
-        if self.calls.send(Call::Ask { request, leader_at, mark, answer }).await.is_ok()
+        let (respond_to, response) = oneshot::channel();
+        if self.calls.send(Call::Request { request, leader_at, mark, respond_to }).await.is_ok()
             && let Ok(response) = response.await
         {
             return Ok(response);

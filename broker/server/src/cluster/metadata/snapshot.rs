@@ -1,12 +1,13 @@
-//! The bytes of a snapshot of the metadata: batches of records, as in the log that they stand for.
+//! The format of a metadata snapshot: record batches, as in the log that it replaces.
 //!
 //! ```text
-//! batch of one record     header: version, the timestamp of the last record that it stands for
-//! batches of records      as Image::records tells them
-//! batch of one record     footer: what it stands for, how many records, the checksum of all that is above
+//! batch of one record     header: version, timestamp of the last record covered
+//! batches of records      as Image::records returns them
+//! batch of one record     footer: end offset and epoch, record count, checksum of everything above
 //! ```
-//! Offsets count from zero, every batch is of the epoch of the last record that it stands for, and nothing in it is of this node or of its
-//! clock: the same image gives the same bytes on every node. Only one that is whole, to the footer, is ever taken for a snapshot.
+//! Offsets count from zero, and every batch has the epoch of the last record covered. Nothing depends on the node or
+//! its clock, so the same image gives the same bytes on every node. A snapshot is only accepted if it is complete,
+//! including the footer.
 
 use bytes::{Bytes, BytesMut};
 use minicbor::{Decode, Encode};
@@ -39,8 +40,8 @@ pub(super) enum SnapshotError {
 }
 
 impl SnapshotError {
-    /// It is whole, and of a newer release: to pass it over would be to pass over what the cluster agreed on.
-    pub(super) fn is_of_a_newer_release(&self) -> bool {
+    /// True if the snapshot is intact but from a newer release. Skipping it would skip committed metadata.
+    pub(super) fn is_from_newer_release(&self) -> bool {
         matches!(self, SnapshotError::Record(_) | SnapshotError::Version(_))
     }
 }
@@ -204,7 +205,7 @@ mod tests {
         let bytes = encode(&Image::from_records(&records, SNAPSHOT.end), SNAPSHOT, LATEST, Planted::NONE);
         assert_eq!(read(&bytes, SNAPSHOT).unwrap().image.metadata_version(), MetadataVersion(2));
         let refused = decode(&bytes, SNAPSHOT, MetadataVersion(1)).err().unwrap();
-        assert!(refused.is_of_a_newer_release(), "{refused}");
-        assert!(!read(&bytes.slice(..9), SNAPSHOT).err().unwrap().is_of_a_newer_release());
+        assert!(refused.is_from_newer_release(), "{refused}");
+        assert!(!read(&bytes.slice(..9), SNAPSHOT).err().unwrap().is_from_newer_release());
     }
 }

@@ -1,9 +1,11 @@
-//! This node's snapshots of the metadata (KIP-630): taken from its image, kept beside the log, given to others, received from its leader.
+//! This node's metadata snapshots (KIP-630): taken from its image, stored beside the log, served to other nodes, and
+//! fetched from the leader.
 //!
-//! What makes a crash safe at every step:
-//! - a snapshot has its name only when all of it is on disk; the log's start follows, and what lies below goes last;
-//! - a start takes the newest whole snapshot. Where the log does not go on from it, as after a crash in the middle of an installation,
-//!   the snapshot holds: it stands for what is committed, and the log is begun anew behind it.
+//! A crash is safe at every step:
+//! - A snapshot gets its final name only once all of it is on disk. The log start offset moves next, and the records
+//!   below it are deleted last.
+//! - A starting node loads the newest complete snapshot. If the log does not continue from it, as after a crash during
+//!   an installation, the snapshot wins because it is committed, and the log is reset to its end.
 
 use std::io;
 
@@ -16,8 +18,7 @@ use storage::{PendingStart, StartKept, StorageError, log_snapshot};
 
 use super::OpenError;
 use super::log::MetadataLog;
-use super::snapshot;
-use super::snapshot::Content;
+use super::snapshot::{self, Content};
 use super::task::Work;
 use crate::config::Config;
 
@@ -48,7 +49,7 @@ pub(super) enum Done {
         digest: u64,
         content: u32,
     },
-    /// It may be that there is no room.
+    /// Skipped for lack of disk space or file descriptors.
     NotTaken,
     /// The log may begin there: that is safe.
     StartKept {
@@ -62,7 +63,7 @@ pub(super) enum Done {
         checksum: u32,
         start: Option<StartKept>,
     },
-    /// It is not whole, or there is no room for it.
+    /// The snapshot is damaged, or there is no space for it.
     Refused(SnapshotId),
     /// A newer release wrote it.
     TooNew(String),
@@ -97,10 +98,10 @@ impl<H: Host> Snapshots<H> {
         match (&newest, snapshots.kept.last()) {
             (Some((content, checksum)), Some(&Kept { snapshot, latest, .. })) if log.start() <= snapshot.end => {
                 snapshots.latest = latest;
-                if !log.goes_on_from(snapshot) {
+                if !log.continues_from(snapshot) {
                     model::reached!("a start found a snapshot that its log did not go on from");
                     snapshots.witness_installed(snapshot, *checksum);
-                    log.begin_anew(snapshot.end).await?;
+                    log.reset_to(snapshot.end).await?;
                 }
                 snapshots.forget_below(log.start());
                 if let Some(first) = snapshots.kept.first().filter(|_| Offset::ZERO < log.start()) {
@@ -130,7 +131,7 @@ impl<H: Host> Snapshots<H> {
                     self.kept.push(Kept { snapshot, bytes: bytes.len() as u64, latest: content.latest });
                     newest = Some((content, snapshot::checksum(&bytes)));
                 }
-                Err(error) if error.is_of_a_newer_release() => {
+                Err(error) if error.is_from_newer_release() => {
                     return Err(OpenError::SnapshotTooNew(error.to_string()));
                 }
                 Err(error) => {
@@ -166,8 +167,8 @@ impl<H: Host> Snapshots<H> {
         self.cadence.deadline()
     }
 
-    /// One is due now: the next start is to find no record of a level that is none any more.
-    pub(super) fn hurry(&mut self) {
+    /// Makes a snapshot due now, so that after a downgrade the next start reads no record of the newer version.
+    pub(super) fn request_now(&mut self) {
         self.cadence.hurry();
     }
 
@@ -209,8 +210,8 @@ impl<H: Host> Snapshots<H> {
         self.host.witness(Event::SnapshotTaken { end, epoch, digest, content });
     }
 
-    /// Lets older snapshots go, if they are to, with the log before the next one.
-    pub(super) fn let_go(&self, log: &MetadataLog<H>) -> Option<Work<Done>> {
+    /// Starts to delete the snapshots that retention no longer keeps, and the log before the oldest one left.
+    pub(super) fn prune(&self, log: &MetadataLog<H>) -> Option<Work<Done>> {
         let to = self.keeping.log_start(&self.kept, log.bytes(), self.host.wall_clock())?;
         let start = log.begin_start(to.end)?;
         Some(Box::pin(async move {
@@ -264,7 +265,7 @@ impl<H: Host> Snapshots<H> {
         Box::pin(async move {
             let content = match snapshot::decode(&bytes, snapshot, newest) {
                 Ok(content) => content,
-                Err(error) if error.is_of_a_newer_release() => return Ok(Done::TooNew(error.to_string())),
+                Err(error) if error.is_from_newer_release() => return Ok(Done::TooNew(error.to_string())),
                 Err(error) => {
                     tracing::warn!(%snapshot, %error, "rejecting a damaged metadata snapshot from the leader");
                     return Ok(Done::Refused(snapshot));

@@ -1,5 +1,5 @@
-//! The quorum's state on disk (epoch, vote, leader), and other small files of the metadata. Each is CBOR behind a checksum, so that a
-//! damaged one is refused, and is replaced whole, so that a vote is there or was never cast.
+//! The quorum state on disk (epoch, vote, leader), and the other small metadata files. Each is CBOR with a checksum, so
+//! that damage is detected, and is replaced atomically, so that a vote is either stored or was never cast.
 
 use std::io;
 

@@ -1,9 +1,9 @@
-//! The one task that owns this node's part in the metadata: quorum, controller, log.
+//! The task that owns this node's metadata state: quorum, controller and log.
 //!
 //! ```text
-//!   calls, answers of peers, ends of syncs, time ──▶ Quorum::step ──▶ outputs ──▶ log, disk, peers, replies
-//!                             commands ──▶ Controller::step ──▶ records ──▶ log
-//!                                      high watermark ──▶ image ──▶ everybody
+//!   calls, peers' responses, completed syncs, time ──▶ Quorum::step ──▶ outputs ──▶ log, disk, peers, replies
+//!                                     commands ──▶ Controller::step ──▶ records ──▶ log
+//!                                                        high watermark ──▶ image ──▶ the rest of the node
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -23,25 +23,24 @@ use roles::quorum::{
 use storage::{StorageError, SyncedTo};
 use tokio::sync::{mpsc, oneshot, watch};
 
-use super::active;
-use super::active::{Active, Submitter};
+use super::active::{self, Active, Submitter};
 use super::call::{Call, Leadership, TaskFailure};
 use super::history::History;
 use super::log::{MetadataLog, ReadError};
 use super::mark::CommitMark;
-use super::peers::{Answer, Peers, Told};
+use super::peers::{Completion, Outcome, Peers};
 use super::snapshots::{Done, Snapshots};
-use super::wire::Answered;
+use super::wire::QuorumResponse;
 use super::{SubmitError, applied, state_file};
 use crate::failure::Failure;
 
 /// However quiet it is, the task looks around so often.
 const IDLE_MAX: Duration = Duration::from_secs(3600);
 
-/// How long to wait for room on a full disk before the next attempt.
-const ROOM_BACKOFF: Duration = Duration::from_millis(100);
+/// How long to wait before retrying a write to a full disk.
+const DISK_FULL_BACKOFF: Duration = Duration::from_millis(100);
 
-type Doing<T> = Option<Pin<Box<dyn Future<Output = T> + Send>>>;
+type InFlight<T> = Option<Pin<Box<dyn Future<Output = T> + Send>>>;
 /// Something that is done to the log's directory.
 pub(super) type Work<T> = Pin<Box<dyn Future<Output = Result<T, StorageError>> + Send>>;
 type Persisted = io::Result<(u64, QuorumState)>;
@@ -62,20 +61,20 @@ pub(super) struct MetadataTask<H: Host> {
     /// Where everybody begins to look: whom one finds there nobody needs to be told of.
     configured: VoterSet,
     voters: watch::Sender<VoterSet>,
-    replies: BTreeMap<Ticket, oneshot::Sender<Answered>>,
+    replies: BTreeMap<Ticket, oneshot::Sender<QuorumResponse>>,
     changing: BTreeMap<Ticket, oneshot::Sender<Result<(), ChangeRefusal>>>,
     next_ticket: u64,
     snapshots: Snapshots<H>,
     history: History<H>,
-    checkpointing: Doing<()>,
-    syncing: Doing<Result<SyncedTo, StorageError>>,
+    checkpointing: InFlight<()>,
+    syncing: InFlight<Result<SyncedTo, StorageError>>,
     /// What is done to the snapshots, one thing at a time.
-    snapshotting: Doing<Result<Done, StorageError>>,
+    snapshotting: InFlight<Result<Done, StorageError>>,
     /// A snapshot that is all here, and waits until that is done.
     to_install: Option<SnapshotId>,
-    /// There is one more snapshot: older ones may have to go.
-    may_let_go: bool,
-    persisting: Doing<Persisted>,
+    /// A snapshot was added, so older ones may have to be deleted.
+    may_prune: bool,
+    persisting: InFlight<Persisted>,
     /// The newest state that nobody writes yet.
     to_persist: Option<(u64, QuorumState)>,
     /// What was last witnessed of the state on disk.
@@ -131,7 +130,7 @@ impl<H: Host> MetadataTask<H> {
             syncing: None,
             snapshotting: None,
             to_install: None,
-            may_let_go: false,
+            may_prune: false,
             persisting: None,
             to_persist: None,
             kept: (parts.state.epoch, parts.state.voted_for),
@@ -146,12 +145,12 @@ impl<H: Host> MetadataTask<H> {
     pub(super) async fn run(
         mut self,
         calls: mpsc::Receiver<Call>,
-        answers: mpsc::Receiver<Answer>,
+        completions: mpsc::Receiver<Completion>,
         failed: watch::Sender<Option<Failure>>,
     ) {
-        if let Err(failure) = self.serve(calls, answers).await {
+        if let Err(failure) = self.serve(calls, completions).await {
             tracing::error!(error = %failure, "the metadata task failed; shutting down");
-            let failure = if failure.is_of_a_newer_release() {
+            let failure = if failure.is_from_newer_release() {
                 model::reached!("a node stopped at metadata that it does not know");
                 Failure::Release(failure.to_string())
             } else if matches!(failure, TaskFailure::OtherHistory(_)) {
@@ -168,7 +167,7 @@ impl<H: Host> MetadataTask<H> {
     async fn serve(
         &mut self,
         mut calls: mpsc::Receiver<Call>,
-        mut answers: mpsc::Receiver<Answer>,
+        mut completions: mpsc::Receiver<Completion>,
     ) -> Result<(), TaskFailure> {
         self.step(Input::Tick)?;
         while self.closing.is_none() {
@@ -179,9 +178,9 @@ impl<H: Host> MetadataTask<H> {
                 done = finished(&mut self.persisting) => self.persisted(done?)?,
                 done = finished(&mut self.snapshotting) => self.snapshotted(done?)?,
                 () = finished(&mut self.checkpointing) => self.checkpointing = None,
-                Some(answer) = answers.recv() => self.answered(answer)?,
+                Some(done) = completions.recv() => self.on_completion(done)?,
                 call = calls.recv() => match call {
-                    Some(call) => self.called(call)?,
+                    Some(call) => self.on_call(call)?,
                     None => return Ok(()),
                 },
                 () = self.host.sleep_until(deadline) => self.tick()?,
@@ -241,7 +240,7 @@ impl<H: Host> MetadataTask<H> {
         match done {
             Done::Taken { kept, digest, content } => {
                 self.snapshots.taken(kept, digest, content);
-                self.may_let_go = true;
+                self.may_prune = true;
                 self.step(Input::SnapshotTaken { snapshot: kept.snapshot })
             }
             Done::NotTaken => Ok(()),
@@ -251,11 +250,11 @@ impl<H: Host> MetadataTask<H> {
                 self.step(Input::LogStartMoved { to })
             }
             Done::Stored { kept, content, checksum, start } => {
-                self.log.finish_anew(start)?;
+                self.log.finish_reset(start)?;
                 self.snapshots.installed(kept, &content, checksum);
                 applied::replace(&self.host, &mut self.image, content.image);
                 self.history.installed(&self.image, self.quorum.epoch());
-                self.peers.speak(self.image.metadata_version(), &self.voters.borrow());
+                self.peers.set_level(self.image.metadata_version(), &self.voters.borrow());
                 self.images.send_replace(Arc::new(self.image.clone()));
                 let voters = self.image.voters.as_deref().cloned();
                 self.step(Input::SnapshotInstalled { snapshot: kept.snapshot, end: self.log.end(), voters })
@@ -265,29 +264,29 @@ impl<H: Host> MetadataTask<H> {
         }
     }
 
-    fn answered(&mut self, Answer { id, from, told }: Answer) -> Result<(), TaskFailure> {
-        self.has_heard_resignation(id);
-        match told {
-            Told::Answer(answered) if answered.response.body == Body::Refused(Refusal::OtherHistory) => {
+    fn on_completion(&mut self, Completion { id, from, outcome }: Completion) -> Result<(), TaskFailure> {
+        self.on_resignation_response(id);
+        match outcome {
+            Outcome::Response(received) if received.response.body == Body::Refused(Refusal::OtherHistory) => {
                 Err(self.other_history())
             }
-            Told::Answer(Answered { response, leader_at }) => {
-                self.learn_of(response.leader, leader_at);
-                self.tell_where_the_leader_is();
+            Outcome::Response(QuorumResponse { response, leader_at }) => {
+                self.learn_leader(response.leader, leader_at);
+                self.publish_leader_endpoint();
                 self.step(Input::Answered { id, from, response })
             }
-            Told::Nothing => self.step(Input::Failed { id }),
-            Told::Refused => self.step(Input::Refused { id }),
+            Outcome::Failed => self.step(Input::Failed { id }),
+            Outcome::Refused => self.step(Input::Refused { id }),
             // It can neither keep that record nor say that it has what comes behind it: sooner than hold the others up, it says why.
-            Told::TooNew(record) => Err(ReadError::Record(record).into()),
+            Outcome::TooNew(record) => Err(ReadError::Record(record).into()),
         }
     }
 
-    fn called(&mut self, call: Call) -> Result<(), TaskFailure> {
+    fn on_call(&mut self, call: Call) -> Result<(), TaskFailure> {
         match call {
-            Call::Ask { request, leader_at, mark, answer } => {
+            Call::Request { request, leader_at, mark, respond_to } => {
                 let ticket = self.next_ticket();
-                self.replies.insert(ticket, answer);
+                self.replies.insert(ticket, respond_to);
                 if self.leads_without(mark)? {
                     let body = Body::Refused(Refusal::OtherHistory);
                     self.reply(ticket, Response { epoch: self.quorum.epoch(), leader: Some(self.node_id), body });
@@ -296,36 +295,36 @@ impl<H: Host> MetadataTask<H> {
                 if let Request::BeginEpoch(begin) = &request
                     && self.quorum.epoch() <= begin.epoch
                 {
-                    self.learn_of(Some(begin.leader), leader_at);
+                    self.learn_leader(Some(begin.leader), leader_at);
                 }
                 self.step(Input::Request { ticket, request })
             }
-            Call::Contains { mark, answer } => {
+            Call::Contains { mark, respond_to } => {
                 // The caller may be gone.
-                let _ = answer.send(self.contains(mark)?);
+                let _ = respond_to.send(self.contains(mark)?);
                 Ok(())
             }
-            Call::Describe { answer } => {
+            Call::Describe { respond_to } => {
                 let now = self.host.now();
                 // Whoever asked may be gone.
-                let _ = answer.send(self.quorum.describe(now).map(|description| (description, now)));
+                let _ = respond_to.send(self.quorum.describe(now).map(|description| (description, now)));
                 Ok(())
             }
             Call::Submit { command, submitter } => self.submit(&command, submitter),
-            Call::ChangeVoters { answer, .. } if !self.may_change_voters() => {
+            Call::ChangeVoters { respond_to, .. } if !self.may_change_voters() => {
                 // Whoever asked may be gone.
-                let _ = answer.send(Err(ChangeRefusal::BelowLevel));
+                let _ = respond_to.send(Err(ChangeRefusal::BelowLevel));
                 Ok(())
             }
-            Call::ChangeVoters { change, answer } => {
+            Call::ChangeVoters { change, respond_to } => {
                 let ticket = self.next_ticket();
-                self.changing.insert(ticket, answer);
+                self.changing.insert(ticket, respond_to);
                 self.step(Input::ChangeVoters { ticket, change })
             }
             Call::Resign { done } => {
                 self.resigning = Some((done, BTreeSet::new()));
                 self.step(Input::Resign)?;
-                if self.resigning.as_ref().is_some_and(|(_, unheard)| unheard.is_empty()) {
+                if self.resigning.as_ref().is_some_and(|(_, unacked)| unacked.is_empty()) {
                     self.resigning = None;
                 }
                 Ok(())
@@ -371,8 +370,8 @@ impl<H: Host> MetadataTask<H> {
         ticket
     }
 
-    /// A leader listens there that the voters which this node knows of may not lead to: it is none of them, or came back elsewhere.
-    fn learn_of(&mut self, leader: Option<BrokerId>, at: Option<Endpoint>) {
+    /// Records the endpoint of a leader that the known voters may not give: it is not one of them, or it has moved.
+    fn learn_leader(&mut self, leader: Option<BrokerId>, at: Option<Endpoint>) {
         let (Some(leader), Some(at)) = (leader, at) else { return };
         let known = self.quorum.voters();
         if !known.contains(leader) {
@@ -380,11 +379,11 @@ impl<H: Host> MetadataTask<H> {
             let configured = &self.configured;
             self.peers.retain(|id| known.contains(id) || configured.contains(id) || leads == Some(id));
         }
-        self.peers.reach(leader, &at);
-        self.tell_where_the_leader_is();
+        self.peers.set_endpoint(leader, &at);
+        self.publish_leader_endpoint();
     }
 
-    fn tell_where_the_leader_is(&self) {
+    fn publish_leader_endpoint(&self) {
         self.leadership.send_if_modified(|known| {
             let leader_at = known.leader.and_then(|leader| self.endpoint(leader));
             let is_new = leader_at != known.leader_at;
@@ -397,8 +396,8 @@ impl<H: Host> MetadataTask<H> {
     fn where_to_find(&self, leader: Option<BrokerId>) -> Option<Endpoint> {
         let leader = leader?;
         let at = self.endpoint(leader)?;
-        let is_told = self.quorum.voters().get(leader).is_none_or(|voter| voter.endpoint == at);
-        if self.configured.contains(leader) && is_told { None } else { Some(at) }
+        let matches_voter_set = self.quorum.voters().get(leader).is_none_or(|voter| voter.endpoint == at);
+        if self.configured.contains(leader) && matches_voter_set { None } else { Some(at) }
     }
 
     fn endpoint(&self, id: BrokerId) -> Option<Endpoint> {
@@ -416,25 +415,25 @@ impl<H: Host> MetadataTask<H> {
     /// Decides, appends; the answer follows when it is committed.
     fn submit(&mut self, command: &Command, submitter: Submitter) -> Result<(), TaskFailure> {
         let Some(active) = &mut self.active else {
-            active::answer(submitter, Err(SubmitError::NotController));
+            active::respond(submitter, Err(SubmitError::NotController));
             return Ok(());
         };
         assert!(active.end() == self.log.end(), "the controller decides over all that is in the log");
         let (records, reply) = match active.decide(self.host.now(), self.host.entropy(), command) {
             Ok(decided) => decided,
             Err(refusal) => {
-                active::answer(submitter, Err(SubmitError::Refused(refusal)));
+                active::respond(submitter, Err(SubmitError::Refused(refusal)));
                 return Ok(());
             }
         };
         active.wait(reply, submitter);
         if records.is_empty() {
-            active.answer_committed(self.image.end);
+            active.respond_committed(self.image.end);
             return Ok(());
         }
         match self.log.append(self.quorum.epoch(), &records) {
             Ok(()) => self.step(Input::Appended { end: self.log.end() }),
-            // The controller is ahead of its log: another node's disk may have room.
+            // The controller is ahead of its log, and another node's disk may have free space.
             Err(error) if error.is_for_want() => {
                 tracing::error!(%error, "cannot append to the metadata log; resigning as leader");
                 self.step(Input::Resign)
@@ -454,7 +453,7 @@ impl<H: Host> MetadataTask<H> {
             }
         }
         assert!(self.quorum.log_end() == self.log.end(), "the quorum counts what the log has");
-        self.settle();
+        self.start_pending_io();
         // All of the log is committed, and the first record of this leader's epoch with it: nobody else decides now.
         if self.active.is_none() && self.quorum.is_leader() && self.image.end == self.log.end() {
             self.active = Some(Active::new(self.settings.clone(), self.image.clone(), self.host.now()));
@@ -478,8 +477,8 @@ impl<H: Host> MetadataTask<H> {
                 let leader_at = self.where_to_find(leads);
                 if !self.peers.send(id, to, request, leader_at.as_ref(), self.history.mark()) {
                     inputs.push_back(Input::Failed { id });
-                } else if let Some((_, unheard)) = self.resigning.as_mut().filter(|_| is_resignation) {
-                    unheard.insert(id);
+                } else if let Some((_, unacked)) = self.resigning.as_mut().filter(|_| is_resignation) {
+                    unacked.insert(id);
                 }
             }
             Output::Reply { ticket, response } => self.reply(ticket, response),
@@ -507,9 +506,9 @@ impl<H: Host> MetadataTask<H> {
             }
             Output::VotersChanged { voters } => self.change_voters(voters),
             Output::VotersChangeEnded { ticket, result } => {
-                if let Some(answer) = self.changing.remove(&ticket) {
+                if let Some(respond_to) = self.changing.remove(&ticket) {
                     // Whoever asked may be gone.
-                    let _ = answer.send(result);
+                    let _ = respond_to.send(result);
                 }
             }
             Output::AppendFetched { records } => self.log.append_fetched(&records)?,
@@ -552,10 +551,10 @@ impl<H: Host> MetadataTask<H> {
     }
 
     fn reply(&mut self, ticket: Ticket, response: Response) {
-        if let Some(answer) = self.replies.remove(&ticket) {
+        if let Some(respond_to) = self.replies.remove(&ticket) {
             let leader_at = self.where_to_find(response.leader);
             // Whoever asked may be gone.
-            let _ = answer.send(Answered { response, leader_at });
+            let _ = respond_to.send(QuorumResponse { response, leader_at });
         }
     }
 
@@ -565,11 +564,11 @@ impl<H: Host> MetadataTask<H> {
         let leads = self.quorum.leader();
         self.peers.retain(|id| voters.contains(id) || self.configured.contains(id) || leads == Some(id));
         for voter in voters.iter() {
-            self.peers.reach(voter.id, &voter.endpoint);
+            self.peers.set_endpoint(voter.id, &voter.endpoint);
         }
-        self.peers.speak(self.image.metadata_version(), &voters);
+        self.peers.set_level(self.image.metadata_version(), &voters);
         self.voters.send_replace(voters);
-        self.tell_where_the_leader_is();
+        self.publish_leader_endpoint();
     }
 
     /// Brings what is committed below `to` into the image, and to everybody.
@@ -588,12 +587,12 @@ impl<H: Host> MetadataTask<H> {
             }
         }
         if self.image.metadata_version() < level {
-            self.snapshots.hurry();
+            self.snapshots.request_now();
         }
-        self.peers.speak(self.image.metadata_version(), &self.voters.borrow());
+        self.peers.set_level(self.image.metadata_version(), &self.voters.borrow());
         self.images.send_replace(Arc::new(self.image.clone()));
         if let Some(active) = &mut self.active {
-            active.answer_committed(self.image.end);
+            active.respond_committed(self.image.end);
         }
         Ok(())
     }
@@ -622,8 +621,8 @@ impl<H: Host> MetadataTask<H> {
         self.leadership.send_replace(Leadership { leader, leader_at, epoch });
     }
 
-    /// What may begin after a step: writing and syncing.
-    fn settle(&mut self) {
+    /// Starts the writes and syncs that a step has made necessary.
+    fn start_pending_io(&mut self) {
         if self.persisting.is_none()
             && let Some((version, state)) = self.to_persist.take()
         {
@@ -635,26 +634,26 @@ impl<H: Host> MetadataTask<H> {
             self.syncing = Some(Box::pin(pending.run()));
         }
         if self.snapshotting.is_none() {
-            self.snapshotting = self.next_of_snapshots();
+            self.snapshotting = self.next_snapshot_work();
         }
         if self.checkpointing.is_none() && self.history.deadline().is_some_and(|due| due <= self.host.now()) {
             self.checkpointing = Some(Box::pin(self.history.write()));
         }
     }
 
-    fn next_of_snapshots(&mut self) -> Doing<Result<Done, StorageError>> {
+    fn next_snapshot_work(&mut self) -> InFlight<Result<Done, StorageError>> {
         if let Some(snapshot) = self.to_install.take() {
             return Some(self.snapshots.install(snapshot, self.log.begin_start(snapshot.end)));
         }
-        if std::mem::take(&mut self.may_let_go)
-            && let Some(letting_go) = self.snapshots.let_go(&self.log)
+        if std::mem::take(&mut self.may_prune)
+            && let Some(pruning) = self.snapshots.prune(&self.log)
         {
-            return Some(letting_go);
+            return Some(pruning);
         }
         if self.snapshots.is_due() { self.take_snapshot() } else { None }
     }
 
-    fn take_snapshot(&mut self) -> Doing<Result<Done, StorageError>> {
+    fn take_snapshot(&mut self) -> InFlight<Result<Done, StorageError>> {
         let decided = self.active.as_ref().filter(|_| self.host.planted().has(Bug::SnapshotUncommitted));
         let image = decided.map_or(&self.image, Active::image);
         if image.end <= self.snapshots.newest_end() {
@@ -665,24 +664,24 @@ impl<H: Host> MetadataTask<H> {
     }
 
     fn persist(&self, version: u64, state: QuorumState) -> Pin<Box<dyn Future<Output = Persisted> + Send>> {
-        let (host, path, room) = (self.host.clone(), self.state_path.clone(), self.log.room().clone());
+        let (host, path, free_space) = (self.host.clone(), self.state_path.clone(), self.log.free_space().clone());
         Box::pin(async move {
             // Nothing is told that is not kept, so this may take as long as it must.
             while let Err(error) = state_file::write(host.disk().clone(), path.clone(), state).await {
                 if !matches!(StorageError::of(&path, &error), StorageError::Full { .. }) {
                     return Err(error);
                 }
-                room.refused();
-                host.sleep(ROOM_BACKOFF).await;
+                free_space.mark_full();
+                host.sleep(DISK_FULL_BACKOFF).await;
             }
             Ok((version, state))
         })
     }
 
-    fn has_heard_resignation(&mut self, id: RequestId) {
-        if let Some((_, unheard)) = &mut self.resigning {
-            unheard.remove(&id);
-            if unheard.is_empty()
+    fn on_resignation_response(&mut self, id: RequestId) {
+        if let Some((_, unacked)) = &mut self.resigning {
+            unacked.remove(&id);
+            if unacked.is_empty()
                 && let Some((done, _)) = self.resigning.take()
             {
                 // The node may have given up waiting.
@@ -692,10 +691,10 @@ impl<H: Host> MetadataTask<H> {
     }
 }
 
-/// What `doing` comes to; never, if nothing is being done.
-async fn finished<T>(doing: &mut Doing<T>) -> T {
-    match doing {
-        Some(doing) => doing.await,
+/// The result of `operation`; never resolves if there is none.
+async fn finished<T>(operation: &mut InFlight<T>) -> T {
+    match operation {
+        Some(operation) => operation.await,
         None => pending().await,
     }
 }

@@ -1,4 +1,4 @@
-//! A partition's part in the compaction of its log: all but the swap of files happens outside its lock.
+//! A partition's side of log compaction. Everything but the swap of files happens outside its lock.
 
 use host::Host;
 use model::{Event, Timestamp};
@@ -7,7 +7,7 @@ use tokio::sync::OwnedMutexGuard;
 
 use super::{Partition, PartitionError};
 
-/// A compaction under way. Whoever gives the partition up waits until it is dropped.
+/// A compaction in progress. Removing the partition waits until this is dropped.
 pub(crate) struct Compacting<H: Host> {
     compaction: Compaction<H::Disk>,
     delete_retention_ms: i64,
@@ -31,11 +31,11 @@ impl<H: Host> Partition<H> {
         Ok(state.log.compaction_due(now, state.replica.high_watermark())?)
     }
 
-    /// Begins to compact its log, if there is anything to do and the partition is not given up.
+    /// Starts to compact the log, if there is anything to do and the partition is not removed.
     pub(crate) fn begin_compaction(&self, now: Timestamp, key_bytes_max: u64) -> Option<Compacting<H>> {
         let turn = self.compacting.clone().try_lock_owned().ok()?;
         let state = self.state.lock();
-        if state.is_given_up {
+        if state.is_removed {
             return None;
         }
         let below = state.log.stable_end(state.replica.high_watermark());
@@ -45,8 +45,8 @@ impl<H: Host> Partition<H> {
         Some(Compacting { compaction, delete_retention_ms, _turn: turn })
     }
 
-    pub(crate) fn is_given_up(&self) -> bool {
-        self.state.lock().is_given_up
+    pub(crate) fn is_removed(&self) -> bool {
+        self.state.lock().is_removed
     }
 
     /// These batches will be others, once the file takes its place that they stand in.

@@ -1,4 +1,4 @@
-//! What a coordinator does with the partition that its decisions are kept in: it takes them in once, and appends its own.
+//! A coordinator's access to its partition of an internal topic: it loads the records once, and then appends its own.
 
 use std::sync::Arc;
 
@@ -9,17 +9,17 @@ use roles::replica::{Acks, Input, Refusal};
 use storage::Records;
 
 use super::watchers::{Change, Changes, Watcher};
-use super::{Answer, Partition, PartitionError, expect_answer};
+use super::{Answer, Partition, PartitionError, expect_response};
 
 impl<H: Host> Partition<H> {
-    /// The epoch in which this broker leads it, if it does.
+    /// The leader epoch, if this broker is the leader.
     pub(crate) fn leads(&self) -> Option<LeaderEpoch> {
         let state = self.state.lock();
         state.replica.is_leader().then(|| state.replica.leader_epoch())
     }
 
-    /// What the log has from `from` on, committed or not, as leader of `epoch`. Nothing: that is all. Unless it `is_checked`, the reader must
-    /// look whether it is whole.
+    /// Reads from `from` as leader of `epoch`, committed or not; empty at the end of the log. Unless `is_checked`, the
+    /// caller must verify the checksums.
     pub(crate) fn read_decisions(
         &self,
         epoch: LeaderEpoch,
@@ -60,7 +60,8 @@ impl<H: Host> Partition<H> {
         aborted.map_or(Some(true), |ended| (ended.marker < end).then_some(false))
     }
 
-    /// Is everything committed that the log of the leader of `epoch` has below `end`? If not, `changes` is told when that may be so.
+    /// True if the leader of `epoch` has committed everything below `end`. If not, `changes` is woken when that may
+    /// have changed.
     pub(crate) fn has_committed(
         &self,
         epoch: LeaderEpoch,
@@ -77,23 +78,23 @@ impl<H: Host> Partition<H> {
         Ok(is_committed)
     }
 
-    /// May the leader of `epoch` decide anything now?
+    /// Checks that the leader of `epoch` may append with `acks=all` now.
     pub(crate) fn may_decide(&self, epoch: LeaderEpoch) -> Result<(), Refusal> {
         let state = self.state.lock();
         state.replica.check_leads(epoch)?;
         state.replica.admit(Acks::All).map(|_| ())
     }
 
-    /// The answer comes once it is certain that nobody else had led when this was asked: what this log tells was all that there was.
+    /// Resolves once it is confirmed that no other broker was leader at the time of the call, so this log was complete.
     pub(crate) fn make_certain(&self) -> Result<Answer, PartitionError> {
         let mut state = self.state.lock();
-        let (ticket, receiver) = expect_answer(&mut state);
+        let (ticket, receiver) = expect_response(&mut state);
         self.step(&mut state, Input::Question { ticket })?;
-        state.fetches.tell(Change::Doubt);
+        state.fetches.notify(Change::LeadershipCheck);
         Ok(receiver)
     }
 
-    /// Appends decisions of the leader of `epoch`. The answer comes once they are committed.
+    /// Appends a coordinator's records as leader of `epoch`. The result arrives once they are committed.
     pub(crate) fn decide(
         &self,
         epoch: LeaderEpoch,

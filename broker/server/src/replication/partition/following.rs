@@ -1,4 +1,4 @@
-//! What a partition does while another broker leads it: it asks that one for more, and takes what comes.
+//! A partition as follower: where it fetches from, and how it handles the leader's responses.
 
 use bytes::Bytes;
 use host::Host;
@@ -9,7 +9,7 @@ use super::producers::forget_all;
 use super::saving::Saving;
 use super::{Partition, PartitionError, Syncing};
 
-/// What a leader answered to this follower's fetch.
+/// The leader's response to this follower's fetch.
 pub(crate) struct Fetched {
     pub(crate) leader_epoch: LeaderEpoch,
     pub(crate) offset: Offset,
@@ -19,21 +19,21 @@ pub(crate) struct Fetched {
 }
 
 impl<H: Host> Partition<H> {
-    /// Whom this replica follows; none if it leads, or nobody does.
+    /// The leader that this replica follows; none if it is the leader or there is none.
     pub(crate) fn follows(&self) -> Option<BrokerId> {
         self.state.lock().replica.follows()
     }
 
-    /// It asks its leader for nothing any more. It may have asked in leader epochs up to this one.
-    pub(crate) fn fetch_no_more(&self) -> LeaderEpoch {
+    /// Stops fetching. Returns the last leader epoch in which the replica may have fetched.
+    pub(crate) fn pause_fetching(&self) -> LeaderEpoch {
         let mut state = self.state.lock();
-        state.rests = true;
+        state.is_fetching_paused = true;
         state.replica.leader_epoch()
     }
 
-    /// It may ask again.
-    pub(crate) fn fetch_again(&self) {
-        self.state.lock().rests = false;
+    /// Lets the replica fetch again.
+    pub(crate) fn resume_fetching(&self) {
+        self.state.lock().is_fetching_paused = false;
     }
 
     /// Where this replica goes on fetching, if it follows `leader` and its log is safe to its end.
@@ -43,18 +43,18 @@ impl<H: Host> Partition<H> {
             return None;
         }
         let view = state.view(self.flush_policy);
-        let begins_anew = state.next_start.is_some_and(|(to, _)| view.end < to);
-        let is_busy = begins_anew || state.giving_up.is_some() || state.saving == Saving::Running;
-        if state.rests || view.safe_end < view.end || is_busy {
+        let is_starting_past_end = state.next_start.is_some_and(|(to, _)| view.end < to);
+        let is_busy = is_starting_past_end || state.reset.is_some() || state.saving == Saving::Running;
+        if state.is_fetching_paused || view.safe_end < view.end || is_busy {
             return None;
         }
         state.replica.fetch_position(view)
     }
 
-    /// Takes what the leader answered; the sync makes it safe.
-    pub(crate) fn take_fetched(&self, fetched: &Fetched) -> Result<Option<Syncing>, PartitionError> {
+    /// Appends fetched records, and returns the sync that makes them durable.
+    pub(crate) fn append_fetched(&self, fetched: &Fetched) -> Result<Option<Syncing>, PartitionError> {
         let mut state = self.state.lock();
-        if state.giving_up.is_some() {
+        if state.reset.is_some() {
             return Err(Refusal::OffsetOutOfRange.into());
         }
         state.replica.admit_fetched(state.view(self.flush_policy), fetched.leader_epoch, fetched.offset)?;
@@ -69,9 +69,9 @@ impl<H: Host> Partition<H> {
         state.leader_high_watermark = fetched.leader_high_watermark;
         self.step(&mut state, Input::FollowerAppended { leader_high_watermark: fetched.leader_high_watermark })?;
         let view = state.view(self.flush_policy);
-        let is_deaf = self.host.planted().has(Bug::DeletionOnLeaderAlone);
+        let ignores_leader_start = self.host.planted().has(Bug::DeletionOnLeaderAlone);
         let start = state.replica.follow_log_start(view, fetched.leader_epoch, fetched.leader_start);
-        if let Some(to) = start.filter(|_| !is_deaf) {
+        if let Some(to) = start.filter(|_| !ignores_leader_start) {
             self.move_start(&mut state, to, LogStartReason::Leader);
         }
         Ok(self.begin_follower_sync(&mut state))

@@ -1,6 +1,7 @@
-//! Where the log of a partition begins, and how that moves: by retention, by a client's word, by the leader's.
+//! Advances the log start offset: for retention, for DeleteRecords, or to follow the leader.
 //!
-//! Two steps wait for the disk: until the first is done the log begins where it did, and then the files are removed that lie below.
+//! Two steps wait for the disk. The first makes the new offset durable, and the log starts at the old one until then.
+//! The second deletes the segments below it.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -36,14 +37,16 @@ impl<H: Host> Partition<H> {
         }
     }
 
-    /// A client asks that all below `offset` be deleted, or with -1 all that is committed. The answer is how far that is.
+    /// Checks a DeleteRecords request, and returns the offset to delete below. An `offset` of -1 means the high
+    /// watermark.
     pub(crate) fn admit_deletion(&self, offset: Offset) -> Result<Offset, Refusal> {
         let below = self.state.lock().replica.admit_deletion(offset)?;
         self.host.witness(Event::DeletionAsked { partition: self.id, below });
         Ok(below)
     }
 
-    /// Deletes all below `below`. None until no in-sync replica has any of it; then the offset below which nobody has anything.
+    /// Deletes the records below `below`. Returns the low watermark once no in-sync replica has any of them, and none
+    /// until then.
     pub(crate) fn delete_below(&self, below: Offset) -> Result<Option<Offset>, Refusal> {
         let mut state = self.state.lock();
         let planted = self.host.planted();
@@ -63,9 +66,10 @@ impl<H: Host> Partition<H> {
         watch(&mut self.state.lock().start_watchers, notify);
     }
 
-    /// Has the log begin at `to`, if it begins before and is not about to begin elsewhere: then whoever asks must come again.
+    /// Starts to advance the log start offset to `to`. Does nothing while another change is in progress; the caller
+    /// must retry.
     pub(super) fn move_start(&self, state: &mut MutexGuard<'_, State<H>>, to: Offset, reason: LogStartReason) {
-        if state.is_start_moving() || state.giving_up.is_some() || state.is_given_up {
+        if state.is_start_moving() || state.reset.is_some() || state.is_removed {
             return;
         }
         let Some(pending) = state.log.begin_start(to) else { return };
@@ -73,7 +77,7 @@ impl<H: Host> Partition<H> {
         self.step_start(state, async move { pending.run().await.map(StartStepDone::Kept) });
     }
 
-    /// Has this done where it holds up nobody. Whoever gives the partition up waits for it.
+    /// Runs `step` as a background task. Removing the partition waits for it.
     fn step_start(
         &self,
         state: &State<H>,
@@ -91,14 +95,14 @@ impl<H: Host> Partition<H> {
     /// A step is done, or could not be.
     pub(crate) fn start_moved(&self, done: Result<StartStepDone, StorageError>) -> Result<(), PartitionError> {
         let mut state = self.state.lock();
-        if state.is_given_up {
-            (state.next_start, state.is_removing) = (None, false);
+        if state.is_removed {
+            (state.next_start, state.is_deleting_segments) = (None, false);
             return Ok(());
         }
         match done {
             Ok(StartStepDone::Kept(kept)) => self.start_kept(&mut state, kept),
             Ok(StartStepDone::Removed) => {
-                state.is_removing = false;
+                state.is_deleting_segments = false;
                 state.log.removed();
                 // Who wanted it to begin later still was sent away.
                 wake(&mut state.start_watchers);
@@ -133,23 +137,23 @@ impl<H: Host> Partition<H> {
         };
         let next = state.next_start.take();
         let removal = removal?;
-        self.remove_aside(state, removal);
+        self.delete_segments(state, removal);
         let to = state.log.start();
         if let Some((_, reason)) = next.filter(|_| from < to) {
             self.host.witness(Event::LogStartAdvanced { partition: self.id, from, to, reason });
         }
         self.step(state, Input::LogStartMoved)?;
         wake(&mut state.start_watchers);
-        state.fetches.tell(Change::Start);
+        state.fetches.notify(Change::Start);
         self.sync_if_needed(state);
         Ok(())
     }
 
-    fn remove_aside(&self, state: &mut State<H>, mut removal: PendingRemoval<H::Disk>) {
+    fn delete_segments(&self, state: &mut State<H>, mut removal: PendingRemoval<H::Disk>) {
         if removal.is_empty() {
             return;
         }
-        state.is_removing = true;
+        state.is_deleting_segments = true;
         let host = self.host.clone();
         self.step_start(state, async move {
             remove_in_steps(&host, || removal.step()).await.map(|()| StartStepDone::Removed)
@@ -158,8 +162,8 @@ impl<H: Host> Partition<H> {
 }
 
 impl<H: Host> State<H> {
-    /// Is a step under way that moves the log's start?
+    /// True while the log start offset is being advanced.
     pub(super) fn is_start_moving(&self) -> bool {
-        self.next_start.is_some() || self.is_removing
+        self.next_start.is_some() || self.is_deleting_segments
     }
 }

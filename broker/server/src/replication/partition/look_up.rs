@@ -1,4 +1,4 @@
-//! Offsets of a partition by what they stand for: ListOffsets, OffsetForLeaderEpoch.
+//! Offset lookups for ListOffsets and OffsetForLeaderEpoch.
 
 use host::Host;
 use model::{LeaderEpoch, Offset, Timestamp};
@@ -59,7 +59,7 @@ impl<H: Host> Partition<H> {
     }
 }
 
-/// Nobody sees what lies beyond.
+/// The end of the log as a consumer with this isolation level sees it.
 fn visible_end<H: Host>(state: &State<H>, epoch: LeaderEpoch, isolation: Isolation) -> Result<Offset, Refusal> {
     let end = state.replica.committed_end(epoch)?;
     Ok(match isolation {

@@ -1,7 +1,8 @@
-//! One partition on this broker: its replica role, its log, and whoever waits for either.
+//! One partition on this broker: its replica role, its log, and the requests that wait for either.
 //!
-//! Everything happens under one short lock and nothing in there waits: a request steps the role, writes the log and performs what
-//! the role decided, on the task that brought the request. Only syncing waits, and that is the flusher's work.
+//! Everything happens under one lock that is held briefly and never across a wait: a request steps the role, writes the
+//! log and performs the role's outputs, on the request's own task. Work that waits for the disk, such as a sync, is a
+//! [`BackgroundTask`].
 
 mod compaction;
 mod decisions;
@@ -37,8 +38,8 @@ pub(crate) use self::following::Fetched;
 pub(crate) use self::log_start::{StartStep, StartStepDone};
 use self::producers::admit;
 pub(crate) use self::reads::{Isolation, Read};
-use self::reset::GivingUp;
-pub(crate) use self::reset::{GivingUpStep, StepDone};
+use self::reset::Reset;
+pub(crate) use self::reset::{ResetStep, ResetStepDone};
 use self::saving::Saving;
 pub(crate) use self::transactions::Transaction;
 use self::watchers::{Change, Fetches};
@@ -49,7 +50,7 @@ use crate::counters::{Counters, Traffic};
 use crate::disks::free_space::FreeSpace;
 use crate::topic_settings::TopicSettings;
 
-/// Why a partition did not do what it was asked.
+/// Why an operation on a partition failed.
 #[derive(Debug, Error)]
 pub(crate) enum PartitionError {
     #[error(transparent)]
@@ -64,10 +65,10 @@ pub(crate) enum PartitionError {
     CoordinatorDeposed,
 }
 
-/// A producer's answer on its way: the base offset, once it is as safe as asked.
+/// The pending result of an append: the base offset, once the records are as durable as `acks` requires.
 pub(crate) type Answer = oneshot::Receiver<Result<Offset, Refusal>>;
 
-/// How the log of a partition stands, for those who watch over it.
+/// The offsets and size of a partition's log.
 pub(crate) struct Standing {
     pub(crate) start: Offset,
     pub(crate) end: Offset,
@@ -81,14 +82,14 @@ pub(crate) struct Standing {
 /// A sync under way: what is safe after it. It must be seen to its end, or its partition waits for it for ever.
 pub(crate) type Syncing = Pin<Box<dyn Future<Output = Result<SyncedTo, StorageError>> + Send>>;
 
-/// What the shell must do once the lock is free.
+/// Work that a partition hands to the background task, to be done outside its lock.
 pub(crate) enum BackgroundTask {
     /// A sync that is to begin: it takes all that is appended until then.
     BeginSync(PartitionId),
     /// A sync that was begun.
     Sync(PartitionId, Syncing),
     MoveStart(PartitionId, StartStep),
-    GiveUp(PartitionId, GivingUpStep),
+    Reset(PartitionId, ResetStep),
     AlterInSync(PartitionId, InSyncProposal),
     /// Only for partitions of internal topics.
     LeadershipChanged(PartitionId),
@@ -107,7 +108,7 @@ pub(crate) struct Shared<H: Host> {
 /// One partition that this broker holds.
 pub(crate) struct Partition<H: Host> {
     pub(crate) id: PartitionId,
-    /// The number of the log directory that it lies in.
+    /// The index of its log directory.
     pub(crate) directory: usize,
     host: H,
     flush_policy: FlushPolicy,
@@ -119,11 +120,11 @@ pub(crate) struct Partition<H: Host> {
     pub(crate) traffic: Traffic,
     settings: RwLock<TopicSettings>,
     throttled: RwLock<Throttled>,
-    /// Whoever syncs the log has it.
+    /// Held during a sync.
     syncing: Arc<tokio::sync::Mutex<()>>,
-    /// Whoever compacts the log has it.
+    /// Held during a compaction.
     compacting: Arc<tokio::sync::Mutex<()>>,
-    /// Whoever moves the log's start has it, or gives the log up.
+    /// Held during each step of a log start change or a reset.
     starting: Arc<tokio::sync::Mutex<()>>,
     state: Mutex<State<H>>,
 }
@@ -132,7 +133,7 @@ pub(crate) struct Partition<H: Host> {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum SyncStage {
     Idle,
-    /// Errands were told that one is to begin.
+    /// A [`BackgroundTask::BeginSync`] is queued.
     Awaited,
     Running,
 }
@@ -140,24 +141,24 @@ enum SyncStage {
 struct State<H: Host> {
     replica: Replica,
     log: Log<H::Disk>,
-    answers: BTreeMap<Ticket, oneshot::Sender<Result<Offset, Refusal>>>,
+    responses: BTreeMap<Ticket, oneshot::Sender<Result<Offset, Refusal>>>,
     next_ticket: u64,
     sync: SyncStage,
-    /// Nobody is to begin anything with the log's files any more.
-    is_given_up: bool,
-    /// It fetches nothing: its log is damaged, or its disk is full.
-    rests: bool,
+    /// The replica is removed: no new work may start on the log's files.
+    is_removed: bool,
+    /// The log is damaged or the disk is full.
+    is_fetching_paused: bool,
     /// Up to where its leader had committed when it was last heard.
     leader_high_watermark: Offset,
     /// Where the log is about to begin, and why.
     next_start: Option<(Offset, LogStartReason)>,
     /// Files below the log's start are being removed.
-    is_removing: bool,
-    /// All of the log is about to go.
-    giving_up: Option<GivingUp>,
+    is_deleting_segments: bool,
+    /// Set while the log is being reset.
+    reset: Option<Reset>,
     saving: Saving,
-    /// Of each producer where its last batch ended when that was last looked at, and since when it is so.
-    producers_heard: BTreeMap<ProducerId, (Offset, Time)>,
+    /// For each producer, the end offset of its last batch at the last check, and since when that is unchanged.
+    producer_activity: BTreeMap<ProducerId, (Offset, Time)>,
     producers_checked: Time,
     /// Followers' fetches that wait for the log to grow, and consumers' for more to be committed.
     fetches: Fetches,
@@ -194,17 +195,17 @@ impl<H: Host> Partition<H> {
         let state = State {
             replica,
             log,
-            answers: BTreeMap::new(),
+            responses: BTreeMap::new(),
             next_ticket: 0,
             sync: SyncStage::Idle,
-            is_given_up: false,
-            rests: false,
+            is_removed: false,
+            is_fetching_paused: false,
             leader_high_watermark: Offset::ZERO,
             next_start: None,
-            is_removing: false,
-            giving_up: None,
+            is_deleting_segments: false,
+            reset: None,
             saving: Saving::Idle,
-            producers_heard: BTreeMap::new(),
+            producer_activity: BTreeMap::new(),
             producers_checked: host.now(),
             fetches: Fetches::default(),
             start_watchers: Vec::new(),
@@ -254,10 +255,10 @@ impl<H: Host> Partition<H> {
         }
     }
 
-    /// Appends a producer's batches as leader, its records with the time `append_time` if there is one. The answer comes when they
-    /// are as safe as `acks` asks. A `stamp` says that they are one batch of an idempotent producer; if it is in the log already, the
-    /// answer is the one that it had, or should have had, before. `transaction` says whether it may begin one. `keys` are those of the records, if the log is
-    /// compacted.
+    /// Appends a producer's batches as leader, stamped with `append_time` if there is one. The result arrives when they
+    /// are as durable as `acks` requires. With a `stamp` they are one batch of an idempotent producer, and a duplicate
+    /// gets the result of the original. `transaction` says whether the batch may begin a transaction. `keys` are the
+    /// records' keys, if the log is compacted.
     ///
     /// # Errors
     /// Nothing was written: the replica refused, the bytes are not whole batches, or the log failed.
@@ -277,14 +278,14 @@ impl<H: Host> Partition<H> {
             Ok(Admission::New) => transaction.check(&state.log, stamp, planted)?,
             Ok(Admission::Again { base, end }) => {
                 model::reached!("a batch that came again was not written again");
-                let (ticket, receiver) = expect_answer(&mut state);
+                let (ticket, receiver) = expect_response(&mut state);
                 self.step(&mut state, Input::Repeated { ticket, acks, base, end })?;
                 return Ok(receiver);
             }
             Err(why) => {
-                let (ticket, receiver) = expect_answer(&mut state);
+                let (ticket, receiver) = expect_response(&mut state);
                 self.step(&mut state, Input::OutOfSequence { ticket, why })?;
-                state.fetches.tell(Change::Doubt);
+                state.fetches.notify(Change::LeadershipCheck);
                 return Ok(receiver);
             }
         }
@@ -303,7 +304,7 @@ impl<H: Host> Partition<H> {
     ) -> Result<Answer, PartitionError> {
         let planted = self.host.planted();
         let base = state.log.end();
-        let mut stamped = place(records, base, epoch, append_time)?;
+        let mut stamped = assign_offsets(records, base, epoch, append_time)?;
         if append_time.is_some() {
             for (sent, kept) in batches(records).zip(batches(&stamped)) {
                 let (sent, crc) = (sent?.0.crc, kept?.0.crc);
@@ -322,29 +323,29 @@ impl<H: Host> Partition<H> {
             self.host.witness(Event::KeysWritten { partition: self.id, epoch, base, keys });
         }
         if planted.has(Bug::AppendTwice) {
-            let again = place(records, state.log.end(), epoch, append_time)?.freeze();
+            let again = assign_offsets(records, state.log.end(), epoch, append_time)?.freeze();
             self.append(state, &again)?;
         }
-        let (ticket, receiver) = expect_answer(state);
+        let (ticket, receiver) = expect_response(state);
         self.step(state, Input::Appended { ticket, acks, base })?;
         if acks == Acks::None {
-            state.answers.remove(&ticket);
+            state.responses.remove(&ticket);
         }
-        // Followers ask again when their fetch has waited long enough.
+        // Followers fetch again when their wait expires.
         if !buggify!(self.host, "followers were not woken by an append", 0.05) {
-            state.fetches.tell(Change::End);
+            state.fetches.notify(Change::End);
         }
         self.sync_if_needed(state);
         Ok(receiver)
     }
 
-    /// Drops the answers that nobody waits for any more.
-    pub(crate) fn forget_abandoned(&self) -> Result<(), PartitionError> {
+    /// Drops the pending responses that no request waits for any more.
+    pub(crate) fn drop_abandoned_responses(&self) -> Result<(), PartitionError> {
         let mut state = self.state.lock();
         let abandoned: Vec<Ticket> =
-            state.answers.iter().filter(|(_, answer)| answer.is_closed()).map(|(&ticket, _)| ticket).collect();
+            state.responses.iter().filter(|(_, response)| response.is_closed()).map(|(&ticket, _)| ticket).collect();
         for ticket in abandoned {
-            state.answers.remove(&ticket);
+            state.responses.remove(&ticket);
             self.step(&mut state, Input::Forget { ticket })?;
         }
         Ok(())
@@ -353,9 +354,9 @@ impl<H: Host> Partition<H> {
     /// The metadata speaks of this partition.
     pub(crate) fn assign(&self, assignment: Assignment) -> Result<(), PartitionError> {
         let mut state = self.state.lock();
-        if let Some(giving_up) = &mut state.giving_up {
+        if let Some(reset) = &mut state.reset {
             model::reached!("a log was being given up while its replica was given another part");
-            giving_up.assigned = Some(assignment);
+            reset.assigned = Some(assignment);
             return Ok(());
         }
         self.assigned(&mut state, assignment)
@@ -372,15 +373,15 @@ impl<H: Host> Partition<H> {
             );
         }
         self.step(state, Input::Assigned(assignment))?;
-        state.fetches.tell(Change::Leader);
+        state.fetches.notify(Change::Leader);
         self.sync_if_needed(state);
         Ok(())
     }
 
-    /// Time passes. A producer that writes nothing for `producer_silence_max` is forgotten.
-    pub(crate) fn tick(&self, producer_silence_max: Duration) -> Result<(), PartitionError> {
+    /// Advances time. A producer that writes nothing for `producer_expiration` is expired.
+    pub(crate) fn tick(&self, producer_expiration: Duration) -> Result<(), PartitionError> {
         let mut state = self.state.lock();
-        self.forget_silent_producers(&mut state, producer_silence_max);
+        self.expire_producers(&mut state, producer_expiration);
         self.step(&mut state, Input::Tick)?;
         self.sync_if_needed(&mut state);
         Ok(())
@@ -391,7 +392,7 @@ impl<H: Host> Partition<H> {
         self.step(&mut self.state.lock(), Input::InSyncRefused { partition_epoch }).map(|_| ())
     }
 
-    /// Nobody knows what became of a proposal.
+    /// The outcome of a proposed in-sync set is unknown.
     pub(crate) fn in_sync_in_doubt(&self, partition_epoch: PartitionEpoch) -> Result<(), PartitionError> {
         self.step(&mut self.state.lock(), Input::InSyncInDoubt { partition_epoch }).map(|_| ())
     }
@@ -415,12 +416,12 @@ impl<H: Host> Partition<H> {
         let mut state = self.state.lock();
         if state.replica.is_leader() {
             self.step(&mut state, Input::Removed)?;
-            state.fetches.tell(Change::Leader);
+            state.fetches.notify(Change::Leader);
         }
         Ok(())
     }
 
-    /// This replica is given up: whoever waits here learns it now. Returns when nothing touches its files any more.
+    /// Stops the replica and fails its waiting requests. Returns once no task uses its files.
     pub(crate) async fn remove(&self) {
         self.abandon();
         let _nobody_syncs = self.syncing.lock().await;
@@ -428,44 +429,44 @@ impl<H: Host> Partition<H> {
         let _nobody_moves_its_start = self.starting.lock().await;
     }
 
-    /// This replica is given up, and its files may be of no use any more: whoever waits here learns it now.
+    /// Stops the replica and fails its waiting requests, without waiting for its files, which may be unusable.
     pub(crate) fn abandon(&self) {
         let removed = self.step(&mut self.state.lock(), Input::Removed);
         if let Err(error) = removed {
             tracing::debug!(partition = %self.id, %error, "cannot stop the replica cleanly");
         }
         let mut state = self.state.lock();
-        state.is_given_up = true;
-        state.fetches.tell(Change::Leader);
+        state.is_removed = true;
+        state.fetches.notify(Change::Leader);
     }
 
-    /// Is something under way to where its log is to begin? What comes of it must not meet another log.
-    pub(crate) fn is_about_to_begin_elsewhere(&self) -> bool {
+    /// True during a log start change or a reset. Its result must not be applied to another log.
+    pub(crate) fn is_changing_log_start(&self) -> bool {
         let state = self.state.lock();
-        state.is_start_moving() || state.giving_up.is_some()
+        state.is_start_moving() || state.reset.is_some()
     }
 
-    /// The last sync of an orderly stop: after it a start has nothing to verify, and nobody can write here any more.
+    /// The last sync of a clean shutdown. After it the log accepts no writes, and the next start has nothing to verify.
     ///
     /// # Errors
-    /// The disk's: then nobody knows what is safe.
+    /// Those of the disk. It is then unknown which records are durable.
     pub(crate) async fn close(&self) -> Result<(), StorageError> {
         let pending = self.state.lock().log.begin_close();
         let done = pending.run().await?;
         let mut state = self.state.lock();
         let end = state.log.finish_sync(done);
-        // Connections are still answered, and what a leader counts as safe here is so by this sync.
+        // Requests are still served, and this sync is what makes durable the records that a leader counts as such.
         self.host.witness(Event::Synced { partition: self.id, end });
         Ok(())
     }
 
-    /// Who waits here: producers for answers, fetches for more.
+    /// The number of waiting produce requests, and of waiting fetches and deletions.
     pub(crate) fn waiting(&self) -> (usize, usize) {
         let state = self.state.lock();
         let deletions = state.start_watchers.iter().filter(|watcher| watcher.strong_count() > 0);
         // Groups have something to decide for as long as anybody is in them.
-        let answers = if self.internal_topic.is_some() { 0 } else { state.answers.len() };
-        (answers, state.fetches.count() + deletions.count())
+        let responses = if self.internal_topic.is_some() { 0 } else { state.responses.len() };
+        (responses, state.fetches.count() + deletions.count())
     }
 
     pub(crate) fn standing(&self) -> Standing {
@@ -529,8 +530,8 @@ impl<H: Host> Partition<H> {
         for output in outputs.drain(..) {
             match output {
                 Output::Reply { ticket, result } => {
-                    if let Some(answer) = state.answers.remove(&ticket) {
-                        let _nobody_waits = answer.send(result);
+                    if let Some(response) = state.responses.remove(&ticket) {
+                        let _nobody_waits = response.send(result);
                     }
                 }
                 Output::Truncate { to } => {
@@ -539,10 +540,10 @@ impl<H: Host> Partition<H> {
                     self.host.witness(Event::Truncated { partition: self.id, from, to: state.log.end() });
                     self.witness_producers(&state.log);
                 }
-                Output::GiveUp { to } => self.give_up(state, to),
+                Output::GiveUp { to } => self.begin_reset(state, to),
                 Output::HighWatermark { to } => {
                     state.log.settle(to);
-                    state.fetches.tell(Change::Commit);
+                    state.fetches.notify(Change::Commit);
                 }
                 Output::LeadershipChanged if self.internal_topic.is_some() => {
                     let _node_stops = self.background.send(BackgroundTask::LeadershipChanged(self.id));
@@ -575,7 +576,7 @@ impl<H: Host> Partition<H> {
         Ok(refused)
     }
 
-    /// Where no answer waits for a sync, one begins when a start after a crash would have much to read otherwise.
+    /// If no response waits for a sync, one is due only when recovery after a crash would have much to read.
     fn is_sync_due(&self, log: &Log<H::Disk>) -> bool {
         match self.flush_policy {
             FlushPolicy::Commit => log.has_unsynced(),
@@ -591,17 +592,17 @@ impl<H: Host> Partition<H> {
         }
     }
 
-    /// The sync that errands were told of, if it is still awaited.
+    /// Begins the sync of a [`BackgroundTask::BeginSync`], if it is still needed.
     pub(crate) fn begin_awaited_sync(&self) -> Option<Syncing> {
         let mut state = self.state.lock();
         if state.sync != SyncStage::Awaited {
             return None;
         }
         state.sync = SyncStage::Idle;
-        if state.is_given_up { None } else { self.begin_sync(&mut state) }
+        if state.is_removed { None } else { self.begin_sync(&mut state) }
     }
 
-    /// The sync that a follower waits for before it asks for more.
+    /// The sync that a follower waits for before its next fetch.
     fn begin_follower_sync(&self, state: &mut MutexGuard<'_, State<H>>) -> Option<Syncing> {
         match self.flush_policy {
             FlushPolicy::Commit => self.begin_sync(state),
@@ -630,17 +631,17 @@ impl<H: Host> Partition<H> {
     }
 }
 
-/// The right to an answer, and where it will come.
-fn expect_answer<H: Host>(state: &mut State<H>) -> (Ticket, Answer) {
+/// Registers a pending response, and returns its ticket and its receiver.
+fn expect_response<H: Host>(state: &mut State<H>) -> (Ticket, Answer) {
     let ticket = Ticket(state.next_ticket);
     state.next_ticket += 1;
-    let (answer, receiver) = oneshot::channel();
-    state.answers.insert(ticket, answer);
+    let (response, receiver) = oneshot::channel();
+    state.responses.insert(ticket, response);
     (ticket, receiver)
 }
 
-/// Copies `records` and writes offsets from `base`, the leader's epoch, and its time if there is one, into each batch.
-fn place(
+/// Copies `records` and writes offsets from `base`, the leader epoch and any append time into each batch.
+fn assign_offsets(
     records: &[u8],
     base: Offset,
     epoch: LeaderEpoch,
@@ -651,7 +652,7 @@ fn place(
     while position < stamped.len() {
         let header = BatchHeader::parse(&stamped[position..])?;
         if let Some(time) = append_time {
-            // The time lies under the checksum: that of damaged bytes must not be made to fit.
+            // The checksum covers the timestamp, and must not be recomputed over damaged bytes.
             BatchHeader::verify(&stamped[position..])?;
             patch_append_time(&mut stamped[position..position + header.size], time);
         }
@@ -662,7 +663,7 @@ fn place(
     Ok(stamped)
 }
 
-/// The planted fault that promises about records' content are shown to catch.
+/// The planted fault that invariants about records' content are shown to catch.
 fn alter_if_planted(planted: Planted, stamped: &mut [u8]) {
     let length = stamped.len();
     if planted.has(Bug::AlterRecord) && BATCH_HEADER_LENGTH + 2 < length {

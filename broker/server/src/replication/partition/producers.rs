@@ -1,4 +1,4 @@
-//! What a partition knows of the producers of its log: who they are, what of theirs comes again, who fell silent.
+//! The producer state of a partition: sequence checks, duplicate detection and expiration.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use storage::Log;
 use super::{Partition, State, Transaction};
 use crate::memory::StateBytes;
 
-/// How often silent producers are looked for (`producer.id.expiration.check.interval.ms` in Kafka).
+/// How often producers are checked for expiration (`producer.id.expiration.check.interval.ms` in Kafka).
 const PRODUCERS_CHECK_INTERVAL: Duration = Duration::from_secs(600);
 
 impl<H: Host> Partition<H> {
@@ -26,8 +26,8 @@ impl<H: Host> Partition<H> {
     /// An estimate of the memory that its producer state takes.
     pub(crate) fn state_bytes(&self) -> StateBytes {
         let state = self.state.lock();
-        let (known, heard) = (state.log.producers(), state.producers_heard.len());
-        let producers = known.memory_bytes() + 2 * heard * size_of::<(ProducerId, Offset, Time)>();
+        let (known, activity) = (state.log.producers(), state.producer_activity.len());
+        let producers = known.memory_bytes() + 2 * activity * size_of::<(ProducerId, Offset, Time)>();
         StateBytes { producers, aborted: known.transactions().aborted_memory_bytes() }
     }
 
@@ -39,31 +39,31 @@ impl<H: Host> Partition<H> {
         self.witness_transactions(log);
     }
 
-    /// Forgets producers that wrote nothing for `silence_max`.
-    pub(super) fn forget_silent_producers(&self, state: &mut State<H>, silence_max: Duration) {
+    /// Expires the producers that wrote nothing for `expiration`.
+    pub(super) fn expire_producers(&self, state: &mut State<H>, expiration: Duration) {
         let now = self.host.now();
-        if now < state.producers_checked + PRODUCERS_CHECK_INTERVAL.min(silence_max) {
+        if now < state.producers_checked + PRODUCERS_CHECK_INTERVAL.min(expiration) {
             return;
         }
         state.producers_checked = now;
-        let mut heard = BTreeMap::new();
+        let mut activity = BTreeMap::new();
         for (id, end) in state.log.producers().ends() {
-            let before = state.producers_heard.get(&id).filter(|(known, _)| *known == end);
-            heard.insert(id, before.copied().unwrap_or((end, now)));
+            let before = state.producer_activity.get(&id).filter(|(known, _)| *known == end);
+            activity.insert(id, before.copied().unwrap_or((end, now)));
         }
         let is_writing = |id: &ProducerId| state.log.producers().transactions().open(*id).is_some();
-        let silent: Vec<ProducerId> = heard
+        let expired: Vec<ProducerId> = activity
             .iter()
-            .filter(|(id, (_, since))| *since + silence_max <= now && !is_writing(id))
+            .filter(|(id, (_, since))| *since + expiration <= now && !is_writing(id))
             .map(|(&id, _)| id)
             .collect();
-        for producer in silent {
+        for producer in expired {
             model::reached!("a producer was silent for so long that it was forgotten");
             state.log.forget_producer(producer);
-            heard.remove(&producer);
+            activity.remove(&producer);
             self.host.witness(Event::ProducerForgotten { partition: self.id, producer });
         }
-        state.producers_heard = heard;
+        state.producer_activity = activity;
     }
 }
 

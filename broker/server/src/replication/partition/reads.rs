@@ -1,4 +1,4 @@
-//! What a partition is read for: consumers read what is committed, followers all that there is.
+//! Reads from a partition: consumers read up to the high watermark, followers up to the log end offset.
 
 use host::Host;
 use model::{BrokerId, Offset, ProducerId};
@@ -17,7 +17,7 @@ pub(crate) struct Read {
     pub(crate) stable_end: Offset,
     /// Aborted transactions among what is read, if the reader passes over them: producer and first offset.
     pub(crate) aborted: Vec<(ProducerId, Offset)>,
-    /// There is nothing for the fetch, and it is told when that changes.
+    /// The partition has nothing for the fetch, and will notify it when that changes.
     pub(crate) is_settled: bool,
 }
 
@@ -74,7 +74,7 @@ impl<H: Host> Partition<H> {
     ) -> Result<Read, PartitionError> {
         let below = match isolation {
             Isolation::ReadUncommitted => below,
-            Isolation::ReadCommitted => self.decided_end(&state.log, below),
+            Isolation::ReadCommitted => self.last_stable_offset(&state.log, below),
         };
         let is_there = offset < below && 0 < limits.bytes_max;
         let (records, aborted) = match isolation {
@@ -88,7 +88,8 @@ impl<H: Host> Partition<H> {
         Ok(Read { is_settled, ..read })
     }
 
-    /// Who of `near` is to serve a consumer in this leader's place, and what it is told of the log instead of records.
+    /// The replica among `near` that the consumer should read from instead (KIP-392), and the offsets to return without
+    /// records.
     pub(crate) fn nearer_reader(&self, fetch: ConsumerFetch, near: &[BrokerId]) -> Option<(BrokerId, Read)> {
         let state = self.state.lock();
         state.replica.admit_read(state.view(self.flush_policy), &fetch).ok()?;
@@ -96,7 +97,7 @@ impl<H: Host> Partition<H> {
         Some((reader, found(&state, Records::default())))
     }
 
-    /// Reads for a follower, whose fetch tells what it has.
+    /// Reads for a follower, and records its fetch position.
     pub(crate) fn read_for_follower(
         &self,
         fetch: FollowerFetch,
@@ -107,12 +108,13 @@ impl<H: Host> Partition<H> {
         if let Some(refusal) = self.step(&mut state, Input::Fetch(fetch))? {
             return Err(refusal.into());
         }
-        // It told where its log begins.
+        // The fetch carried the follower's log start offset.
         wake(&mut state.start_watchers);
         read_to_end(&mut state, fetch.offset, limits, watcher)
     }
 
-    /// Reads again for a follower whose fetch waits. Its word was taken when it came: what it has now it tells with its next.
+    /// Reads again for a follower's waiting fetch. Its position was recorded when it arrived, and only the next fetch
+    /// updates that.
     pub(crate) fn read_again_for_follower(
         &self,
         fetch: FollowerFetch,

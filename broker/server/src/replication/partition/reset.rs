@@ -1,7 +1,8 @@
-//! A follower gives up all of its log, and begins anew where its leader's log begins: what it had is not in there, and begins past it.
+//! Log reset: a follower discards its whole log and restarts it at the leader's log start offset. Its records are not
+//! in the leader's log, and they start after that offset.
 //!
-//! Two steps wait for the disk: until the first is done the log is as it was, and until the second is done it takes no records. Whoever
-//! it is to follow next, or that it is to lead, it learns after both.
+//! Two steps wait for the disk. Until the first is done the log is unchanged, and until the second is done it accepts
+//! no records. A new assignment, as follower or leader, is applied after both.
 
 use std::pin::Pin;
 
@@ -15,17 +16,17 @@ use super::watchers::{Change, wake};
 use super::{BackgroundTask, Partition, PartitionError, State};
 use crate::disks::free_space::RETRY_INTERVAL;
 
-/// What was said of the partition since it began.
+/// A reset in progress, with the latest assignment that arrived during it.
 #[derive(Default)]
-pub(super) struct GivingUp {
+pub(super) struct Reset {
     pub(super) assigned: Option<Assignment>,
 }
 
-/// One step, on its way to the disk. It must be seen to its end.
-pub(crate) type GivingUpStep = Pin<Box<dyn Future<Output = Result<StepDone, StorageError>> + Send>>;
+/// One disk step of a reset. It must run to completion.
+pub(crate) type ResetStep = Pin<Box<dyn Future<Output = Result<ResetStepDone, StorageError>> + Send>>;
 
-/// What a step has done.
-pub(crate) enum StepDone {
+/// The result of a step.
+pub(crate) enum ResetStepDone {
     Kept(AnewKept),
     Settled(Settled),
     /// There was no space for the second step.
@@ -33,49 +34,53 @@ pub(crate) enum StepDone {
 }
 
 impl<H: Host> Partition<H> {
-    /// Sets about it, unless the log is about to begin elsewhere: then the leader says it again.
-    pub(super) fn give_up(&self, state: &mut State<H>, to: Offset) {
-        if state.is_start_moving() || state.giving_up.is_some() || state.is_given_up {
+    /// Starts a reset, unless the log start offset is already changing. The leader's next response then triggers it
+    /// again.
+    pub(super) fn begin_reset(&self, state: &mut State<H>, to: Offset) {
+        if state.is_start_moving() || state.reset.is_some() || state.is_removed {
             return;
         }
-        state.giving_up = Some(GivingUp::default());
+        state.reset = Some(Reset::default());
         let pending = state.log.begin_anew_at(to);
-        self.go_on(Box::pin(async move { pending.run().await.map(StepDone::Kept) }));
+        self.run_reset_step(Box::pin(async move { pending.run().await.map(ResetStepDone::Kept) }));
     }
 
-    /// A step is done, or could not be.
-    pub(crate) fn given_up(&self, done: Result<StepDone, StorageError>) -> Result<(), PartitionError> {
+    /// Handles the result of a step.
+    pub(crate) fn reset_step_done(&self, done: Result<ResetStepDone, StorageError>) -> Result<(), PartitionError> {
         let mut state = self.state.lock();
-        if state.is_given_up {
-            state.giving_up = None;
+        if state.is_removed {
+            state.reset = None;
             return Ok(());
         }
         match done {
-            Ok(StepDone::Kept(kept)) => {
+            Ok(ResetStepDone::Kept(kept)) => {
                 let settling = match state.log.finish_anew(kept.clone()) {
-                    Err(error) if error.is_for_want() => return self.retry(error, async { Ok(StepDone::Kept(kept)) }),
+                    Err(error) if error.is_for_want() => {
+                        return self.retry(error, async { Ok(ResetStepDone::Kept(kept)) });
+                    }
                     settling => settling?,
                 };
                 self.host.witness(Event::LogBegunAnew { partition: self.id, to: state.log.start() });
                 self.step(&mut state, Input::BegunAnew)?;
-                self.go_on(Box::pin(settle::<H>(settling)));
+                self.run_reset_step(Box::pin(settle::<H>(settling)));
                 Ok(())
             }
-            Ok(StepDone::Settled(settled)) => {
+            Ok(ResetStepDone::Settled(settled)) => {
                 state.log.settled(settled);
-                self.is_over(&mut state)
+                self.finish_reset(&mut state)
             }
-            Ok(StepDone::NotSettled(error)) => self.retry(error, settle::<H>(state.log.begin_settling())),
-            // There was no room to say so: all is as it was, and the leader says it again.
-            Err(error) if error.is_for_want() => self.is_over(&mut state).and(Err(error.into())),
+            Ok(ResetStepDone::NotSettled(error)) => self.retry(error, settle::<H>(state.log.begin_settling())),
+            // The first step found no space. Nothing has changed, and the leader's next response triggers the reset
+            // again.
+            Err(error) if error.is_for_want() => self.finish_reset(&mut state).and(Err(error.into())),
             Err(error) => Err(error.into()),
         }
     }
 
-    fn is_over(&self, state: &mut MutexGuard<'_, State<H>>) -> Result<(), PartitionError> {
+    fn finish_reset(&self, state: &mut MutexGuard<'_, State<H>>) -> Result<(), PartitionError> {
         wake(&mut state.start_watchers);
-        state.fetches.tell(Change::Start);
-        match state.giving_up.take().and_then(|giving_up| giving_up.assigned) {
+        state.fetches.notify(Change::Start);
+        match state.reset.take().and_then(|reset| reset.assigned) {
             Some(assignment) => self.assigned(state, assignment),
             None => {
                 self.sync_if_needed(state);
@@ -88,30 +93,30 @@ impl<H: Host> Partition<H> {
     fn retry(
         &self,
         error: StorageError,
-        step: impl Future<Output = Result<StepDone, StorageError>> + Send + 'static,
+        step: impl Future<Output = Result<ResetStepDone, StorageError>> + Send + 'static,
     ) -> Result<(), PartitionError> {
         let host = self.host.clone();
-        self.go_on(Box::pin(async move {
+        self.run_reset_step(Box::pin(async move {
             host.sleep(RETRY_INTERVAL).await;
             step.await
         }));
         Err(error.into())
     }
 
-    fn go_on(&self, step: GivingUpStep) {
-        // Whoever gives the partition up waits for it.
+    fn run_reset_step(&self, step: ResetStep) {
+        // Removing the partition waits for the step.
         let turn = self.starting.clone().try_lock_owned();
         let step = async move {
             let _turn = turn;
             step.await
         };
-        let _node_stops = self.background.send(BackgroundTask::GiveUp(self.id, Box::pin(step)));
+        let _node_stops = self.background.send(BackgroundTask::Reset(self.id, Box::pin(step)));
     }
 }
 
-async fn settle<H: Host>(settling: PendingSettling<H::Disk>) -> Result<StepDone, StorageError> {
+async fn settle<H: Host>(settling: PendingSettling<H::Disk>) -> Result<ResetStepDone, StorageError> {
     match settling.run().await {
-        Err(error) if error.is_for_want() => Ok(StepDone::NotSettled(error)),
-        settled => settled.map(StepDone::Settled),
+        Err(error) if error.is_for_want() => Ok(ResetStepDone::NotSettled(error)),
+        settled => settled.map(ResetStepDone::Settled),
     }
 }

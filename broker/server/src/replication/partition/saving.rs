@@ -1,7 +1,8 @@
-//! A follower that is told to remove records which may be committed first copies them to `set-aside/`.
+//! A follower that must truncate records which may be committed first copies them to `set-aside/`.
 //!
-//! That happens after an unclean election, and if the leader's disk was rolled back unnoticed. The follower stops fetching while it
-//! copies. It then fetches again, gets the same diverging epoch, and truncates. If the copy fails, the log stays as it is.
+//! That happens after an unclean election, and if the leader's disk was rolled back unnoticed. The follower stops
+//! fetching while it copies. It then fetches again, gets the same diverging epoch, and truncates. If the copy fails,
+//! the log stays as it is.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -103,7 +104,7 @@ impl<H: Host> Partition<H> {
             %error,
             "cannot save committed records that the leader lacks; the replica stays out of sync and retries"
         );
-        replicas.note_in(self.directory, self.id, &error);
+        replicas.handle_storage_error(self.directory, self.id, &error);
         self.host.sleep(BACKOFF).await;
         Saving::Idle
     }
@@ -138,7 +139,7 @@ impl<H: Host> Partition<H> {
 
     fn read_tail(&self, tail: Tail, from: Offset) -> Result<Option<Bytes>, StorageError> {
         let state = self.state.lock();
-        if state.is_given_up || state.replica.leader_epoch() != tail.leader_epoch {
+        if state.is_removed || state.replica.leader_epoch() != tail.leader_epoch {
             return Ok(None);
         }
         state.log.read(from, tail.end, CHUNK_BYTES).map(Some)
@@ -150,7 +151,7 @@ impl<H: Host> Partition<H> {
 fn were_both_down<H: Host>(replicas: &ReplicaManager<H>, leader: BrokerId) -> bool {
     // A broker epoch is the offset of its registration.
     let registered_at = replicas.cluster.image().brokers.get(&leader).map(|registration| Offset(registration.epoch.0));
-    replicas.cluster.left_in_order.is_none()
+    replicas.cluster.clean_shutdown_epoch.is_none()
         && registered_at.is_some_and(|offset| replicas.cluster.metadata.end_at_start <= offset)
         && !replicas.host.planted().has(Bug::StaleCheckpointTrusted)
 }

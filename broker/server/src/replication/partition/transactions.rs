@@ -1,4 +1,4 @@
-//! Transactions as the leader of a partition minds them: who may write in one, and where each ends.
+//! Transactions on a partition's leader: which batches may join one, the markers that end them, and aborted ranges.
 
 use std::ops::Range;
 
@@ -18,11 +18,11 @@ pub(crate) enum Transaction {
     None,
     /// It goes on here.
     Open,
-    /// Its coordinator says that this partition belongs to it. The producer's last marker here was at this offset when it was asked: one that
-    /// came since ended the transaction.
+    /// The coordinator has confirmed that the partition is in the transaction. `last_marker` is the producer's last
+    /// marker before that request; a later one has ended the transaction.
     Confirmed { last_marker: Option<Offset> },
-    /// The same of a producer that takes a new epoch with each transaction. The marker of the one before may have come since, and one that
-    /// ended this one has a later epoch.
+    /// Confirmed for a producer that bumps its epoch with each transaction. The marker of the previous transaction may
+    /// have arrived since; one that ends this transaction has a later epoch.
     Begun,
 }
 
@@ -42,7 +42,7 @@ impl Transaction {
         let last = known.last_marker(stamp.id).map(|last| last.offset);
         let may_write = match (self, known.open(stamp.id)) {
             (Transaction::None, _) => true,
-            (_, Some(_)) => is_of_the_open_one(log, &stamp, planted),
+            (_, Some(_)) => is_in_open_transaction(log, &stamp, planted),
             (Transaction::Open, None) => false,
             (Transaction::Begun, None) => true,
             (Transaction::Confirmed { last_marker }, None) => last_marker == last,
@@ -52,16 +52,16 @@ impl Transaction {
 }
 
 /// A producer that takes a new epoch with each transaction may begin the next one before this log hears what became of the last.
-fn is_of_the_open_one<D: Disk>(log: &Log<D>, stamp: &ProducerStamp, planted: Planted) -> bool {
+fn is_in_open_transaction<D: Disk>(log: &Log<D>, stamp: &ProducerStamp, planted: Planted) -> bool {
     log.producers().epoch(stamp.id) == Some(stamp.epoch) || planted.has(Bug::NextTransactionJoins)
 }
 
 impl<H: Host> Partition<H> {
-    /// How this log knows the transaction of a batch. Unless it is open, the coordinator is to be asked.
+    /// The state of a batch's transaction in this log. Unless it is open, the coordinator must confirm it.
     pub(crate) fn transaction_of(&self, stamp: &ProducerStamp) -> Transaction {
         let state = self.state.lock();
         let known = state.log.producers().transactions();
-        if known.open(stamp.id).is_some() && is_of_the_open_one(&state.log, stamp, self.host.planted()) {
+        if known.open(stamp.id).is_some() && is_in_open_transaction(&state.log, stamp, self.host.planted()) {
             return Transaction::Open;
         }
         Transaction::Confirmed { last_marker: known.last_marker(stamp.id).map(|last| last.offset) }
@@ -105,55 +105,55 @@ impl<H: Host> Partition<H> {
         }
     }
 
-    /// Up to where all is decided, of what is committed below `high_watermark`.
-    pub(super) fn decided_end(&self, log: &Log<H::Disk>, high_watermark: Offset) -> Offset {
+    /// The offset below which all transactions have ended, at most `high_watermark`.
+    pub(super) fn last_stable_offset(&self, log: &Log<H::Disk>, high_watermark: Offset) -> Offset {
         if self.host.planted().has(Bug::UndecidedServed) { high_watermark } else { log.stable_end(high_watermark) }
     }
 
-    /// Records from the offsets `asked`, and the aborted transactions among them. The list counts as memory of the response, so there
+    /// Records from the offsets `range`, and the aborted transactions among them. The list counts as memory of the response, so there
     /// are fewer records if it would be too long.
     pub(super) fn read_with_aborted(
         &self,
         log: &Log<H::Disk>,
-        asked: Range<Offset>,
+        range: Range<Offset>,
         limits: ReadLimits,
     ) -> Result<(Records, Vec<(ProducerId, Offset)>), StorageError> {
         let read = |below| {
-            let records = log.read_records_within(asked.start, below, limits)?;
-            self.aborted_in(log, &records, asked.start..below).map(|aborted| (records, aborted))
+            let records = log.read_records_within(range.start, below, limits)?;
+            self.aborted_in(log, &records, range.start..below).map(|aborted| (records, aborted))
         };
-        let (records, aborted) = read(asked.end)?;
+        let (records, aborted) = read(range.end)?;
         let listed_max = limits.memory_bytes_max / size_of::<AbortedTransaction>();
-        let mut known = log.producers().transactions().aborted_in(asked.start, asked.end);
+        let mut known = log.producers().transactions().aborted_in(range.start, range.end);
         match (listed_max < aborted.len()).then(|| known.nth(listed_max)).flatten() {
-            Some(last) => read(asked.end.min(last.marker.plus(1))),
+            Some(last) => read(range.end.min(last.marker.plus(1))),
             None => Ok((records, aborted)),
         }
     }
 
-    /// The aborted transactions that overlap `records`, which were read from the offsets `asked`: producer and first offset.
+    /// The aborted transactions that overlap `records`, which were read from the offsets `range`: producer and first offset.
     fn aborted_in(
         &self,
         log: &Log<H::Disk>,
         records: &Records,
-        asked: Range<Offset>,
+        range: Range<Offset>,
     ) -> Result<Vec<(ProducerId, Offset)>, StorageError> {
         let (planted, known) = (self.host.planted(), log.producers().transactions());
-        if planted.has(Bug::AbortedUnlisted) || known.aborted_in(asked.start, asked.end).next().is_none() {
+        if planted.has(Bug::AbortedUnlisted) || known.aborted_in(range.start, range.end).next().is_none() {
             return Ok(Vec::new());
         }
-        let read = log.offsets_of(records, asked.start, asked.end)?;
-        let aborted = known.aborted_in(read.start.max(asked.start), read.end.min(asked.end));
-        let is_listed = |first: Offset| asked.start <= first || !planted.has(Bug::AbortedListedByBeginning);
+        let read = log.offsets_of(records, range.start, range.end)?;
+        let aborted = known.aborted_in(read.start.max(range.start), read.end.min(range.end));
+        let is_listed = |first: Offset| range.start <= first || !planted.has(Bug::AbortedListedByBeginning);
         Ok(aborted.map(|ended| (ended.producer, ended.first)).filter(|(_, first)| is_listed(*first)).collect())
     }
 
-    /// May this decision still be written here?
+    /// Checks that the marker's coordinator and producer epochs are not fenced.
     pub(crate) fn check_marker(&self, marker: &Marker) -> Result<(), PartitionError> {
         check(&self.state.lock().log, marker)
     }
 
-    /// Ends a producer's transaction. The answer comes once the marker is committed.
+    /// Appends the marker that ends a producer's transaction. The result arrives once it is committed.
     pub(crate) fn mark(&self, marker: &Marker) -> Result<Answer, PartitionError> {
         let mut state = self.state.lock();
         let epoch = state.replica.admit(Acks::All)?;

@@ -1,4 +1,4 @@
-//! Whoever waits for a partition to change: each is told once, and nobody is kept who stopped waiting.
+//! Requests that wait for a partition to change. Each is woken once, and those that stopped waiting are dropped.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
@@ -9,36 +9,37 @@ use tokio::sync::Notify;
 
 use super::Read;
 
-/// What a fetch that waits learns meanwhile, and a session between its fetches: which partitions must be looked at again, and when.
+/// The partitions that a waiting fetch, or a session between its fetches, must read again, and the signal to do so.
 #[derive(Debug, Default)]
 pub(crate) struct Changes {
     /// By their numbers in the fetch, or in the session.
     partitions: Mutex<BTreeSet<usize>>,
-    called: Notify,
+    wake_up: Notify,
 }
 
 impl Changes {
     /// Waits until a partition has what the fetch waits for, or may not have it any more.
     pub(crate) async fn called(&self) {
-        self.called.notified().await;
+        self.wake_up.notified().await;
     }
 
-    /// A partition changed: whoever waits is called for it at once, or finds out when it is called for another.
-    pub(crate) fn tell(&self, number: usize, calls: bool) {
+    /// Records that a partition changed. With `wakes` the fetch is woken now; otherwise it sees the change when it is
+    /// next woken.
+    pub(crate) fn tell(&self, number: usize, wakes: bool) {
         self.partitions.lock().insert(number);
-        if calls {
-            self.called.notify_one();
+        if wakes {
+            self.wake_up.notify_one();
         }
     }
 
-    /// The partitions that changed since this was asked last.
+    /// The partitions that changed since the last call.
     pub(crate) fn take(&self) -> BTreeSet<usize> {
         std::mem::take(&mut self.partitions.lock())
     }
 
-    /// The same for whoever did not wait to be called, and is not called for them any more.
+    /// Like [`Changes::take`], for a caller that did not wait. It also clears a pending wake-up.
     pub(crate) fn take_uncalled(&self) -> BTreeSet<usize> {
-        let _was_called = self.called.notified().now_or_never();
+        let _was_woken = self.wake_up.notified().now_or_never();
         self.take()
     }
 }
@@ -63,10 +64,10 @@ pub(super) enum Change {
     Commit,
     /// The log begins elsewhere.
     Start,
-    /// Somebody else leads, or nobody, or the partition is given up.
+    /// The leader changed, or the replica was removed.
     Leader,
-    /// Each follower's next word matters, though it says nothing new.
-    Doubt,
+    /// The leader must confirm its leadership, so each follower's next fetch matters even if it has nothing new.
+    LeadershipCheck,
 }
 
 /// The fetches that wait for one partition.
@@ -94,7 +95,7 @@ impl Fetches {
 
     pub(super) fn watch(&mut self, watcher: Watcher<'_>, reads_to: Change) {
         let Watcher { changes, number, awaits_commits, .. } = watcher;
-        // Whoever stopped waiting is gone.
+        // Drops the fetches that stopped waiting.
         self.0.retain(|known| {
             let is_same = known.number == number && known.changes.as_ptr() == Arc::as_ptr(changes);
             known.changes.strong_count() > 0 && !is_same
@@ -102,18 +103,18 @@ impl Fetches {
         self.0.push(Waiting { changes: Arc::downgrade(changes), number, reads_to, awaits_commits });
     }
 
-    /// Calls those that wait for this change. For the others it is one more partition to look at when they are called.
-    pub(super) fn tell(&mut self, change: Change) {
+    /// Wakes the fetches that wait for this change. The others read this partition again when they are next woken.
+    pub(super) fn notify(&mut self, change: Change) {
         self.0.retain(|waiting| {
             let Some(changes) = waiting.changes.upgrade() else { return false };
-            let is_called = match change {
+            let is_woken = match change {
                 Change::End => waiting.reads_to == Change::End,
                 Change::Commit => waiting.reads_to == Change::Commit || waiting.awaits_commits,
-                Change::Start | Change::Doubt => false,
+                Change::Start | Change::LeadershipCheck => false,
                 Change::Leader => true,
             };
-            changes.tell(waiting.number, is_called);
-            !is_called
+            changes.tell(waiting.number, is_woken);
+            !is_woken
         });
     }
 
@@ -122,7 +123,7 @@ impl Fetches {
     }
 }
 
-/// Whoever waits for the start of a log: the same, with nothing to look at.
+/// Registers a request that waits for the log start offset to move.
 pub(super) fn watch(watchers: &mut Vec<Weak<Notify>>, notify: &Arc<Notify>) {
     watchers.retain(|watcher| watcher.strong_count() > 0 && watcher.as_ptr() != Arc::as_ptr(notify));
     watchers.push(Arc::downgrade(notify));
@@ -142,7 +143,7 @@ mod tests {
         Watcher { changes, number, bytes_min: 1, awaits_commits: false }
     }
 
-    fn is_called(changes: &Changes) -> bool {
+    fn is_woken(changes: &Changes) -> bool {
         changes.called().now_or_never().is_some()
     }
 
@@ -177,20 +178,20 @@ mod tests {
         for (number, fetches) in partitions.iter_mut().enumerate() {
             fetches.watch(watcher(&changes, number), Change::End);
         }
-        partitions[2].tell(Change::Commit);
-        partitions[2].tell(Change::Start);
-        assert!(!is_called(&changes), "it waits for the end of a log");
-        partitions[0].tell(Change::End);
-        assert!(is_called(&changes));
+        partitions[2].notify(Change::Commit);
+        partitions[2].notify(Change::Start);
+        assert!(!is_woken(&changes), "it waits for the end of a log");
+        partitions[0].notify(Change::End);
+        assert!(is_woken(&changes));
         assert_eq!(changes.take(), BTreeSet::from([0, 2]), "and finds out what else is new");
         assert!(changes.take().is_empty());
         let left: Vec<usize> = partitions.iter().map(Fetches::count).collect();
         assert_eq!(left, [0, 1, 1], "of those two it still waits");
-        partitions[1].tell(Change::Leader);
-        assert!(is_called(&changes));
-        partitions[2].tell(Change::End);
+        partitions[1].notify(Change::Leader);
+        assert!(is_woken(&changes));
+        partitions[2].notify(Change::End);
         assert_eq!(changes.take_uncalled(), BTreeSet::from([1, 2]));
-        assert!(!is_called(&changes), "who looks without being called is not called for it");
+        assert!(!is_woken(&changes), "who looks without being called is not called for it");
     }
 
     #[test]
@@ -199,10 +200,10 @@ mod tests {
         let mut fetches = Fetches::default();
         fetches.watch(watcher(&consumer, 0), Change::Commit);
         fetches.watch(Watcher { awaits_commits: true, ..watcher(&follower, 0) }, Change::End);
-        fetches.tell(Change::Commit);
-        assert!(is_called(&consumer) && is_called(&follower));
+        fetches.notify(Change::Commit);
+        assert!(is_woken(&consumer) && is_woken(&follower));
         fetches.watch(watcher(&consumer, 0), Change::Commit);
-        fetches.tell(Change::End);
-        assert!(!is_called(&consumer), "what is not committed is not for it");
+        fetches.notify(Change::End);
+        assert!(!is_woken(&consumer), "what is not committed is not for it");
     }
 }

@@ -1,5 +1,5 @@
-//! The quorum's messages as Kafka's own: Vote, BeginQuorumEpoch, EndQuorumEpoch, Fetch of `__cluster_metadata` (KIP-595), FetchSnapshot
-//! (KIP-630).
+//! Converts the quorum's messages to and from Kafka's: Vote, BeginQuorumEpoch, EndQuorumEpoch, Fetch of
+//! `__cluster_metadata` (KIP-595) and FetchSnapshot (KIP-630).
 
 use bytes::Bytes;
 use model::{
@@ -70,16 +70,16 @@ pub(crate) enum VotersError {
     Other,
 }
 
-/// An answer, and where the leader listens that it names: told of one whom the configured voters do not lead to.
+/// A response, with the endpoint of the leader that it names if the configured voters do not give it.
 #[derive(Clone, Debug)]
-pub(super) struct Answered {
+pub(super) struct QuorumResponse {
     pub(super) response: Response,
     pub(super) leader_at: Option<Endpoint>,
 }
 
-impl From<Response> for Answered {
-    fn from(response: Response) -> Answered {
-        Answered { response, leader_at: None }
+impl From<Response> for QuorumResponse {
+    fn from(response: Response) -> QuorumResponse {
+        QuorumResponse { response, leader_at: None }
     }
 }
 
@@ -211,7 +211,7 @@ pub(super) fn is_metadata_fetch(version: i16, request: &FetchRequest) -> bool {
     request.topics.len() == 1 && request.topics.iter().all(is_metadata)
 }
 
-pub(super) fn vote_asked(request: &VoteRequest) -> Option<Request> {
+pub(super) fn parse_vote_request(request: &VoteRequest) -> Option<Request> {
     let topic = request.topics.first().filter(|topic| topic.topic_name.as_str() == TOPIC)?;
     let partition = topic.partitions.first().filter(|each| each.partition_index == PartitionId::METADATA.index)?;
     Some(Request::Vote(quorum::VoteRequest {
@@ -224,19 +224,19 @@ pub(super) fn vote_asked(request: &VoteRequest) -> Option<Request> {
     }))
 }
 
-/// Where the leader listens that begins its epoch, if it says so.
-pub(super) fn begins_at(request: &BeginQuorumEpochRequest) -> Option<Endpoint> {
+/// The endpoint of the new leader, if the request has one.
+pub(super) fn leader_endpoint(request: &BeginQuorumEpochRequest) -> Option<Endpoint> {
     request.leader_endpoints.first().map(|at| Endpoint::new(at.host.as_str(), at.port))
 }
 
-pub(super) fn begin_asked(request: &BeginQuorumEpochRequest) -> Option<Request> {
+pub(super) fn parse_begin_request(request: &BeginQuorumEpochRequest) -> Option<Request> {
     let topic = request.topics.first().filter(|topic| topic.topic_name.as_str() == TOPIC)?;
     let partition = topic.partitions.first().filter(|each| each.partition_index == PartitionId::METADATA.index)?;
     let (epoch, leader) = (LeaderEpoch(partition.leader_epoch), BrokerId(partition.leader_id.0));
     Some(Request::BeginEpoch(BeginEpochRequest { epoch, leader }))
 }
 
-pub(super) fn end_asked(request: &EndQuorumEpochRequest) -> Option<Request> {
+pub(super) fn parse_end_request(request: &EndQuorumEpochRequest) -> Option<Request> {
     let topic = request.topics.first().filter(|topic| topic.topic_name.as_str() == TOPIC)?;
     let partition = topic.partitions.first().filter(|each| each.partition_index == PartitionId::METADATA.index)?;
     let candidates = partition.preferred_candidates.iter().map(|each| each.candidate_id.0);
@@ -246,7 +246,7 @@ pub(super) fn end_asked(request: &EndQuorumEpochRequest) -> Option<Request> {
 }
 
 /// None also for a consumer: only replicas read the metadata log.
-pub(super) fn fetch_asked(version: i16, request: &FetchRequest) -> Option<Request> {
+pub(super) fn parse_fetch_request(version: i16, request: &FetchRequest) -> Option<Request> {
     let partition = request.topics.first()?.partitions.first()?;
     let replica =
         if version < FETCH_REPLICA_STATE_VERSION { request.replica_id } else { request.replica_state.replica_id };
@@ -262,7 +262,7 @@ pub(super) fn fetch_asked(version: i16, request: &FetchRequest) -> Option<Reques
     }))
 }
 
-pub(super) fn fetch_snapshot_asked(request: &FetchSnapshotRequest) -> Option<Request> {
+pub(super) fn parse_fetch_snapshot_request(request: &FetchSnapshotRequest) -> Option<Request> {
     let topic = request.topics.first().filter(|topic| topic.name.as_str() == TOPIC)?;
     let partition = topic.partitions.first().filter(|each| each.partition == PartitionId::METADATA.index)?;
     Some(Request::FetchSnapshot(quorum::FetchSnapshotRequest {
@@ -277,7 +277,7 @@ pub(super) fn fetch_snapshot_asked(request: &FetchSnapshotRequest) -> Option<Req
     }))
 }
 
-pub(super) fn vote_response(Answered { response, leader_at }: &Answered, version: i16) -> VoteResponse {
+pub(super) fn vote_response(QuorumResponse { response, leader_at }: &QuorumResponse, version: i16) -> VoteResponse {
     let partition = vote_response::PartitionData::default()
         .with_partition_index(PartitionId::METADATA.index)
         .with_error_code(code(&response.body))
@@ -296,7 +296,7 @@ pub(super) fn vote_response(Answered { response, leader_at }: &Answered, version
         .with_node_endpoints(leader_at.iter().filter(|_| VOTE_ENDPOINTS_VERSION <= version).map(at).collect())
 }
 
-pub(super) fn begin_response(Answered { response, .. }: &Answered) -> BeginQuorumEpochResponse {
+pub(super) fn begin_response(QuorumResponse { response, .. }: &QuorumResponse) -> BeginQuorumEpochResponse {
     let partition = begin_quorum_epoch_response::PartitionData::default()
         .with_partition_index(PartitionId::METADATA.index)
         .with_error_code(code(&response.body))
@@ -308,7 +308,7 @@ pub(super) fn begin_response(Answered { response, .. }: &Answered) -> BeginQuoru
     BeginQuorumEpochResponse::default().with_topics(vec![topic])
 }
 
-pub(super) fn end_response(Answered { response, .. }: &Answered) -> EndQuorumEpochResponse {
+pub(super) fn end_response(QuorumResponse { response, .. }: &QuorumResponse) -> EndQuorumEpochResponse {
     let partition = end_quorum_epoch_response::PartitionData::default()
         .with_partition_index(PartitionId::METADATA.index)
         .with_error_code(code(&response.body))
@@ -320,7 +320,7 @@ pub(super) fn end_response(Answered { response, .. }: &Answered) -> EndQuorumEpo
     EndQuorumEpochResponse::default().with_topics(vec![topic])
 }
 
-pub(super) fn fetch_response(Answered { response, leader_at }: Answered, version: i16) -> FetchResponse {
+pub(super) fn fetch_response(QuorumResponse { response, leader_at }: QuorumResponse, version: i16) -> FetchResponse {
     let at = |at: Endpoint| {
         fetch_response::NodeEndpoint::default()
             .with_node_id(wire_leader(response.leader))
@@ -330,7 +330,7 @@ pub(super) fn fetch_response(Answered { response, leader_at }: Answered, version
     let endpoints = leader_at.filter(|_| FETCH_ENDPOINTS_VERSION <= version).map(at).into_iter().collect();
     let leader =
         LeaderIdAndEpoch::default().with_leader_id(wire_leader(response.leader)).with_leader_epoch(response.epoch.0);
-    let answer = PartitionData::default()
+    let data = PartitionData::default()
         .with_partition_index(PartitionId::METADATA.index)
         .with_error_code(code(&response.body))
         .with_current_leader(leader)
@@ -338,15 +338,15 @@ pub(super) fn fetch_response(Answered { response, leader_at }: Answered, version
         .with_records(Some(Bytes::new()));
     let partition = match response.body {
         Body::Records { high_watermark, records, .. } => {
-            answer.with_high_watermark(high_watermark.0).with_records(Some(records))
+            data.with_high_watermark(high_watermark.0).with_records(Some(records))
         }
         Body::Diverging { epoch, end } => {
-            answer.with_diverging_epoch(EpochEndOffset::default().with_epoch(epoch.0).with_end_offset(end.0))
+            data.with_diverging_epoch(EpochEndOffset::default().with_epoch(epoch.0).with_end_offset(end.0))
         }
-        Body::Snapshot(snapshot) => answer.with_snapshot_id(
+        Body::Snapshot(snapshot) => data.with_snapshot_id(
             fetch_response::SnapshotId::default().with_end_offset(snapshot.end.0).with_epoch(snapshot.epoch.0),
         ),
-        Body::Vote { .. } | Body::Noted | Body::Piece(_) | Body::Refused(_) => answer,
+        Body::Vote { .. } | Body::Noted | Body::Piece(_) | Body::Refused(_) => data,
     };
     let topic = FetchableTopicResponse::default()
         .with_topic(topic_name(TOPIC))
@@ -355,16 +355,16 @@ pub(super) fn fetch_response(Answered { response, leader_at }: Answered, version
     FetchResponse::default().with_responses(vec![topic]).with_node_endpoints(endpoints)
 }
 
-pub(super) fn fetch_snapshot_response(Answered { response, .. }: Answered) -> FetchSnapshotResponse {
+pub(super) fn fetch_snapshot_response(QuorumResponse { response, .. }: QuorumResponse) -> FetchSnapshotResponse {
     let leader = fetch_snapshot_response::LeaderIdAndEpoch::default()
         .with_leader_id(wire_leader(response.leader))
         .with_leader_epoch(response.epoch.0);
-    let answer = fetch_snapshot_response::PartitionSnapshot::default()
+    let data = fetch_snapshot_response::PartitionSnapshot::default()
         .with_index(PartitionId::METADATA.index)
         .with_error_code(code(&response.body))
         .with_current_leader(leader);
     let partition = match response.body {
-        Body::Piece(Piece { snapshot, size, position, bytes }) => answer
+        Body::Piece(Piece { snapshot, size, position, bytes }) => data
             .with_snapshot_id(
                 fetch_snapshot_response::SnapshotId::default()
                     .with_end_offset(snapshot.end.0)
@@ -378,41 +378,44 @@ pub(super) fn fetch_snapshot_response(Answered { response, .. }: Answered) -> Fe
         | Body::Records { .. }
         | Body::Diverging { .. }
         | Body::Snapshot(_)
-        | Body::Refused(_) => answer,
+        | Body::Refused(_) => data,
     };
     let topic =
         fetch_snapshot_response::TopicSnapshot::default().with_name(topic_name(TOPIC)).with_partitions(vec![partition]);
     FetchSnapshotResponse::default().with_topics(vec![topic])
 }
 
-pub(super) fn vote_answered(answer: &VoteResponse) -> Result<Answered, WireError> {
-    whole(answer.error_code)?;
-    let partition = answer.topics.first().and_then(|topic| topic.partitions.first()).ok_or(WireError::NotMetadata)?;
+pub(super) fn parse_vote_response(response: &VoteResponse) -> Result<QuorumResponse, WireError> {
+    check_top_level(response.error_code)?;
+    let partition = response.topics.first().and_then(|topic| topic.partitions.first()).ok_or(WireError::NotMetadata)?;
     let body = refused(partition.error_code)?.unwrap_or(Body::Vote { granted: partition.vote_granted });
-    let at = answer.node_endpoints.iter().find(|at| at.node_id == partition.leader_id);
+    let at = response.node_endpoints.iter().find(|at| at.node_id == partition.leader_id);
     let leader_at = at.map(|at| Endpoint::new(at.host.as_str(), at.port));
-    Ok(Answered { response: response(partition.leader_epoch, partition.leader_id, body), leader_at })
+    Ok(QuorumResponse { response: to_response(partition.leader_epoch, partition.leader_id, body), leader_at })
 }
 
-pub(super) fn begin_answered(answer: &BeginQuorumEpochResponse) -> Result<Answered, WireError> {
-    whole(answer.error_code)?;
-    let partition = answer.topics.first().and_then(|topic| topic.partitions.first()).ok_or(WireError::NotMetadata)?;
+pub(super) fn parse_begin_response(response: &BeginQuorumEpochResponse) -> Result<QuorumResponse, WireError> {
+    check_top_level(response.error_code)?;
+    let partition = response.topics.first().and_then(|topic| topic.partitions.first()).ok_or(WireError::NotMetadata)?;
     let body = refused(partition.error_code)?.unwrap_or(Body::Noted);
-    Ok(response(partition.leader_epoch, partition.leader_id, body).into())
+    Ok(to_response(partition.leader_epoch, partition.leader_id, body).into())
 }
 
-pub(super) fn end_answered(answer: &EndQuorumEpochResponse) -> Result<Answered, WireError> {
-    whole(answer.error_code)?;
-    let partition = answer.topics.first().and_then(|topic| topic.partitions.first()).ok_or(WireError::NotMetadata)?;
+pub(super) fn parse_end_response(response: &EndQuorumEpochResponse) -> Result<QuorumResponse, WireError> {
+    check_top_level(response.error_code)?;
+    let partition = response.topics.first().and_then(|topic| topic.partitions.first()).ok_or(WireError::NotMetadata)?;
     let body = refused(partition.error_code)?.unwrap_or(Body::Noted);
-    Ok(response(partition.leader_epoch, partition.leader_id, body).into())
+    Ok(to_response(partition.leader_epoch, partition.leader_id, body).into())
 }
 
 /// `newest` is what this program knows of metadata.
-pub(super) fn fetch_answered(answer: FetchResponse, newest: MetadataVersion) -> Result<Answered, WireError> {
-    whole(answer.error_code)?;
-    let endpoints = answer.node_endpoints;
-    let partition = answer.responses.into_iter().next().and_then(|topic| topic.partitions.into_iter().next());
+pub(super) fn parse_fetch_response(
+    response: FetchResponse,
+    newest: MetadataVersion,
+) -> Result<QuorumResponse, WireError> {
+    check_top_level(response.error_code)?;
+    let endpoints = response.node_endpoints;
+    let partition = response.responses.into_iter().next().and_then(|topic| topic.partitions.into_iter().next());
     let partition = partition.ok_or(WireError::NotMetadata)?;
     let leader = partition.current_leader;
     let body = match refused(partition.error_code)? {
@@ -433,12 +436,12 @@ pub(super) fn fetch_answered(answer: FetchResponse, newest: MetadataVersion) -> 
     };
     let at = endpoints.iter().find(|at| at.node_id == leader.leader_id);
     let leader_at = at.and_then(|at| Some(Endpoint::new(at.host.as_str(), u16::try_from(at.port).ok()?)));
-    Ok(Answered { response: response(leader.leader_epoch, leader.leader_id, body), leader_at })
+    Ok(QuorumResponse { response: to_response(leader.leader_epoch, leader.leader_id, body), leader_at })
 }
 
-pub(super) fn fetch_snapshot_answered(answer: FetchSnapshotResponse) -> Result<Answered, WireError> {
-    whole(answer.error_code)?;
-    let partition = answer.topics.into_iter().next().and_then(|topic| topic.partitions.into_iter().next());
+pub(super) fn parse_fetch_snapshot_response(response: FetchSnapshotResponse) -> Result<QuorumResponse, WireError> {
+    check_top_level(response.error_code)?;
+    let partition = response.topics.into_iter().next().and_then(|topic| topic.partitions.into_iter().next());
     let partition = partition.ok_or(WireError::NotMetadata)?;
     let leader = partition.current_leader;
     let body = match refused(partition.error_code)? {
@@ -453,7 +456,7 @@ pub(super) fn fetch_snapshot_answered(answer: FetchSnapshotResponse) -> Result<A
             bytes: partition.unaligned_records,
         }),
     };
-    Ok(response(leader.leader_epoch, leader.leader_id, body).into())
+    Ok(to_response(leader.leader_epoch, leader.leader_id, body).into())
 }
 
 /// What each batch of `records` spans, once its checksum is proven.
@@ -485,7 +488,7 @@ pub(super) fn voters_of(
     }
 }
 
-fn response(epoch: i32, leader: WireBrokerId, body: Body) -> Response {
+fn to_response(epoch: i32, leader: WireBrokerId, body: Body) -> Response {
     Response { epoch: LeaderEpoch(epoch), leader: (0 <= leader.0).then_some(BrokerId(leader.0)), body }
 }
 
@@ -493,8 +496,8 @@ fn wire_leader(leader: Option<BrokerId>) -> WireBrokerId {
     WireBrokerId(leader.map_or(-1, |leader| leader.0))
 }
 
-/// The error of a whole answer, which then says nothing of an epoch.
-fn whole(code: i16) -> Result<(), WireError> {
+/// Checks the top-level error code. A response that has one carries no epoch.
+fn check_top_level(code: i16) -> Result<(), WireError> {
     match ErrorCode::try_from_code(code) {
         None if code == NO_ERROR => Ok(()),
         Some(ErrorCode::InconsistentClusterId) => Err(WireError::OtherCluster),

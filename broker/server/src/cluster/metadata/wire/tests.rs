@@ -1,4 +1,4 @@
-//! Who votes, as a program reads it that may know less than its leader.
+//! Reading the voter set with a release that may be older than the leader's.
 
 use bytes::BytesMut;
 use model::{BrokerId, mark_control, patch_batch};
@@ -7,8 +7,8 @@ use roles::quorum::Voter;
 
 use super::*;
 
-/// The leader's answer: a record of voters at offset 7, of epoch 3, committed or not.
-fn answer(high_watermark: i64) -> FetchResponse {
+/// The leader's response: a voter record at offset 7 in epoch 3, committed or not.
+fn response(high_watermark: i64) -> FetchResponse {
     let voter = |id| Voter { id: BrokerId(id), directory: None, endpoint: Endpoint::new("node", 9093) };
     let voters = Record::Voters(VoterSet::new([voter(1), voter(2)]));
     let record = records::Record { value: Some(voters.encode().into()), ..records::Record::default() };
@@ -26,12 +26,12 @@ fn answer(high_watermark: i64) -> FetchResponse {
 #[test]
 fn a_record_of_voters_that_a_program_does_not_know_is_named_committed_or_not() {
     for high_watermark in [7, 8] {
-        match fetch_answered(answer(high_watermark), MetadataVersion::NEWEST).unwrap().response.body {
+        match parse_fetch_response(response(high_watermark), MetadataVersion::NEWEST).unwrap().response.body {
             Body::Records { spans, .. } => assert_eq!(spans[0].voters.as_ref().map(VoterSet::len), Some(2)),
             other => panic!("{other:?}"),
         }
-        let told = fetch_answered(answer(high_watermark), MetadataVersion::OLDEST);
-        let Err(WireError::Voters(VotersError::Record(error))) = told else { panic!("{told:?}") };
+        let parsed = parse_fetch_response(response(high_watermark), MetadataVersion::OLDEST);
+        let Err(WireError::Voters(VotersError::Record(error))) = parsed else { panic!("{parsed:?}") };
         assert!(matches!(error, RecordError::Newer { needs: MetadataVersion(2), .. }), "{error}");
         assert!(error.to_string().contains("run a newer release here"), "{error}");
     }
