@@ -1,6 +1,7 @@
 //! Procedures on the data directories of a stopped node. The commands of `broker` and the simulator both run these.
 //!
-//! Each locks the directories, deletes no record, and returns its steps as sentences for the operator. If it is interrupted, run it again.
+//! Each locks the directories, deletes no record, and returns its steps as sentences for the operator. If it is
+//! interrupted, run it again.
 
 use std::io;
 
@@ -11,8 +12,7 @@ use thiserror::Error;
 
 use crate::cluster::metadata::{CommitMark, LOG_NAME, repair};
 use crate::config::Config;
-use crate::disks::data_directory;
-use crate::disks::data_directory::{DataDirectoryError, Locked};
+use crate::disks::data_directory::{self, DataDirectoryError, Locked};
 pub use crate::disks::set_aside::SetAside;
 use crate::disks::{partition_directories, set_aside};
 
@@ -44,7 +44,8 @@ pub async fn restore<H: Host>(config: &Config, host: &H, mode: Mode) -> Result<V
         repair::mark_restored(config, host.disk()).await?;
     }
     Ok(vec![format!(
-        "mark the metadata in {} as restored, so that the next controller moves all leader epochs past those that clients have seen",
+        "mark the metadata in {} as restored, so that the next controller moves all leader epochs past those that \
+         clients have seen",
         config.metadata_directory()
     )])
 }
@@ -57,7 +58,7 @@ pub async fn recover_quorum<H: Host>(config: &Config, host: &H, mode: Mode) -> R
     let id = config.node_id;
     if !config.is_controller() && !config.may_join_quorum {
         let why = format!(
-            "node {id} is no controller: add \"controller\" to its process.roles, or recover from another node"
+            "node {id} is not a controller: add \"controller\" to its process.roles, or recover from another node"
         );
         return Err(OfflineError::Refused(why));
     }
@@ -73,12 +74,12 @@ pub async fn recover_quorum<H: Host>(config: &Config, host: &H, mode: Mode) -> R
     ])
 }
 
-/// Gives up this node's copy of the metadata, so that it follows the quorum whatever that has (`broker quorum reset`).
+/// Sets this node's copy of the metadata aside, so that it follows whatever the quorum has (`broker quorum reset`).
 ///
 /// # Errors
 /// If the node is running, or the directories are not this node's.
 pub async fn reset_metadata<H: Host>(config: &Config, host: &H, mode: Mode) -> Result<Vec<String>, OfflineError> {
-    const REASON: &str = "the metadata was given up with `broker quorum reset`";
+    const REASON: &str = "the metadata was reset with `broker quorum reset`";
     let disk = host.disk();
     let _locked = data_directory::lock(config, host)?;
     let mut steps = Vec::new();
@@ -86,7 +87,7 @@ pub async fn reset_metadata<H: Host>(config: &Config, host: &H, mode: Mode) -> R
     if has_metadata(config, disk) {
         steps.push(format!("set {}/{LOG_NAME} aside", config.metadata_directory()));
         if mode == Mode::Apply {
-            repair::give_up_log(config, disk, REASON).await?;
+            repair::set_log_aside(config, disk, REASON).await?;
             host.witness(Event::ReplicaSetAside { partition: PartitionId::METADATA });
         }
     }
@@ -107,7 +108,7 @@ pub async fn reset_metadata<H: Host>(config: &Config, host: &H, mode: Mode) -> R
         }
     }
     steps.push(
-        "forget what was committed; the next start sets aside the partitions that its metadata does not have".into(),
+        "clear the record of committed metadata; the next start sets aside the partitions that the new metadata does not have".into(),
     );
     if mode == Mode::Apply {
         repair::forget_history(config, disk).await?;
@@ -150,7 +151,8 @@ pub async fn restore_set_aside<H: Host>(
             && let Some(other) = config.log_directories.iter().find(exists)
         {
             return Err(OfflineError::Refused(format!(
-                "{other}/{name} exists, and its offsets may have other records by now: copy the records to a topic with `broker set-aside replay`"
+                "{other}/{name} exists, and its offsets may have other records by now: copy the records to a topic \
+                 with `broker set-aside replay`"
             )));
         }
         steps.push(format!("move {}/{name} back to {directory}", entry.path));

@@ -40,16 +40,18 @@ pub(crate) fn controller_code(refusal: &controller::Refusal) -> i16 {
     .code()
 }
 
-/// The same for people.
+/// The error message for a command that failed.
 pub(crate) fn submit_message(error: &SubmitError) -> String {
     match error {
-        SubmitError::NotController => "this node is not the active controller: ask that one".into(),
+        SubmitError::NotController => {
+            "this node is not the active controller; send the request to the active controller".into()
+        }
         SubmitError::Refused(refusal) => refusal.to_string(),
-        SubmitError::InDoubt => "nobody knows yet whether it was done: look, and ask again".into(),
+        SubmitError::InDoubt => "the change may or may not have been applied; check, and retry if it was not".into(),
     }
 }
 
-/// Why a command was not carried out, or nobody knows.
+/// The error code for a command that failed or whose outcome is unknown.
 pub(crate) fn submit_code(error: &SubmitError) -> i16 {
     match error {
         SubmitError::NotController => ErrorCode::NotController.code(),

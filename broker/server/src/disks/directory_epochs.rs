@@ -1,8 +1,9 @@
-//! `broker-epoch-checkpoint`: the last registration under which a log directory was used. The controller compares it with the metadata to
-//! detect a directory that was rolled back (`roles/controller/rollback`).
+//! `broker-epoch-checkpoint`: the last registration under which a log directory was used. The controller compares it
+//! with the metadata to detect a directory that was rolled back (`roles/controller/rollback`).
 //!
-//! The file has the epoch as a big-endian 64-bit integer after a CRC-32C. BrokerRegistration and BrokerHeartbeat requests carry the epochs
-//! in a tagged field, 24 bytes for each directory: its id, then its epoch. Controllers of earlier releases ignore that field.
+//! The file has the epoch as a big-endian 64-bit integer after a CRC-32C. BrokerRegistration and BrokerHeartbeat
+//! requests carry the epochs in a tagged field, 24 bytes for each directory: its id, then its epoch. Controllers of
+//! earlier releases ignore that field.
 
 use std::collections::BTreeMap;
 
@@ -32,7 +33,10 @@ pub(crate) fn read(disk: &impl Disk, directories: &LogDirectories) -> DirectoryE
             Err(_) => None,
         };
         if epoch.is_none() {
-            tracing::warn!(path, "cannot read the file; this start cannot detect a rollback of its log directory");
+            tracing::warn!(
+                path,
+                "cannot read the broker epoch checkpoint; this start cannot detect a rollback of the log directory"
+            );
         }
         Some((id, epoch?))
     });
@@ -58,7 +62,11 @@ pub(crate) async fn write(
                 fail_directory(number, &StorageError::of(&path, &error).to_string());
             }
             Err(error) => {
-                tracing::warn!(path, %error, "cannot write the file; a rollback to before this start will not be detected");
+                tracing::warn!(
+                    path,
+                    %error,
+                    "cannot write the broker epoch checkpoint; a rollback to before this start will not be detected"
+                );
             }
         }
     }

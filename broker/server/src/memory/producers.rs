@@ -1,5 +1,5 @@
-//! Back-pressure on producer state. Forgetting a producer that may still retry would write its records twice, so new producers are
-//! refused instead.
+//! Back-pressure on producer state. Forgetting a producer that may still retry would write its records twice, so new
+//! producers are refused instead.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -55,8 +55,8 @@ impl ProducerLimit {
         if !self.was_full.swap(was_full, Ordering::Relaxed) && is_full {
             tracing::warn!(
                 bytes = producers,
-                "producer state takes half of memory.budget.bytes; new idempotent producers are refused until others expire. \
-                 Raise the budget, or reuse producers instead of creating new ones"
+                "producer state takes half of memory.budget.bytes; new idempotent producers are refused until others \
+                 expire. Raise the budget, or reuse producers instead of creating new ones"
             );
         }
         self.is_full.store(is_full, Ordering::Relaxed);

@@ -1,4 +1,4 @@
-//! What a starting node finds of the metadata, and whether it may start on that.
+//! Recovers the metadata of a starting node, and decides whether the node may start with it.
 
 use std::sync::Arc;
 
@@ -9,8 +9,7 @@ use storage::{Recovery, StorageError};
 use thiserror::Error;
 
 use super::history::Checkpoint;
-use super::log;
-use super::log::{MetadataLog, ReadError};
+use super::log::{self, MetadataLog, ReadError};
 use super::mark::CommitMark;
 use super::snapshot::Content;
 use super::snapshots::Snapshots;
@@ -29,36 +28,40 @@ pub(crate) enum OpenError {
     Storage(#[from] StorageError),
     #[error(transparent)]
     Read(#[from] ReadError),
-    #[error("the quorum's state in {path} cannot be read: {source}")]
+    #[error("cannot read the quorum state in {path}: {source}")]
     State { path: String, source: std::io::Error },
     #[error(
-        "the quorum's state in {path} is damaged ({reason}): this node cannot know how it voted; if the other voters are healthy, \
-         run `broker quorum reset` here and start it again"
+        "the quorum state in {path} is damaged ({reason}), so this node does not know how it voted. If the other \
+         voters are healthy, run `broker quorum reset` here and restart the node"
     )]
     StateDamaged { path: String, reason: String },
-    #[error("the metadata log in {directory} begins at {start}, and no complete snapshot has the records before that")]
+    #[error(
+        "the metadata log in {directory} starts at offset {start}, and no complete snapshot covers the earlier records"
+    )]
     SnapshotMissing { directory: String, start: Offset },
-    #[error("this release is too old for its snapshot of the metadata: {0}")]
+    #[error("this release is too old to read its metadata snapshot: {0}")]
     SnapshotTooNew(String),
     #[error(
-        "{0}. No other voter is configured to fetch the log from: restore a backup (`broker restore`), or give up the metadata with \
-         `broker quorum reset` and copy the records to new topics with `broker set-aside replay`"
+        "{0}. No other voter is configured to fetch the log from: restore a backup (`broker restore`), or reset the \
+         metadata with `broker quorum reset` and copy the records to new topics with `broker set-aside replay`"
     )]
     OnlyCopyDamaged(Box<OpenError>),
     #[error(
-        "{metadata} has no metadata, but {data} has partitions: is a disk not mounted, or has the order of log.dirs changed? Nothing was \
-         deleted. If this node was one of several voters, list them all in controller.quorum.voters. If the metadata is lost for good, \
-         `broker quorum reset` sets the partitions aside and lets the node start a new cluster"
+        "{metadata} has no metadata, but {data} has partitions: is a disk not mounted, or has the order of log.dirs \
+         changed? Nothing was deleted. If this node was one of several voters, list them all in \
+         controller.quorum.voters. If the metadata is permanently lost, `broker quorum reset` sets the partitions \
+         aside and lets the node start a new cluster"
     )]
     MetadataMissing { metadata: String, data: String },
     #[error(
-        "controller.quorum.voters no longer lists all voters of this cluster, which are {0}: with two lists, two controllers could be \
-         elected. List them again and use `broker quorum remove`, or `broker quorum recover` if most of them are gone for good"
+        "controller.quorum.voters no longer lists all voters of this cluster, which are {0}: with two lists, two \
+         controllers could be elected. List them again and use `broker quorum remove`, or `broker quorum recover` if \
+         most of them are permanently lost"
     )]
     VotersDropped(String),
     #[error(
-        "the metadata log is in {found}, but this node looks for it in {expected}: has the order of log.dirs changed? Restore the order, \
-         or set metadata.log.dir to {found}"
+        "the metadata log is in {found}, but this node looks for it in {expected}: has the order of log.dirs changed? \
+         Restore the order, or set metadata.log.dir to {found}"
     )]
     MetadataElsewhere { expected: String, found: String },
 }
@@ -109,7 +112,7 @@ pub(super) fn configured_voters(config: &Config) -> VoterSet {
 pub(super) async fn find<H: Host>(
     config: &Config,
     host: &H,
-    room: &Arc<FreeSpace<H::Disk>>,
+    free_space: &Arc<FreeSpace<H::Disk>>,
 ) -> Result<Found<H>, OpenError> {
     let disk = host.disk();
     let configured = configured_voters(config);
@@ -123,16 +126,20 @@ pub(super) async fn find<H: Host>(
             check_no_partitions(config, disk)?;
         }
     }
-    let stored = match open_stored(config, host, room, has_other_voters).await {
+    let stored = match open_stored(config, host, free_space, has_other_voters).await {
         Err(error) if error.is_damage() && !has_other_voters => return Err(OpenError::OnlyCopyDamaged(error.into())),
         Err(error) if error.is_damage() && !host.planted().has(Bug::DamagedMetadataStopsNode) => {
             model::reached!("a damaged metadata log was set aside");
             let state = state_file::read(disk, &state_file::path(config.metadata_directory()))?;
             let reason = format!("the metadata log is damaged: {error}");
-            let entry = give_up_log(config, disk, state, &known_voters, &reason).await?;
+            let entry = set_log_aside(config, disk, state, &known_voters, &reason).await?;
             host.witness(Event::ReplicaSetAside { partition: PartitionId::METADATA });
-            tracing::error!(%error, entry, "the metadata log is damaged; set it aside, and fetching it from the quorum");
-            open_stored(config, host, room, has_other_voters).await?
+            tracing::error!(
+                %error,
+                directory = entry,
+                "the metadata log is damaged and was set aside; fetching it from the quorum"
+            );
+            open_stored(config, host, free_space, has_other_voters).await?
         }
         opened => opened?,
     };
@@ -164,10 +171,10 @@ pub(super) async fn find<H: Host>(
 pub(super) async fn open_stored<H: Host>(
     config: &Config,
     host: &H,
-    room: &Arc<FreeSpace<H::Disk>>,
+    free_space: &Arc<FreeSpace<H::Disk>>,
     verifies_all: bool,
 ) -> Result<Stored<H>, OpenError> {
-    let (mut log, recovery) = MetadataLog::open(host, config, room.clone()).await?;
+    let (mut log, recovery) = MetadataLog::open(host, config, free_space.clone()).await?;
     let (snapshots, snapshot) = Snapshots::open(config, host, &mut log).await?;
     let from = snapshots.newest_end();
     let voter_records = log.voters_from(from, if verifies_all { Offset::ZERO } else { from }).inspect_err(|_| {
@@ -178,7 +185,7 @@ pub(super) async fn open_stored<H: Host>(
 
 /// Sets the metadata log aside, and returns where it is now. A voter abstains until it has caught up, like one with an empty disk, and
 /// continues in a later epoch, in which no leader counts on what it had.
-pub(super) async fn give_up_log<D: Disk>(
+pub(super) async fn set_log_aside<D: Disk>(
     config: &Config,
     disk: &D,
     state: QuorumState,
@@ -230,8 +237,9 @@ fn check_listed_voters(config: &Config, first: &VoterSet) -> Result<(), OpenErro
     }
     if first.len() < configured.len() {
         tracing::warn!(
-            before = ids,
-            "controller.quorum.voters lists more voters than this cluster began with; voters are added with `broker quorum add`"
+            initial_voters = ids,
+            "controller.quorum.voters lists more voters than this cluster started with; use `broker quorum add` to add \
+             voters"
         );
     }
     Ok(())

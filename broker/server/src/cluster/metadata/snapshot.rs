@@ -1,12 +1,13 @@
-//! The bytes of a snapshot of the metadata: batches of records, as in the log that they stand for.
+//! The format of a metadata snapshot: record batches, as in the log that it replaces.
 //!
 //! ```text
-//! batch of one record     header: version, the timestamp of the last record that it stands for
-//! batches of records      as Image::records tells them
-//! batch of one record     footer: what it stands for, how many records, the checksum of all that is above
+//! batch of one record     header: version, timestamp of the last record covered
+//! batches of records      as Image::records returns them
+//! batch of one record     footer: end offset and epoch, record count, checksum of everything above
 //! ```
-//! Offsets count from zero, every batch is of the epoch of the last record that it stands for, and nothing in it is of this node or of its
-//! clock: the same image gives the same bytes on every node. Only one that is whole, to the footer, is ever taken for a snapshot.
+//! Offsets count from zero, and every batch has the epoch of the last record covered. Nothing depends on the node or
+//! its clock, so the same image gives the same bytes on every node. A snapshot is only accepted if it is complete,
+//! including the footer.
 
 use bytes::{Bytes, BytesMut};
 use minicbor::{Decode, Encode};
@@ -26,21 +27,21 @@ const BATCH_RECORDS_MAX: usize = 1000;
 pub(super) enum SnapshotError {
     #[error("a batch is damaged: {0}")]
     Batch(#[from] BatchError),
-    #[error("a batch cannot be read: {0}")]
+    #[error("cannot decode a batch: {0}")]
     Records(#[from] DecodeError),
     #[error(transparent)]
     Record(#[from] RecordError),
-    #[error("its header or its footer cannot be read: {0}")]
+    #[error("cannot decode the snapshot's header or footer: {0}")]
     Frame(#[from] minicbor::decode::Error),
-    #[error("it is of version {0}, which a newer program wrote: run that one here")]
+    #[error("the snapshot has format version {0}, written by a newer release; upgrade this node")]
     Version(u32),
-    #[error("it is not whole")]
+    #[error("the snapshot is incomplete")]
     Torn,
 }
 
 impl SnapshotError {
-    /// It is whole, and of a newer release: to pass it over would be to pass over what the cluster agreed on.
-    pub(super) fn is_of_a_newer_release(&self) -> bool {
+    /// True if the snapshot is intact but from a newer release. Skipping it would skip committed metadata.
+    pub(super) fn is_from_newer_release(&self) -> bool {
         matches!(self, SnapshotError::Record(_) | SnapshotError::Version(_))
     }
 }
@@ -145,9 +146,8 @@ impl Writer {
 }
 
 fn frame(content: &impl Encode<()>) -> Bytes {
-    let encoded = minicbor::to_vec(content).unwrap_or_else(|never: minicbor::encode::Error<_>| {
-        unreachable!("a vector takes all that is written: {never}")
-    });
+    let encoded = minicbor::to_vec(content)
+        .unwrap_or_else(|never: minicbor::encode::Error<_>| unreachable!("writing to a vector cannot fail: {never}"));
     encoded.into()
 }
 
@@ -205,7 +205,7 @@ mod tests {
         let bytes = encode(&Image::from_records(&records, SNAPSHOT.end), SNAPSHOT, LATEST, Planted::NONE);
         assert_eq!(read(&bytes, SNAPSHOT).unwrap().image.metadata_version(), MetadataVersion(2));
         let refused = decode(&bytes, SNAPSHOT, MetadataVersion(1)).err().unwrap();
-        assert!(refused.is_of_a_newer_release(), "{refused}");
-        assert!(!read(&bytes.slice(..9), SNAPSHOT).err().unwrap().is_of_a_newer_release());
+        assert!(refused.is_from_newer_release(), "{refused}");
+        assert!(!read(&bytes.slice(..9), SNAPSHOT).err().unwrap().is_from_newer_release());
     }
 }
