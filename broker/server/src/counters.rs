@@ -86,7 +86,7 @@ impl Default for Counters {
 }
 
 impl Counters {
-    pub(crate) fn answered(&self, api_key: i16, took: Duration) {
+    pub(crate) fn record_request(&self, api_key: i16, took: Duration) {
         if let Some(histogram) = self.requests.get(&api_key) {
             histogram.observe(took.as_secs_f64());
         }

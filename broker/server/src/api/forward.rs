@@ -43,7 +43,7 @@ pub(super) async fn forward<H: Host, R: RequestMessage + Sync>(
     version: i16,
     request: &R,
 ) -> Result<R::Response, ApiError> {
-    cluster.controller.pass_on(version, request).await.map_err(|error| {
+    cluster.controller.forward(version, request).await.map_err(|error| {
         tracing::debug!(%error, "cannot forward the request to the active controller");
         let code = match error {
             ControllerError::Unknown | ControllerError::Unreachable(_) => ErrorCode::NotController,

@@ -52,7 +52,7 @@ impl<H: Host> ControllerChannel<H> {
     }
 
     /// Forwards a client's request to the active controller.
-    pub(crate) async fn pass_on<R: RequestMessage + Sync>(
+    pub(crate) async fn forward<R: RequestMessage + Sync>(
         &self,
         version: i16,
         request: &R,

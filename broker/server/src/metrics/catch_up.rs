@@ -127,7 +127,7 @@ async fn describe_quorum<H: Host>(replicas: &ReplicaManager<H>) -> Result<Partit
     let request = DescribeQuorumRequest::default().with_topics(vec![topic]);
     let response = match replicas.cluster.metadata.describe(&request).await {
         Some(response) => Some(response),
-        None => replicas.cluster.controller.pass_on(DESCRIBE_QUORUM_VERSION, &request).await.ok(),
+        None => replicas.cluster.controller.forward(DESCRIBE_QUORUM_VERSION, &request).await.ok(),
     };
     let topics = response.into_iter().flat_map(|response| response.topics);
     let described = topics.flat_map(|topic| topic.partitions).find(|partition| partition.error_code == NO_ERROR);

@@ -73,7 +73,7 @@ async fn ends<H: Host>(
     }
     let end = |topic: &str, partition: i32| {
         let id = partition_id(image, topic, partition)?;
-        let end = services.replicas.find_in_partition(id, |partition| Some(partition.standing().high_watermark.0))?;
+        let end = services.replicas.find_in_partition(id, |partition| Some(partition.log_status().high_watermark.0))?;
         Some(((topic.to_owned(), partition), end))
     };
     topics.iter().flat_map(|(topic, own)| own.iter().filter_map(|&partition| end(topic, partition))).collect()

@@ -18,7 +18,7 @@ use crate::api::Services;
 use crate::counters::{Count, Traffic};
 use crate::memory::Usage;
 use crate::network::limits::Connections;
-use crate::replication::partition::Standing;
+use crate::replication::partition::LogStatus;
 use crate::replication::throttle::Throttle;
 use crate::topic_settings::TopicSettings;
 
@@ -162,7 +162,7 @@ fn logs<H: Host>(page: &mut Page<'_>, services: &Services<H>, image: &Image) -> 
         .filter_map(|partition| {
             let labels =
                 PartitionLabels { topic: name_of(partition.id.topic)?, partition: partition.id.index.to_string() };
-            let status = partition.standing();
+            let status = partition.log_status();
             Some((labels, partition, status))
         })
         .collect();
@@ -181,7 +181,7 @@ fn logs<H: Host>(page: &mut Page<'_>, services: &Services<H>, image: &Image) -> 
     let to_followers = "bytes sent to followers";
     counters("kafka_server_brokertopicmetrics_replicationbytesout", to_followers, |one| &one.replication_bytes_out)?;
 
-    let mut gauges = |name, help, get: fn(&Standing) -> i64| {
+    let mut gauges = |name, help, get: fn(&LogStatus) -> i64| {
         page.gauges(name, help, partitions.iter().map(|(labels, _, status)| (labels, get(status))))
     };
     gauges("kafka_log_log_size", "size of the log in bytes", |log| log.bytes as i64)?;
@@ -299,7 +299,7 @@ fn throttles<H: Host>(page: &mut Page<'_>, services: &Services<H>, image: &Image
     let (id, now) = (services.config.node_id, services.host.now());
     let limit =
         |throttle: &Throttle| throttle.bytes_per_second().map_or(-1, |rate| i64::try_from(rate).unwrap_or(i64::MAX));
-    let is_closed = |throttle: &Throttle| throttle.room(now) == Some(0);
+    let is_closed = |throttle: &Throttle| throttle.available_bytes(now) == Some(0);
     let (sends, fetches) = (&services.replicas.throttles.leader, &services.replicas.throttles.follower);
     let (mut kept_waiting, mut waiting) = (0, 0);
     for partition in services.replicas.partitions() {

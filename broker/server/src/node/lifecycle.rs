@@ -58,7 +58,7 @@ pub(crate) async fn run<H: Host>(
         // Another process may hold the registration for a long time, and until it ends no metadata reaches the partitions.
         for partition in replicas.partitions() {
             if let Err(error) = partition.resign() {
-                replicas.note(partition.id, &error);
+                replicas.handle_error(partition.id, &error);
             }
         }
     }

@@ -74,7 +74,7 @@ impl<H: Host> ReplicaManager<H> {
                         %error,
                         "cannot apply the partition's new state"
                     );
-                    self.note(id, &error);
+                    self.handle_error(id, &error);
                 }
                 partition.throttle(Throttled::of(topic, index, self.config.node_id));
             }

@@ -86,7 +86,7 @@ pub(crate) fn synced<H: Host>(
     let next = result.map_err(PartitionError::from).and_then(|done| partition.synced(done));
     next.unwrap_or_else(|error| {
         tracing::error!(partition = %id, %error, "cannot sync the log");
-        replicas.note(id, &error);
+        replicas.handle_error(id, &error);
         None
     })
 }
@@ -96,7 +96,7 @@ fn start_moved<H: Host>(replicas: &ReplicaManager<H>, id: PartitionId, done: Res
     let Some(partition) = replicas.partition(id) else { return };
     if let Err(error) = partition.start_moved(done) {
         tracing::error!(partition = %id, %error, "cannot delete records");
-        replicas.note(id, &error);
+        replicas.handle_error(id, &error);
     }
 }
 
@@ -105,7 +105,7 @@ fn reset_step_done<H: Host>(replicas: &ReplicaManager<H>, id: PartitionId, done:
     let Some(partition) = replicas.partition(id) else { return };
     if let Err(error) = partition.reset_step_done(done) {
         tracing::error!(partition = %id, %error, "cannot reset the log");
-        replicas.note(id, &error);
+        replicas.handle_error(id, &error);
     }
 }
 
@@ -122,7 +122,7 @@ pub(crate) async fn tick<H: Host>(replicas: Arc<ReplicaManager<H>>, memory: Arc<
         for partition in replicas.partitions() {
             let result = partition.drop_abandoned_responses().and_then(|()| partition.tick(expiration));
             if let Err(error) = result {
-                replicas.note(partition.id, &error);
+                replicas.handle_error(partition.id, &error);
             }
             let (responses, fetches) = partition.waiting();
             now = (now.0 + responses, now.1 + fetches);

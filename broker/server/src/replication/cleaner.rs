@@ -74,7 +74,7 @@ fn dirtiest<H: Host>(
     let due = partitions.filter_map(|partition| match partition.compaction_due(now) {
         Ok(due) => due.map(|due| (due, partition)),
         Err(error) => {
-            replicas.note(partition.id, &error);
+            replicas.handle_error(partition.id, &error);
             None
         }
     });
@@ -98,7 +98,7 @@ async fn compact<H: Host>(replicas: &ReplicaManager<H>, partition: &Partition<H>
         Err(_) if partition.is_removed() => Outcome::Aborted,
         Err(error) => {
             tracing::warn!(partition = %partition.id, %error, "compaction failed; will retry");
-            replicas.note(partition.id, &error);
+            replicas.handle_error(partition.id, &error);
             Outcome::Aborted
         }
     };

@@ -17,7 +17,7 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 impl<H: Host> ReplicaManager<H> {
     /// Handles `error` if it is a storage error. It is logged, a damaged log is left to other replicas, and an error
     /// that no retry can fix takes the directory offline. The caller handles all other errors.
-    pub(crate) fn note(&self, partition: PartitionId, error: &PartitionError) {
+    pub(crate) fn handle_error(&self, partition: PartitionId, error: &PartitionError) {
         let PartitionError::Storage(storage) = error else { return };
         if let Some(directory) = self.partition(partition).map(|partition| partition.directory) {
             self.handle_storage_error(directory, partition, storage);

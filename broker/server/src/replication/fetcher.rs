@@ -195,7 +195,7 @@ fn throttled<H: Host>(
     replicas: &ReplicaManager<H>,
     positions: &BTreeMap<PartitionId, FetchPosition>,
 ) -> BTreeSet<PartitionId> {
-    if replicas.throttles.follower.room(replicas.host.now()) != Some(0) {
+    if replicas.throttles.follower.available_bytes(replicas.host.now()) != Some(0) {
         return BTreeSet::new();
     }
     let throttled =
@@ -204,13 +204,13 @@ fn throttled<H: Host>(
     if !throttled.is_empty() {
         model::reached!("a follower that was out of sync held itself back");
     }
-    throttled.iter().for_each(|&id| replicas.held_back(id, replicas.config.node_id));
+    throttled.iter().for_each(|&id| replicas.witness_throttled(id, replicas.config.node_id));
     throttled
 }
 
 /// True if the follower throttle applies to this replica.
 fn is_throttled<H: Host>(replicas: &ReplicaManager<H>, partition: &Partition<H>) -> bool {
-    partition.throttled().as_follower && replicas.may_hold_back(partition.id, replicas.config.node_id)
+    partition.throttled().as_follower && replicas.may_throttle(partition.id, replicas.config.node_id)
 }
 
 async fn fetch<H: Host>(
@@ -286,7 +286,7 @@ async fn process_response<H: Host>(
                 Ok(syncing) => syncs.running.extend(syncing.map(|syncing| (id, syncing))),
                 Err(error) => {
                     tracing::debug!(partition = %id, %error, "cannot replicate the partition; will retry");
-                    replicas.note(id, &error);
+                    replicas.handle_error(id, &error);
                     failed.push(id);
                 }
             }
@@ -355,7 +355,7 @@ fn process_partition<H: Host>(
     }
     let records = data.records.unwrap_or_default();
     if is_throttled(replicas, &partition) {
-        replicas.throttles.follower.passed(replicas.host.now(), records.len());
+        replicas.throttles.follower.record(replicas.host.now(), records.len());
     }
     partition.append_fetched(&Fetched {
         leader_epoch: position.leader_epoch,

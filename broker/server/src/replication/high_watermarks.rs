@@ -40,7 +40,7 @@ impl HighWatermarks {
     /// The offset below which this replica has known its records to be committed, in this run or an earlier one.
     pub(crate) fn committed<H: Host>(&self, partition: &Partition<H>) -> Offset {
         let kept = self.known.lock().get(&partition.directory).and_then(|known| known.get(&partition.id).copied());
-        let status = partition.standing();
+        let status = partition.log_status();
         status.high_watermark.max(kept.unwrap_or_default()).min(status.end)
     }
 

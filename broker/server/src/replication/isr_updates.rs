@@ -142,6 +142,6 @@ fn report_outcome<H: Host>(replicas: &ReplicaManager<H>, id: PartitionId, propos
         Outcome::InDoubt => partition.in_sync_in_doubt(proposal.partition_epoch),
     };
     if let Err(error) = result {
-        replicas.note(id, &error);
+        replicas.handle_error(id, &error);
     }
 }

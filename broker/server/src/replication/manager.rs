@@ -148,16 +148,16 @@ impl<H: Host> ReplicaManager<H> {
     ///
     /// # Errors
     /// The code to respond with if the broker has no such replica.
-    pub(crate) fn held(&self, id: impl Into<Option<PartitionId>>) -> Result<Arc<Partition<H>>, ErrorCode> {
+    pub(crate) fn local_partition(&self, id: impl Into<Option<PartitionId>>) -> Result<Arc<Partition<H>>, ErrorCode> {
         let image = self.cluster.applied.borrow();
         match id.into() {
-            Some(id) => self.held_by(&image, id),
+            Some(id) => self.local_partition_in(&image, id),
             None => Err(self.cluster.unknown(&image, ErrorCode::UnknownTopicOrPartition)),
         }
     }
 
     /// Looks up a replica in the same way, with `image` deciding the error.
-    pub(crate) fn held_by(&self, image: &Image, id: PartitionId) -> Result<Arc<Partition<H>>, ErrorCode> {
+    pub(crate) fn local_partition_in(&self, image: &Image, id: PartitionId) -> Result<Arc<Partition<H>>, ErrorCode> {
         self.partition(id).ok_or_else(|| match image.partition(id) {
             Some(_) if self.directories.lost(id).is_some() || self.unopened.lock().contains(&id) => {
                 ErrorCode::KafkaStorageError
@@ -172,7 +172,7 @@ impl<H: Host> ReplicaManager<H> {
     }
 
     /// True if a throttle that lists this replica applies to it, because it is out of sync.
-    pub(crate) fn may_hold_back(&self, partition: PartitionId, replica: BrokerId) -> bool {
+    pub(crate) fn may_throttle(&self, partition: PartitionId, replica: BrokerId) -> bool {
         if self.host.planted().has(Bug::ThrottleInSync) {
             return true;
         }
@@ -180,7 +180,7 @@ impl<H: Host> ReplicaManager<H> {
     }
 
     /// Emits the trace event for a replica that has to wait for a throttle.
-    pub(crate) fn held_back(&self, partition: PartitionId, replica: BrokerId) {
+    pub(crate) fn witness_throttled(&self, partition: PartitionId, replica: BrokerId) {
         let state = self.cluster.applied.borrow().partition(partition).map(|known| known.partition_epoch);
         if let Some(partition_epoch) = state {
             self.host.witness(Event::HeldBack { partition, partition_epoch, replica });
@@ -193,7 +193,7 @@ impl<H: Host> ReplicaManager<H> {
     }
 
     /// True if `leader` responded recently enough that it may still count this broker as in sync.
-    pub(crate) fn has_heard(&self, leader: BrokerId) -> bool {
+    pub(crate) fn has_recent_response_from(&self, leader: BrokerId) -> bool {
         let heard = self.leader_responses.lock().get(&leader).copied();
         heard.is_some_and(|at| self.host.now().since(at) <= self.config.replica_lag_time_max)
     }

@@ -59,7 +59,7 @@ impl Throttle {
     }
 
     /// The bytes that may be transferred now: one second's worth, or zero. None if there is no limit.
-    pub(crate) fn room(&self, now: Time) -> Option<usize> {
+    pub(crate) fn available_bytes(&self, now: Time) -> Option<usize> {
         if !self.is_limited() {
             return None;
         }
@@ -75,7 +75,7 @@ impl Throttle {
     }
 
     /// Records that `bytes` were transferred.
-    pub(crate) fn passed(&self, now: Time, bytes: usize) {
+    pub(crate) fn record(&self, now: Time, bytes: usize) {
         if !self.is_limited() {
             return;
         }
@@ -123,8 +123,8 @@ mod tests {
         throttle.set(Some(1_000));
         let (mut passed, response) = (0, 300);
         for now in (0..60_000).step_by(10).map(at) {
-            if throttle.room(now) == Some(1_000) {
-                throttle.passed(now, response);
+            if throttle.available_bytes(now) == Some(1_000) {
+                throttle.record(now, response);
                 passed += response;
             }
         }
@@ -135,16 +135,16 @@ mod tests {
     #[test]
     fn another_rate_forgives_what_is_owed_and_none_is_no_limit() {
         let throttle = Throttle::default();
-        assert_eq!(throttle.room(at(0)), None);
+        assert_eq!(throttle.available_bytes(at(0)), None);
         throttle.set(Some(1));
-        throttle.passed(at(0), 1_000_000);
-        assert_eq!(throttle.room(at(1_000)), Some(0));
+        throttle.record(at(0), 1_000_000);
+        assert_eq!(throttle.available_bytes(at(1_000)), Some(0));
         throttle.set(Some(500));
-        assert_eq!(throttle.room(at(1_000)), Some(500));
+        assert_eq!(throttle.available_bytes(at(1_000)), Some(500));
         throttle.set(Some(0));
-        throttle.passed(at(1_000), 5);
-        assert_eq!(throttle.room(at(1_000_000)), Some(0), "nothing passes at that rate");
+        throttle.record(at(1_000), 5);
+        assert_eq!(throttle.available_bytes(at(1_000_000)), Some(0), "nothing passes at that rate");
         throttle.set(Some(i64::MAX as u64));
-        assert_eq!(throttle.room(at(1_000)), None);
+        assert_eq!(throttle.available_bytes(at(1_000)), None);
     }
 }

@@ -44,7 +44,7 @@ fn topics<H: Host>(
     for partition in services.replicas.partitions().iter().filter(|partition| partition.directory == directory) {
         let Some(topic) = image.topics.get(&partition.id.topic) else { continue };
         if is_requested(requested, &topic.name, partition.id.index) {
-            let standing = partition.standing();
+            let standing = partition.log_status();
             let described = DescribeLogDirsPartition::default()
                 .with_partition_index(partition.id.index)
                 .with_partition_size(i64::try_from(standing.bytes).unwrap_or(i64::MAX))

@@ -18,7 +18,7 @@ impl Handler for DescribeQuorumRequest {
         let mut response = match cluster.metadata.describe(&request).await {
             Some(response) => response,
             None => {
-                cluster.controller.pass_on(VERSION, &request).await.unwrap_or_else(|error| forwarding_failed(&error))
+                cluster.controller.forward(VERSION, &request).await.unwrap_or_else(|error| forwarding_failed(&error))
             }
         };
         if version < NODES_VERSION {

@@ -147,8 +147,8 @@ fn fetch_group<H: Host>(
 
 /// True if it is certain that no other broker had become the group's coordinator when the request arrived.
 async fn is_still_coordinator<H: Host>(services: &Services<H>, partition: Option<PartitionId>) -> bool {
-    let Ok(partition) = services.replicas.held(partition) else { return false };
-    let Ok(certain) = partition.make_certain() else { return false };
+    let Ok(partition) = services.replicas.local_partition(partition) else { return false };
+    let Ok(certain) = partition.confirm_leadership() else { return false };
     matches!(timeout(&services.host, services.config.request_timeout, certain).await, Ok(Ok(Ok(_))))
 }
 

@@ -49,7 +49,7 @@ impl Handler for DeleteRecordsRequest {
 fn begin<H: Host>(services: &Services<H>, topic: Option<TopicId>, request: &DeleteRecordsPartition) -> Deletion<H> {
     let index = request.partition_index;
     let id = topic.map(|topic| PartitionId { topic, index });
-    let admitted = match services.replicas.held(id) {
+    let admitted = match services.replicas.local_partition(id) {
         // Records cannot be deleted from a topic that is only compacted.
         Ok(partition) if !partition.settings().log.cleanup_policy.deletes() => Err(ErrorCode::PolicyViolation.code()),
         Ok(partition) => {

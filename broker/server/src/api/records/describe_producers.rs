@@ -29,7 +29,7 @@ fn describe_partition<H: Host>(services: &Services<H>, topic: Option<TopicId>, i
     let Some(id) = topic.map(|topic| PartitionId { topic, index }) else {
         return refused(ErrorCode::UnknownTopicOrPartition);
     };
-    match services.replicas.held(id) {
+    match services.replicas.local_partition(id) {
         Ok(partition) => response.with_active_producers(states(&partition.producers())),
         Err(code) => refused(code),
     }

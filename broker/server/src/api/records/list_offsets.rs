@@ -48,11 +48,13 @@ fn list_partition<H: Host>(
     let response = ListOffsetsPartitionResponse::default().with_partition_index(request.partition_index);
     let versioned = |code| code_for_version(ApiKey::ListOffsets, version, code);
     let refused = |code: i16| response.clone().with_error_code(versioned(code)).with_timestamp(-1).with_offset(-1);
-    let partition =
-        match services.replicas.held(topic.map(|topic| PartitionId { topic, index: request.partition_index })) {
-            Ok(partition) => partition,
-            Err(code) => return refused(code.code()),
-        };
+    let partition = match services
+        .replicas
+        .local_partition(topic.map(|topic| PartitionId { topic, index: request.partition_index }))
+    {
+        Ok(partition) => partition,
+        Err(code) => return refused(code.code()),
+    };
     if buggify!(services.host, "a leader did not say yet where its partition ends") {
         return refused(ErrorCode::OffsetNotAvailable.code());
     }
@@ -78,7 +80,7 @@ fn list_partition<H: Host>(
         }
         Ok(None) => response.with_offset(-1).with_timestamp(-1),
         Err(error) => {
-            services.replicas.note(partition.id, &error);
+            services.replicas.handle_error(partition.id, &error);
             refused(error_code(&error))
         }
     }

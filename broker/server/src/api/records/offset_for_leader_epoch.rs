@@ -31,7 +31,7 @@ fn end_offset<H: Host>(
     let response =
         EpochEndOffset::default().with_partition(request.partition).with_leader_epoch(-1).with_end_offset(-1);
     let id = topic.map(|topic| PartitionId { topic, index: request.partition });
-    let found = match services.replicas.held(id) {
+    let found = match services.replicas.local_partition(id) {
         Ok(partition) => partition
             .end_of_epoch(LeaderEpoch(request.current_leader_epoch), LeaderEpoch(request.leader_epoch))
             .map_err(refusal_code),

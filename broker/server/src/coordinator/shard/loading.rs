@@ -76,7 +76,7 @@ impl<H: Host, R: Role> Coordinator<H, R> {
             return Ok(R::new(&self.coordinators.config, planted, began));
         }
         let to_high_watermark = planted.has(Bug::LoadedToHighWatermark);
-        let until = if to_high_watermark { self.partition.standing().high_watermark } else { LOG_END };
+        let until = if to_high_watermark { self.partition.log_status().high_watermark } else { LOG_END };
         let damage_wait = self.damage_wait();
         let has_waited = damage.since.zip(damage_wait).is_some_and(|(since, damage_wait)| since + damage_wait <= began);
         let on_damage =
@@ -97,7 +97,7 @@ impl<H: Host, R: Role> Coordinator<H, R> {
         damage.skipped = skipped;
         let changes = Arc::new(Changes::default());
         while !self.partition.has_committed(self.epoch, end, &changes).map_err(|error| self.on_log_error(error))? {
-            changes.called().await;
+            changes.woken().await;
         }
         if buggify!(self.host, "a coordinator was ready late") {
             self.host.sleep(crate::LATE).await;
@@ -160,7 +160,7 @@ impl<H: Host, R: Role> Coordinator<H, R> {
     async fn read_some(&self, from: Offset) -> Result<Vec<(BatchHeader, Bytes)>, LoadError> {
         // If verification fails, read again with the log's own checks, which classify the error.
         for is_checked in [false, true] {
-            let found = self.partition.read_decisions(self.epoch, from, READ_BYTES_MAX, is_checked);
+            let found = self.partition.read_for_coordinator(self.epoch, from, READ_BYTES_MAX, is_checked);
             let bytes = match found.map_err(|error| self.load_error(error))? {
                 Records::InMemory(bytes) => Ok(bytes),
                 Records::InFile(range) => on_disk(&self.host, &self.directory, async move { range.read() }).await,
@@ -183,7 +183,7 @@ impl<H: Host, R: Role> Coordinator<H, R> {
     fn salvage(&self, replay: &mut Replay<R>) -> Result<Vec<(BatchHeader, Bytes)>, LoadError> {
         let from = replay.end.max(self.partition.log_start());
         let (next, batch) =
-            self.partition.salvage_decisions(self.epoch, from).map_err(|error| self.load_error(error))?;
+            self.partition.salvage_for_coordinator(self.epoch, from).map_err(|error| self.load_error(error))?;
         if from < next {
             model::reached!("a coordinator skipped damaged records");
             self.skip(replay, from..next);

@@ -153,7 +153,7 @@ impl<H: Host, R: Role> Coordinator<H, R> {
     /// write to this log directory.
     fn on_log_error(&self, error: PartitionError) -> Interruption {
         tracing::debug!(partition = %self.partition.id, %error, "coordinator cannot read or write its log");
-        self.coordinators.replicas.note(self.partition.id, &error);
+        self.coordinators.replicas.handle_error(self.partition.id, &error);
         match error {
             PartitionError::Refused(roles::replica::Refusal::NotEnoughReplicas) => Interruption::Reload,
             PartitionError::Refused(_) => Interruption::NotLeader,
@@ -175,7 +175,7 @@ struct ActiveCoordinator<'a, H: Host, R: Role> {
     next_ticket: u64,
     decisions: Vec<Decision<R>>,
     /// Uncommitted batches: the end offset of each, and the receiver of its commit result.
-    appended: VecDeque<(Offset, partition::Answer)>,
+    appended: VecDeque<(Offset, partition::PendingAppend)>,
     /// For each key with uncommitted records, the end offset of the last one.
     uncommitted: BTreeMap<Name, Offset>,
     /// Responses that wait for a commit, ordered by the end offset that they need and then by arrival.
@@ -236,7 +236,7 @@ impl<'a, H: Host, R: Role> ActiveCoordinator<'a, H, R> {
                     None => return Interruption::NotLeader,
                 },
                 () = self.coordinator.host.sleep_until(deadline) => {
-                    match self.coordinator.partition.may_decide(self.coordinator.epoch) {
+                    match self.coordinator.partition.check_can_append(self.coordinator.epoch) {
                         Ok(()) => {
                             self.step(|role, moment, out| role.tick(moment, out));
                             self.append()
@@ -297,7 +297,7 @@ impl<'a, H: Host, R: Role> ActiveCoordinator<'a, H, R> {
             match call {
                 Call::Request(request, reply) => {
                     if R::may_write(&request)
-                        && let Err(refusal) = self.coordinator.partition.may_decide(self.coordinator.epoch)
+                        && let Err(refusal) = self.coordinator.partition.check_can_append(self.coordinator.epoch)
                     {
                         tracing::debug!(error = %refusal, "coordinator cannot write to its log; refusing the request");
                         let _client_gone = reply.send(Err(CoordinatorError::Unavailable));
@@ -393,8 +393,10 @@ impl<'a, H: Host, R: Role> ActiveCoordinator<'a, H, R> {
         if let Ok(header) = BatchHeader::parse(&bytes) {
             host.witness(Event::BatchSent { partition: partition.id, crc: header.crc });
         }
-        let response = partition.decide(*epoch, &bytes, keys).map_err(|error| self.coordinator.on_log_error(error))?;
-        self.end = partition.standing().end;
+        let response = partition
+            .append_for_coordinator(*epoch, &bytes, keys)
+            .map_err(|error| self.coordinator.on_log_error(error))?;
+        self.end = partition.log_status().end;
         for name in names {
             self.uncommitted.insert(name, self.end);
         }
@@ -438,7 +440,7 @@ impl<'a, H: Host, R: Role> ActiveCoordinator<'a, H, R> {
 }
 
 /// Waits for the next commit and returns the committed end offset. Never returns if no batch is in flight.
-async fn next_commit(appended: &mut VecDeque<(Offset, partition::Answer)>) -> Option<Offset> {
+async fn next_commit(appended: &mut VecDeque<(Offset, partition::PendingAppend)>) -> Option<Offset> {
     let Some((end, response)) = appended.front_mut() else { return std::future::pending().await };
     let (mut committed, mut is_known) = (*end, matches!(response.await, Ok(Ok(_))));
     appended.pop_front();

@@ -114,7 +114,7 @@ pub(crate) async fn write_locally<H: Host>(
     index: i32,
 ) -> i16 {
     let topic = coordinators.cluster.applied.borrow().topic_ids.get(topic).copied();
-    let partition = match coordinators.replicas.held(topic.map(|topic| PartitionId { topic, index })) {
+    let partition = match coordinators.replicas.local_partition(topic.map(|topic| PartitionId { topic, index })) {
         Ok(partition) => partition,
         Err(code) => return code.code(),
     };
@@ -125,10 +125,10 @@ pub(crate) async fn write_locally<H: Host>(
         let sent = coordinators.send_to::<Groups>(Some(partition.id), Ask::EndTransaction(marker));
         return sent.await.map_or_else(|error| error.code(), |_| NO_ERROR);
     }
-    let waiting = match partition.mark(&marker) {
+    let waiting = match partition.append_marker(&marker) {
         Ok(waiting) => waiting,
         Err(error) => {
-            coordinators.replicas.note(partition.id, &error);
+            coordinators.replicas.handle_error(partition.id, &error);
             return error_code(&error);
         }
     };

@@ -80,7 +80,7 @@ impl<H: Host> Outbox<H> {
     pub(super) async fn flush(&mut self, services: &Services<H>) -> Result<(), CloseReason> {
         self.write().await?;
         for (key, since, _charge) in self.responses.drain(..) {
-            services.counters.answered(key, services.host.now().since(since));
+            services.counters.record_request(key, services.host.now().since(since));
         }
         self.parts.shrink_to(KEPT_ENTRIES_MAX);
         self.responses.shrink_to(KEPT_ENTRIES_MAX);

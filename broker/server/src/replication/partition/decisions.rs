@@ -9,7 +9,7 @@ use roles::replica::{Acks, Input, Refusal};
 use storage::Records;
 
 use super::watchers::{Change, Changes, Watcher};
-use super::{Answer, Partition, PartitionError, expect_response};
+use super::{Partition, PartitionError, PendingAppend, expect_response};
 
 impl<H: Host> Partition<H> {
     /// The leader epoch, if this broker is the leader.
@@ -20,7 +20,7 @@ impl<H: Host> Partition<H> {
 
     /// Reads from `from` as leader of `epoch`, committed or not; empty at the end of the log. Unless `is_checked`, the
     /// caller must verify the checksums.
-    pub(crate) fn read_decisions(
+    pub(crate) fn read_for_coordinator(
         &self,
         epoch: LeaderEpoch,
         from: Offset,
@@ -38,7 +38,7 @@ impl<H: Host> Partition<H> {
     }
 
     /// The first intact batch from `from` on, and where it begins: see [`storage::Log::salvage`].
-    pub(crate) fn salvage_decisions(
+    pub(crate) fn salvage_for_coordinator(
         &self,
         epoch: LeaderEpoch,
         from: Offset,
@@ -79,14 +79,14 @@ impl<H: Host> Partition<H> {
     }
 
     /// Checks that the leader of `epoch` may append with `acks=all` now.
-    pub(crate) fn may_decide(&self, epoch: LeaderEpoch) -> Result<(), Refusal> {
+    pub(crate) fn check_can_append(&self, epoch: LeaderEpoch) -> Result<(), Refusal> {
         let state = self.state.lock();
         state.replica.check_leads(epoch)?;
         state.replica.admit(Acks::All).map(|_| ())
     }
 
     /// Resolves once it is confirmed that no other broker was leader at the time of the call, so this log was complete.
-    pub(crate) fn make_certain(&self) -> Result<Answer, PartitionError> {
+    pub(crate) fn confirm_leadership(&self) -> Result<PendingAppend, PartitionError> {
         let mut state = self.state.lock();
         let (ticket, receiver) = expect_response(&mut state);
         self.step(&mut state, Input::Question { ticket })?;
@@ -95,12 +95,12 @@ impl<H: Host> Partition<H> {
     }
 
     /// Appends a coordinator's records as leader of `epoch`. The result arrives once they are committed.
-    pub(crate) fn decide(
+    pub(crate) fn append_for_coordinator(
         &self,
         epoch: LeaderEpoch,
         records: &Bytes,
         keys: &[KeySent],
-    ) -> Result<Answer, PartitionError> {
+    ) -> Result<PendingAppend, PartitionError> {
         let mut state = self.state.lock();
         state.replica.check_leads(epoch)?;
         state.replica.admit(Acks::All)?;

@@ -66,10 +66,10 @@ pub(crate) enum PartitionError {
 }
 
 /// The pending result of an append: the base offset, once the records are as durable as `acks` requires.
-pub(crate) type Answer = oneshot::Receiver<Result<Offset, Refusal>>;
+pub(crate) type PendingAppend = oneshot::Receiver<Result<Offset, Refusal>>;
 
 /// The offsets and size of a partition's log.
-pub(crate) struct Standing {
+pub(crate) struct LogStatus {
     pub(crate) start: Offset,
     pub(crate) end: Offset,
     pub(crate) high_watermark: Offset,
@@ -270,7 +270,7 @@ impl<H: Host> Partition<H> {
         acks: Acks,
         append_time: Option<Timestamp>,
         keys: &[KeySent],
-    ) -> Result<Answer, PartitionError> {
+    ) -> Result<PendingAppend, PartitionError> {
         let mut state = self.state.lock();
         let epoch = state.replica.admit(acks)?;
         let planted = self.host.planted();
@@ -301,7 +301,7 @@ impl<H: Host> Partition<H> {
         acks: Acks,
         append_time: Option<Timestamp>,
         keys: &[KeySent],
-    ) -> Result<Answer, PartitionError> {
+    ) -> Result<PendingAppend, PartitionError> {
         let planted = self.host.planted();
         let base = state.log.end();
         let mut stamped = assign_offsets(records, base, epoch, append_time)?;
@@ -469,11 +469,11 @@ impl<H: Host> Partition<H> {
         (responses, state.fetches.count() + deletions.count())
     }
 
-    pub(crate) fn standing(&self) -> Standing {
+    pub(crate) fn log_status(&self) -> LogStatus {
         let state = self.state.lock();
         let end = state.log.end();
         let lag = if state.replica.is_leader() { 0 } else { (state.leader_high_watermark.0 - end.0).max(0) };
-        Standing {
+        LogStatus {
             start: state.log.start(),
             end,
             high_watermark: state.replica.high_watermark(),
@@ -632,7 +632,7 @@ impl<H: Host> Partition<H> {
 }
 
 /// Registers a pending response, and returns its ticket and its receiver.
-fn expect_response<H: Host>(state: &mut State<H>) -> (Ticket, Answer) {
+fn expect_response<H: Host>(state: &mut State<H>) -> (Ticket, PendingAppend) {
     let ticket = Ticket(state.next_ticket);
     state.next_ticket += 1;
     let (response, receiver) = oneshot::channel();

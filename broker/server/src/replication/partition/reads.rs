@@ -50,7 +50,7 @@ impl<H: Host> Partition<H> {
     }
 
     /// Reads committed batches for a consumer, as leader or as follower (KIP-392).
-    pub(crate) fn read_near(
+    pub(crate) fn read_from_any_replica(
         &self,
         fetch: ConsumerFetch,
         isolation: Isolation,
@@ -90,7 +90,7 @@ impl<H: Host> Partition<H> {
 
     /// The replica among `near` that the consumer should read from instead (KIP-392), and the offsets to return without
     /// records.
-    pub(crate) fn nearer_reader(&self, fetch: ConsumerFetch, near: &[BrokerId]) -> Option<(BrokerId, Read)> {
+    pub(crate) fn preferred_read_replica(&self, fetch: ConsumerFetch, near: &[BrokerId]) -> Option<(BrokerId, Read)> {
         let state = self.state.lock();
         state.replica.admit_read(state.view(self.flush_policy), &fetch).ok()?;
         let reader = state.replica.nearer_reader(fetch.offset, near)?;

@@ -9,7 +9,7 @@ use protocol::messages::fetch_response::AbortedTransaction;
 use roles::replica::Acks;
 use storage::{Log, ReadLimits, Records, StorageError};
 
-use super::{Answer, Partition, PartitionError};
+use super::{Partition, PartitionError, PendingAppend};
 
 /// What is known of a producer's transaction when its batch is to be written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -154,7 +154,7 @@ impl<H: Host> Partition<H> {
     }
 
     /// Appends the marker that ends a producer's transaction. The result arrives once it is committed.
-    pub(crate) fn mark(&self, marker: &Marker) -> Result<Answer, PartitionError> {
+    pub(crate) fn append_marker(&self, marker: &Marker) -> Result<PendingAppend, PartitionError> {
         let mut state = self.state.lock();
         let epoch = state.replica.admit(Acks::All)?;
         check(&state.log, marker)?;

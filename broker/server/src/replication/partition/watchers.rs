@@ -19,13 +19,13 @@ pub(crate) struct Changes {
 
 impl Changes {
     /// Waits until a partition has what the fetch waits for, or may not have it any more.
-    pub(crate) async fn called(&self) {
+    pub(crate) async fn woken(&self) {
         self.wake_up.notified().await;
     }
 
     /// Records that a partition changed. With `wakes` the fetch is woken now; otherwise it sees the change when it is
     /// next woken.
-    pub(crate) fn tell(&self, number: usize, wakes: bool) {
+    pub(crate) fn notify(&self, number: usize, wakes: bool) {
         self.partitions.lock().insert(number);
         if wakes {
             self.wake_up.notify_one();
@@ -38,7 +38,7 @@ impl Changes {
     }
 
     /// Like [`Changes::take`], for a caller that did not wait. It also clears a pending wake-up.
-    pub(crate) fn take_uncalled(&self) -> BTreeSet<usize> {
+    pub(crate) fn take_without_waiting(&self) -> BTreeSet<usize> {
         let _was_woken = self.wake_up.notified().now_or_never();
         self.take()
     }
@@ -113,7 +113,7 @@ impl Fetches {
                 Change::Start | Change::LeadershipCheck => false,
                 Change::Leader => true,
             };
-            changes.tell(waiting.number, is_woken);
+            changes.notify(waiting.number, is_woken);
             !is_woken
         });
     }
@@ -144,7 +144,7 @@ mod tests {
     }
 
     fn is_woken(changes: &Changes) -> bool {
-        changes.called().now_or_never().is_some()
+        changes.woken().now_or_never().is_some()
     }
 
     #[test]
@@ -190,7 +190,7 @@ mod tests {
         partitions[1].notify(Change::Leader);
         assert!(is_woken(&changes));
         partitions[2].notify(Change::End);
-        assert_eq!(changes.take_uncalled(), BTreeSet::from([1, 2]));
+        assert_eq!(changes.take_without_waiting(), BTreeSet::from([1, 2]));
         assert!(!is_woken(&changes), "who looks without being called is not called for it");
     }
 

@@ -37,7 +37,7 @@ pub(crate) async fn check_failed_send<H: Host>(
             model::reached!("records could not be read while they were sent");
             let (file, position) = (format!("{directory}/{}", partition.id), range.position());
             let unreadable = StorageError::Unreadable { file, position, reason: error.to_string() };
-            services.replicas.note(partition.id, &unreadable.into());
+            services.replicas.handle_error(partition.id, &unreadable.into());
         }
         Ok(()) | Err(_) => {}
     }

@@ -184,7 +184,7 @@ fn resolve<H: Host>(
         };
         let topic = topic.ok_or_else(|| services.cluster.unknown(&image, unknown))?;
         let id = PartitionId { topic, index: key.index };
-        services.replicas.held_by(&image, id)
+        services.replicas.local_partition_in(&image, id)
     };
     requests
         .into_iter()
@@ -203,7 +203,7 @@ impl<H: Host> Fetch<H> {
                 return self.respond(reads);
             }
             let now = self.services.host.now();
-            if timeout(&self.services.host, self.deadline.since(now), changes.called()).await.is_err() {
+            if timeout(&self.services.host, self.deadline.since(now), changes.woken()).await.is_err() {
                 model::reached!("a fetch waited until its time was up");
                 return self.respond(reads);
             }
@@ -277,9 +277,9 @@ impl<H: Host> Fetch<H> {
 
     /// The bytes that the replication throttle allows this follower now; `None` if it is not throttled.
     fn throttle_allowance(&self, partition: &Partition<H>, replica: BrokerId) -> Option<usize> {
-        let allowance = self.services.replicas.throttles.leader.room(self.services.host.now())?;
+        let allowance = self.services.replicas.throttles.leader.available_bytes(self.services.host.now())?;
         let is_held_back =
-            partition.throttled().as_leader && self.services.replicas.may_hold_back(partition.id, replica);
+            partition.throttled().as_leader && self.services.replicas.may_throttle(partition.id, replica);
         if is_held_back && allowance == 0 {
             model::reached!("a leader held a follower back that was out of sync");
         }
@@ -290,7 +290,7 @@ impl<H: Host> Fetch<H> {
     fn count_throttled(&self, partition: &Partition<H>, bytes: usize) {
         let Fetcher::Follower { replica, .. } = self.fetcher else { return };
         if 0 < bytes && self.throttle_allowance(partition, replica).is_some() {
-            self.services.replicas.throttles.leader.passed(self.services.host.now(), bytes);
+            self.services.replicas.throttles.leader.record(self.services.host.now(), bytes);
         }
     }
 
@@ -303,7 +303,8 @@ impl<H: Host> Fetch<H> {
     /// True on a follower that has lost contact with its leader. Its log may be stale, so consumers should read
     /// elsewhere.
     fn has_lost_leader(&self, partition: &Partition<H>) -> bool {
-        let has_lost_leader = partition.follows().is_some_and(|leader| !self.services.replicas.has_heard(leader));
+        let has_lost_leader =
+            partition.follows().is_some_and(|leader| !self.services.replicas.has_recent_response_from(leader));
         if has_lost_leader {
             model::reached!("a follower that did not hear its leader sent a consumer away");
         }
@@ -325,7 +326,7 @@ impl<H: Host> Fetch<H> {
             ReadLimits { bytes_max: available.bytes_max.min(usize::try_from(bytes_max).unwrap_or(0)), ..available };
         let consumer_fetch = ConsumerFetch { leader_epoch, offset, last_epoch };
         if !self.rack_replicas.is_empty()
-            && let Some((reader, read)) = partition.nearer_reader(consumer_fetch, &self.rack_replicas)
+            && let Some((reader, read)) = partition.preferred_read_replica(consumer_fetch, &self.rack_replicas)
         {
             model::reached!("a consumer was sent to a follower in its rack");
             return PartitionResponse { preferred_replica: Some(reader), ..from_read(read) };
@@ -336,11 +337,11 @@ impl<H: Host> Fetch<H> {
         let read = match self.fetcher {
             Fetcher::LeaderOnlyConsumer => partition.read(consumer_fetch, self.isolation, limits, watcher),
             Fetcher::Consumer if self.has_lost_leader(partition) => Err(Refusal::NotLeaderOrFollower.into()),
-            Fetcher::Consumer => partition.read_near(consumer_fetch, self.isolation, limits, watcher),
+            Fetcher::Consumer => partition.read_from_any_replica(consumer_fetch, self.isolation, limits, watcher),
             Fetcher::Follower { replica, broker_epoch } => {
                 let allowance = self.throttle_allowance(partition, replica);
                 if allowance == Some(0) && matches!(pass, Pass::First) {
-                    self.services.replicas.held_back(partition.id, replica);
+                    self.services.replicas.witness_throttled(partition.id, replica);
                 }
                 let limits = ReadLimits { bytes_max: limits.bytes_max.min(allowance.unwrap_or(usize::MAX)), ..limits };
                 let sent_after = self.sent_after;
@@ -366,7 +367,7 @@ impl<H: Host> Fetch<H> {
     }
 
     fn refuse(&self, partition: &Partition<H>, error: &PartitionError) -> PartitionResponse {
-        self.services.replicas.note(partition.id, error);
+        self.services.replicas.handle_error(partition.id, error);
         let image = self.services.cluster.applied.borrow();
         let leader = image.partition(partition.id).map(|known| (known.leader, known.leader_epoch));
         // A follower needs the log start offset to know where to resume.

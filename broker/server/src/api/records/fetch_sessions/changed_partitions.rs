@@ -71,11 +71,11 @@ impl ChangedPartitions {
         }
         if is_lost || is_another || scan_interval <= now.since(self.last_full_scan) {
             self.last_full_scan = now;
-            self.changes.take_uncalled();
+            self.changes.take_without_waiting();
             self.unsettled = self.keys.values().cloned().collect();
             return;
         }
-        for number in self.changes.take_uncalled() {
+        for number in self.changes.take_without_waiting() {
             self.unsettled.extend(self.keys.get(&number).cloned());
         }
     }

@@ -275,8 +275,8 @@ fn a_settled_partition_is_read_when_it_is_listed_or_changes() {
     let SessionFetch { changes, context, requests } =
         fixture.sessions.begin(at(9), BY_NAME, &request(id, 4, &[]), Some(FOLLOWER)).unwrap();
     assert!(requests.is_empty());
-    changes.tell(1, true);
-    changes.tell(9, true);
+    changes.notify(1, true);
+    changes.notify(9, true);
     assert_eq!(changes.take(), [1, 9].into());
     assert_eq!(
         context.request_for(1).map(|each| (each.number, each.key, each.params.offset)),
@@ -286,8 +286,8 @@ fn a_settled_partition_is_read_when_it_is_listed_or_changes() {
     let seen =
         SessionFetch { requests: context.request_for(1).into_iter().collect(), context, changes: changes.clone() };
     assert_eq!(fixture.end(at(9), seen, |_| quiet(0)), (Ok(id), vec![]));
-    changes.tell(3, false);
-    changes.tell(0, true);
+    changes.notify(3, false);
+    changes.notify(0, true);
     assert_eq!(
         fixture.reads(at(9), FOLLOWER, &request(id, 5, &[])),
         [0, 1, 3],

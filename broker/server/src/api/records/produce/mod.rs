@@ -25,7 +25,7 @@ use crate::api::transactions::verify_partition;
 use crate::api::{EagerHandler, Handled, RequestContext, Services};
 use crate::coordinator::is_internal;
 use crate::replication::errors::{error_code, refusal_code};
-use crate::replication::partition::{Answer as PendingAcks, Partition, Transaction};
+use crate::replication::partition::{Partition, PendingAppend as PendingAcks, Transaction};
 
 /// First version in which the leader adds the partition to the transaction (KIP-890).
 const ADDS_PARTITIONS_SINCE: i16 = 12;
@@ -154,7 +154,8 @@ fn append<H: Host>(
         return Err(Refused::new(ErrorCode::InvalidTopicException, format!("Cannot append to internal topic {name}")));
     }
     let id = topic.map(|topic| PartitionId { topic, index });
-    let partition = services.replicas.held(id).map_err(|code| Refused { code: code.code(), message: None })?;
+    let partition =
+        services.replicas.local_partition(id).map_err(|code| Refused { code: code.code(), message: None })?;
     if buggify!(services.host, "a leader denied that it leads", 0.02) {
         return Err(Refused { code: ErrorCode::NotLeaderOrFollower.code(), message: None });
     }
@@ -232,7 +233,7 @@ impl<H: Host> Append<H> {
         let Append { services, partition, records, stamp, acks, append_time, keys } = self;
         let pending_acks =
             partition.produce(&records, stamp, transaction, acks, append_time, &keys).map_err(|error| {
-                services.replicas.note(partition.id, &error);
+                services.replicas.handle_error(partition.id, &error);
                 Refused { code: error_code(&error), message: Some(error.to_string()) }
             })?;
         Ok(Appended { pending_acks, append_time, log_start: partition.log_start() })
