@@ -162,17 +162,39 @@ const UNREPEATABLE: &[&str] = &[
     "crossbeam",
 ];
 
-#[test]
-fn nothing_inside_a_broker_brings_its_own_randomness_clock_or_threads() {
+/// The names of all crates in the output of `cargo tree` with these arguments.
+fn dependency_tree(arguments: &[&str]) -> BTreeSet<String> {
     let tree = std::process::Command::new(env!("CARGO"))
-        .args(["tree", "--offline", "--package", "server", "--edges", "normal", "--prefix", "none", "--format", "{p}"])
+        .args(["tree", "--offline", "--prefix", "none", "--format", "{p}"])
+        .args(arguments)
         .current_dir(root())
         .output()
         .unwrap();
     assert!(tree.status.success(), "{}", String::from_utf8_lossy(&tree.stderr));
     let tree = String::from_utf8(tree.stdout).unwrap();
-    let names: BTreeSet<&str> = tree.lines().filter_map(|line| line.split(' ').next()).collect();
+    tree.lines().filter_map(|line| line.split(' ').next()).map(str::to_owned).collect()
+}
+
+#[test]
+fn nothing_inside_a_broker_brings_its_own_randomness_clock_or_threads() {
+    let names = dependency_tree(&["--package", "server", "--edges", "normal"]);
     assert!(names.contains("proto-kafka"), "the tree is that of the broker: {names:?}");
     let found: Vec<&&str> = UNREPEATABLE.iter().filter(|name| names.contains(**name)).collect();
     assert!(found.is_empty(), "{found:?}");
+}
+
+/// Crates that only the `trial` binary needs.
+const CLI_ONLY: &[&str] = &["clap", "figures", "hyper", "indicatif", "libmimalloc-sys", "signal-hook"];
+
+#[test]
+fn a_crate_that_only_runs_scenarios_builds_no_http_server_and_no_argument_parser() {
+    let binary = dependency_tree(&["--package", "trial", "--edges", "normal"]);
+    let library = dependency_tree(&["--package", "trial", "--edges", "normal", "--no-default-features"]);
+    let example = dependency_tree(&["--package", "own-tale", "--edges", "normal,build,dev"]);
+    assert!(library.contains("server") && example.contains("server"), "the trees are incomplete");
+    for name in CLI_ONLY {
+        assert!(binary.contains(*name), "the binary no longer uses {name}: remove it from CLI_ONLY");
+        assert!(!library.contains(*name), "the library depends on {name}: move it to the feature `cli`");
+        assert!(!example.contains(*name), "examples/own-tale depends on {name}");
+    }
 }
