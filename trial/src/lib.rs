@@ -15,32 +15,20 @@
 //! Absent from here: what an invariant is, how a record travels, how a world is simulated. This room ties the others together.
 
 mod assert;
-mod bounds;
-mod changes;
-mod clients;
 mod cluster;
 mod faults;
-mod happened;
-mod lesson;
-mod operator;
-mod orders;
-mod phases;
-mod quiet;
-mod reach;
-mod reason;
-mod records;
+mod nodes;
+mod results;
 mod run;
-mod scene;
-mod selection;
 pub mod serve;
 mod shrink;
-mod stage;
-mod stock;
+mod view;
 mod workload;
 
 pub use assert::{assert_random, assert_scenario, assert_scenario_seeds, assert_scenario_with};
-pub use lesson::{is_green, shows_surprise};
-pub use reason::Reason;
-pub use records::Records;
-pub use run::{Finished, Options, quoted, run};
+pub use results::Finished;
+pub use results::lesson::{is_green, shows_surprise};
+pub use results::reason::Reason;
+pub use results::records::Records;
+pub use run::{Options, quoted, run};
 pub use shrink::{Failure, Seen, ShrinkLimits, Small, shrink};

@@ -3,28 +3,28 @@
 use scenarios::{Clock, ClockFault};
 use sim::Stream;
 
-use super::{Aim, Begun};
-use crate::stage::Stage;
+use super::{FaultContext, Injected};
+use crate::nodes::Nodes;
 
 pub(super) enum Undo {
-    SetRight(Vec<usize>),
+    Reset(Vec<usize>),
 }
 
-pub(super) fn begin(fault: &ClockFault, mut aim: Aim<'_>) -> Begun {
+pub(super) fn begin(fault: &ClockFault, mut context: FaultContext<'_>) -> Injected {
     match fault {
         ClockFault::Wrong(Clock { of, offset, drift }) => {
-            let members = aim.choose_simulated(of);
+            let members = context.choose_simulated(of);
             for &member in &members {
                 if let Some(offset) = offset {
-                    let offset = between(offset.from, offset.to, aim.stream);
-                    aim.stage.node(member).set_clock_offset(offset / 1_000_000);
+                    let offset = between(offset.from, offset.to, context.stream);
+                    context.nodes.node(member).set_clock_offset(offset / 1_000_000);
                 }
                 if let Some(drift) = drift {
-                    let drift = between(drift.from, drift.to, aim.stream);
-                    aim.stage.node(member).set_clock_drift(drift);
+                    let drift = between(drift.from, drift.to, context.stream);
+                    context.nodes.node(member).set_clock_drift(drift);
                 }
             }
-            Begun { whom: aim.names(&members), undo: super::Undo::Clock(Undo::SetRight(members)) }
+            Injected { targets: context.names(&members), undo: super::Undo::Clock(Undo::Reset(members)) }
         }
     }
 }
@@ -35,9 +35,9 @@ fn between(from: i64, to: i64, stream: &mut Stream) -> i64 {
 }
 
 impl Undo {
-    pub(super) fn undo(self, stage: &Stage) {
+    pub(super) fn undo(self, nodes: &Nodes) {
         match self {
-            Undo::SetRight(members) => members.iter().for_each(|&member| stage.set_clock_right(member)),
+            Undo::Reset(members) => members.iter().for_each(|&member| nodes.reset_clock(member)),
         }
     }
 }

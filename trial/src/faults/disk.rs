@@ -4,40 +4,40 @@ use evidence::Harm;
 use scenarios::{Atlas, DeadDisk, DiskError, DiskFault, Lies, LogDir, Operation, Sectors, SlowDisk, Wiped};
 use sim::{DiskState, Scope};
 
-use super::atlas::{self, Verdict};
-use super::{Aim, Begun};
-use crate::scene::Scene;
-use crate::stage::Stage;
+use super::damage_limits::{self, Decision};
+use super::{FaultContext, Injected};
+use crate::nodes::Nodes;
+use crate::view::ClusterView;
 
 pub(super) enum Undo {
     Free(Vec<usize>),
     StopFailing(sim::Operation, Vec<usize>),
-    GoOn(Vec<usize>),
-    Hasten(Vec<usize>),
+    Resume(Vec<usize>),
+    RestoreSpeed(Vec<usize>),
     /// What is hurt stays so, but an operator takes care of the nodes that gave up.
-    Attend(Vec<usize>),
-    TellTheTruth(Vec<usize>),
+    RestartIfFailed(Vec<usize>),
+    StopCorrupting(Vec<usize>),
     /// They are dark, and shall come back with empty disks.
     ReplaceDisk(Atlas, Option<LogDir>, Vec<usize>),
-    ComeBack(Vec<usize>),
+    Reattach(Vec<usize>),
     /// Their disk is in its place again, and they shall be started with it.
     Restart(Vec<usize>),
 }
 
-pub(super) fn begin(fault: &DiskFault, mut aim: Aim<'_>) -> Begun {
-    let mut members = aim.choose(fault.of());
-    let disk = |member: usize, aim: &Aim<'_>| aim.stage.node(member).disk().clone();
+pub(super) fn begin(fault: &DiskFault, mut context: FaultContext<'_>) -> Injected {
+    let mut members = context.choose(fault.of());
+    let disk = |member: usize, context: &FaultContext<'_>| context.nodes.node(member).disk().clone();
     let undo = match fault {
         DiskFault::Full(_) => {
-            members.iter().for_each(|&member| aim.stage.fill_disk(member));
+            members.iter().for_each(|&member| context.nodes.fill_disk(member));
             Undo::Free(members.clone())
         }
         DiskFault::Quota(_) => {
-            members.iter().for_each(|&member| disk(member, &aim).exhaust_quota());
+            members.iter().for_each(|&member| disk(member, &context).exhaust_quota());
             Undo::Free(members.clone())
         }
         DiskFault::NoInodes(_) => {
-            members.iter().for_each(|&member| disk(member, &aim).exhaust_inodes());
+            members.iter().for_each(|&member| disk(member, &context).exhaust_inodes());
             Undo::Free(members.clone())
         }
         DiskFault::Error(DiskError { on, chance, log_dir, .. }) => {
@@ -48,14 +48,14 @@ pub(super) fn begin(fault: &DiskFault, mut aim: Aim<'_>) -> Begun {
             };
             for &member in &members {
                 if let Some(log_dir) = log_dir {
-                    let scope = Scope::Directories(vec![aim.stage.log_dir(member, log_dir)]);
-                    disk(member, &aim).fail_only_in(operation, scope);
+                    let scope = Scope::Directories(vec![context.nodes.log_dir(member, log_dir)]);
+                    disk(member, &context).fail_only_in(operation, scope);
                 }
                 match chance {
-                    None => disk(member, &aim).fail_next(operation, 1),
+                    None => disk(member, &context).fail_next(operation, 1),
                     Some(chance) => {
-                        let stream = aim.own_stream(member);
-                        disk(member, &aim).fail_by_chance(operation, chance.as_f64(), stream);
+                        let stream = context.own_stream(member);
+                        disk(member, &context).fail_by_chance(operation, chance.as_f64(), stream);
                     }
                 }
             }
@@ -63,80 +63,82 @@ pub(super) fn begin(fault: &DiskFault, mut aim: Aim<'_>) -> Begun {
         }
         DiskFault::Dead(DeadDisk { log_dir, .. }) => {
             for &member in &members {
-                let all = || aim.stage.log_dirs(member);
-                let dying = log_dir.as_ref().map_or_else(all, |one| vec![aim.stage.log_dir(member, one)]);
-                dying.iter().for_each(|directory| disk(member, &aim).die(directory));
+                let all = || context.nodes.log_dirs(member);
+                let dying = log_dir.as_ref().map_or_else(all, |one| vec![context.nodes.log_dir(member, one)]);
+                dying.iter().for_each(|directory| disk(member, &context).die(directory));
             }
-            Undo::ComeBack(members.clone())
+            Undo::Reattach(members.clone())
         }
         DiskFault::Stalled(_) => {
-            members.iter().for_each(|&member| disk(member, &aim).stall());
-            Undo::GoOn(members.clone())
+            members.iter().for_each(|&member| disk(member, &context).stall());
+            Undo::Resume(members.clone())
         }
         DiskFault::Slow(SlowDisk { times, .. }) => {
-            members.iter().for_each(|&member| disk(member, &aim).set_slowness(*times));
-            Undo::Hasten(members.clone())
+            members.iter().for_each(|&member| disk(member, &context).set_slowness(*times));
+            Undo::RestoreSpeed(members.clone())
         }
         DiskFault::Rot(Sectors { topic, sectors, atlas, .. }) => {
             for &member in &members {
-                let scope = of_topic(scope(*atlas, member, &mut aim), topic.as_deref(), member, &aim);
-                disk(member, &aim).rot(&scope, *sectors, aim.stream);
+                let scope = of_topic(scope(*atlas, member, &mut context), topic.as_deref(), member, &context);
+                disk(member, &context).rot(&scope, *sectors, context.stream);
             }
-            Undo::Attend(members.clone())
+            Undo::RestartIfFailed(members.clone())
         }
         DiskFault::Unreadable(Sectors { topic, sectors, atlas, .. }) => {
             for &member in &members {
-                let scope = of_topic(scope(*atlas, member, &mut aim), topic.as_deref(), member, &aim);
-                disk(member, &aim).make_unreadable(&scope, *sectors, aim.stream);
+                let scope = of_topic(scope(*atlas, member, &mut context), topic.as_deref(), member, &context);
+                disk(member, &context).make_unreadable(&scope, *sectors, context.stream);
             }
-            Undo::Attend(members.clone())
+            Undo::RestartIfFailed(members.clone())
         }
         DiskFault::LostWrites(lies) => {
-            tell_lies(lies, Harm::Lost, &members, &mut aim);
-            Undo::TellTheTruth(members.clone())
+            corrupt_writes(lies, Harm::Lost, &members, &mut context);
+            Undo::StopCorrupting(members.clone())
         }
         DiskFault::MisdirectedWrites(lies) => {
-            tell_lies(lies, Harm::Misdirected, &members, &mut aim);
-            Undo::TellTheTruth(members.clone())
+            corrupt_writes(lies, Harm::Misdirected, &members, &mut context);
+            Undo::StopCorrupting(members.clone())
         }
         DiskFault::Wiped(Wiped { atlas, log_dir, .. }) => {
             // A voter's word is on its disk alone, in the first of its directories.
             members.retain(|&member| match log_dir {
-                Some(log_dir) => aim.stage.log_dirs(member).first() != Some(&aim.stage.log_dir(member, log_dir)),
-                None => *atlas == Atlas::Off || aim.stage.may_forget_its_vote(member, aim.scene),
+                Some(log_dir) => {
+                    context.nodes.log_dirs(member).first() != Some(&context.nodes.log_dir(member, log_dir))
+                }
+                None => *atlas == Atlas::Off || context.nodes.may_lose_quorum_state(member, context.view),
             });
             for &member in &members {
-                aim.stage.power_loss(member, aim.recorder);
+                context.nodes.power_loss(member, context.recorder);
             }
             Undo::ReplaceDisk(*atlas, log_dir.clone(), members.clone())
         }
     };
-    Begun { whom: aim.names(&members), undo: super::Undo::Disk(undo) }
+    Injected { targets: context.names(&members), undo: super::Undo::Disk(undo) }
 }
 
-fn tell_lies(lies: &Lies, harm: Harm, members: &[usize], aim: &mut Aim<'_>) {
+fn corrupt_writes(lies: &Lies, harm: Harm, members: &[usize], context: &mut FaultContext<'_>) {
     for &member in members {
-        let scope = scope(lies.atlas, member, aim);
-        let stream = aim.own_stream(member);
-        aim.stage.node(member).disk().lie(scope, harm, lies.chance.as_f64(), stream);
+        let scope = scope(lies.atlas, member, context);
+        let stream = context.own_stream(member);
+        context.nodes.node(member).disk().lie(scope, harm, lies.chance.as_f64(), stream);
     }
 }
 
-fn scope(atlas: Atlas, member: usize, aim: &mut Aim<'_>) -> Scope {
+fn scope(atlas: Atlas, member: usize, context: &mut FaultContext<'_>) -> Scope {
     match atlas {
-        Atlas::On => atlas::scope(member, aim.stage, aim.scene),
+        Atlas::On => damage_limits::scope(member, context.nodes, context.view),
         Atlas::Off => {
-            aim.stage.spare_no_more(member);
+            context.nodes.unprotect(member);
             Scope::Everything
         }
     }
 }
 
 /// The part of a scope that has the logs of one topic.
-fn of_topic(scope: Scope, topic: Option<&str>, member: usize, aim: &Aim<'_>) -> Scope {
+fn of_topic(scope: Scope, topic: Option<&str>, member: usize, context: &FaultContext<'_>) -> Scope {
     let Some(topic) = topic else { return scope };
-    let logs = aim.scene.partitions().filter(|(name, _)| name.topic == topic);
-    let directories = logs.map(|(name, _)| aim.stage.log_directory(member, &name));
+    let logs = context.view.partitions().filter(|(name, _)| name.topic == topic);
+    let directories = logs.map(|(name, _)| context.nodes.log_directory(member, &name));
     match scope {
         Scope::Everything => Scope::Directories(directories.collect()),
         Scope::Directories(allowed) => Scope::Directories(directories.filter(|one| allowed.contains(one)).collect()),
@@ -145,48 +147,48 @@ fn of_topic(scope: Scope, topic: Option<&str>, member: usize, aim: &Aim<'_>) -> 
 
 impl Undo {
     /// Answers what must be asked for again: a node that may not come back yet.
-    pub(super) fn undo(self, stage: &Stage, scene: &Scene) -> Option<Undo> {
-        let each = |members: &[usize], mend: &dyn Fn(&DiskState)| {
-            members.iter().for_each(|&member| mend(stage.node(member).disk()));
+    pub(super) fn undo(self, nodes: &Nodes, view: &ClusterView) -> Option<Undo> {
+        let each = |members: &[usize], repair: &dyn Fn(&DiskState)| {
+            members.iter().for_each(|&member| repair(nodes.node(member).disk()));
         };
         let members = match self {
             Undo::Free(members) => {
-                members.iter().for_each(|&member| stage.free_disk(member));
+                members.iter().for_each(|&member| nodes.free_disk(member));
                 members
             }
             Undo::StopFailing(operation, members) => {
                 each(&members, &|disk| disk.fail_no_more(operation));
                 members
             }
-            Undo::GoOn(members) => {
+            Undo::Resume(members) => {
                 each(&members, &DiskState::go_on);
                 members
             }
-            Undo::Hasten(members) => {
+            Undo::RestoreSpeed(members) => {
                 each(&members, &|disk| disk.set_slowness(1));
                 members
             }
-            Undo::TellTheTruth(members) => {
+            Undo::StopCorrupting(members) => {
                 each(&members, &DiskState::tell_the_truth);
                 each(&members, &DiskState::forget_cache);
                 members
             }
-            Undo::ComeBack(members) => {
+            Undo::Reattach(members) => {
                 each(&members, &DiskState::come_back);
-                return Undo::Restart(members).undo(stage, scene);
+                return Undo::Restart(members).undo(nodes, view);
             }
             Undo::Restart(members) => {
-                let rest = without(members, |member| restart(member, stage, scene));
+                let rest = without(members, |member| restart(member, nodes, view));
                 return (!rest.is_empty()).then_some(Undo::Restart(rest));
             }
-            Undo::Attend(members) => members,
+            Undo::RestartIfFailed(members) => members,
             Undo::ReplaceDisk(atlas, log_dir, members) => {
-                let rest = without(members, |member| replace_disk(atlas, log_dir.as_ref(), member, stage, scene));
+                let rest = without(members, |member| replace_disk(atlas, log_dir.as_ref(), member, nodes, view));
                 return (!rest.is_empty()).then_some(Undo::ReplaceDisk(atlas, log_dir, rest));
             }
         };
-        let rest = without(members, |member| attend(member, stage, scene));
-        (!rest.is_empty()).then_some(Undo::Attend(rest))
+        let rest = without(members, |member| restart_if_failed(member, nodes, view));
+        (!rest.is_empty()).then_some(Undo::RestartIfFailed(rest))
     }
 }
 
@@ -196,66 +198,66 @@ fn without(members: Vec<usize>, is_done: impl Fn(usize) -> bool) -> Vec<usize> {
 
 /// An operator does with a node that gave up what its error says: moves damaged logs away, and starts it. False if that must
 /// wait.
-pub(crate) fn attend(member: usize, stage: &Stage, scene: &Scene) -> bool {
-    if !scene.gave_up(stage.node(member).name()) {
+pub(crate) fn restart_if_failed(member: usize, nodes: &Nodes, view: &ClusterView) -> bool {
+    if !view.stopped_with_error(nodes.node(member).name()) {
         return true;
     }
-    let disk = stage.node(member).disk();
-    match atlas::may_start(member, stage, scene) {
-        Verdict::MustWait => return false,
-        Verdict::MustBeMended => disk.undo_damage(),
-        Verdict::MayStart => {
-            let logs = scene.partitions().map(|(name, _)| name);
-            let hurt = logs.filter(|log| atlas::is_hurt(member, log, stage, scene));
-            hurt.for_each(|log| disk.remove_directory(&stage.log_directory(member, &log)));
+    let disk = nodes.node(member).disk();
+    match damage_limits::may_start(member, nodes, view) {
+        Decision::MustWait => return false,
+        Decision::MustBeRepaired => disk.undo_damage(),
+        Decision::MayStart => {
+            let logs = view.partitions().map(|(name, _)| name);
+            let hurt = logs.filter(|log| damage_limits::is_hurt(member, log, nodes, view));
+            hurt.for_each(|log| disk.remove_directory(&nodes.log_directory(member, &log)));
         }
     }
-    stage.revive(member);
+    nodes.start_if_down(member);
     true
 }
 
 /// The disk is in its place again, and the broker is started with it. False if that must wait: another of its logs may be hurt.
-fn restart(member: usize, stage: &Stage, scene: &Scene) -> bool {
-    if !scene.has_lost_directory(stage.node(member).name()) {
-        return attend(member, stage, scene);
+fn restart(member: usize, nodes: &Nodes, view: &ClusterView) -> bool {
+    if !view.has_lost_directory(nodes.node(member).name()) {
+        return restart_if_failed(member, nodes, view);
     }
-    match atlas::may_start(member, stage, scene) {
-        Verdict::MustWait => return false,
-        Verdict::MustBeMended => stage.node(member).disk().undo_damage(),
-        Verdict::MayStart => {}
+    match damage_limits::may_start(member, nodes, view) {
+        Decision::MustWait => return false,
+        Decision::MustBeRepaired => nodes.node(member).disk().undo_damage(),
+        Decision::MayStart => {}
     }
-    stage.node(member).crash();
-    stage.revive(member);
+    nodes.node(member).crash();
+    nodes.start_if_down(member);
     true
 }
 
-fn replace_disk(atlas: Atlas, log_dir: Option<&LogDir>, member: usize, stage: &Stage, scene: &Scene) -> bool {
-    if stage.is_running(member) {
+fn replace_disk(atlas: Atlas, log_dir: Option<&LogDir>, member: usize, nodes: &Nodes, view: &ClusterView) -> bool {
+    if nodes.is_running(member) {
         return true;
     }
-    let disk = stage.node(member).disk();
-    let replaced = log_dir.map(|log_dir| stage.log_dir(member, log_dir));
-    let (verdict, begun_anew) = match (atlas, &replaced) {
-        (Atlas::On, None) => atlas::may_lose_a_disk(member, |_| true, stage, scene),
+    let disk = nodes.node(member).disk();
+    let replaced = log_dir.map(|log_dir| nodes.log_dir(member, log_dir));
+    let (decision, reset_logs) = match (atlas, &replaced) {
+        (Atlas::On, None) => damage_limits::may_lose_a_disk(member, |_| true, nodes, view),
         (Atlas::On, Some(replaced)) => {
             let is_lost = |log: &str| log.rsplit_once('/').is_some_and(|(root, _)| root == replaced);
-            let (verdict, begun_anew) = atlas::may_lose_a_disk(member, is_lost, stage, scene);
-            (verdict.max(atlas::may_start(member, stage, scene)), begun_anew)
+            let (decision, reset_logs) = damage_limits::may_lose_a_disk(member, is_lost, nodes, view);
+            (decision.max(damage_limits::may_start(member, nodes, view)), reset_logs)
         }
-        (Atlas::Off, _) => (Verdict::MayStart, Vec::new()),
+        (Atlas::Off, _) => (Decision::MayStart, Vec::new()),
     };
-    match (verdict, &replaced) {
-        (Verdict::MustWait, _) => return false,
+    match (decision, &replaced) {
+        (Decision::MustWait, _) => return false,
         // It has a last copy: it keeps its disk, and whatever harm was done to it before is undone.
-        (Verdict::MustBeMended, _) => disk.undo_damage(),
-        (Verdict::MayStart, replaced) => {
+        (Decision::MustBeRepaired, _) => disk.undo_damage(),
+        (Decision::MayStart, replaced) => {
             match replaced {
                 None => disk.wipe(),
                 Some(directory) => disk.wipe_directory(directory),
             }
-            begun_anew.into_iter().for_each(|partition| stage.begin_anew(member, partition));
+            reset_logs.into_iter().for_each(|partition| nodes.mark_log_reset(member, partition));
         }
     }
-    stage.revive(member);
+    nodes.start_if_down(member);
     true
 }

@@ -6,8 +6,9 @@ use std::time::Duration;
 use scenarios::{Clients, Connections, Cut, Direction, NetworkFault, Range, Requests, Selector};
 use sim::{Links, NodeIndex, Stream};
 
-use super::{Aim, Begun, draw};
-use crate::stage::{LinkChange, Overlay, Stage};
+use super::{FaultContext, Injected};
+use crate::nodes::{LinkChange, Nodes, Overlay};
+use crate::workload::phases::draw;
 
 pub(super) enum Undo {
     Lift(sim::Fault),
@@ -32,73 +33,73 @@ pub(super) struct Flap {
     down: Range,
 }
 
-pub(super) fn begin(fault: &NetworkFault, mut aim: Aim<'_>) -> Begun {
+pub(super) fn begin(fault: &NetworkFault, mut context: FaultContext<'_>) -> Injected {
     match fault {
         NetworkFault::Partition(cut) | NetworkFault::Hold(cut) => {
-            let split = aim.choose(&cut.split);
-            let from = cut.from.as_ref().map(|from| aim.choose(from));
-            let others = other_side(cut, &split, from, aim.stage);
-            let links = links(&aim.stage.indexes(&split), &aim.stage.indexes(&others), cut.direction);
-            let mut whom = aim.names(&split);
+            let split = context.choose(&cut.split);
+            let from = cut.from.as_ref().map(|from| context.choose(from));
+            let others = other_side(cut, &split, from, context.nodes);
+            let links = links(&context.nodes.indexes(&split), &context.nodes.indexes(&others), cut.direction);
+            let mut targets = context.names(&split);
             if cut.from.is_some() {
-                whom.push("from".to_owned());
-                whom.extend(aim.names(&others));
+                targets.push("from".to_owned());
+                targets.extend(context.names(&others));
             }
-            let network = aim.stage.world.network();
+            let network = context.nodes.world.network();
             let is_hold = matches!(fault, NetworkFault::Hold(_));
-            barred(whom, &links, |links| if is_hold { network.hold(links) } else { network.partition(links) })
+            block(targets, &links, |links| if is_hold { network.hold(links) } else { network.partition(links) })
         }
-        NetworkFault::Bridge(selector) => bridge(selector, aim),
-        NetworkFault::Ring(selector) => ring(selector, aim),
+        NetworkFault::Bridge(selector) => bridge(selector, context),
+        NetworkFault::Ring(selector) => ring(selector, context),
         NetworkFault::Swizzle(swizzle) => {
-            let mut members = aim.choose(&swizzle.of);
-            aim.stream.shuffle(&mut members);
-            let all = aim.stage.indexes(&everybody(aim.stage));
-            let off = |&member: &usize| Links::both_ways(&aim.stage.indexes(&[member]), &all);
+            let mut members = context.choose(&swizzle.of);
+            context.stream.shuffle(&mut members);
+            let all = context.nodes.indexes(&all_members(context.nodes));
+            let off = |&member: &usize| Links::both_ways(&context.nodes.indexes(&[member]), &all);
             // The last is taken first.
             let mut waiting: Vec<Links> = members.iter().rev().map(off).collect();
-            let first = waiting.pop().map(|links| aim.stage.world.network().partition(&links));
+            let first = waiting.pop().map(|links| context.nodes.world.network().partition(&links));
             let swizzle = Swizzle { waiting, cut: first.into_iter().collect(), is_healing: false, step: swizzle.step };
-            Begun { whom: aim.names(&members), undo: super::Undo::Network(Undo::Swizzle(swizzle)) }
+            Injected { targets: context.names(&members), undo: super::Undo::Network(Undo::Swizzle(swizzle)) }
         }
         NetworkFault::Flap(flap) => {
-            let (of, to) = (aim.choose(&flap.of), flap.to.as_ref().map(|to| aim.choose(to)));
-            let to = to.unwrap_or_else(|| everybody(aim.stage));
-            let links = links(&aim.stage.indexes(&of), &aim.stage.indexes(&to), flap.direction);
-            let cut = Some(aim.stage.world.network().partition(&links));
+            let (of, to) = (context.choose(&flap.of), flap.to.as_ref().map(|to| context.choose(to)));
+            let to = to.unwrap_or_else(|| all_members(context.nodes));
+            let links = links(&context.nodes.indexes(&of), &context.nodes.indexes(&to), flap.direction);
+            let cut = Some(context.nodes.world.network().partition(&links));
             let flap = Flap { links, cut, up: flap.up, down: flap.down };
-            Begun { whom: aim.names(&of), undo: super::Undo::Network(Undo::Flap(flap)) }
+            Injected { targets: context.names(&of), undo: super::Undo::Network(Undo::Flap(flap)) }
         }
         NetworkFault::Slow(slow) => {
             let change = LinkChange::Latency { min: slow.latency.from, max: slow.latency.to };
-            change_links(aim, &slow.of, slow.to.as_ref(), slow.direction, change)
+            change_links(context, &slow.of, slow.to.as_ref(), slow.direction, change)
         }
         NetworkFault::Lossy(lossy) => {
-            change_links(aim, &lossy.of, lossy.to.as_ref(), lossy.direction, LinkChange::Loss(lossy.loss.as_f64()))
+            change_links(context, &lossy.of, lossy.to.as_ref(), lossy.direction, LinkChange::Loss(lossy.loss.as_f64()))
         }
         NetworkFault::Bandwidth(bandwidth) => {
             let change = LinkChange::Bandwidth(bandwidth.rate.0);
             match &bandwidth.to {
-                Some(to) => change_links(aim, &bandwidth.of, Some(to), Direction::Both, change),
+                Some(to) => change_links(context, &bandwidth.of, Some(to), Direction::Both, change),
                 None => {
-                    let members = aim.choose(&bandwidth.of);
-                    let cards = aim.stage.indexes(&members);
-                    let overlay = aim.stage.overlay(Overlay { links: Vec::new(), cards, change });
-                    Begun { whom: aim.names(&members), undo: super::Undo::Network(Undo::Remove(overlay)) }
+                    let members = context.choose(&bandwidth.of);
+                    let cards = context.nodes.indexes(&members);
+                    let overlay = context.nodes.overlay(Overlay { links: Vec::new(), cards, change });
+                    Injected { targets: context.names(&members), undo: super::Undo::Network(Undo::Remove(overlay)) }
                 }
             }
         }
         NetworkFault::Refuse(requests) => {
-            let (whom, links) = requested(requests, &mut aim);
-            barred(whom, &links, |links| aim.stage.world.network().refuse(links))
+            let (targets, links) = requested(requests, &mut context);
+            block(targets, &links, |links| context.nodes.world.network().refuse(links))
         }
         NetworkFault::Ignore(requests) => {
-            let (whom, links) = requested(requests, &mut aim);
-            barred(whom, &links, |links| aim.stage.world.network().ignore(links))
+            let (targets, links) = requested(requests, &mut context);
+            block(targets, &links, |links| context.nodes.world.network().ignore(links))
         }
-        NetworkFault::Reset(connections) => sever(connections, aim, sim::Network::reset),
-        NetworkFault::HalfOpen(connections) => sever(connections, aim, sim::Network::forget),
-        NetworkFault::Strand(connections) => sever(connections, aim, sim::Network::strand),
+        NetworkFault::Reset(connections) => sever(connections, context, sim::Network::reset),
+        NetworkFault::HalfOpen(connections) => sever(connections, context, sim::Network::forget),
+        NetworkFault::Strand(connections) => sever(connections, context, sim::Network::strand),
     }
 }
 
@@ -113,8 +114,8 @@ impl Undo {
     }
 
     /// Takes the next step; says when the one after it is due.
-    pub(super) fn step(&mut self, stage: &Stage, stream: &mut Stream) -> Option<Duration> {
-        let network = stage.world.network();
+    pub(super) fn step(&mut self, nodes: &Nodes, stream: &mut Stream) -> Option<Duration> {
+        let network = nodes.world.network();
         match self {
             Undo::Lift(_) | Undo::Remove(_) => None,
             Undo::Swizzle(swizzle) if swizzle.is_healing => None,
@@ -137,11 +138,11 @@ impl Undo {
     }
 
     /// Answers what is to be undone later, and when.
-    pub(super) fn undo(self, stage: &mut Stage, stream: &mut Stream) -> Option<(Duration, Undo)> {
-        let network = stage.world.network();
+    pub(super) fn undo(self, nodes: &mut Nodes, stream: &mut Stream) -> Option<(Duration, Undo)> {
+        let network = nodes.world.network();
         match self {
             Undo::Lift(fault) => network.lift(fault),
-            Undo::Remove(overlay) => stage.remove(overlay),
+            Undo::Remove(overlay) => nodes.remove(overlay),
             Undo::Swizzle(mut swizzle) => {
                 if !std::mem::replace(&mut swizzle.is_healing, true) {
                     stream.shuffle(&mut swizzle.cut);
@@ -157,43 +158,43 @@ impl Undo {
     }
 
     /// Takes no more time to heal.
-    pub(super) fn hurry(&mut self, stage: &Stage) {
+    pub(super) fn finish_now(&mut self, nodes: &Nodes) {
         if let Undo::Swizzle(swizzle) = self {
-            swizzle.cut.drain(..).for_each(|fault| stage.world.network().lift(fault));
+            swizzle.cut.drain(..).for_each(|fault| nodes.world.network().lift(fault));
         }
     }
 }
 
 /// A fault of links that lasts until it is lifted; none if there are none.
-fn barred(whom: Vec<String>, links: &Links, bar: impl FnOnce(&Links) -> sim::Fault) -> Begun {
+fn block(targets: Vec<String>, links: &Links, bar: impl FnOnce(&Links) -> sim::Fault) -> Injected {
     if links.is_empty() {
-        return Begun { whom: Vec::new(), undo: super::Undo::Nothing };
+        return Injected { targets: Vec::new(), undo: super::Undo::Nothing };
     }
-    Begun { whom, undo: super::Undo::Network(Undo::Lift(bar(links))) }
+    Injected { targets, undo: super::Undo::Network(Undo::Lift(bar(links))) }
 }
 
-fn everybody(stage: &Stage) -> Vec<usize> {
-    (0..stage.roles().len()).collect()
+fn all_members(nodes: &Nodes) -> Vec<usize> {
+    (0..nodes.roles().len()).collect()
 }
 
 /// Servers fall into two halves that do not hear each other; whoever is on the bridge hears both.
-fn bridge(selector: &Selector, mut aim: Aim<'_>) -> Begun {
-    let on_it = aim.choose(selector);
-    let is_beside = |member: &usize| !on_it.contains(member) && !aim.stage.roles()[*member].is_client();
-    let mut others: Vec<usize> = everybody(aim.stage).into_iter().filter(is_beside).collect();
-    aim.stream.shuffle(&mut others);
+fn bridge(selector: &Selector, mut context: FaultContext<'_>) -> Injected {
+    let on_it = context.choose(selector);
+    let is_beside = |member: &usize| !on_it.contains(member) && !context.nodes.roles()[*member].is_client();
+    let mut others: Vec<usize> = all_members(context.nodes).into_iter().filter(is_beside).collect();
+    context.stream.shuffle(&mut others);
     let (one, other) = others.split_at(others.len() / 2);
-    let links = Links::both_ways(&aim.stage.indexes(one), &aim.stage.indexes(other));
-    let [one, on_it, other] = [one, &on_it, other].map(|members| aim.names(members));
-    let whom = one.into_iter().chain(["-".into()]).chain(on_it).chain(["-".into()]).chain(other).collect();
-    let network = aim.stage.world.network();
-    barred(whom, &links, |links| network.partition(links))
+    let links = Links::both_ways(&context.nodes.indexes(one), &context.nodes.indexes(other));
+    let [one, on_it, other] = [one, &on_it, other].map(|members| context.names(members));
+    let targets = one.into_iter().chain(["-".into()]).chain(on_it).chain(["-".into()]).chain(other).collect();
+    let network = context.nodes.world.network();
+    block(targets, &links, |links| network.partition(links))
 }
 
 /// Each of `selector` hears the nearest in a ring that are a majority with it, and nobody else of them.
-fn ring(selector: &Selector, mut aim: Aim<'_>) -> Begun {
-    let mut members = aim.choose(selector);
-    aim.stream.shuffle(&mut members);
+fn ring(selector: &Selector, mut context: FaultContext<'_>) -> Injected {
+    let mut members = context.choose(selector);
+    context.stream.shuffle(&mut members);
     let length = members.len();
     let reach = (length / 2).div_ceil(2);
     let is_far = |one: usize, other: usize| {
@@ -202,36 +203,36 @@ fn ring(selector: &Selector, mut aim: Aim<'_>) -> Begun {
     };
     let pairs = (0..length).flat_map(|one| (0..one).map(move |other| (one, other)));
     let links = pairs.filter(|&(one, other)| is_far(one, other)).fold(Links::default(), |links, (one, other)| {
-        links.and(&Links::both_ways(&aim.stage.indexes(&[members[one]]), &aim.stage.indexes(&[members[other]])))
+        links.and(&Links::both_ways(&context.nodes.indexes(&[members[one]]), &context.nodes.indexes(&[members[other]])))
     });
-    let network = aim.stage.world.network();
-    barred(aim.names(&members), &links, |links| network.partition(links))
+    let network = context.nodes.world.network();
+    block(context.names(&members), &links, |links| network.partition(links))
 }
 
 /// Who is asked, and the links by which requests come.
-fn requested(requests: &Requests, aim: &mut Aim<'_>) -> (Vec<String>, Links) {
-    let of = aim.choose(&requests.of);
-    let from = requests.from.as_ref().map(|from| aim.choose(from)).unwrap_or_else(|| everybody(aim.stage));
-    (aim.names(&of), Links::one_way(&aim.stage.indexes(&from), &aim.stage.indexes(&of)))
+fn requested(requests: &Requests, context: &mut FaultContext<'_>) -> (Vec<String>, Links) {
+    let of = context.choose(&requests.of);
+    let from = requests.from.as_ref().map(|from| context.choose(from)).unwrap_or_else(|| all_members(context.nodes));
+    (context.names(&of), Links::one_way(&context.nodes.indexes(&from), &context.nodes.indexes(&of)))
 }
 
 /// Done at once, and nothing to undo.
-fn sever(connections: &Connections, mut aim: Aim<'_>, how: fn(&sim::Network, &Links)) -> Begun {
-    let of = aim.choose(&connections.of);
-    let to = connections.to.as_ref().map(|to| aim.choose(to)).unwrap_or_else(|| everybody(aim.stage));
-    let links = Links::one_way(&aim.stage.indexes(&of), &aim.stage.indexes(&to));
-    how(aim.stage.world.network(), &links);
-    Begun { whom: aim.names(&of), undo: super::Undo::Nothing }
+fn sever(connections: &Connections, mut context: FaultContext<'_>, how: fn(&sim::Network, &Links)) -> Injected {
+    let of = context.choose(&connections.of);
+    let to = connections.to.as_ref().map(|to| context.choose(to)).unwrap_or_else(|| all_members(context.nodes));
+    let links = Links::one_way(&context.nodes.indexes(&of), &context.nodes.indexes(&to));
+    how(context.nodes.world.network(), &links);
+    Injected { targets: context.names(&of), undo: super::Undo::Nothing }
 }
 
 /// Who is on the far side of a cut.
-fn other_side(cut: &Cut, split: &[usize], from: Option<Vec<usize>>, stage: &Stage) -> Vec<usize> {
+fn other_side(cut: &Cut, split: &[usize], from: Option<Vec<usize>>, nodes: &Nodes) -> Vec<usize> {
     let inside: BTreeSet<usize> = split.iter().copied().collect();
     if let Some(from) = from {
         return from.into_iter().filter(|member| !inside.contains(member)).collect();
     }
     let with_clients = cut.clients == Clients::StayWithOthers && !cut.split.means_clients();
-    let others = stage.roles().iter().enumerate().filter(|(member, _)| !inside.contains(member));
+    let others = nodes.roles().iter().enumerate().filter(|(member, _)| !inside.contains(member));
     others.filter(|(_, role)| with_clients || !role.is_client()).map(|(member, _)| member).collect()
 }
 
@@ -246,21 +247,21 @@ fn links(of: &[NodeIndex], others: &[NodeIndex], direction: Direction) -> Links 
 
 /// Makes the links of some (only those to others, if they are named) otherwise than they were.
 fn change_links(
-    mut aim: Aim<'_>,
+    mut context: FaultContext<'_>,
     of: &Selector,
     to: Option<&Selector>,
     direction: Direction,
     change: LinkChange,
-) -> Begun {
-    let of = aim.choose(of);
-    let to = to.map(|to| aim.choose(to));
-    let stage = &mut *aim.stage;
-    let to = to.unwrap_or_else(|| (0..stage.roles().len()).collect());
+) -> Injected {
+    let of = context.choose(of);
+    let to = to.map(|to| context.choose(to));
+    let nodes = &mut *context.nodes;
+    let to = to.unwrap_or_else(|| (0..nodes.roles().len()).collect());
     let pairs =
         of.iter().flat_map(|&one| to.iter().map(move |&other| (one, other))).filter(|(one, other)| one != other);
     let mut changed = BTreeSet::new();
     for (one, other) in pairs {
-        let (one, other) = (stage.node(one).index(), stage.node(other).index());
+        let (one, other) = (nodes.node(one).index(), nodes.node(other).index());
         if direction != Direction::In {
             changed.insert((one, other));
         }
@@ -268,6 +269,6 @@ fn change_links(
             changed.insert((other, one));
         }
     }
-    let overlay = stage.overlay(Overlay { links: changed.into_iter().collect(), cards: Vec::new(), change });
-    Begun { whom: aim.names(&of), undo: super::Undo::Network(Undo::Remove(overlay)) }
+    let overlay = nodes.overlay(Overlay { links: changed.into_iter().collect(), cards: Vec::new(), change });
+    Injected { targets: context.names(&of), undo: super::Undo::Network(Undo::Remove(overlay)) }
 }

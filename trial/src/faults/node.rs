@@ -3,79 +3,80 @@
 use evidence::Recorder;
 use scenarios::{NodeFault, Reconfigure};
 
-use super::atlas::{self, Verdict};
-use super::{Aim, Begun};
-use crate::scene::Scene;
-use crate::stage::Stage;
+use super::damage_limits::{self, Decision};
+use super::{FaultContext, Injected};
+use crate::nodes::Nodes;
+use crate::view::ClusterView;
 
 pub(super) enum Undo {
-    Revive(Vec<usize>),
+    Start(Vec<usize>),
     Resume(Vec<usize>),
 }
 
-pub(super) fn begin(fault: &NodeFault, mut aim: Aim<'_>) -> Begun {
-    let mut members = aim.choose_simulated(fault.of());
-    let (stage, recorder) = (&*aim.stage, aim.recorder);
+pub(super) fn begin(fault: &NodeFault, mut context: FaultContext<'_>) -> Injected {
+    let mut members = context.choose_simulated(fault.of());
+    let (nodes, recorder) = (&*context.nodes, context.recorder);
     if let NodeFault::Pause(_) = fault {
-        members.retain(|&member| stage.is_up(member));
-        members.iter().for_each(|&member| stage.node(member).pause());
-        return Begun { whom: aim.names(&members), undo: super::Undo::Node(Undo::Resume(members)) };
+        members.retain(|&member| nodes.is_up(member));
+        members.iter().for_each(|&member| nodes.node(member).pause());
+        return Injected { targets: context.names(&members), undo: super::Undo::Node(Undo::Resume(members)) };
     }
     if let NodeFault::Reconfigure(Reconfigure { with, .. }) = fault {
-        members.iter().for_each(|&member| stage.configure(member, with));
+        members.iter().for_each(|&member| nodes.configure(member, with));
     }
     // What is down suffers no more, and comes back when its own fault ends, as it is configured by then.
-    members.retain(|&member| stage.is_running(member));
+    members.retain(|&member| nodes.is_running(member));
     for &member in &members {
         match fault {
-            NodeFault::PowerLoss(_) => stage.power_loss(member, recorder),
-            NodeFault::Restart(_) | NodeFault::Reconfigure(_) => stop(member, stage, recorder),
-            NodeFault::Crash(_) | NodeFault::Pause(_) => stage.crash(member, recorder),
+            NodeFault::PowerLoss(_) => nodes.power_loss(member, recorder),
+            NodeFault::Restart(_) | NodeFault::Reconfigure(_) => stop(member, nodes, recorder),
+            NodeFault::Crash(_) | NodeFault::Pause(_) => nodes.crash(member, recorder),
         }
     }
-    Begun { whom: aim.names(&members), undo: super::Undo::Node(Undo::Revive(members)) }
+    Injected { targets: context.names(&members), undo: super::Undo::Node(Undo::Start(members)) }
 }
 
-fn stop(member: usize, stage: &Stage, recorder: &Recorder) {
-    stage.node(member).resume();
-    stage.stop(member, recorder);
+fn stop(member: usize, nodes: &Nodes, recorder: &Recorder) {
+    nodes.node(member).resume();
+    nodes.stop(member, recorder);
 }
 
 impl Undo {
     /// Answers what must be asked for again: a server that was told to stop and has not, or may not come back yet.
-    pub(super) fn undo(self, stage: &Stage, scene: &Scene) -> Option<Undo> {
+    pub(super) fn undo(self, nodes: &Nodes, view: &ClusterView) -> Option<Undo> {
         match self {
-            Undo::Revive(members) => {
-                let rest: Vec<usize> = members.into_iter().filter(|&member| !revive(member, stage, scene)).collect();
-                (!rest.is_empty()).then_some(Undo::Revive(rest))
+            Undo::Start(members) => {
+                let rest: Vec<usize> =
+                    members.into_iter().filter(|&member| !start_if_allowed(member, nodes, view)).collect();
+                (!rest.is_empty()).then_some(Undo::Start(rest))
             }
             Undo::Resume(members) => {
-                members.iter().for_each(|&member| stage.node(member).resume());
+                members.iter().for_each(|&member| nodes.node(member).resume());
                 None
             }
         }
     }
 
     /// Gives a server that is on its way down no more time.
-    pub(super) fn hurry(&self, stage: &Stage, recorder: &Recorder) {
-        if let Undo::Revive(members) = self {
-            for &member in members.iter().filter(|&&member| stage.is_running(member)) {
-                stage.crash(member, recorder);
+    pub(super) fn finish_now(&self, nodes: &Nodes, recorder: &Recorder) {
+        if let Undo::Start(members) = self {
+            for &member in members.iter().filter(|&&member| nodes.is_running(member)) {
+                nodes.crash(member, recorder);
             }
         }
     }
 }
 
 /// Starts what is down; false if that must wait.
-pub(crate) fn revive(member: usize, stage: &Stage, scene: &Scene) -> bool {
-    if stage.is_running(member) {
+pub(crate) fn start_if_allowed(member: usize, nodes: &Nodes, view: &ClusterView) -> bool {
+    if nodes.is_running(member) {
         return false;
     }
-    match atlas::may_start(member, stage, scene) {
-        Verdict::MustWait => return false,
-        Verdict::MustBeMended => stage.node(member).disk().undo_damage(),
-        Verdict::MayStart => {}
+    match damage_limits::may_start(member, nodes, view) {
+        Decision::MustWait => return false,
+        Decision::MustBeRepaired => nodes.node(member).disk().undo_damage(),
+        Decision::MayStart => {}
     }
-    stage.revive(member);
+    nodes.start_if_down(member);
     true
 }

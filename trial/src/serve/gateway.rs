@@ -14,16 +14,16 @@ use sim::{Knock, Network, SimHost};
 use tokio::sync::{Semaphore, mpsc};
 
 use super::{Command, Gate, Input, Output, Outside, TICK, WINDOW, resume};
-use crate::selection::Role;
-use crate::stage::{ClientLife, Stage};
+use crate::nodes::Role;
+use crate::nodes::{ClientStatus, Nodes};
 
 const NODE: &str = "gateway";
 
 /// How long the door to any broker waits for one before it tries the next.
-const PATIENCE: Duration = Duration::from_millis(500);
+const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Bytes that go out at once.
-const PIECE: usize = 64 << 10;
+const CHUNK_BYTES: usize = 64 << 10;
 
 /// What is asked of the world by hand, and how it answers.
 pub(crate) struct Commands {
@@ -65,20 +65,20 @@ impl Link {
 }
 
 /// A connection from outside, on its way to a broker.
-struct Carried {
+struct Proxied {
     /// None once the client says no more.
     inwards: Option<mpsc::UnboundedSender<Bytes>>,
-    room: Arc<Semaphore>,
+    window: Arc<Semaphore>,
     _task: Task,
 }
 
 /// Opens the gate. `brokers` are where each broker listens for whom comes through it.
-pub(crate) fn open(stage: &mut Stage, brokers: Vec<Endpoint>, gate: Gate) -> Commands {
-    let resumed = gate.outside.is_resumed().then(|| (stage.world.clone(), gate.epoch));
+pub(crate) fn open(nodes: &mut Nodes, brokers: Vec<Endpoint>, gate: Gate) -> Commands {
+    let resumed = gate.outside.is_resumed().then(|| (nodes.world.clone(), gate.epoch));
     let link = Link(Arc::new(Shared { outside: Mutex::new(gate.outside), tick: AtomicU64::new(0) }));
     let (commands, asked) = mpsc::unbounded_channel();
-    let (own, brokers, network) = (link.clone(), Arc::new(brokers), stage.world.network().clone());
-    stage.start_client(Role::Gateway, NODE, ClientLife::default(), move |host| {
+    let (own, brokers, network) = (link.clone(), Arc::new(brokers), nodes.world.network().clone());
+    nodes.start_client(Role::Gateway, NODE, ClientStatus::default(), move |host| {
         let (link, brokers, commands, network) = (own.clone(), brokers.clone(), commands.clone(), network.clone());
         let resumed = resumed.clone();
         async move {
@@ -87,21 +87,21 @@ pub(crate) fn open(stage: &mut Stage, brokers: Vec<Endpoint>, gate: Gate) -> Com
                 // Recovery takes seconds of simulated time and almost no real time.
                 world.set_time(epoch);
             }
-            tend(&host, &network, &brokers, &link, &commands).await;
+            forward_inputs(&host, &network, &brokers, &link, &commands).await;
             Ok(())
         }
     });
     Commands { asked, link }
 }
 
-async fn tend(
+async fn forward_inputs(
     host: &SimHost,
     network: &Network,
     brokers: &Arc<Vec<Endpoint>>,
     link: &Link,
     commands: &mpsc::UnboundedSender<(u32, Command)>,
 ) {
-    let mut carried: BTreeMap<u32, Carried> = BTreeMap::new();
+    let mut proxied: BTreeMap<u32, Proxied> = BTreeMap::new();
     let mut next = host.now();
     loop {
         next = next + TICK;
@@ -111,32 +111,32 @@ async fn tend(
             match input {
                 Input::Opened { connection, door } => {
                     let (inwards, bytes) = mpsc::unbounded_channel();
-                    let room = Arc::new(Semaphore::new(WINDOW));
+                    let window = Arc::new(Semaphore::new(WINDOW));
                     let (own, link, brokers) = (host.clone(), link.clone(), brokers.clone());
-                    let outwards = room.clone();
+                    let outwards = window.clone();
                     let task = host::spawn(host, async move {
-                        let way = Way { connection, link, room: outwards };
-                        if carry(&own, &brokers, door, bytes, &way).await.is_err() {
-                            way.link.send(Output::Reset { connection });
+                        let to_client = ToClient { connection, link, window: outwards };
+                        if proxy(&own, &brokers, door, bytes, &to_client).await.is_err() {
+                            to_client.link.send(Output::Reset { connection });
                         }
                     });
-                    carried.insert(connection, Carried { inwards: Some(inwards), room, _task: task });
+                    proxied.insert(connection, Proxied { inwards: Some(inwards), window, _task: task });
                 }
                 Input::Bytes { connection, bytes } => {
-                    if let Some(Carried { inwards: Some(inwards), .. }) = carried.get(&connection) {
+                    if let Some(Proxied { inwards: Some(inwards), .. }) = proxied.get(&connection) {
                         // The broker may have hung up meanwhile.
                         let _ended = inwards.send(bytes);
                     }
                 }
                 Input::Finished { connection } => {
-                    if let Some(carried) = carried.get_mut(&connection) {
-                        carried.inwards = None;
+                    if let Some(proxied) = proxied.get_mut(&connection) {
+                        proxied.inwards = None;
                     }
                 }
-                Input::Gone { connection } => _ = carried.remove(&connection),
+                Input::Gone { connection } => _ = proxied.remove(&connection),
                 Input::Taken { connection, length } => {
-                    if let Some(carried) = carried.get(&connection) {
-                        carried.room.add_permits(length as usize);
+                    if let Some(proxied) = proxied.get(&connection) {
+                        proxied.window.add_permits(length as usize);
                     }
                 }
                 Input::Asked { number, command } => {
@@ -156,22 +156,22 @@ fn doors(network: &Network, brokers: &[Endpoint]) -> Vec<Knock> {
 }
 
 /// Where what a broker sends goes.
-struct Way {
+struct ToClient {
     connection: u32,
     link: Link,
     /// What the client may still be sent before it has read the rest.
-    room: Arc<Semaphore>,
+    window: Arc<Semaphore>,
 }
 
 /// Carries a connection to its end.
-async fn carry(
+async fn proxy(
     host: &SimHost,
     brokers: &[Endpoint],
     door: u32,
     mut bytes: mpsc::UnboundedReceiver<Bytes>,
-    way: &Way,
+    to_client: &ToClient,
 ) -> std::io::Result<()> {
-    let Way { connection, link, room } = way;
+    let ToClient { connection, link, window } = to_client;
     let connection = *connection;
     let (mut reader, mut writer) = connect(host, brokers, door, connection).await?.split();
     let inwards = async {
@@ -186,8 +186,8 @@ async fn carry(
         let mut buffer = BytesMut::new();
         while reader.read(&mut buffer).await? != 0 {
             while !buffer.is_empty() {
-                let bytes = buffer.split_to(buffer.len().min(PIECE)).freeze();
-                match room.acquire_many(u32::try_from(bytes.len()).unwrap_or(u32::MAX)).await {
+                let bytes = buffer.split_to(buffer.len().min(CHUNK_BYTES)).freeze();
+                match window.acquire_many(u32::try_from(bytes.len()).unwrap_or(u32::MAX)).await {
                     Ok(taken) => taken.forget(),
                     Err(_closed) => return Ok(()),
                 }
@@ -210,7 +210,7 @@ async fn connect(
     let Some(door) = (door as usize).checked_sub(1) else {
         for place in 0..brokers.len() {
             let broker = &brokers[(connection as usize + place) % brokers.len()];
-            if let Ok(Ok(connection)) = timeout(host, PATIENCE, host.connect(broker)).await {
+            if let Ok(Ok(connection)) = timeout(host, CONNECT_TIMEOUT, host.connect(broker)).await {
                 return Ok(connection);
             }
         }

@@ -16,8 +16,8 @@ use model::Timestamp;
 use parking_lot::Mutex;
 use sim::Knock;
 
-use super::door::Door;
-use super::peers::{Out, Peers, thread};
+use super::connections::{Connections, Out, thread};
+use super::port::Port;
 use super::recording::{Header, Recorder, RecordingError, Sent};
 use super::{Command, Input, Output, Outside, TICK};
 
@@ -53,7 +53,7 @@ pub struct Live {
     /// How the doors answer in the next tick.
     knocks: Vec<Knock>,
     given: Receiver<Vec<Input>>,
-    peers: Arc<Peers>,
+    connections: Arc<Connections>,
     shared: Arc<Shared>,
 }
 
@@ -101,27 +101,29 @@ impl Live {
 
     pub(super) fn open(doors: Vec<TcpListener>, recorder: Option<Recorder>) -> Result<(Live, Hand, Pace), ServeError> {
         let (inputs, come) = channel();
-        let peers = Arc::new(Peers::new(inputs.clone()));
+        let connections = Arc::new(Connections::new(inputs.clone()));
         let shared = Arc::new(Shared {
             record: Mutex::new(recorder.map_or(Record::Off, Record::On)),
             asking: Mutex::default(),
             next_question: AtomicU32::new(1),
         });
-        let mut doors: Vec<Door> =
-            doors.into_iter().map(Door::new).collect::<Result<_, _>>().map_err(ServeError::Door)?;
-        let admitting = peers.clone();
-        let keep_doors = move |knocks: Vec<Knock>| {
-            for ((number, door), knock) in (0..).zip(&mut doors).zip(knocks) {
-                door.keep(knock, |stream| admitting.admit(stream, number));
+        let mut ports: Vec<Port> =
+            doors.into_iter().map(Port::new).collect::<Result<_, _>>().map_err(ServeError::Door)?;
+        let admitting = connections.clone();
+        let update_ports = move |knocks: Vec<Knock>| {
+            for ((number, port), knock) in (0..).zip(&mut ports).zip(knocks) {
+                port.update(knock, |stream| admitting.admit(stream, number));
             }
         };
         let (ticks, asked) = channel();
         let (give, given) = channel();
         let pace = Pace::default();
         let own = pace.clone();
-        thread("time").spawn(move || keep_time(&asked, &come, &give, &own, keep_doors)).map_err(ServeError::Thread)?;
+        thread("time")
+            .spawn(move || keep_time(&asked, &come, &give, &own, update_ports))
+            .map_err(ServeError::Thread)?;
         let hand = Hand { inputs, shared: shared.clone() };
-        Ok((Live { ticks, knocks: Vec::new(), given, peers, shared }, hand, pace))
+        Ok((Live { ticks, knocks: Vec::new(), given, connections, shared }, hand, pace))
     }
 }
 
@@ -157,11 +159,11 @@ fn keep_time(
     come: &Receiver<Input>,
     give: &Sender<Vec<Input>>,
     pace: &Pace,
-    mut keep_doors: impl FnMut(Vec<Knock>),
+    mut update_ports: impl FnMut(Vec<Knock>),
 ) {
     let mut first = None;
     for (tick, knocks) in asked {
-        keep_doors(knocks);
+        update_ports(knocks);
         let (began, first) = *first.get_or_insert_with(|| (Instant::now(), tick));
         let due = TICK * u32::try_from(tick - first).unwrap_or(u32::MAX);
         let elapsed = began.elapsed();
@@ -187,10 +189,10 @@ impl Outside for Live {
             return;
         }
         match output {
-            Output::Bytes { connection, bytes } => self.peers.send(connection, Out::Bytes(bytes)),
-            Output::Finished { connection } => self.peers.send(connection, Out::Finished),
-            Output::Taken { connection, length } => self.peers.taken(connection, length as usize),
-            Output::Reset { connection } => self.peers.cut(connection),
+            Output::Bytes { connection, bytes } => self.connections.send(connection, Out::Bytes(bytes)),
+            Output::Finished { connection } => self.connections.send(connection, Out::Finished),
+            Output::Taken { connection, length } => self.connections.taken(connection, length as usize),
+            Output::Reset { connection } => self.connections.cut(connection),
             Output::Doors(knocks) => self.knocks = knocks,
             Output::Answered { number, answer } => {
                 if let Some(asking) = self.shared.asking.lock().remove(&number) {

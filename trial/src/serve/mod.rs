@@ -14,16 +14,16 @@
 //! With `--data`, `kept.rs` sits between the gateway and `live.rs`. It saves the simulated disks to a folder (`folder.rs`, `disks.rs`)
 //! before a response leaves, and the next session starts its servers on them (`resume.rs`).
 
-mod by_hand;
+mod connections;
+mod control;
 mod disks;
-mod door;
 mod folder;
 mod frame;
 mod gateway;
-mod kept;
 mod live;
 mod migration;
-mod peers;
+mod persistent;
+mod port;
 mod recording;
 mod replay;
 mod resume;
@@ -37,13 +37,13 @@ use scenarios::{Scenario, Span};
 use serde::{Deserialize, Serialize};
 use sim::{Knock, Node};
 
-pub(crate) use self::by_hand::{fault, status};
+pub(crate) use self::control::{fault, status};
 pub use self::disks::Stored;
 pub use self::folder::Folder;
 pub(crate) use self::gateway::open;
-pub use self::kept::Kept;
 pub use self::live::{Hand, Live, Pace, ServeError, listen, now};
 pub use self::migration::Contents;
+pub use self::persistent::Kept;
 pub use self::recording::{Header, Recorded, RecordingError};
 pub use self::replay::{Difference, Replay};
 pub(crate) use self::resume::mount;

@@ -14,8 +14,8 @@ use sim::SimHost;
 use tokio::sync::watch;
 
 use super::member::one_of;
-use super::{Ground, Identity, key_of, polled, sleep_until};
-use crate::stage::ClientLife;
+use super::{Identity, WorkloadContext, key_of, polled, sleep_until};
+use crate::nodes::ClientStatus;
 
 /// How long one poll waits for records.
 pub(super) const POLL_WAIT: Duration = Duration::from_secs(1);
@@ -24,39 +24,39 @@ pub(super) const POLL_WAIT: Duration = Duration::from_secs(1);
 pub(super) const WORK: Duration = Duration::from_millis(100);
 
 /// Where every partition ends, once the run is over: reading up to there is reading all.
-pub(crate) type Ends = Option<Arc<BTreeMap<TopicPartition, Offset>>>;
+pub(crate) type EndOffsets = Option<Arc<BTreeMap<TopicPartition, Offset>>>;
 
 /// One consumer of a run.
 #[derive(Clone)]
-pub(crate) struct Consuming {
-    pub(crate) ground: Ground,
+pub(crate) struct ConsumerTask {
+    pub(crate) context: WorkloadContext,
     pub(crate) plan: scenarios::Consumer,
     pub(crate) groups: Arc<Vec<scenarios::Group>>,
     pub(crate) from: Time,
     /// None: until all is read.
     pub(crate) to: Option<Time>,
     pub(crate) workload_ends: Time,
-    pub(crate) ends: watch::Receiver<Ends>,
-    pub(crate) life: ClientLife,
+    pub(crate) ends: watch::Receiver<EndOffsets>,
+    pub(crate) status: ClientStatus,
     /// Every process of the history that this consumer was.
     pub(crate) processes: Arc<Mutex<BTreeSet<u64>>>,
 }
 
-impl Consuming {
+impl ConsumerTask {
     pub(crate) async fn run(self, host: SimHost) -> Result<(), String> {
         if let Some(group) = self.plan.group.clone() {
             return self.run_in_group(host, &group).await;
         }
-        let identity = Identity::new(&self.ground.recorder, self.life.clone());
+        let identity = Identity::new(&self.context.recorder, self.status.clone());
         self.processes.lock().insert(identity.process());
         sleep_until(&host, self.from).await;
-        let config = ClientConfig { rack: self.plan.rack.clone(), ..self.ground.client(&host) };
+        let config = ClientConfig { rack: self.plan.rack.clone(), ..self.context.client(&host) };
         let mut config = ConsumerConfig::new(config);
         if let Some(bytes) = self.plan.fetch_bytes {
             config.partition_bytes_max = i32::try_from(bytes).unwrap_or(i32::MAX);
         }
         let mut consumer = client::Consumer::new(host.clone(), config);
-        let partitions = self.ground.all_of(&self.plan.topics);
+        let partitions = self.context.all_of(&self.plan.topics);
         let mut begins = Vec::new();
         for partition in &partitions {
             let position = match self.plan.from {
@@ -102,7 +102,7 @@ impl Consuming {
         let Some((partition, position, end)) = unread(consumer, partitions, ends) else { return true };
         let position = position.map_or("nobody told it where".into(), |position| position.to_string());
         let failed = failed.map_or(String::new(), |error| format!(", and its last poll failed: {error}"));
-        self.life.lacks(format!("it stands in {partition} at {position} of {end}{failed}"));
+        self.status.set_waiting_for(format!("it stands in {partition} at {position} of {end}{failed}"));
         false
     }
 }

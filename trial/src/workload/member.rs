@@ -14,7 +14,7 @@ use model::Offset;
 use scenarios::{Commits, Range, ReadFrom};
 use sim::SimHost;
 
-use super::consumer::{Consuming, POLL_WAIT, WORK};
+use super::consumer::{ConsumerTask, POLL_WAIT, WORK};
 use super::{Identity, key_of, polled, sleep_until};
 
 /// Patience that fits faults of seconds.
@@ -37,13 +37,13 @@ pub(super) struct Member {
     generation: i64,
 }
 
-impl Consuming {
+impl ConsumerTask {
     pub(crate) async fn run_in_group(self, host: SimHost, name: &str) -> Result<(), String> {
         let plan = self.groups.iter().find(|group| group.name == name);
         let is_static = plan.is_some_and(|plan| plan.static_members);
         let (protocol, commits) = plan.map_or_else(Default::default, |plan| (plan.protocol, plan.commits));
         let protocol = self.plan.protocol.unwrap_or(protocol);
-        let identity = Identity::new(&self.ground.recorder, self.life.clone());
+        let identity = Identity::new(&self.context.recorder, self.status.clone());
         self.processes.lock().insert(identity.process());
         sleep_until(&host, self.from).await;
         let auto_commit = (commits == Commits::ByItself).then_some(HEARTBEAT);
@@ -55,11 +55,11 @@ impl Consuming {
             ReadFrom::Latest | ReadFrom::Anywhere => OutOfRange::Latest,
         };
         let join = || {
-            let client = client::ClientConfig { rack: self.plan.rack.clone(), ..self.ground.client(&host) };
+            let client = client::ClientConfig { rack: self.plan.rack.clone(), ..self.context.client(&host) };
             let reading = ConsumerConfig { out_of_range, ..ConsumerConfig::new(client) };
             GroupConsumer::new(host.clone(), reading, config.clone(), &self.plan.topics)
         };
-        let wants = self.ground.all_of(&self.plan.topics);
+        let wants = self.context.all_of(&self.plan.topics);
         let mut member = Member::new(host.clone(), identity, name, &wants, join());
         loop {
             if self.to.is_some_and(|to| to <= host.world_time()) {
@@ -67,7 +67,7 @@ impl Consuming {
             }
             let ends = self.ends.borrow().clone();
             if let Some(ends) = ends
-                && member.has_committed(&self.ground.all_of(&self.plan.topics), &ends).await
+                && member.has_committed(&self.context.all_of(&self.plan.topics), &ends).await
             {
                 break;
             }
@@ -237,7 +237,8 @@ impl Member {
             Ok(committed) => committed,
             Err(error) => {
                 self.identity.fail(&self.host, asked, error.to_string());
-                self.identity.lacks(format!("what group {} has committed is not to be had: {error}", self.group));
+                self.identity
+                    .set_waiting_for(format!("what group {} has committed is not to be had: {error}", self.group));
                 return false;
             }
         };
@@ -249,7 +250,8 @@ impl Member {
         });
         if let Some((partition, known, end)) = lacking {
             let known = known.map_or("nothing".into(), |known| known.to_string());
-            self.identity.lacks(format!("group {} has committed {known} of {end} in {partition}", self.group));
+            self.identity
+                .set_waiting_for(format!("group {} has committed {known} of {end} in {partition}", self.group));
         }
         lacking.is_none()
     }

@@ -21,10 +21,10 @@ use model::{Offset, Time};
 use sim::SimHost;
 use tokio::sync::watch;
 
-use super::consumer::{Ends, POLL_WAIT, WORK};
+use super::consumer::{EndOffsets, POLL_WAIT, WORK};
 use super::member::{Member, Read, group_config, one_of};
-use super::{Ground, Identity, key_of, sleep_until};
-use crate::stage::ClientLife;
+use super::{Identity, WorkloadContext, key_of, sleep_until};
+use crate::nodes::ClientStatus;
 
 /// Shorter than a run, longer than an election.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -42,8 +42,8 @@ pub(crate) fn transactional_id(pipeline: &str, copy: u32) -> String {
 
 /// One pipeline of a run.
 #[derive(Clone)]
-pub(crate) struct Piping {
-    pub(crate) ground: Ground,
+pub(crate) struct PipelineTask {
+    pub(crate) context: WorkloadContext,
     pub(crate) plan: scenarios::Pipeline,
     pub(crate) id: String,
     pub(crate) from: Time,
@@ -51,8 +51,8 @@ pub(crate) struct Piping {
     pub(crate) to: Option<Time>,
     pub(crate) workload_ends: Time,
     /// Where the topic that it reads ends, once nobody writes to it any more.
-    pub(crate) ends: watch::Receiver<Ends>,
-    pub(crate) life: ClientLife,
+    pub(crate) ends: watch::Receiver<EndOffsets>,
+    pub(crate) status: ClientStatus,
     /// Outlives the process, and all copies have the same, so that no result comes twice.
     pub(crate) counter: Arc<AtomicU64>,
 }
@@ -87,15 +87,15 @@ enum Ended {
 
 type Writer = TransactionalProducer<SimHost>;
 
-impl Piping {
+impl PipelineTask {
     pub(crate) async fn run(self, host: SimHost) -> Result<(), String> {
-        let identity = Identity::new(&self.ground.recorder, self.life.clone());
+        let identity = Identity::new(&self.context.recorder, self.status.clone());
         sleep_until(&host, self.from).await;
         let mut member = Member::new(host.clone(), identity, &self.plan.name, &self.sources(), self.join(&host));
         if !self.plan.transactions {
             return self.run_without(host, member).await;
         }
-        let mut committer = Identity::new(&self.ground.recorder, ClientLife::default());
+        let mut committer = Identity::new(&self.context.recorder, ClientStatus::default());
         let mut writer = None;
         // Right after a transaction its offsets may still be undecided, and a question for them waits: it is asked once there is no work.
         let mut has_work = false;
@@ -144,7 +144,7 @@ impl Piping {
 
     /// Results first, offsets afterwards: whoever takes over when it dies in between does the work again.
     async fn run_without(self, host: SimHost, mut member: Member) -> Result<(), String> {
-        let mut config = ProducerConfig::new(self.ground.client(&host));
+        let mut config = ProducerConfig::new(self.context.client(&host));
         (config.linger, config.idempotent) = (Duration::ZERO, true);
         let producer = Producer::new(host.clone(), config);
         let topic: Arc<str> = self.plan.to.as_str().into();
@@ -194,7 +194,7 @@ impl Piping {
     }
 
     fn sources(&self) -> Vec<TopicPartition> {
-        self.ground.all_of(std::slice::from_ref(&self.plan.from))
+        self.context.all_of(std::slice::from_ref(&self.plan.from))
     }
 
     async fn has_processed_all(&self, member: &mut Member) -> bool {
@@ -215,13 +215,13 @@ impl Piping {
 
     fn join(&self, host: &SimHost) -> GroupConsumer<SimHost> {
         let reading =
-            ConsumerConfig { out_of_range: OutOfRange::Earliest, ..ConsumerConfig::new(self.ground.client(host)) };
+            ConsumerConfig { out_of_range: OutOfRange::Earliest, ..ConsumerConfig::new(self.context.client(host)) };
         let group = group_config(&self.plan.name, self.plan.protocol.unwrap_or_default());
         GroupConsumer::new(host.clone(), reading, group, std::slice::from_ref(&self.plan.from))
     }
 
     async fn begin(&self, host: &SimHost) -> Result<Writer, TransactionError> {
-        let mut config = ProducerConfig::new(self.ground.client(host));
+        let mut config = ProducerConfig::new(self.context.client(host));
         config.linger = Duration::ZERO;
         config.delivery_timeout = TIMEOUT;
         let timeout = self.plan.timeout.map_or(TIMEOUT, |timeout| timeout.0);
@@ -322,7 +322,7 @@ impl Piping {
 
     /// A result for each record.
     fn make(&self, batches: &[Polled]) -> Vec<Made> {
-        let partitions = self.ground.partitions(&self.plan.to).max(1);
+        let partitions = self.context.partitions(&self.plan.to).max(1);
         let mut made = Vec::new();
         for Polled { partition: source, records, .. } in batches {
             let partition = source.partition % partitions;

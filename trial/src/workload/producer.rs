@@ -16,8 +16,8 @@ use model::Time;
 use scenarios::{Acks, Codec};
 use sim::{SimHost, Stream};
 
-use super::{Ground, Identity, sleep_until};
-use crate::stage::ClientLife;
+use super::{Identity, WorkloadContext, sleep_until};
+use crate::nodes::ClientStatus;
 
 /// One send in so many is of several records.
 const BURST_ODDS: u64 = 10;
@@ -43,8 +43,8 @@ pub(crate) const VALUES_MAX: i64 = 1_000_000_000;
 
 /// One producer of a run.
 #[derive(Clone)]
-pub(crate) struct Producing {
-    pub(crate) ground: Ground,
+pub(crate) struct ProducerTask {
+    pub(crate) context: WorkloadContext,
     /// Which producer of the run, from 1; no two have the same.
     pub(crate) number: u32,
     pub(crate) plan: scenarios::Producer,
@@ -54,7 +54,7 @@ pub(crate) struct Producing {
     pub(crate) stream: Stream,
     /// Outlives the process, so that no value comes twice.
     pub(crate) counter: Arc<AtomicU64>,
-    pub(crate) life: ClientLife,
+    pub(crate) status: ClientStatus,
 }
 
 /// A record to send.
@@ -65,9 +65,9 @@ struct Chosen {
     value: i64,
 }
 
-impl Producing {
+impl ProducerTask {
     pub(crate) async fn run(mut self, host: SimHost) -> Result<(), String> {
-        let mut identity = Identity::new(&self.ground.recorder, self.life.clone());
+        let mut identity = Identity::new(&self.context.recorder, self.status.clone());
         sleep_until(&host, self.from).await;
         let topic: Arc<str> = self.plan.topic.as_str().into();
         let producer = client::Producer::new(host.clone(), self.config(&host));
@@ -96,7 +96,7 @@ impl Producing {
     }
 
     fn config(&self, host: &SimHost) -> ProducerConfig {
-        let mut config = ProducerConfig::new(self.ground.client(host));
+        let mut config = ProducerConfig::new(self.context.client(host));
         config.acks = match self.plan.acks {
             Acks::All => client::Acks::All,
             Acks::One => client::Acks::Leader,
@@ -129,7 +129,7 @@ impl Producing {
     fn choose(&mut self) -> Chosen {
         let count = self.counter.fetch_add(1, Ordering::Relaxed);
         let value = i64::from(self.number) * VALUES_MAX + i64::try_from(count).unwrap_or(i64::MAX);
-        let partitions = self.ground.partitions(&self.plan.topic).max(1);
+        let partitions = self.context.partitions(&self.plan.topic).max(1);
         let mut message = Message::new(value.to_string());
         if let Some(odds) = self.plan.tombstones
             && self.stream.below(u64::from(odds.max(1))) == 0

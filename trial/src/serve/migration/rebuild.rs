@@ -25,10 +25,10 @@ use sim::SimHost;
 
 use super::{Batch, Contents, Partition, Settings, Topic};
 use crate::cluster::{bootstrap, open_outside, plans};
+use crate::nodes::Nodes;
 use crate::serve::disks::{self, Cluster, Images};
 use crate::serve::now;
-use crate::stage::Stage;
-use crate::workload::errands;
+use crate::workload::tasks;
 
 const TRANSACTIONAL_ID: &str = "trial-migration";
 
@@ -94,12 +94,12 @@ pub(super) fn rebuild(contents: Contents, scenario: &Scenario, cluster: Cluster)
     let outcome = sim::run_strict(options, move |world| async move {
         let servers: Vec<_> = plans.iter().map(|plan| world.node(&plan.name)).collect();
         let mut exports = disks::restore(&mut Images::new(), &servers);
-        let mut stage = Stage::new(world.clone());
-        plans.iter().for_each(|plan| stage.start_server(plan));
+        let mut nodes = Nodes::new(world.clone());
+        plans.iter().for_each(|plan| nodes.start_server(plan));
         let (contents, brokers) = (Arc::new(contents), bootstrap(&plans));
         let timeout = plans.iter().map(|plan| plan.config.transactions.timeout_max).min().unwrap_or_default();
         let write = move |host| Writer::new(host, brokers.clone(), timeout).write(contents.clone());
-        let done = errands::run(&world, "migration", TIME_MAX, write).await.ok_or("it did not finish")??;
+        let done = tasks::run(&world, "migration", TIME_MAX, write).await.ok_or("it did not finish")??;
         exports.iter_mut().for_each(|(_, export)| export.changes(&mut |_| {}));
         let mut file = Vec::new();
         disks::write_whole(&mut file, &cluster, &exports).map_err(|error| error.to_string())?;

@@ -12,7 +12,7 @@ use scenarios::Scenario;
 use super::Settings;
 use super::log::{Entry, Evidence, Log};
 use super::responses::Verdict;
-use crate::changes::new_topic;
+use crate::workload::changes::new_topic;
 
 /// The releases that kept recordings created no more partitions by one request.
 const PARTITIONS_MAX: i32 = 10_000;

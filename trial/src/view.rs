@@ -10,16 +10,16 @@ use server::{GROUPS_TOPIC, TRANSACTIONS_TOPIC, partition_of_group};
 
 /// What a bystander who reads the trace knows of the cluster. Cheap to clone: each fault is aimed by a copy.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Scene {
+pub(crate) struct ClusterView {
     topics: Arc<BTreeMap<String, TopicId>>,
     /// Topics that are no more. Another one may have the same name.
     removed: Arc<BTreeSet<TopicId>>,
-    partitions: Arc<BTreeMap<PartitionId, Seen>>,
+    partitions: Arc<BTreeMap<PartitionId, PartitionState>>,
     controller: Option<(LeaderEpoch, BrokerId)>,
     /// Who votes on the metadata has changed, or is about to.
     have_voters_changed: bool,
     /// Nodes that ended by themselves, with an error, and were not started again.
-    gave_up: Arc<BTreeSet<String>>,
+    stopped_with_error: Arc<BTreeSet<String>>,
     /// Nodes that gave up a log directory, and have not started since.
     lost_directory: Arc<BTreeSet<String>>,
     /// Nodes that have had a disk replaced by an empty one.
@@ -38,12 +38,12 @@ pub(crate) struct Scene {
     metadata_end: Offset,
     metadata_synced: Arc<BTreeMap<NodeName, Offset>>,
     /// The scene at the last backup.
-    backup: Option<Arc<Scene>>,
+    backup: Option<Arc<ClusterView>>,
 }
 
 /// One partition, as the newest metadata that anybody applied says.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Seen {
+pub(crate) struct PartitionState {
     version: (LeaderEpoch, PartitionEpoch),
     pub(crate) leader: Option<BrokerId>,
     pub(crate) in_sync: BTreeSet<BrokerId>,
@@ -61,7 +61,7 @@ pub(crate) struct Seen {
 
 /// What an entry changed in the scene.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Change {
+pub(crate) enum Transition {
     Leader,
     Offline,
     InSyncShrank,
@@ -75,23 +75,23 @@ pub(crate) fn number_of(node: &str) -> Option<BrokerId> {
     matches!(role, "broker" | "controller").then(|| number.parse().ok().map(BrokerId))?
 }
 
-impl Scene {
+impl ClusterView {
     pub(crate) fn name_topic(&mut self, name: &str, id: TopicId) {
         Arc::make_mut(&mut self.topics).insert(name.to_owned(), id);
     }
 
     /// Takes the next entry of the trace, and says what is new in it.
-    pub(crate) fn observe(&mut self, entry: &Entry) -> Vec<Change> {
+    pub(crate) fn observe(&mut self, entry: &Entry) -> Vec<Transition> {
         let event = match &entry.what {
             What::Witnessed(event) => event,
             What::Operator(step) => {
-                self.operated(step, &entry.node);
+                self.observe_operator(step, &entry.node);
                 return Vec::new();
             }
             What::NodeStopped { error } => {
                 Arc::make_mut(&mut self.opened).remove(&*entry.node.0);
                 if error.is_some() {
-                    Arc::make_mut(&mut self.gave_up).insert(entry.node.0.to_string());
+                    Arc::make_mut(&mut self.stopped_with_error).insert(entry.node.0.to_string());
                 }
                 return Vec::new();
             }
@@ -106,7 +106,7 @@ impl Scene {
             What::NodeStarted => {
                 Arc::make_mut(&mut self.served).remove(&entry.node);
                 Arc::make_mut(&mut self.opened).remove(&*entry.node.0);
-                Arc::make_mut(&mut self.gave_up).remove(&*entry.node.0);
+                Arc::make_mut(&mut self.stopped_with_error).remove(&*entry.node.0);
                 Arc::make_mut(&mut self.lost_directory).remove(&*entry.node.0);
                 Arc::make_mut(&mut self.damaged).remove(&*entry.node.0);
                 return Vec::new();
@@ -174,19 +174,19 @@ impl Scene {
             }
             Event::QuorumLeader { epoch, .. } => self.controller_is(*epoch, number_of(&entry.node.0)),
             Event::ReplicasChanged { partition, partition_epoch, replicas, adding } => {
-                let seen = Arc::make_mut(&mut self.partitions).entry(*partition).or_default();
-                seen.place(*partition_epoch, replicas, adding);
+                let state = Arc::make_mut(&mut self.partitions).entry(*partition).or_default();
+                state.place(*partition_epoch, replicas, adding);
                 Vec::new()
             }
             Event::PartitionChanged { partition, leader, leader_epoch, partition_epoch, in_sync } => {
-                let seen = Arc::make_mut(&mut self.partitions).entry(*partition).or_default();
-                seen.change((*leader_epoch, *partition_epoch), *leader, in_sync.iter().copied().collect(), entry.time)
+                let state = Arc::make_mut(&mut self.partitions).entry(*partition).or_default();
+                state.change((*leader_epoch, *partition_epoch), *leader, in_sync.iter().copied().collect(), entry.time)
             }
             _ => Vec::new(),
         }
     }
 
-    fn operated(&mut self, step: &OperatorStep, node: &NodeName) {
+    fn observe_operator(&mut self, step: &OperatorStep, node: &NodeName) {
         match step {
             OperatorStep::MistakeMade => self.has_mistake = true,
             OperatorStep::MistakeCorrected => self.has_mistake = false,
@@ -195,7 +195,7 @@ impl Scene {
             OperatorStep::BackupTaken => self.backup = Some(Arc::new(self.clone())),
             OperatorStep::BackupRestored => {
                 if let Some(backup) = self.backup.take() {
-                    *self = Scene { opened: Arc::default(), ..Arc::unwrap_or_clone(backup) };
+                    *self = ClusterView { opened: Arc::default(), ..Arc::unwrap_or_clone(backup) };
                 }
             }
             OperatorStep::DiskSaved
@@ -223,35 +223,35 @@ impl Scene {
 
     /// A partition with a leader whose in-sync set this broker left before `time`, and has not rejoined.
     pub(crate) fn out_of_sync_since(&self, broker: BrokerId, time: Time) -> Option<PartitionName> {
-        let is_missing = |seen: &Seen| {
+        let is_missing = |state: &PartitionState| {
             let is_expected =
-                seen.leader.is_some() && seen.replicas.contains(&broker) && !seen.adding.contains(&broker);
-            is_expected && !seen.in_sync.contains(&broker) && seen.left_at.get(&broker).is_some_and(|at| *at <= time)
+                state.leader.is_some() && state.replicas.contains(&broker) && !state.adding.contains(&broker);
+            is_expected && !state.in_sync.contains(&broker) && state.left_at.get(&broker).is_some_and(|at| *at <= time)
         };
-        self.partitions().find(|(_, seen)| is_missing(seen)).map(|(name, _)| name)
+        self.partitions().find(|(_, state)| is_missing(state)).map(|(name, _)| name)
     }
 
-    fn controller_is(&mut self, epoch: LeaderEpoch, node: Option<BrokerId>) -> Vec<Change> {
+    fn controller_is(&mut self, epoch: LeaderEpoch, node: Option<BrokerId>) -> Vec<Transition> {
         let Some(node) = node else { return Vec::new() };
         if self.controller.is_some_and(|(known, _)| epoch < known) {
             return Vec::new();
         }
         let before = self.controller.replace((epoch, node));
-        if before.is_some_and(|(_, before)| before != node) { vec![Change::Controller] } else { Vec::new() }
+        if before.is_some_and(|(_, before)| before != node) { vec![Transition::Controller] } else { Vec::new() }
     }
 
     /// Who coordinates a group: it leads the partition that the group lies in.
     pub(crate) fn coordinator(&self, group: &str) -> Option<BrokerId> {
-        self.decides(GROUPS_TOPIC, group)
+        self.coordinator_in(GROUPS_TOPIC, group)
     }
 
     /// Who coordinates the transactions of a transactional id.
     pub(crate) fn transaction_coordinator(&self, id: &str) -> Option<BrokerId> {
-        self.decides(TRANSACTIONS_TOPIC, id)
+        self.coordinator_in(TRANSACTIONS_TOPIC, id)
     }
 
     /// Who leads the partition in which decisions about this name are kept.
-    fn decides(&self, topic: &str, name: &str) -> Option<BrokerId> {
+    fn coordinator_in(&self, topic: &str, name: &str) -> Option<BrokerId> {
         let topic = *self.topics.get(topic)?;
         let partitions = self.partitions.keys().filter(|id| id.topic == topic).count();
         let index = partition_of_group(name, i32::try_from(partitions).ok()?)?;
@@ -272,8 +272,8 @@ impl Scene {
     }
 
     /// Did this node end by itself, with an error?
-    pub(crate) fn gave_up(&self, node: &str) -> bool {
-        self.gave_up.contains(node)
+    pub(crate) fn stopped_with_error(&self, node: &str) -> bool {
+        self.stopped_with_error.contains(node)
     }
 
     /// Does it go on without a log directory whose disk failed?
@@ -302,30 +302,30 @@ impl Scene {
     }
 
     /// Every partition, by its name.
-    pub(crate) fn partitions(&self) -> impl Iterator<Item = (PartitionName, &Seen)> {
+    pub(crate) fn partitions(&self) -> impl Iterator<Item = (PartitionName, &PartitionState)> {
         self.topics.iter().flat_map(|(topic, id)| {
             let of_topic = self.partitions.iter().filter(move |(partition, _)| partition.topic == *id);
-            of_topic.filter_map(move |(partition, seen)| {
-                Some((PartitionName { topic: topic.clone(), index: u32::try_from(partition.index).ok()? }, seen))
+            of_topic.filter_map(move |(partition, state)| {
+                Some((PartitionName { topic: topic.clone(), index: u32::try_from(partition.index).ok()? }, state))
             })
         })
     }
 
     /// True if a partition has another leader since then: this one, or any if none is named.
     pub(crate) fn has_elected(&self, name: Option<&PartitionName>, since: Time) -> bool {
-        let is_new = |seen: &Seen| seen.elected_at.is_some_and(|at| since <= at);
+        let is_new = |state: &PartitionState| state.elected_at.is_some_and(|at| since <= at);
         match name {
             Some(name) => self.partition(name).is_some_and(is_new),
-            None => self.partitions().any(|(_, seen)| is_new(seen)),
+            None => self.partitions().any(|(_, state)| is_new(state)),
         }
     }
 
-    pub(crate) fn partition(&self, name: &PartitionName) -> Option<&Seen> {
+    pub(crate) fn partition(&self, name: &PartitionName) -> Option<&PartitionState> {
         self.partitions.get(&self.id(name)?)
     }
 }
 
-impl Seen {
+impl PartitionState {
     fn place(&mut self, epoch: PartitionEpoch, replicas: &[BrokerId], adding: &[BrokerId]) {
         if self.replicas.is_empty() || self.placed < epoch {
             self.placed = epoch;
@@ -340,7 +340,7 @@ impl Seen {
         leader: Option<BrokerId>,
         in_sync: BTreeSet<BrokerId>,
         now: Time,
-    ) -> Vec<Change> {
+    ) -> Vec<Transition> {
         let is_first = self.in_sync.is_empty();
         if !is_first && version <= self.version {
             return Vec::new();
@@ -354,13 +354,13 @@ impl Seen {
         if is_first {
             return Vec::new();
         }
-        let news = [
-            (leader.is_some() && leader != before.0 && before.0.is_some(), Change::Leader),
-            (leader.is_none() && before.0.is_some(), Change::Offline),
-            (!before.1.is_subset(&self.in_sync), Change::InSyncShrank),
-            (!self.in_sync.is_subset(&before.1), Change::InSyncGrew),
+        let transitions = [
+            (leader.is_some() && leader != before.0 && before.0.is_some(), Transition::Leader),
+            (leader.is_none() && before.0.is_some(), Transition::Offline),
+            (!before.1.is_subset(&self.in_sync), Transition::InSyncShrank),
+            (!self.in_sync.is_subset(&before.1), Transition::InSyncGrew),
         ];
-        news.into_iter().filter_map(|(is_so, change)| is_so.then_some(change)).collect()
+        transitions.into_iter().filter_map(|(is_so, change)| is_so.then_some(change)).collect()
     }
 }
 
@@ -400,41 +400,41 @@ mod tests {
 
     #[test]
     fn who_gave_its_replica_up_holds_none() {
-        let mut scene = Scene::default();
-        scene.name_topic("payments", TopicId(7));
+        let mut view = ClusterView::default();
+        view.name_topic("payments", TopicId(7));
         let moves = [placed(0, &[5, 2, 3], &[]), placed(1, &[1, 2, 5, 3], &[1]), placed(2, &[1, 2, 5], &[])];
         // Whoever starts again tells all of it once more.
         for entry in moves.iter().chain(&moves) {
-            assert_eq!(scene.observe(entry), []);
+            assert_eq!(view.observe(entry), []);
         }
-        let seen = scene.partition(&"payments/0".parse().unwrap()).unwrap();
-        assert_eq!(seen.replicas, [1, 2, 5].map(BrokerId));
-        assert!(seen.adding.is_empty());
+        let state = view.partition(&"payments/0".parse().unwrap()).unwrap();
+        assert_eq!(state.replicas, [1, 2, 5].map(BrokerId));
+        assert!(state.adding.is_empty());
     }
 
     #[test]
     fn the_newest_metadata_counts_and_stale_copies_of_it_do_not() {
-        let mut scene = Scene::default();
-        scene.name_topic("orders", TopicId(7));
-        assert_eq!(scene.observe(&changed(Some(1), (0, 0), &[1, 2, 3])), []);
-        assert_eq!(scene.observe(&changed(Some(2), (1, 1), &[2, 3])), [Change::Leader, Change::InSyncShrank]);
-        assert_eq!(scene.observe(&changed(Some(1), (0, 0), &[1, 2, 3])), []);
+        let mut view = ClusterView::default();
+        view.name_topic("orders", TopicId(7));
+        assert_eq!(view.observe(&changed(Some(1), (0, 0), &[1, 2, 3])), []);
+        assert_eq!(view.observe(&changed(Some(2), (1, 1), &[2, 3])), [Transition::Leader, Transition::InSyncShrank]);
+        assert_eq!(view.observe(&changed(Some(1), (0, 0), &[1, 2, 3])), []);
         let orders = "orders/0".parse().unwrap();
-        assert!(scene.has_elected(Some(&orders), Time(0)) && !scene.has_elected(Some(&orders), Time(1)));
-        assert!(scene.has_elected(None, Time(0)) && !scene.has_elected(Some(&"orders/1".parse().unwrap()), Time(0)));
-        let seen = scene.partition(&orders).unwrap();
-        assert_eq!((seen.leader, seen.in_sync.len()), (Some(BrokerId(2)), 2));
+        assert!(view.has_elected(Some(&orders), Time(0)) && !view.has_elected(Some(&orders), Time(1)));
+        assert!(view.has_elected(None, Time(0)) && !view.has_elected(Some(&"orders/1".parse().unwrap()), Time(0)));
+        let state = view.partition(&orders).unwrap();
+        assert_eq!((state.leader, state.in_sync.len()), (Some(BrokerId(2)), 2));
     }
 
     #[test]
     fn another_node_that_leads_the_quorum_is_another_controller() {
-        let mut scene = Scene::default();
+        let mut view = ClusterView::default();
         let leads = |node: &str, epoch| {
             entry(node, Event::QuorumLeader { epoch: LeaderEpoch(epoch), log_end: model::Offset(0) })
         };
-        assert_eq!(scene.observe(&leads("controller 4", 1)), []);
-        assert_eq!(scene.observe(&leads("controller 5", 2)), [Change::Controller]);
-        assert_eq!(scene.observe(&leads("controller 4", 1)), []);
-        assert_eq!(scene.controller(), Some(BrokerId(5)));
+        assert_eq!(view.observe(&leads("controller 4", 1)), []);
+        assert_eq!(view.observe(&leads("controller 5", 2)), [Transition::Controller]);
+        assert_eq!(view.observe(&leads("controller 4", 1)), []);
+        assert_eq!(view.controller(), Some(BrokerId(5)));
     }
 }

@@ -2,12 +2,16 @@
 //!
 //! A client's *process* in the history is one stretch of certainty: after an `info` it goes on as another one.
 
+pub(crate) mod admin_log;
+pub(crate) mod changes;
+pub(crate) mod clients;
 pub(crate) mod consumer;
-pub(crate) mod errands;
 pub(crate) mod extremes;
 mod member;
+pub(crate) mod phases;
 pub(crate) mod pipeline;
 pub(crate) mod producer;
+pub(crate) mod tasks;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,11 +25,11 @@ use model::{Endpoint, Time};
 use parking_lot::Mutex;
 use sim::SimHost;
 
-use crate::stage::ClientLife;
+use crate::nodes::ClientStatus;
 
 /// What every client of a run knows.
 #[derive(Clone)]
-pub(crate) struct Ground {
+pub(crate) struct WorkloadContext {
     pub(crate) bootstrap: Vec<Endpoint>,
     pub(crate) recorder: Recorder,
     pub(crate) topics: Arc<BTreeMap<String, TopicInfo>>,
@@ -37,7 +41,7 @@ pub(crate) struct Ground {
     pub(crate) compacted: Arc<BTreeSet<String>>,
 }
 
-impl Ground {
+impl WorkloadContext {
     /// A value that no record had.
     pub(crate) fn next_probe(&self) -> i64 {
         1 + self.probes.fetch_add(1, Ordering::Relaxed)
@@ -53,10 +57,10 @@ impl Ground {
     }
 
     /// The same without topics that are gone.
-    pub(crate) fn without(&self, gone: &BTreeSet<&str>) -> Ground {
+    pub(crate) fn without(&self, gone: &BTreeSet<&str>) -> WorkloadContext {
         let kept = self.topics.iter().filter(|(name, _)| !gone.contains(name.as_str()));
         let topics = kept.map(|(name, info)| (name.clone(), info.clone())).collect();
-        Ground { topics: Arc::new(topics), ..self.clone() }
+        WorkloadContext { topics: Arc::new(topics), ..self.clone() }
     }
 
     /// Every partition of these topics.
@@ -82,15 +86,15 @@ pub(crate) fn client_config(bootstrap: Vec<Endpoint>, name: &str) -> ClientConfi
 /// A process of the history that a client is at the moment.
 pub(crate) struct Identity {
     recorder: Recorder,
-    life: ClientLife,
+    status: ClientStatus,
     process: u64,
 }
 
 impl Identity {
-    pub(crate) fn new(recorder: &Recorder, life: ClientLife) -> Identity {
+    pub(crate) fn new(recorder: &Recorder, status: ClientStatus) -> Identity {
         let process = recorder.process();
-        life.is(process);
-        Identity { recorder: recorder.clone(), life, process }
+        status.is(process);
+        Identity { recorder: recorder.clone(), status, process }
     }
 
     pub(crate) fn process(&self) -> u64 {
@@ -113,18 +117,18 @@ impl Identity {
     pub(crate) fn info(&mut self, host: &SimHost, action: Action, error: impl Into<String>) {
         self.recorder.info(host.world_time(), self.process, action, error);
         self.process = self.recorder.process();
-        self.life.is(self.process);
+        self.status.is(self.process);
     }
 
     /// Notes what this client still waits for, for whoever asks why it is not done.
-    pub(crate) fn lacks(&self, what: String) {
-        self.life.lacks(what);
+    pub(crate) fn set_waiting_for(&self, what: String) {
+        self.status.set_waiting_for(what);
     }
 }
 
 impl Drop for Identity {
     fn drop(&mut self) {
-        self.life.ended(self.process);
+        self.status.ended(self.process);
     }
 }
 

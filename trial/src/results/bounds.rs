@@ -10,8 +10,8 @@ use evidence::{Entry, What};
 use model::{BrokerId, Event, LeaderEpoch, PartitionId, Time};
 use scenarios::{Expect, Span};
 
-use crate::records::Records;
-use crate::scene::number_of;
+use crate::results::records::Records;
+use crate::view::number_of;
 
 /// What is counted and timed while the workload goes on.
 #[derive(Debug, Default)]

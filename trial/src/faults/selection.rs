@@ -6,35 +6,9 @@ use model::BrokerId;
 use scenarios::Selector;
 use sim::Stream;
 
-use crate::scene::Scene;
+use crate::nodes::Role;
+use crate::view::ClusterView;
 use crate::workload::pipeline::transactional_id;
-
-/// What a node is in the scenario.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Role {
-    Broker(BrokerId),
-    Controller(BrokerId),
-    /// By its place in the file, from 1.
-    Producer(u32),
-    Consumer(u32),
-    Pipeline(u32),
-    /// By which real clients come in.
-    Gateway,
-}
-
-impl Role {
-    pub(crate) fn is_client(self) -> bool {
-        matches!(self, Role::Producer(_) | Role::Consumer(_) | Role::Pipeline(_) | Role::Gateway)
-    }
-
-    fn is_broker(self) -> bool {
-        matches!(self, Role::Broker(_))
-    }
-
-    fn is_node(self, id: BrokerId) -> bool {
-        matches!(self, Role::Broker(own) | Role::Controller(own) if own == id)
-    }
-}
 
 /// Draws from `roles` (a node's place in the list is its index here) whom `selector` means: sorted, and empty if there is nobody.
 /// `is_up` tells who runs: chance prefers them, since breaking what is broken shows nothing.
@@ -42,7 +16,7 @@ pub(crate) fn select(
     selector: &Selector,
     roles: &[Role],
     is_up: &dyn Fn(usize) -> bool,
-    scene: &Scene,
+    view: &ClusterView,
     stream: &mut Stream,
 ) -> Vec<usize> {
     let having = |wanted: &dyn Fn(Role) -> bool| -> Vec<usize> {
@@ -50,13 +24,13 @@ pub(crate) fn select(
     };
     let nodes = |ids: BTreeSet<BrokerId>| having(&|role| ids.iter().any(|&id| role.is_node(id)));
     let followers = |partition| {
-        scene.partition(partition).map_or_else(BTreeSet::new, |seen| {
-            seen.replicas.iter().copied().filter(|replica| Some(*replica) != seen.leader).collect()
+        view.partition(partition).map_or_else(BTreeSet::new, |state| {
+            state.replicas.iter().copied().filter(|replica| Some(*replica) != state.leader).collect()
         })
     };
     let in_sync = |partition| {
         let is_in_sync =
-            |replica: &BrokerId| scene.partition(partition).is_some_and(|seen| seen.in_sync.contains(replica));
+            |replica: &BrokerId| view.partition(partition).is_some_and(|state| state.in_sync.contains(replica));
         followers(partition).into_iter().filter(is_in_sync).collect()
     };
     let brokers = || having(&Role::is_broker);
@@ -71,20 +45,20 @@ pub(crate) fn select(
     };
     match selector {
         Selector::LeaderOf(partition) => {
-            nodes(scene.partition(partition).and_then(|seen| seen.leader).into_iter().collect())
+            nodes(view.partition(partition).and_then(|state| state.leader).into_iter().collect())
         }
         Selector::FollowerOf(partition) => some(nodes(followers(partition)), 1, stream),
         Selector::FollowersOf(partition) => nodes(followers(partition)),
-        Selector::ReplicasOf(partition) => {
-            nodes(scene.partition(partition).map_or_else(BTreeSet::new, |seen| seen.replicas.iter().copied().collect()))
-        }
+        Selector::ReplicasOf(partition) => nodes(
+            view.partition(partition).map_or_else(BTreeSet::new, |state| state.replicas.iter().copied().collect()),
+        ),
         Selector::FollowerInSyncOf(partition) => some(nodes(in_sync(partition)), 1, stream),
         Selector::FollowersInSyncOf(partition) => nodes(in_sync(partition)),
-        Selector::CoordinatorOf(group) => nodes(scene.coordinator(group).into_iter().collect()),
+        Selector::CoordinatorOf(group) => nodes(view.coordinator(group).into_iter().collect()),
         Selector::TransactionCoordinatorOf(pipeline) => {
-            nodes(scene.transaction_coordinator(&transactional_id(pipeline, 1)).into_iter().collect())
+            nodes(view.transaction_coordinator(&transactional_id(pipeline, 1)).into_iter().collect())
         }
-        Selector::Controller => nodes(scene.controller().into_iter().collect()),
+        Selector::Controller => nodes(view.controller().into_iter().collect()),
         Selector::Broker(number) => {
             having(&|role| i32::try_from(*number).is_ok_and(|id| role == Role::Broker(BrokerId(id))))
         }
@@ -111,7 +85,7 @@ pub(crate) fn select(
         Selector::Several(parts) => {
             let mut all = BTreeSet::new();
             for part in parts {
-                all.extend(select(part, roles, is_up, scene, stream));
+                all.extend(select(part, roles, is_up, view, stream));
             }
             all.into_iter().collect()
         }
@@ -142,7 +116,7 @@ mod tests {
     fn draws(text: &str) -> Vec<Vec<usize>> {
         let selector = text.parse().unwrap();
         let mut stream = Streams::new(1).stream("faults");
-        (0..200).map(|_| select(&selector, &ROLES, &|index| index != 4, &Scene::default(), &mut stream)).collect()
+        (0..200).map(|_| select(&selector, &ROLES, &|index| index != 4, &ClusterView::default(), &mut stream)).collect()
     }
 
     #[test]

@@ -1,4 +1,6 @@
-//! The stage: every node of a run, and what may befall it. Whatever befalls one is undone by [`Stage::heal`].
+//! The stage: every node of a run, and what may befall it. Whatever befalls one is undone by [`Nodes::heal`].
+
+pub(crate) mod stored_logs;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -15,15 +17,14 @@ use sim::{LinkSettings, Links, Node, NodeIndex, Operation, SimHost, World};
 use tokio::sync::watch;
 
 use crate::cluster::{self, Plan};
-use crate::scene::Scene;
-use crate::selection::Role;
+use crate::view::ClusterView;
 
 /// What a disk holds that is not full.
 const DISK_CAPACITY: u64 = 1 << 40;
 
 /// All nodes of a run: brokers, controllers, clients, in this order. A clone acts on the same nodes, but must not change links.
 #[derive(Clone)]
-pub(crate) struct Stage {
+pub(crate) struct Nodes {
     pub(crate) world: World,
     members: Vec<Member>,
     roles: Vec<Role>,
@@ -31,9 +32,9 @@ pub(crate) struct Stage {
     overlays: Vec<(u32, Overlay)>,
     next_overlay: u32,
     /// Logs that lay on a disk which was replaced while their owner was in sync.
-    begun_anew: Arc<Mutex<BTreeSet<(usize, PartitionName)>>>,
+    reset_logs: Arc<Mutex<BTreeSet<(usize, PartitionName)>>>,
     /// The voter that comes back without its vote, if one does.
-    forgetful: Option<usize>,
+    voter_without_state: Option<usize>,
 }
 
 #[derive(Clone)]
@@ -42,13 +43,40 @@ struct Member {
     /// Asks the process to end in order; brokers and controllers listen.
     stop: watch::Sender<bool>,
     /// What a client's process is called in the history.
-    life: ClientLife,
+    status: ClientStatus,
     /// What a server starts with.
     config: Option<Arc<Mutex<Config>>>,
     /// The fault atlas looks after its disk.
-    is_spared: bool,
+    is_protected: bool,
     /// The operator keeps it down: nothing else starts it.
     is_held: Arc<AtomicBool>,
+}
+
+/// What a node is in the scenario.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Role {
+    Broker(BrokerId),
+    Controller(BrokerId),
+    /// By its place in the file, from 1.
+    Producer(u32),
+    Consumer(u32),
+    Pipeline(u32),
+    /// By which real clients come in.
+    Gateway,
+}
+
+impl Role {
+    pub(crate) fn is_client(self) -> bool {
+        matches!(self, Role::Producer(_) | Role::Consumer(_) | Role::Pipeline(_) | Role::Gateway)
+    }
+
+    pub(crate) fn is_broker(self) -> bool {
+        matches!(self, Role::Broker(_))
+    }
+
+    pub(crate) fn is_node(self, id: BrokerId) -> bool {
+        matches!(self, Role::Broker(own) | Role::Controller(own) if own == id)
+    }
 }
 
 /// A change to some links.
@@ -73,17 +101,17 @@ pub(crate) enum LinkChange {
 
 /// What is known of a client from outside.
 #[derive(Clone, Default)]
-pub(crate) struct ClientLife(Arc<Mutex<Life>>);
+pub(crate) struct ClientStatus(Arc<Mutex<Status>>);
 
 #[derive(Default)]
-struct Life {
+struct Status {
     /// Which process of the history it is now; none while it is nobody.
     process: Option<u64>,
     /// What it still waits for, and what came of its last attempt.
-    lacks: Option<String>,
+    waiting_for: Option<String>,
 }
 
-impl ClientLife {
+impl ClientStatus {
     /// The client acts as `process` from now on.
     pub(crate) fn is(&self, process: u64) {
         self.0.lock().process = Some(process);
@@ -95,28 +123,28 @@ impl ClientLife {
     }
 
     /// Notes what the client still waits for.
-    pub(crate) fn lacks(&self, what: String) {
-        self.0.lock().lacks = Some(what);
+    pub(crate) fn set_waiting_for(&self, what: String) {
+        self.0.lock().waiting_for = Some(what);
     }
 }
 
-impl Stage {
-    pub(crate) fn new(world: World) -> Stage {
-        Stage {
+impl Nodes {
+    pub(crate) fn new(world: World) -> Nodes {
+        Nodes {
             world,
             members: Vec::new(),
             roles: Vec::new(),
             overlays: Vec::new(),
             next_overlay: 0,
-            begun_anew: Arc::default(),
-            forgetful: None,
+            reset_logs: Arc::default(),
+            voter_without_state: None,
         }
     }
 
     /// Starts a broker or a controller.
     pub(crate) fn start_server(&mut self, plan: &Plan) {
         let member = self.add_server(plan);
-        self.revive(member);
+        self.start_if_down(member);
     }
 
     /// Adds a broker or a controller that is not started yet.
@@ -125,7 +153,7 @@ impl Stage {
         let role = if plan.config.is_broker { Role::Broker(plan.id) } else { Role::Controller(plan.id) };
         let stop = watch::Sender::new(false);
         let config = Arc::new(Mutex::new(plan.config.clone()));
-        self.admit(role, node, stop, ClientLife::default());
+        self.add(role, node, stop, ClientStatus::default());
         if let Some(member) = self.members.last_mut() {
             member.config = Some(config);
         }
@@ -133,18 +161,18 @@ impl Stage {
     }
 
     /// Starts a client that runs `program` from the beginning each time its node starts.
-    pub(crate) fn start_client<F, P>(&mut self, role: Role, name: &str, life: ClientLife, program: F)
+    pub(crate) fn start_client<F, P>(&mut self, role: Role, name: &str, status: ClientStatus, program: F)
     where
         F: Fn(SimHost) -> P + Send + Sync + 'static,
         P: Future<Output = Result<(), String>> + Send + 'static,
     {
         let node = self.world.node(name);
         node.start(program);
-        self.admit(role, node, watch::Sender::new(false), life);
+        self.add(role, node, watch::Sender::new(false), status);
     }
 
-    fn admit(&mut self, role: Role, node: Node, stop: watch::Sender<bool>, life: ClientLife) {
-        self.members.push(Member { node, stop, life, config: None, is_spared: true, is_held: Arc::default() });
+    fn add(&mut self, role: Role, node: Node, stop: watch::Sender<bool>, status: ClientStatus) {
+        self.members.push(Member { node, stop, status, config: None, is_protected: true, is_held: Arc::default() });
         self.roles.push(role);
     }
 
@@ -153,9 +181,9 @@ impl Stage {
     }
 
     /// What a client still waits for, as far as it said so.
-    pub(crate) fn lacks(&self, member: usize) -> Option<String> {
-        let Member { node, life, .. } = &self.members[member];
-        Some(format!("{}: {}", node.name(), life.0.lock().lacks.clone()?))
+    pub(crate) fn waiting_for(&self, member: usize) -> Option<String> {
+        let Member { node, status, .. } = &self.members[member];
+        Some(format!("{}: {}", node.name(), status.0.lock().waiting_for.clone()?))
     }
 
     /// The number of a broker; none for anybody else.
@@ -201,12 +229,12 @@ impl Stage {
 
     /// May its metadata be lost, and its vote? Of three voters or more one may come back without, and not another before it has caught up:
     /// so that is the same one for as long as a run goes. And none where others vote by now than were configured to: of two, each is needed.
-    pub(crate) fn may_forget_its_vote(&mut self, member: usize, scene: &Scene) -> bool {
+    pub(crate) fn may_lose_quorum_state(&mut self, member: usize, view: &ClusterView) -> bool {
         let Some(config) = &self.members[member].config else { return true };
         let config = config.lock();
         if config.is_controller() {
-            let are_enough = 3 <= config.voters.len() && !scene.have_voters_changed();
-            are_enough && *self.forgetful.get_or_insert(member) == member
+            let are_enough = 3 <= config.voters.len() && !view.have_voters_changed();
+            are_enough && *self.voter_without_state.get_or_insert(member) == member
         } else {
             !config.may_join_quorum
         }
@@ -241,22 +269,22 @@ impl Stage {
     }
 
     /// Does the fault atlas look after its disk?
-    pub(crate) fn is_spared(&self, member: usize) -> bool {
-        self.members[member].is_spared
+    pub(crate) fn is_protected(&self, member: usize) -> bool {
+        self.members[member].is_protected
     }
 
     /// The log of this partition counts as no copy any more, though metadata may say that its owner is in sync.
-    pub(crate) fn begin_anew(&self, member: usize, partition: PartitionName) {
-        self.begun_anew.lock().insert((member, partition));
+    pub(crate) fn mark_log_reset(&self, member: usize, partition: PartitionName) {
+        self.reset_logs.lock().insert((member, partition));
     }
 
-    pub(crate) fn has_begun_anew(&self, member: usize, partition: &PartitionName) -> bool {
-        self.begun_anew.lock().contains(&(member, partition.clone()))
+    pub(crate) fn was_log_reset(&self, member: usize, partition: &PartitionName) -> bool {
+        self.reset_logs.lock().contains(&(member, partition.clone()))
     }
 
     /// A scenario that wants to lose too much says so.
-    pub(crate) fn spare_no_more(&mut self, member: usize) {
-        self.members[member].is_spared = false;
+    pub(crate) fn unprotect(&mut self, member: usize) {
+        self.members[member].is_protected = false;
     }
 
     pub(crate) fn node(&self, member: usize) -> &Node {
@@ -278,12 +306,12 @@ impl Stage {
     }
 
     pub(crate) fn crash(&self, member: usize, recorder: &Recorder) {
-        self.bury(member, recorder);
+        self.record_client_crash(member, recorder);
         self.members[member].node.crash();
     }
 
     pub(crate) fn power_loss(&self, member: usize, recorder: &Recorder) {
-        self.bury(member, recorder);
+        self.record_client_crash(member, recorder);
         self.members[member].node.power_loss();
     }
 
@@ -297,7 +325,7 @@ impl Stage {
     }
 
     /// Starts what is down, unless the operator holds it.
-    pub(crate) fn revive(&self, member: usize) {
+    pub(crate) fn start_if_down(&self, member: usize) {
         let Member { node, stop, config, .. } = &self.members[member];
         if node.is_running() || self.is_held(member) {
             return;
@@ -309,7 +337,7 @@ impl Stage {
         node.start(move |host| serve(config.lock().clone(), host, stopping.subscribe()));
     }
 
-    /// From now on [`Stage::revive`] leaves this member down.
+    /// From now on [`Nodes::start_if_down`] leaves this member down.
     pub(crate) fn hold(&self, member: usize) {
         self.members[member].is_held.store(true, Ordering::Relaxed);
     }
@@ -323,13 +351,13 @@ impl Stage {
     }
 
     /// The history learns that a client dies. This comes first: a paused one is dropped at once, and forgets who it was.
-    fn bury(&self, member: usize, recorder: &Recorder) {
-        if let Some(process) = self.members[member].life.0.lock().process.take() {
+    fn record_client_crash(&self, member: usize, recorder: &Recorder) {
+        if let Some(process) = self.members[member].status.0.lock().process.take() {
             recorder.notice(self.world.now(), process, Action::Crash);
         }
     }
 
-    /// Changes links until [`Stage::remove`].
+    /// Changes links until [`Nodes::remove`].
     pub(crate) fn overlay(&mut self, overlay: Overlay) -> u32 {
         let id = self.next_overlay;
         self.next_overlay += 1;
@@ -391,13 +419,13 @@ impl Stage {
         self.node(member).disk().lift_limits();
     }
 
-    pub(crate) fn set_clock_right(&self, member: usize) {
+    pub(crate) fn reset_clock(&self, member: usize) {
         self.node(member).set_clock_drift(0);
         self.node(member).set_clock_offset(0);
     }
 
     /// Every disk works, and all that the atlas looks after have what was ever written to them.
-    pub(crate) fn mend_disks(&self) {
+    pub(crate) fn repair_disks(&self) {
         let servers = self.roles.iter().enumerate().filter(|(_, role)| !role.is_client());
         for (member, _) in servers {
             let disk = self.node(member).disk();
@@ -408,22 +436,22 @@ impl Stage {
             disk.go_on();
             disk.set_slowness(1);
             disk.tell_the_truth();
-            if self.is_spared(member) {
+            if self.is_protected(member) {
                 disk.undo_damage();
             }
         }
     }
 
     /// The disks of log directories that died are in their places again.
-    pub(crate) fn bring_disks_back(&self) {
+    pub(crate) fn restore_disks(&self) {
         let servers = self.roles.iter().enumerate().filter(|(_, role)| !role.is_client());
         servers.for_each(|(member, _)| self.node(member).disk().come_back());
     }
 
     /// A broker that gave up a log directory takes it again when it starts.
-    pub(crate) fn restart_those_that_lost_a_directory(&self, scene: &Scene) {
+    pub(crate) fn crash_brokers_with_failed_directory(&self, view: &ClusterView) {
         for member in &self.members {
-            if scene.has_lost_directory(member.node.name()) && member.node.is_running() {
+            if view.has_lost_directory(member.node.name()) && member.node.is_running() {
                 member.node.crash();
             }
         }
@@ -437,11 +465,11 @@ impl Stage {
         }
         for (member, role) in self.roles.iter().enumerate() {
             let node = self.node(member);
-            self.set_clock_right(member);
+            self.reset_clock(member);
             node.resume();
             if !role.is_client() {
                 self.free_disk(member);
-                self.revive(member);
+                self.start_if_down(member);
             }
         }
     }

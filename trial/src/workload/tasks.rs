@@ -19,9 +19,9 @@ use sim::{Node, SimHost, World};
 use tokio::sync::watch;
 
 use super::consumer::{has_read, poll};
-use super::{Ground, Identity, client_config, key_of};
-use crate::changes::new_topic;
-use crate::stage::ClientLife;
+use super::{Identity, WorkloadContext, client_config, key_of};
+use crate::nodes::ClientStatus;
+use crate::workload::changes::new_topic;
 
 /// Who asks for service after the healing.
 pub(crate) const PROBE: &str = "probe";
@@ -34,7 +34,7 @@ pub(crate) const NODES: [&str; 2] = [PROBE, AUDITOR];
 const PAUSE: Duration = Duration::from_millis(200);
 
 /// Runs `errand` on a node of its own until it is done; none if it takes longer than `wait_max`, and then it is ended.
-pub(crate) async fn run<T, F, P>(world: &World, name: &str, wait_max: Duration, errand: F) -> Option<T>
+pub(crate) async fn run<T, F, P>(world: &World, name: &str, wait_max: Duration, task: F) -> Option<T>
 where
     T: Send + 'static,
     F: Fn(SimHost) -> P + Send + Sync + 'static,
@@ -45,9 +45,9 @@ where
     let result = slot.clone();
     let node = world.node(name);
     node.start(move |host| {
-        let (errand, result, done) = (errand(host), result.clone(), done.clone());
+        let (task, result, done) = (task(host), result.clone(), done.clone());
         async move {
-            let value = errand.await;
+            let value = task.await;
             *result.lock() = Some(value);
             done.send_replace(true);
             Ok(())
@@ -62,16 +62,16 @@ where
 }
 
 /// Starts `errand` on a node of its own.
-pub(crate) fn start<F, P>(world: &World, name: &str, errand: F) -> Node
+pub(crate) fn start<F, P>(world: &World, name: &str, task: F) -> Node
 where
     F: Fn(SimHost) -> P + Send + Sync + 'static,
     P: Future<Output = ()> + Send + 'static,
 {
     let node = world.node(name);
     node.start(move |host| {
-        let errand = errand(host);
+        let task = task(host);
         async move {
-            errand.await;
+            task.await;
             Ok(())
         }
     });
@@ -79,7 +79,7 @@ where
 }
 
 /// Makes the topics, and waits until each partition has a leader and all of its replicas in sync.
-pub(crate) async fn make_topics(
+pub(crate) async fn create_topics(
     host: SimHost,
     bootstrap: Vec<Endpoint>,
     topics: Vec<Topic>,
@@ -119,7 +119,7 @@ pub(crate) async fn delete_records(
     recorder: &Recorder,
     partition: &TopicPartition,
 ) {
-    let mut identity = Identity::new(recorder, ClientLife::default());
+    let mut identity = Identity::new(recorder, ClientStatus::default());
     let below = |offset: Offset| Action::Delete([(key_of(partition), offset.0)].into());
     let all = below(Offset(-1));
     identity.invoke(host, all.clone());
@@ -141,23 +141,27 @@ pub(crate) enum Probed {
 
 /// Asks every partition to take a record until it does, and then to give it back; those that are added meanwhile too. Goes on until it
 /// is ended.
-pub(crate) async fn probe(host: SimHost, ground: Ground, progress: Arc<Mutex<BTreeMap<TopicPartition, Probed>>>) {
-    let names: Vec<String> = ground.topics.keys().cloned().collect();
-    let mut config = ProducerConfig::new(ground.client(&host));
+pub(crate) async fn probe(
+    host: SimHost,
+    context: WorkloadContext,
+    progress: Arc<Mutex<BTreeMap<TopicPartition, Probed>>>,
+) {
+    let names: Vec<String> = context.topics.keys().cloned().collect();
+    let mut config = ProducerConfig::new(context.client(&host));
     config.linger = Duration::ZERO;
     config.delivery_timeout = Duration::from_secs(5);
     config.retries = false;
     let producer = Producer::new(host.clone(), config);
     let probe = async |partition: TopicPartition| {
-        let offset = write_one(&host, &ground, &producer, &partition).await;
+        let offset = write_one(&host, &context, &producer, &partition).await;
         progress.lock().insert(partition.clone(), Probed::Written);
-        read_one(&host, &ground, &partition, offset).await;
+        read_one(&host, &context, &partition, offset).await;
         progress.lock().insert(partition, Probed::Read);
     };
     let mut known = BTreeSet::new();
     let mut probes = FuturesUnordered::new();
     loop {
-        let new = ground.all_of(&names).into_iter().filter(|partition| known.insert(partition.clone()));
+        let new = context.all_of(&names).into_iter().filter(|partition| known.insert(partition.clone()));
         probes.extend(new.map(&probe));
         tokio::select! {
             biased;
@@ -169,18 +173,18 @@ pub(crate) async fn probe(host: SimHost, ground: Ground, progress: Arc<Mutex<BTr
 
 async fn write_one(
     host: &SimHost,
-    ground: &Ground,
+    context: &WorkloadContext,
     producer: &Producer<SimHost>,
     partition: &TopicPartition,
 ) -> Offset {
-    let mut identity = Identity::new(&ground.recorder, ClientLife::default());
+    let mut identity = Identity::new(&context.recorder, ClientStatus::default());
     let key = key_of(partition);
     loop {
-        let value = ground.next_probe();
+        let value = context.next_probe();
         let asked = Action::Send(vec![MicroOperation::send(&key, value)]);
         identity.invoke(host, asked.clone());
         let mut message = Message::new(value.to_string());
-        if ground.compacted.contains(&*partition.topic) {
+        if context.compacted.contains(&*partition.topic) {
             message = message.with_key(format!("probe-{value}"));
         }
         match producer.send(&partition.topic, Some(partition.partition), message).await {
@@ -198,8 +202,8 @@ async fn write_one(
 
 /// Reads up to the record, whatever transactions are open: who coordinates them may be out of reach. What it gets may be undecided, and is not
 /// taken down.
-async fn read_one(host: &SimHost, ground: &Ground, partition: &TopicPartition, offset: Offset) {
-    let config = ConsumerConfig { isolation: Isolation::ReadUncommitted, ..ConsumerConfig::new(ground.client(host)) };
+async fn read_one(host: &SimHost, context: &WorkloadContext, partition: &TopicPartition, offset: Offset) {
+    let config = ConsumerConfig { isolation: Isolation::ReadUncommitted, ..ConsumerConfig::new(context.client(host)) };
     let mut consumer = Consumer::new(host.clone(), config);
     consumer.assign([(partition.clone(), Position::Offset(offset))]);
     while consumer.position(partition).is_none_or(|position| position <= offset) {
@@ -209,12 +213,12 @@ async fn read_one(host: &SimHost, ground: &Ground, partition: &TopicPartition, o
 }
 
 /// Reads every partition from its beginning to its end. `progress` is the process that reads, and the ends once they are known.
-pub(crate) async fn read_all(host: SimHost, ground: Ground, progress: Arc<Mutex<ReadAll>>) {
-    let names: Vec<String> = ground.topics.keys().cloned().collect();
-    let partitions = ground.all_of(&names);
-    let ends = ends_of(host.clone(), ground.clone(), names).await;
-    let mut consumer = Consumer::new(host.clone(), ConsumerConfig::new(ground.client(&host)));
-    let identity = Identity::new(&ground.recorder, ClientLife::default());
+pub(crate) async fn read_all(host: SimHost, context: WorkloadContext, progress: Arc<Mutex<ReadAll>>) {
+    let names: Vec<String> = context.topics.keys().cloned().collect();
+    let partitions = context.all_of(&names);
+    let ends = end_offsets(host.clone(), context.clone(), names).await;
+    let mut consumer = Consumer::new(host.clone(), ConsumerConfig::new(context.client(&host)));
+    let identity = Identity::new(&context.recorder, ClientStatus::default());
     *progress.lock() = ReadAll { process: Some(identity.process()), ends: ends.clone(), is_done: false };
     let keys = Action::Assign(partitions.iter().map(key_of).collect());
     identity.invoke(&host, keys.clone());
@@ -236,12 +240,16 @@ pub(crate) struct ReadAll {
 
 /// Where every partition of these topics ends, with what no transaction has decided yet: whoever reads decided records alone comes there
 /// only once all transactions are over.
-pub(crate) async fn ends_of(host: SimHost, ground: Ground, topics: Vec<String>) -> BTreeMap<TopicPartition, Offset> {
-    let identity = Identity::new(&ground.recorder, ClientLife::default());
-    let config = ConsumerConfig { isolation: Isolation::ReadUncommitted, ..ConsumerConfig::new(ground.client(&host)) };
+pub(crate) async fn end_offsets(
+    host: SimHost,
+    context: WorkloadContext,
+    topics: Vec<String>,
+) -> BTreeMap<TopicPartition, Offset> {
+    let identity = Identity::new(&context.recorder, ClientStatus::default());
+    let config = ConsumerConfig { isolation: Isolation::ReadUncommitted, ..ConsumerConfig::new(context.client(&host)) };
     let mut consumer = Consumer::new(host.clone(), config);
     let mut ends = BTreeMap::new();
-    for partition in ground.all_of(&topics) {
+    for partition in context.all_of(&topics) {
         let key = key_of(&partition);
         loop {
             let asked = Action::End([(key.clone(), (0, 0))].into());

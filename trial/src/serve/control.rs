@@ -7,21 +7,26 @@ use miette::Diagnostic;
 use scenarios::{Fault, Scenario, Span, Topic};
 use serde_json::json;
 
-use crate::scene::Scene;
-use crate::selection::Role;
-use crate::stage::Stage;
+use crate::nodes::Nodes;
+use crate::nodes::Role;
+use crate::view::ClusterView;
 
 /// Reads a fault such as `crash leader of orders/0`, or `slow { of = "broker 1", latency = "200ms" }`.
 ///
 /// # Errors
 /// What is wrong with it, for whoever wrote it.
-pub(crate) fn fault(words: &str, lasts: Option<Span>, scenario: &Scenario, scene: &Scene) -> Result<Fault, String> {
-    let mut ground = Scenario { faults: Vec::new(), changes: Vec::new(), ..scenario.clone() };
-    ground.topics = topics(scene);
+pub(crate) fn fault(
+    words: &str,
+    lasts: Option<Span>,
+    scenario: &Scenario,
+    view: &ClusterView,
+) -> Result<Fault, String> {
+    let mut base = Scenario { faults: Vec::new(), changes: Vec::new(), ..scenario.clone() };
+    base.topics = topics(view);
     // Nobody here reads what is not there any more.
-    (ground.producers, ground.consumers) = (Vec::new(), Vec::new());
-    (ground.pipelines, ground.groups, ground.phases) = (Vec::new(), Vec::new(), Vec::new());
-    let ground = ground.to_toml();
+    (base.producers, base.consumers) = (Vec::new(), Vec::new());
+    (base.pipelines, base.groups, base.phases) = (Vec::new(), Vec::new(), Vec::new());
+    let base = base.to_toml();
     let lasts = lasts.map_or(String::new(), |lasts| format!("for = \"{lasts}\"\n"));
     let blanks = words.trim().match_indices(' ').map(|(blank, _)| blank);
     let mut first = None;
@@ -32,7 +37,7 @@ pub(crate) fn fault(words: &str, lasts: Option<Span>, scenario: &Scenario, scene
         let value = if rest.starts_with('{') { rest.parse() } else { Ok(toml::Value::from(rest)) };
         let value =
             value.map_err(|error| format!("{}; write one table, such as {{ of = \"broker 1\" }}", error.message()))?;
-        let text = format!("{ground}\n[[faults]]\nat = \"0s\"\n{lasts}{} = {value}\n", json!(key));
+        let text = format!("{base}\n[[faults]]\nat = \"0s\"\n{lasts}{} = {value}\n", json!(key));
         match Scenario::parse_ground("the fault", &text) {
             Ok(mut scenario) => return scenario.faults.pop().ok_or_else(|| "this is no fault".to_owned()),
             Err(error) => {
@@ -57,11 +62,11 @@ pub(crate) fn fault(words: &str, lasts: Option<Span>, scenario: &Scenario, scene
 }
 
 /// The topics that are there now, as a scenario declares them.
-fn topics(scene: &Scene) -> Vec<Topic> {
+fn topics(view: &ClusterView) -> Vec<Topic> {
     let mut topics: BTreeMap<String, Topic> = BTreeMap::new();
-    for (name, seen) in scene.partitions() {
+    for (name, state) in view.partitions() {
         let partitions = name.index + 1;
-        let replicas = u32::try_from(seen.replicas.len()).unwrap_or(1);
+        let replicas = u32::try_from(state.replicas.len()).unwrap_or(1);
         let known = topics.entry(name.topic.clone()).or_insert_with(|| Topic {
             name: name.topic,
             partitions,
@@ -74,13 +79,13 @@ fn topics(scene: &Scene) -> Vec<Topic> {
 }
 
 /// How the cluster stands, as JSON.
-pub(crate) fn status(stage: &Stage, scene: &Scene, brokers: &[SocketAddr], faults: &[String]) -> String {
-    let state = |member: usize| match (stage.is_running(member), stage.is_up(member)) {
+pub(crate) fn status(nodes: &Nodes, view: &ClusterView, brokers: &[SocketAddr], faults: &[String]) -> String {
+    let state = |member: usize| match (nodes.is_running(member), nodes.is_up(member)) {
         (false, _) => "down",
         (true, false) => "paused",
         (true, true) => "up",
     };
-    let nodes = stage.roles().iter().enumerate().filter_map(|(member, role)| match role {
+    let servers = nodes.roles().iter().enumerate().filter_map(|(member, role)| match role {
         Role::Broker(id) => {
             let address = usize::try_from(id.0 - 1).ok().and_then(|place| brokers.get(place));
             Some(json!({ "broker": id.0, "address": address, "state": state(member) }))
@@ -88,19 +93,19 @@ pub(crate) fn status(stage: &Stage, scene: &Scene, brokers: &[SocketAddr], fault
         Role::Controller(id) => Some(json!({ "controller": id.0, "state": state(member) })),
         _ => None,
     });
-    let partitions = scene.partitions().map(|(name, seen)| {
+    let partitions = view.partitions().map(|(name, state)| {
         let ids = |ids: &mut dyn Iterator<Item = i32>| ids.collect::<Vec<_>>();
         json!({
             "partition": name.to_string(),
-            "leader": seen.leader.map(|leader| leader.0),
-            "in_sync": ids(&mut seen.in_sync.iter().map(|id| id.0)),
-            "replicas": ids(&mut seen.replicas.iter().map(|id| id.0)),
+            "leader": state.leader.map(|leader| leader.0),
+            "in_sync": ids(&mut state.in_sync.iter().map(|id| id.0)),
+            "replicas": ids(&mut state.replicas.iter().map(|id| id.0)),
         })
     });
-    let seconds = stage.world.now().0 as f64 / 1e9;
+    let seconds = nodes.world.now().0 as f64 / 1e9;
     json!({
         "world_seconds": seconds,
-        "nodes": nodes.collect::<Vec<_>>(),
+        "nodes": servers.collect::<Vec<_>>(),
         "partitions": partitions.collect::<Vec<_>>(),
         "faults": faults,
     })

@@ -6,32 +6,32 @@ use model::{Timestamp, TopicId};
 use storage::checkpoint::read_file;
 use storage::stocktaking::{Stock, take_stock};
 
-use crate::stage::Stage;
+use crate::nodes::Nodes;
 
 /// How the name of a directory ends that is to go.
-pub(crate) const DOOMED: &str = "-delete";
+pub(crate) const DELETE_SUFFIX: &str = "-delete";
 
 /// Tells of each log, one after the other. `known` is the topic that has a name by now: what is left of one that had it before is nobody's.
-pub(crate) fn take(stage: &Stage, known: impl Fn(&str) -> Option<TopicId>) {
-    let servers = (0..stage.roles().len()).filter(|&member| !stage.roles()[member].is_client());
-    for member in servers.filter(|&member| stage.is_up(member)) {
-        let disk = stage.node(member).disk().look();
-        for root in stage.log_dirs(member) {
+pub(crate) fn record_all(nodes: &Nodes, known: impl Fn(&str) -> Option<TopicId>) {
+    let servers = (0..nodes.roles().len()).filter(|&member| !nodes.roles()[member].is_client());
+    for member in servers.filter(|&member| nodes.is_up(member)) {
+        let disk = nodes.node(member).disk().look();
+        for root in nodes.log_dirs(member) {
             let names = disk.list(&root).unwrap_or_default();
-            for name in names.iter().filter(|name| name.ends_with(DOOMED)) {
-                keep(stage, member, &format!("{root}/{name}"), None, None);
+            for name in names.iter().filter(|name| name.ends_with(DELETE_SUFFIX)) {
+                record_directory(nodes, member, &format!("{root}/{name}"), None, None);
             }
             for name in names.iter().filter(|name| is_of_log(name)) {
                 let directory = format!("{root}/{name}");
                 let owner = owner(&disk, &directory);
                 // What cannot be read is the world's doing, and no broker's.
-                let stock = take_stock(&disk, &directory).ok().flatten();
-                keep(stage, member, &directory, owner, stock.as_ref());
+                let contents = take_stock(&disk, &directory).ok().flatten();
+                record_directory(nodes, member, &directory, owner, contents.as_ref());
                 if owner.is_some() && owner != name.rsplit_once('-').and_then(|(topic, _)| known(topic)) {
                     continue;
                 }
-                if let Some(stock) = stock {
-                    tell(stage, member, directory, stock);
+                if let Some(contents) = contents {
+                    record_contents(nodes, member, directory, contents);
                 }
             }
         }
@@ -52,37 +52,37 @@ fn is_of_log(name: &str) -> bool {
 }
 
 /// Tells that it is there, whoever wants it.
-fn keep(stage: &Stage, member: usize, directory: &str, topic: Option<TopicId>, stock: Option<&Stock>) {
-    let bases = stock.map_or(&[][..], |stock| &stock.segments);
+fn record_directory(nodes: &Nodes, member: usize, directory: &str, topic: Option<TopicId>, contents: Option<&Stock>) {
+    let bases = contents.map_or(&[][..], |contents| &contents.segments);
     let mut segments: Vec<StoredSegment> =
         bases.iter().map(|&base| StoredSegment { base, bytes: 0, latest: Timestamp(-1) }).collect();
-    for header in stock.into_iter().flat_map(|stock| &stock.batches) {
+    for header in contents.into_iter().flat_map(|contents| &contents.batches) {
         let place = bases.partition_point(|base| *base <= header.base_offset);
         if let Some(segment) = place.checked_sub(1).and_then(|place| segments.get_mut(place)) {
             segment.bytes += header.size as u64;
             segment.latest = segment.latest.max(header.max_timestamp);
         }
     }
-    let dead = stock.map_or(&[][..], |stock| &stock.dead);
+    let dead = contents.map_or(&[][..], |contents| &contents.dead);
     let dead = dead.iter().map(|&(base, bytes)| StoredSegment { base, bytes, latest: Timestamp(-1) });
     segments.splice(..0, dead);
-    let (node, directory) = (stage.node(member), directory.to_owned());
+    let (node, directory) = (nodes.node(member), directory.to_owned());
     node.note(What::LogKept { directory, topic, clock: node.wall_clock(), segments });
 }
 
-fn tell(stage: &Stage, member: usize, directory: String, stock: Stock) {
-    let node = stage.node(member);
-    for flaw in stock.flaws {
+fn record_contents(nodes: &Nodes, member: usize, directory: String, contents: Stock) {
+    let node = nodes.node(member);
+    for flaw in contents.flaws {
         let (file, position, reason, producer) = (flaw.file, flaw.position, flaw.reason, flaw.producer);
         node.note(What::LogFlawed { file, position, reason, producer });
     }
-    let batches = stock.batches.iter().map(|header| StoredBatch {
+    let batches = contents.batches.iter().map(|header| StoredBatch {
         base: header.base_offset,
         end: header.end_offset(),
         epoch: header.leader_epoch,
         crc: if header.record_count == 0 { 0 } else { header.crc },
         codec: (0 < header.record_count && !header.is_control()).then(|| header.compression()),
     });
-    let (start, end, batches) = (stock.start, stock.end, batches.collect());
+    let (start, end, batches) = (contents.start, contents.end, batches.collect());
     node.note(What::LogStored { directory, start, end, batches });
 }

@@ -28,10 +28,10 @@ use sim::{Stream, World};
 
 use self::session::Session;
 use crate::cluster::Plan;
-use crate::faults::draw;
-use crate::orders::Orders;
-use crate::scene::Scene;
-use crate::stage::Stage;
+use crate::nodes::Nodes;
+use crate::view::ClusterView;
+use crate::workload::admin_log::AdminLog;
+use crate::workload::phases::draw;
 
 /// How long procedures may take after the other faults are healed.
 pub(crate) const FINISHING_MAX: Duration = Duration::from_secs(120);
@@ -42,8 +42,8 @@ const PAUSE_DEFAULT: Duration = Duration::from_secs(3);
 /// The operator of one run. Clones share its state.
 #[derive(Clone)]
 pub(crate) struct Operator {
-    scene: Arc<dyn Fn() -> Scene + Send + Sync>,
-    orders: Orders,
+    view: Arc<dyn Fn() -> ClusterView + Send + Sync>,
+    admin_log: AdminLog,
     bootstrap: Vec<Endpoint>,
     /// Held for the length of a procedure. It is fair.
     turn: Arc<tokio::sync::Mutex<()>>,
@@ -74,13 +74,13 @@ struct Skipped(&'static str);
 
 impl Operator {
     pub(crate) fn new(
-        scene: impl Fn() -> Scene + Send + Sync + 'static,
-        orders: &Orders,
+        view: impl Fn() -> ClusterView + Send + Sync + 'static,
+        admin_log: &AdminLog,
         bootstrap: &[Endpoint],
     ) -> Operator {
         Operator {
-            scene: Arc::new(scene),
-            orders: orders.clone(),
+            view: Arc::new(view),
+            admin_log: admin_log.clone(),
             bootstrap: bootstrap.to_vec(),
             turn: Arc::default(),
             progress: Arc::default(),
@@ -93,20 +93,20 @@ impl Operator {
     }
 
     /// Queues a procedure. Its fault ends when it is done.
-    pub(crate) fn begin(&self, job: Job, stage: &Stage) {
+    pub(crate) fn begin(&self, job: Job, nodes: &Nodes) {
         self.progress.lock().open.insert(job.id, job.fault.clone());
-        let session = Session { operator: self.clone(), stage: stage.clone() };
-        stage.world.spawn(async move {
+        let session = Session { operator: self.clone(), nodes: nodes.clone() };
+        nodes.world.spawn(async move {
             let _turn = session.operator.turn.lock().await;
             let id = job.id;
             session.inspect();
             let result = carry_out(&session, job).await;
             session.inspect();
-            session.stage.world.note(match result {
+            session.nodes.world.note(match result {
                 Ok(()) => What::Operator(OperatorStep::Done),
                 Err(Skipped(why)) => What::Note { text: format!("the operator does not go on: {why}") },
             });
-            session.stage.world.note(What::FaultEnded { id });
+            session.nodes.world.note(What::FaultEnded { id });
             session.operator.progress.lock().open.remove(&id);
         });
     }
@@ -130,8 +130,8 @@ impl Operator {
     }
 
     /// Reads the disks once more, at the end of a run in which the operator did anything.
-    pub(crate) fn inspect(&self, stage: &Stage) {
-        Session { operator: self.clone(), stage: stage.clone() }.inspect();
+    pub(crate) fn inspect(&self, nodes: &Nodes) {
+        Session { operator: self.clone(), nodes: nodes.clone() }.inspect();
     }
 }
 
@@ -141,7 +141,7 @@ async fn carry_out(session: &Session, job: Job) -> Result<(), Skipped> {
     let mut drawn = |range: Range| draw(range, &mut stream);
     let members: Vec<usize> = match fault {
         OperatorFault::Grow(_) => members,
-        _ => members.into_iter().filter(|&member| !session.stage.is_held(member)).collect(),
+        _ => members.into_iter().filter(|&member| !session.nodes.is_held(member)).collect(),
     };
     if members.is_empty() {
         return Err(Skipped("no node is selected"));

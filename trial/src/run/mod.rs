@@ -6,6 +6,8 @@
 //!                                      └ the first broken promise ends the run at once
 //! ```
 
+mod degraded;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -18,28 +20,29 @@ use model::{Bug, Planted, TopicId};
 use parking_lot::Mutex;
 use reports::{Run, Stats};
 use scenarios::{Change, ChangeKind, Fault, FaultKind, FlushPolicy, Reach, Scenario, Setting};
-use sim::{Confined, Reason, Recording, Tally, WORLD_EPOCH, World};
+use sim::{Confined, Reason, WORLD_EPOCH, World};
 use tokio::sync::watch;
 
-use crate::bounds;
-use crate::changes::Changes;
-use crate::clients::{self, Processes, Readers, Starting};
+use self::degraded::{Conditions, Left};
 use crate::cluster::{self, bootstrap, configuration, plans};
 use crate::faults::Faults;
-use crate::operator::{self, Operator};
-use crate::orders::{self, Orders};
-use crate::phases::Windows;
-use crate::quiet::{self, Left, Sufferings};
-use crate::reach::Reached;
-use crate::records::Records;
-use crate::scene::Scene;
-use crate::selection::Role;
+use crate::faults::operator::{self, Operator};
+use crate::nodes::Nodes;
+use crate::nodes::Role;
+use crate::nodes::stored_logs;
+use crate::results::bounds;
+use crate::results::reach::Reached;
+use crate::results::records::Records;
+use crate::results::{Finished, WORKLOAD_BEGINS};
 use crate::serve::{self, Command, Gate, endless};
-use crate::stage::Stage;
-use crate::stock;
-use crate::workload::consumer::Ends;
-use crate::workload::errands::{ReadAll, ends_of, make_topics, read_all};
-use crate::workload::{Ground, errands};
+use crate::view::ClusterView;
+use crate::workload::admin_log::{self, AdminLog};
+use crate::workload::changes::Changes;
+use crate::workload::clients::{self, ClientStarter, Processes, Readers};
+use crate::workload::consumer::EndOffsets;
+use crate::workload::phases::Windows;
+use crate::workload::tasks::{ReadAll, create_topics, end_offsets, read_all};
+use crate::workload::{WorkloadContext, tasks};
 
 /// A cluster that has not formed by then never will.
 const FORMING_MAX: Duration = Duration::from_secs(120);
@@ -55,9 +58,6 @@ const AFTERMATH: Duration = Duration::from_secs(3);
 
 /// Where readers share their work it is longer: a group is to be seen at rest, and one that never comes to rest.
 const REST_OF_GROUPS: Duration = Duration::from_secs(18);
-
-/// The note of the trace at time zero of the scenario.
-pub(crate) const WORKLOAD_BEGINS: &str = "the workload begins";
 
 /// How a scenario is run.
 #[derive(Clone, Debug, Default)]
@@ -76,35 +76,10 @@ pub struct Options {
     pub to_the_end: bool,
 }
 
-/// A run that is over.
-#[derive(Debug)]
-pub struct Finished {
-    /// All that reports show: digest, verdicts, what was reached, the trace.
-    pub run: Run,
-    pub history: History,
-    /// The promise whose breach ended the run.
-    pub violation: Option<Violation>,
-    /// What the run was made of.
-    pub tally: Tally,
-    /// Every event of the world, if asked for.
-    pub recording: Option<Recording>,
-    /// For each consumer of the scenario, or group of them, the processes of the history that it was.
-    pub(crate) consumers: Vec<BTreeSet<u64>>,
-    /// The process that read everything in the end, if one did.
-    pub(crate) last_reader: Option<u64>,
-}
-
-impl Finished {
-    /// True if everything came as the scenario expects.
-    pub fn is_as_expected(&self) -> bool {
-        self.run.disappointments().is_empty()
-    }
-}
-
 /// What watches a run from outside, at every entry of its trace.
 struct Watching {
     promises: Watch,
-    scene: Scene,
+    view: ClusterView,
     reached: Reached,
     violation: Option<Violation>,
     /// Promises that must break: their breach does not end the run.
@@ -112,9 +87,9 @@ struct Watching {
     /// No breach ends the run.
     to_the_end: bool,
     /// Something is done to servers for which they may give up.
-    may_give_up: bool,
+    may_stop_a_node: bool,
     /// Servers that gave up though they had no reason.
-    gave_up: Vec<String>,
+    stopped_with_error: Vec<String>,
     /// When the last backup was taken; and of each backup that was restored, when it was taken and when restored.
     backup: model::Time,
     restores: Vec<(model::Time, model::Time)>,
@@ -122,7 +97,7 @@ struct Watching {
 
 impl Watching {
     fn observe(&mut self, entry: &Entry) -> ControlFlow<()> {
-        let changes = self.scene.observe(entry);
+        let changes = self.view.observe(entry);
         self.reached.observe(entry, &changes);
         match entry.what {
             What::Operator(OperatorStep::BackupTaken) => self.backup = entry.time,
@@ -131,12 +106,12 @@ impl Watching {
         }
         // Nothing excuses a panic.
         if let What::NodeStopped { error: Some(error) } = &entry.what
-            && (!(self.may_give_up || self.scene.may_refuse(&entry.node)) || error.starts_with(sim::PANICKED))
+            && (!(self.may_stop_a_node || self.view.may_refuse(&entry.node)) || error.starts_with(sim::PANICKED))
         {
             let stopped = format!("{} stopped by itself: {error}", entry.node);
             // One that is started again and again stops each time.
-            if !self.gave_up.contains(&stopped) {
-                self.gave_up.push(stopped);
+            if !self.stopped_with_error.contains(&stopped) {
+                self.stopped_with_error.push(stopped);
             }
         }
         match self.promises.observe(entry) {
@@ -184,13 +159,13 @@ fn run_with(scenario: &Scenario, seed: u64, options: &Options, gate: Option<Gate
             None => Watch::new(expectations(scenario, claims)),
             Some(_) => Watch::among_strangers(expectations(scenario, claims)),
         },
-        scene: Scene::default(),
+        view: ClusterView::default(),
         reached: Reached::default(),
         violation: None,
         tolerated: scenario.expect.tolerated().cloned().collect(),
         to_the_end: options.to_the_end,
-        may_give_up: scenario.faults.iter().any(may_give_up),
-        gave_up: Vec::new(),
+        may_stop_a_node: scenario.faults.iter().any(may_stop_a_node),
+        stopped_with_error: Vec::new(),
         backup: model::Time::ZERO,
         restores: Vec::new(),
     }));
@@ -231,12 +206,12 @@ fn run_with(scenario: &Scenario, seed: u64, options: &Options, gate: Option<Gate
             *failure.outcome
         }
     };
-    let Some(Watching { promises, reached, violation, gave_up, restores, .. }) =
+    let Some(Watching { promises, reached, violation, stopped_with_error, restores, .. }) =
         Arc::into_inner(watching).map(Confined::into_inner)
     else {
         panic!("a world that is over still watches");
     };
-    conduct.missed.extend(gave_up);
+    conduct.missed.extend(stopped_with_error);
     let judged = Judged { promises, reached, violation };
     let wall = began.elapsed();
     let mut history = recorder.into_history();
@@ -362,7 +337,7 @@ fn count(history: &History, is_wanted: impl Fn(&Action) -> bool) -> u64 {
 }
 
 /// True if it does something to servers for which they may give up.
-fn may_give_up(fault: &Fault) -> bool {
+fn may_stop_a_node(fault: &Fault) -> bool {
     matches!(&fault.kind, FaultKind::Disk(fault) if fault.may_stop_a_node())
 }
 
@@ -440,15 +415,15 @@ async fn conduct_run(
     let mut plans = plans(&scenario.cluster);
     let outside = gate.as_ref().map(|gate| cluster::open_outside(&mut plans, &gate.brokers));
     gate.iter_mut().for_each(|gate| serve::mount(world, &plans, gate));
-    let mut stage = Stage::new(world.clone());
+    let mut nodes = Nodes::new(world.clone());
     operator::prepare(&mut plans, scenario);
     let late = scenario.late_brokers();
     for plan in &plans {
         if late.contains(&plan.id.0.unsigned_abs()) {
-            let member = stage.add_server(plan);
-            stage.hold(member);
+            let member = nodes.add_server(plan);
+            nodes.hold(member);
         } else {
-            stage.start_server(plan);
+            nodes.start_server(plan);
         }
     }
     let mut bootstrap = bootstrap(&plans);
@@ -456,7 +431,7 @@ async fn conduct_run(
 
     let (servers, topics) = (bootstrap.clone(), scenario.topics.clone());
     let made =
-        errands::run(world, "admin", FORMING_MAX, move |host| make_topics(host, servers.clone(), topics.clone())).await;
+        tasks::run(world, "admin", FORMING_MAX, move |host| create_topics(host, servers.clone(), topics.clone())).await;
     let Some(topics) = made else {
         let text = format!("the cluster did not form and make its topics within {} s", FORMING_MAX.as_secs());
         return conduct.lock().missed.push(text);
@@ -465,7 +440,7 @@ async fn conduct_run(
     {
         let watching = &mut *watching.lock();
         for (name, info) in &topics {
-            watching.scene.name_topic(name, info.id);
+            watching.view.name_topic(name, info.id);
             watching.promises.name_topic(name, info.id);
         }
         watching.reached.begin();
@@ -474,20 +449,21 @@ async fn conduct_run(
 
     let zero = world.now();
     world.note(What::Note { text: WORKLOAD_BEGINS.into() });
-    let given = Orders::new(world, &recorder);
-    given.done(given.give(Order::Configure { settings: configuration(&scenario.cluster) }));
+    let given = AdminLog::new(world, &recorder);
+    given.completed(given.requested(Order::Configure { settings: configuration(&scenario.cluster) }));
     for topic in &scenario.topics {
-        given.done(given.give(orders::made(topic, scenario)));
+        given.completed(given.requested(admin_log::create_topic(topic, scenario)));
     }
     let changes = Changes::start(world, scenario, zero, &bootstrap, &given);
     // Weak: the run takes the watch apart when the world has ended.
     let watched = Arc::downgrade(watching);
-    let current_scene = move || watched.upgrade().map_or_else(Scene::default, |watching| watching.lock().scene.clone());
-    let operator = Operator::new(current_scene, &given, &bootstrap);
+    let current_view =
+        move || watched.upgrade().map_or_else(ClusterView::default, |watching| watching.lock().view.clone());
+    let operator = Operator::new(current_view, &given, &bootstrap);
     let grown = changes.grown.clone();
     let compacting = scenario.changes.iter().filter(|change| change.compacts_topic());
     let compacted = compacting.filter_map(|change| Some(change.topic()?.to_owned())).collect();
-    let ground = Ground {
+    let context = WorkloadContext {
         bootstrap,
         recorder: recorder.clone(),
         topics: Arc::new(topics),
@@ -498,16 +474,16 @@ async fn conduct_run(
     let length = scenario.length();
     let windows = Windows::new(scenario, zero, world);
     conduct.lock().workload = Some((zero, zero + length));
-    let mut faults = Faults::new(&scenario.faults, &windows, &stage, recorder.clone(), operator.clone());
-    let ends = watch::Sender::new(Ends::None);
-    let mut starting = Starting { stage: &mut stage, scenario, ground: &ground, windows: &windows };
-    starting.producers();
-    let readers = starting.consumers(&mut faults, &ends);
-    let pipelines = starting.pipelines();
+    let mut faults = Faults::new(&scenario.faults, &windows, &nodes, recorder.clone(), operator.clone());
+    let ends = watch::Sender::new(EndOffsets::None);
+    let mut starter = ClientStarter { nodes: &mut nodes, scenario, context: &context, windows: &windows };
+    starter.producers();
+    let readers = starter.consumers(&mut faults, &ends);
+    let pipelines = starter.pipelines();
     conduct.lock().readers = readers;
 
     let (found, is_checked) = gate.as_ref().map_or((Vec::new(), true), |gate| (gate.brokers.clone(), gate.is_checked));
-    let mut commands = gate.zip(outside).map(|(gate, outside)| serve::open(&mut stage, outside, gate));
+    let mut commands = gate.zip(outside).map(|(gate, outside)| serve::open(&mut nodes, outside, gate));
     let end = zero + length;
     loop {
         let asked = tokio::select! {
@@ -519,24 +495,24 @@ async fn conduct_run(
             break;
         }
         // A copy: what the faults do is seen by who watches.
-        let scene = watching.lock().scene.clone();
-        faults.step(&mut stage, &scene);
+        let view = watching.lock().view.clone();
+        faults.step(&mut nodes, &view);
         let (Some((number, command)), Some(commands)) = (asked, &commands) else { continue };
         let answer = match command {
             Command::Stop => break,
-            Command::Status => Ok(serve::status(&stage, &scene, &found, &faults.going_on())),
+            Command::Status => Ok(serve::status(&nodes, &view, &found, &faults.active_faults())),
             Command::GoOn { now } => {
                 world.catch_up_with(now);
-                Ok(serve::status(&stage, &scene, &found, &faults.going_on()))
+                Ok(serve::status(&nodes, &view, &found, &faults.active_faults()))
             }
             Command::Heal => {
-                faults.end_all(&mut stage, &scene);
-                Ok(serve::status(&stage, &scene, &found, &[]))
+                faults.end_all(&mut nodes, &view);
+                Ok(serve::status(&nodes, &view, &found, &[]))
             }
-            Command::Fault { fault, lasts } => serve::fault(&fault, lasts, scenario, &scene).map(|fault| {
-                watching.lock().may_give_up |= may_give_up(&fault);
-                faults.begin_now(fault, &mut stage, &scene);
-                serve::status(&stage, &scene, &found, &faults.going_on())
+            Command::Fault { fault, lasts } => serve::fault(&fault, lasts, scenario, &view).map(|fault| {
+                watching.lock().may_stop_a_node |= may_stop_a_node(&fault);
+                faults.begin_now(fault, &mut nodes, &view);
+                serve::status(&nodes, &view, &found, &faults.active_faults())
             }),
         };
         commands.answer(number, answer);
@@ -544,14 +520,14 @@ async fn conduct_run(
     if commands.is_some() {
         conduct.lock().workload = Some((zero, world.now()));
         // From now on the world has no time for anybody outside.
-        clients::end(&stage, |role| role == Role::Gateway, &recorder);
+        clients::end(&nodes, |role| role == Role::Gateway, &recorder);
         if !is_checked {
             return;
         }
     }
-    let scene = watching.lock().scene.clone();
-    let sufferings = Sufferings::of(&stage);
-    faults.heal(&mut stage, &scene);
+    let view = watching.lock().view.clone();
+    let conditions = Conditions::of(&nodes);
+    faults.heal(&mut nodes, &view);
     world.stop_buggify();
     for _ in 0..faults.wakings {
         watching.lock().reached.note(Reach::ConsumerSlept);
@@ -564,36 +540,36 @@ async fn conduct_run(
     }
 
     // Who was started again just now has opened nothing yet.
-    let scene = watching.lock().scene.clone();
-    let left = quiet::leave(scenario, &stage, &scene, &sufferings, &recorder);
+    let view = watching.lock().view.clone();
+    let left = degraded::leave(scenario, &nodes, &view, &conditions, &recorder);
     let mut late = changes.wait(world, LAST_RECORD_MAX).await;
-    let ground = ground.without(&gone(scenario));
+    let context = context.without(&gone(scenario));
     let producers = |role: Role| matches!(role, Role::Producer(_));
-    clients::wait_for(&stage, producers, LAST_RECORD_MAX).await;
-    clients::end(&stage, producers, &recorder);
+    clients::wait_for(&nodes, producers, LAST_RECORD_MAX).await;
+    clients::end(&nodes, producers, &recorder);
     let stalls = || watching.lock().promises.stalls();
     // A copy, as above.
-    let scene = || watching.lock().scene.clone();
+    let view = || watching.lock().view.clone();
     if let Left::These(left) = left {
-        let missed = quiet::demand(&stage, &ground, &left, within(scenario), stalls, scene).await;
+        let missed = degraded::demand(&nodes, &context, &left, within(scenario), stalls, view).await;
         conduct.lock().missed.extend(missed);
-        quiet::heal(&mut stage, &scene());
+        degraded::heal(&mut nodes, &view());
         late = changes.wait(world, LAST_RECORD_MAX).await;
     }
     conduct.lock().missed.extend(late);
-    let missed = quiet::demand(&stage, &ground, &BTreeSet::new(), within(scenario), stalls, scene).await;
+    let missed = degraded::demand(&nodes, &context, &BTreeSet::new(), within(scenario), stalls, view).await;
     conduct.lock().missed.extend(missed);
     let has_groups = scenario.consumers.iter().any(|consumer| consumer.group.is_some());
-    let missed = end_pipelines(scenario, &ground, &stage, &pipelines).await;
+    let missed = end_pipelines(scenario, &context, &nodes, &pipelines).await;
     conduct.lock().missed.extend(missed);
     world.sleep(if has_groups { REST_OF_GROUPS } else { AFTERMATH }).await;
-    let missed = close(world, &ground, &stage, &ends, conduct).await;
+    let missed = close(world, &context, &nodes, &ends, conduct).await;
     conduct.lock().missed.extend(missed);
     if scenario.operator_faults().next().is_some() {
-        operator.inspect(&stage);
+        operator.inspect(&nodes);
     }
     let topics = watching.lock().promises.topics_by_name();
-    stock::take(&stage, |name| topics.get(name).copied());
+    stored_logs::record_all(&nodes, |name| topics.get(name).copied());
 }
 
 /// The topics that are not there in the end.
@@ -604,15 +580,15 @@ fn gone(scenario: &Scenario) -> BTreeSet<&str> {
 
 /// How soon a quiet phase must come to its end.
 fn within(scenario: &Scenario) -> Duration {
-    scenario.quiet.within.map_or(quiet::WITHIN, |span| span.0)
+    scenario.quiet.within.map_or(degraded::WITHIN, |span| span.0)
 }
 
 /// Has each pipeline process what is left, one after the other: what one writes the next may read. Says what was not to be had.
 async fn end_pipelines(
     scenario: &Scenario,
-    ground: &Ground,
-    stage: &Stage,
-    pipelines: &[watch::Sender<Ends>],
+    context: &WorkloadContext,
+    nodes: &Nodes,
+    pipelines: &[watch::Sender<EndOffsets>],
 ) -> Option<String> {
     for plan in &scenario.pipelines {
         // Those of one name share the work.
@@ -620,15 +596,15 @@ async fn end_pipelines(
         if same().all(|(_, ends)| ends.borrow().is_some()) {
             continue;
         }
-        let (own, from) = (ground.clone(), vec![plan.from.clone()]);
-        let found = errands::run(&stage.world, errands::PROBE, READING_MAX, move |host| {
-            ends_of(host, own.clone(), from.clone())
+        let (own, from) = (context.clone(), vec![plan.from.clone()]);
+        let found = tasks::run(&nodes.world, tasks::PROBE, READING_MAX, move |host| {
+            end_offsets(host, own.clone(), from.clone())
         });
         let found = found.await.map(Arc::new);
         same().for_each(|(_, ends)| _ = ends.send_replace(found.clone()));
         let is_one =
             |role| matches!(role, Role::Pipeline(place) if scenario.pipelines[place as usize - 1].name == plan.name);
-        if !clients::wait_for(stage, is_one, READING_MAX).await {
+        if !clients::wait_for(nodes, is_one, READING_MAX).await {
             let (name, seconds) = (&plan.name, READING_MAX.as_secs());
             return Some(format!("pipeline {name} had not processed everything {seconds} s after the healing"));
         }
@@ -639,15 +615,15 @@ async fn end_pipelines(
 /// Reads everything. Says what was not to be had.
 async fn close(
     world: &World,
-    ground: &Ground,
-    stage: &Stage,
-    ends: &watch::Sender<Ends>,
+    context: &WorkloadContext,
+    nodes: &Nodes,
+    ends: &watch::Sender<EndOffsets>,
     conduct: &Mutex<Conduct>,
 ) -> Vec<String> {
     let mut missed = Vec::new();
     let progress: Arc<Mutex<ReadAll>> = Arc::default();
-    let (own, noted) = (ground.clone(), progress.clone());
-    errands::run(world, errands::AUDITOR, READING_MAX, move |host| read_all(host, own.clone(), noted.clone())).await;
+    let (own, noted) = (context.clone(), progress.clone());
+    tasks::run(world, tasks::AUDITOR, READING_MAX, move |host| read_all(host, own.clone(), noted.clone())).await;
     let progress = std::mem::take(&mut *progress.lock());
     if progress.is_done {
         conduct.lock().last_reader = progress.process;
@@ -658,12 +634,13 @@ async fn close(
 
     ends.send_replace(Some(Arc::new(progress.ends)));
     let consumers = |role: Role| matches!(role, Role::Consumer(_));
-    if !clients::wait_for(stage, consumers, READING_MAX).await {
-        let lacks = (0..).zip(stage.roles()).filter(|(member, role)| consumers(**role) && stage.is_running(*member));
-        let lacks: Vec<String> = lacks.filter_map(|(member, _)| stage.lacks(member)).collect();
-        let lacks = if lacks.is_empty() { String::new() } else { format!(" ({})", lacks.join("; ")) };
+    if !clients::wait_for(nodes, consumers, READING_MAX).await {
+        let waiting_for =
+            (0..).zip(nodes.roles()).filter(|(member, role)| consumers(**role) && nodes.is_running(*member));
+        let waiting_for: Vec<String> = waiting_for.filter_map(|(member, _)| nodes.waiting_for(member)).collect();
+        let waiting_for = if waiting_for.is_empty() { String::new() } else { format!(" ({})", waiting_for.join("; ")) };
         let seconds = READING_MAX.as_secs();
-        missed.push(format!("a consumer had not read everything {seconds} s after the healing{lacks}"));
+        missed.push(format!("a consumer had not read everything {seconds} s after the healing{waiting_for}"));
     }
     missed
 }

@@ -3,10 +3,8 @@
 use std::time::Duration;
 
 use model::Time;
-use scenarios::Scenario;
-use sim::World;
-
-use crate::faults::draw;
+use scenarios::{Range, Scenario};
+use sim::{Stream, World};
 
 /// A part of the run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,4 +52,9 @@ impl Windows {
     pub(crate) fn phases(&self) -> impl Iterator<Item = (&str, Window)> {
         self.phases.iter().map(|(name, window)| (name.as_str(), *window))
     }
+}
+
+/// One span of a range, both ends included; one draw, whatever the range.
+pub(crate) fn draw(range: Range, stream: &mut Stream) -> Duration {
+    stream.duration(range.from..range.to + Duration::from_nanos(1))
 }

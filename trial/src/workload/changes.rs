@@ -13,19 +13,19 @@ use scenarios::{Change, ChangeKind, Reassign, Scenario, Throughput, Topic};
 use sim::{SimHost, World};
 
 use crate::cluster;
-use crate::orders::{Orders, made};
-use crate::workload::{client_config, errands, extremes, sleep_until};
+use crate::workload::admin_log::{AdminLog, create_topic};
+use crate::workload::{client_config, extremes, sleep_until, tasks};
 
 /// Pause between two attempts.
 const PAUSE: Duration = Duration::from_millis(300);
 
 /// Why the last attempt failed, if one did.
-type Answer = Arc<Mutex<Option<String>>>;
+type LastError = Arc<Mutex<Option<String>>>;
 
 /// The changes of a run: which are not done yet, and what came of them.
 #[derive(Clone, Default)]
 pub(crate) struct Changes {
-    open: Arc<Mutex<BTreeMap<String, Answer>>>,
+    open: Arc<Mutex<BTreeMap<String, LastError>>>,
     /// Changes that had to be refused, and were made.
     accepted: Arc<Mutex<Vec<String>>>,
     /// How many partitions topics were given.
@@ -39,7 +39,7 @@ impl Changes {
         scenario: &Scenario,
         zero: Time,
         bootstrap: &[Endpoint],
-        orders: &Orders,
+        admin_log: &AdminLog,
     ) -> Changes {
         let changes = Changes::default();
         let listeners: BTreeMap<BrokerId, Endpoint> =
@@ -51,17 +51,18 @@ impl Changes {
                 + change.at.from
                 + stream.duration(Duration::ZERO..change.at.to - change.at.from + Duration::from_nanos(1));
             let topic = change.topic().and_then(|topic| scenario.topic(topic)).cloned();
-            let made = topic.as_ref().map(|topic| made(topic, scenario));
-            let orders = orders.clone();
+            let creation = topic.as_ref().map(|topic| create_topic(topic, scenario));
+            let admin_log = admin_log.clone();
             let (world, change, bootstrap, own) = (world.clone(), change.clone(), bootstrap.to_vec(), changes.clone());
             let listeners = listeners.clone();
             let first = awaited_by(&change, scenario);
-            let answer = Answer::default();
-            own.open.lock().insert(change.to_string(), answer.clone());
-            errands::start(&world.clone(), &name, move |host| {
+            let last_error = LastError::default();
+            own.open.lock().insert(change.to_string(), last_error.clone());
+            tasks::start(&world.clone(), &name, move |host| {
                 let (world, change, topic) = (world.clone(), change.clone(), topic.clone());
                 let (bootstrap, own, listeners) = (bootstrap.clone(), own.clone(), listeners.clone());
-                let (first, orders, made, answer) = (first.clone(), orders.clone(), made.clone(), answer.clone());
+                let (first, admin_log, creation, last_error) =
+                    (first.clone(), admin_log.clone(), creation.clone(), last_error.clone());
                 async move {
                     sleep_until(&host, at).await;
                     while first.iter().any(|one| own.open.lock().contains_key(one)) {
@@ -70,20 +71,20 @@ impl Changes {
                     world.note(What::Note { text: format!("asked: {change}") });
                     let config = client_config(bootstrap, host.name());
                     let admin = Admin::new(host.clone(), config.clone());
-                    let making = Making {
+                    let administrator = Administrator {
                         host: &host,
                         config: &config,
                         admin: &admin,
-                        orders: &orders,
+                        admin_log: &admin_log,
                         listeners: &listeners,
-                        answer: &answer,
+                        last_error: &last_error,
                     };
                     match &change.kind {
-                        ChangeKind::Refused(kind) if making.is_refused(kind).await => {
+                        ChangeKind::Refused(kind) if administrator.is_refused(kind).await => {
                             host.note(What::Operator(OperatorStep::Refused));
                         }
                         ChangeKind::Refused(_) => own.accepted.lock().push(format!("the cluster accepted: {change}")),
-                        _ => making.make(&change, topic.as_ref(), made).await,
+                        _ => administrator.apply(&change, topic.as_ref(), creation).await,
                     }
                     if let ChangeKind::AddPartitions(more) = &change.kind {
                         let count = i32::try_from(more.to).unwrap_or(i32::MAX);
@@ -106,10 +107,11 @@ impl Changes {
         while world.now() < deadline && !self.open.lock().is_empty() {
             world.sleep(PAUSE).await;
         }
-        let late = |(change, answer): (&String, &Answer)| {
-            let answer = answer.lock();
-            let answer = answer.as_ref().map_or(String::new(), |answer| format!(" (the last answer was: {answer})"));
-            format!("not done {} s after the healing: {change}{answer}", wait_max.as_secs())
+        let late = |(change, last_error): (&String, &LastError)| {
+            let last_error = last_error.lock();
+            let last_error =
+                last_error.as_ref().map_or(String::new(), |last_error| format!(" (the last answer was: {last_error})"));
+            format!("not done {} s after the healing: {change}{last_error}", wait_max.as_secs())
         };
         self.open.lock().iter().map(late).chain(self.accepted.lock().iter().cloned()).collect()
     }
@@ -123,47 +125,47 @@ fn awaited_by(change: &Change, scenario: &Scenario) -> Vec<String> {
 }
 
 /// An administrator at work.
-struct Making<'a> {
+struct Administrator<'a> {
     host: &'a SimHost,
     config: &'a ClientConfig,
     admin: &'a Admin<SimHost>,
-    orders: &'a Orders,
+    admin_log: &'a AdminLog,
     listeners: &'a BTreeMap<BrokerId, Endpoint>,
     /// What came of the last attempt.
-    answer: &'a Answer,
+    last_error: &'a LastError,
 }
 
-impl Making<'_> {
+impl Administrator<'_> {
     /// `made` is the order that makes the topic, should it be made again.
-    async fn make(&self, change: &Change, topic: Option<&Topic>, made: Option<Order>) {
-        let Making { host, admin, orders, listeners, .. } = *self;
+    async fn apply(&self, change: &Change, topic: Option<&Topic>, creation: Option<Order>) {
+        let Administrator { host, admin, admin_log, listeners, .. } = *self;
         match &change.kind {
             ChangeKind::Refused(_) => {}
             ChangeKind::DeleteTopic(name) => self.delete(name).await,
             ChangeKind::RemakeTopic(name) => {
                 self.delete(name).await;
-                if let Some((topic, made)) = topic.zip(made) {
+                if let Some((topic, creation)) = topic.zip(creation) {
                     let new = new_topic(topic);
-                    orders.carry(made, self.until_done(|| admin.create_topic(&new))).await;
+                    admin_log.record(creation, self.until_done(|| admin.create_topic(&new))).await;
                 }
             }
             ChangeKind::AddPartitions(more) => {
                 let (topic, count) = (more.topic.clone(), i32::try_from(more.to).unwrap_or(i32::MAX));
                 let grown = self.until_done(|| admin.add_partitions(&more.topic, count));
-                orders.carry(Order::GrowTopic { topic, partitions: count }, grown).await;
+                admin_log.record(Order::GrowTopic { topic, partitions: count }, grown).await;
             }
             ChangeKind::AlterTopic(alter) => {
                 let order = Order::SetTopic { topic: alter.topic.clone(), settings: alter.settings.clone() };
                 let settings = alter.settings.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect();
                 let resource = Resource::Topic(alter.topic.clone());
-                orders.carry(order, self.until_done(|| admin.alter_settings(&resource, &settings))).await;
+                admin_log.record(order, self.until_done(|| admin.alter_settings(&resource, &settings))).await;
             }
             ChangeKind::Reassign(reassign) => self.reassign(reassign).await,
             ChangeKind::CancelReassignment(name) => self.cancel(name).await,
             ChangeKind::LiftThrottle(name) => {
                 let topics = [Arc::from(name.as_str())].into();
                 let lifted = self.until_done(|| admin.lift_throttle(&topics));
-                orders.carry(Order::LiftThrottle { topic: name.clone() }, lifted).await;
+                admin_log.record(Order::LiftThrottle { topic: name.clone() }, lifted).await;
             }
             ChangeKind::ElectPreferred(name) => self.elect(name, Election::Preferred).await,
             ChangeKind::ElectUnclean(name) => self.elect(name, Election::Unclean).await,
@@ -173,27 +175,27 @@ impl Making<'_> {
                 let node = BrokerId(i32::try_from(*node).unwrap_or(i32::MAX));
                 if let Some(endpoint) = listeners.get(&node) {
                     let added = self.until_done(|| admin.add_voter(node, endpoint));
-                    orders.carry(Order::Vote { node, votes: true }, added).await;
+                    admin_log.record(Order::Vote { node, votes: true }, added).await;
                 }
             }
             ChangeKind::RemoveVoter(node) => {
                 let node = BrokerId(i32::try_from(*node).unwrap_or(i32::MAX));
                 let removed = self.until_done(|| admin.remove_voter(node));
-                orders.carry(Order::Vote { node, votes: false }, removed).await;
+                admin_log.record(Order::Vote { node, votes: false }, removed).await;
             }
             ChangeKind::UnregisterBroker(broker) => {
                 let broker = BrokerId(i32::try_from(*broker).unwrap_or(i32::MAX));
                 let unregistered = self.until_done(|| admin.unregister_broker(broker));
-                orders.carry(Order::Unregister { broker }, unregistered).await;
+                admin_log.record(Order::Unregister { broker }, unregistered).await;
             }
             ChangeKind::UpdateFeatures(level) => {
                 let level = MetadataVersion(*level);
                 let brought = self.until_done(|| update_level(admin, level));
-                orders.carry(Order::Level { level }, brought).await;
+                admin_log.record(Order::Level { level }, brought).await;
             }
             ChangeKind::DeleteRecords(name) => {
                 for index in (0..).take(topic.map_or(0, |topic| topic.partitions as usize)) {
-                    errands::delete_records(host, admin, &orders.recorder, &TopicPartition::new(name, index)).await;
+                    tasks::delete_records(host, admin, &admin_log.recorder, &TopicPartition::new(name, index)).await;
                 }
             }
         }
@@ -201,7 +203,7 @@ impl Making<'_> {
 
     /// Requests a change until the cluster makes it, or refuses it for good.
     async fn is_refused(&self, kind: &ChangeKind) -> bool {
-        let Making { admin, listeners, .. } = *self;
+        let Administrator { admin, listeners, .. } = *self;
         let id = |node: &u32| BrokerId(i32::try_from(*node).unwrap_or(i32::MAX));
         loop {
             let result = match kind {
@@ -218,7 +220,7 @@ impl Making<'_> {
             match result {
                 Ok(()) => return false,
                 Err(error @ ClientError::Refused { .. }) if !error.is_retriable() => return true,
-                Err(error) => *self.answer.lock() = Some(error.to_string()),
+                Err(error) => *self.last_error.lock() = Some(error.to_string()),
             }
             self.host.sleep(PAUSE).await;
         }
@@ -226,17 +228,17 @@ impl Making<'_> {
 
     async fn delete(&self, name: &str) {
         let deleted = self.until_done(|| self.admin.delete_topic(name));
-        self.orders.carry(Order::DeleteTopic { topic: name.to_owned() }, deleted).await;
+        self.admin_log.record(Order::DeleteTopic { topic: name.to_owned() }, deleted).await;
     }
 
     async fn reassign(&self, reassign: &Reassign) {
-        let Making { admin, orders, .. } = *self;
+        let Administrator { admin, admin_log, .. } = *self;
         let topic = || reassign.topic.clone();
         let to: Vec<BrokerId> = reassign.to.iter().filter_map(|&id| i32::try_from(id).ok()).map(BrokerId).collect();
         if let Some(Throughput(bytes_per_second)) = reassign.throttle {
             // In force from its first attempt on.
-            let id = orders.give(Order::Throttle { topic: topic(), bytes_per_second });
-            orders.done(id);
+            let id = admin_log.requested(Order::Throttle { topic: topic(), bytes_per_second });
+            admin_log.completed(id);
         }
         self.until_done(async || {
             let all = partitions(admin, &reassign.topic).await?;
@@ -245,16 +247,16 @@ impl Making<'_> {
             if let Some(Throughput(bytes_per_second)) = reassign.throttle {
                 admin.throttle(&moves, bytes_per_second).await?;
             }
-            let id = orders.give(Order::Place { topic: topic(), partitions: indexes, replicas: to.clone() });
+            let id = admin_log.requested(Order::Place { topic: topic(), partitions: indexes, replicas: to.clone() });
             admin.reassign(&moves).await?;
-            orders.done(id);
+            admin_log.completed(id);
             Ok(())
         })
         .await;
     }
 
     async fn cancel(&self, name: &str) {
-        let Making { admin, orders, .. } = *self;
+        let Administrator { admin, admin_log, .. } = *self;
         self.until_done(async || {
             let moves = admin.reassignments().await?.into_iter().filter(|moving| *moving.partition.topic == *name);
             let (mut cancelled, mut given) = (Vec::new(), Vec::new());
@@ -262,27 +264,27 @@ impl Making<'_> {
                 let stay = |broker: &BrokerId| !moving.adding.contains(broker);
                 let replicas = moving.replicas.iter().copied().filter(stay).collect();
                 let partitions = vec![moving.partition.partition];
-                given.push(orders.give(Order::Place { topic: name.to_owned(), partitions, replicas }));
+                given.push(admin_log.requested(Order::Place { topic: name.to_owned(), partitions, replicas }));
                 cancelled.push((moving.partition, None));
             }
             admin.reassign(&cancelled).await?;
-            given.into_iter().for_each(|id| orders.done(id));
+            given.into_iter().for_each(|id| admin_log.completed(id));
             Ok(())
         })
         .await;
     }
 
     async fn elect(&self, name: &str, election: Election) {
-        let Making { admin, orders, .. } = *self;
+        let Administrator { admin, admin_log, .. } = *self;
         self.until_done(async || {
             let all = partitions(admin, name).await?;
             let (topic, partitions) = (name.to_owned(), all.iter().map(|each| each.partition).collect());
-            let id = orders.give(match election {
+            let id = admin_log.requested(match election {
                 Election::Preferred => Order::GiveBack { topic, partitions },
                 Election::Unclean => Order::Rescue { topic, partitions },
             });
             admin.elect_leaders(election, &all).await?;
-            orders.done(id);
+            admin_log.completed(id);
             Ok(())
         })
         .await;
@@ -314,7 +316,7 @@ impl Making<'_> {
                 ) if !is_first => {
                     return;
                 }
-                Err(error) => *self.answer.lock() = Some(error.to_string()),
+                Err(error) => *self.last_error.lock() = Some(error.to_string()),
             }
             is_first = false;
             self.host.sleep(PAUSE).await;

@@ -18,24 +18,24 @@ pub(super) const VOTERS_TO_SPARE_ONE: usize = 3;
 
 /// Restarts one node at a time, and checks that `/ready` means what the procedure relies on.
 pub(super) async fn roll(session: &Session, members: &[usize], roll: &Roll, downtime: Duration) {
-    let stage = &session.stage;
+    let nodes = &session.nodes;
     for &member in members {
         session.stop(&[member]).await;
-        stage.configure(member, &roll.with);
+        nodes.configure(member, &roll.with);
         if let Some(voters) = &roll.voters {
             session.list_voters(member, &node_ids(voters));
         }
         if let Some(numbers) = &roll.log_dirs {
             let paths: Vec<String> = numbers.iter().copied().map(log_directory).collect();
-            let removed = stage.log_dirs(member).into_iter().filter(|path| !paths.contains(path));
-            removed.for_each(|path| stage.node(member).disk().wipe_directory(&path));
-            stage.edit(member, |config| config.log_directories = paths);
+            let removed = nodes.log_dirs(member).into_iter().filter(|path| !paths.contains(path));
+            removed.for_each(|path| nodes.node(member).disk().wipe_directory(&path));
+            nodes.edit(member, |config| config.log_directories = paths);
         }
         session.sleep(downtime).await;
-        let started = stage.world.now();
+        let started = nodes.world.now();
         session.start(&[member]).await;
         session.until_ready(member).await;
-        if let Some(partition) = session.scene().out_of_sync_since(session.id(member), started) {
+        if let Some(partition) = session.view().out_of_sync_since(session.id(member), started) {
             let name = session.name(member);
             session.report(format!("{name} reports ready before it is back in the in-sync set of {partition}"));
         }
@@ -47,7 +47,7 @@ pub(super) async fn grow(session: &Session, members: &[usize]) {
     session.start(members).await;
     for &member in members {
         session.until_ready(member).await;
-        if session.stage.config(member).may_join_quorum {
+        if session.nodes.config(member).may_join_quorum {
             session.add_voter(member).await;
         }
     }
@@ -55,9 +55,9 @@ pub(super) async fn grow(session: &Session, members: &[usize]) {
 
 /// The nodes stay held to the end of the run.
 pub(super) async fn retire(session: &Session, members: &[usize]) {
-    let orders = &session.operator.orders;
+    let admin_log = &session.operator.admin_log;
     let staying = session.servers().into_iter().filter(|member| !members.contains(member));
-    let staying: Vec<BrokerId> = staying.filter_map(|member| session.stage.broker(member)).collect();
+    let staying: Vec<BrokerId> = staying.filter_map(|member| session.nodes.broker(member)).collect();
     for &member in members {
         let node = session.id(member);
         move_partitions(session, node, &staying).await;
@@ -66,13 +66,13 @@ pub(super) async fn retire(session: &Session, members: &[usize]) {
                 or_done(admin.remove_voter(node).await, ErrorCode::VoterNotFound)?;
                 Ok(admin.describe_quorum().await?.voters.iter().all(|voter| voter.id != node).then_some(()))
             });
-            orders.carry(Order::Vote { node, votes: false }, removed).await;
+            admin_log.record(Order::Vote { node, votes: false }, removed).await;
         }
         session.stop(&[member]).await;
         let unregistered = session.request("a broker to be unregistered", move |admin| async move {
             or_done(admin.unregister_broker(node).await, ErrorCode::BrokerIdNotRegistered).map(Some)
         });
-        orders.carry(Order::Unregister { broker: node }, unregistered).await;
+        admin_log.record(Order::Unregister { broker: node }, unregistered).await;
         // A topic may have been created on it meanwhile.
         move_partitions(session, node, &staying).await;
     }
@@ -80,9 +80,9 @@ pub(super) async fn retire(session: &Session, members: &[usize]) {
 
 /// Replaces `leaving` in every partition by one of `staying`, and waits until the moves are done.
 async fn move_partitions(session: &Session, leaving: BrokerId, staying: &[BrokerId]) {
-    let (staying, orders) = (staying.to_vec(), session.operator.orders.clone());
+    let (staying, admin_log) = (staying.to_vec(), session.operator.admin_log.clone());
     let moved = session.request("partitions to move off a broker", move |admin| {
-        let (staying, orders) = (staying.clone(), orders.clone());
+        let (staying, admin_log) = (staying.clone(), admin_log.clone());
         async move {
             if !admin.reassignments().await?.is_empty() {
                 return Ok(None);
@@ -98,7 +98,7 @@ async fn move_partitions(session: &Session, leaving: BrokerId, staying: &[Broker
                     let replicas: Vec<BrokerId> = kept.chain(added).copied().collect();
                     let order =
                         Order::Place { topic: topic.to_string(), partitions: vec![index], replicas: replicas.clone() };
-                    given.push(orders.give(order));
+                    given.push(admin_log.requested(order));
                     moves.push((TopicPartition::new(&topic, index), Some(replicas)));
                 }
             }
@@ -106,7 +106,7 @@ async fn move_partitions(session: &Session, leaving: BrokerId, staying: &[Broker
                 return Ok(Some(()));
             }
             admin.reassign(&moves).await?;
-            given.into_iter().for_each(|id| orders.done(id));
+            given.into_iter().for_each(|id| admin_log.completed(id));
             Ok(None)
         }
     });
@@ -126,7 +126,7 @@ pub(super) async fn replace_disk(session: &Session, members: &[usize], downtime:
             session.start(&[member]).await;
             return Err(Skipped("the disk has the last in-sync replica of a partition"));
         }
-        session.stage.node(member).disk().wipe();
+        session.nodes.node(member).disk().wipe();
         session.start(&[member]).await;
         session.until_ready(member).await;
         let node = session.id(member);
@@ -143,7 +143,7 @@ pub(super) async fn replace_disk(session: &Session, members: &[usize], downtime:
 
 /// Waits for the fault atlas to decide whether a stopped node may lose what is on its disk.
 pub(super) async fn may_discard_disk(session: &Session, member: usize) -> bool {
-    let decided = |scene: &_| may_replace_disk(member, &session.stage, scene);
+    let decided = |view: &_| may_replace_disk(member, &session.nodes, view);
     session.until("a stopped broker to leave its in-sync sets", decided).await
 }
 
@@ -154,11 +154,11 @@ pub(super) async fn change_address(session: &Session, members: &[usize], downtim
     let restarted = if does_voter_move { session.servers() } else { members.to_vec() };
     session.stop(&restarted).await;
     for &member in members {
-        session.stage.edit(member, |config| config.listener = other_address(&config.listener));
+        session.nodes.edit(member, |config| config.listener = other_address(&config.listener));
     }
     if does_voter_move {
         let voters: Vec<BrokerId> = voters.iter().map(|&voter| session.id(voter)).collect();
-        session.stage.servers().for_each(|member| session.list_voters(member, &voters));
+        session.nodes.servers().for_each(|member| session.list_voters(member, &voters));
     }
     session.sleep(downtime).await;
     session.start(&restarted).await;

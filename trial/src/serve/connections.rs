@@ -27,13 +27,13 @@ const READ_BYTES: usize = 64 << 10;
 /// How soon a writer whose client reads nothing notices that it was cut.
 const PATIENCE: Duration = Duration::from_millis(200);
 
-pub(super) struct Peers {
-    connections: Mutex<BTreeMap<u32, Peer>>,
+pub(super) struct Connections {
+    connections: Mutex<BTreeMap<u32, Connection>>,
     next: AtomicU32,
     inputs: Sender<Input>,
 }
 
-struct Peer {
+struct Connection {
     socket: Arc<Socket>,
     outgoing: Sender<Out>,
 }
@@ -60,20 +60,20 @@ pub(super) fn thread(name: &str) -> Builder {
     Builder::new().name(name.into()).stack_size(STACK_BYTES)
 }
 
-impl Peers {
-    pub(super) fn new(inputs: Sender<Input>) -> Peers {
-        Peers { connections: Mutex::default(), next: AtomicU32::new(1), inputs }
+impl Connections {
+    pub(super) fn new(inputs: Sender<Input>) -> Connections {
+        Connections { connections: Mutex::default(), next: AtomicU32::new(1), inputs }
     }
 
     pub(super) fn send(&self, connection: u32, out: Out) {
-        if let Some(Peer { outgoing, .. }) = self.connections.lock().get(&connection) {
+        if let Some(Connection { outgoing, .. }) = self.connections.lock().get(&connection) {
             let _gone_already = outgoing.send(out);
         }
     }
 
     /// The world took so much of what a client sent.
     pub(super) fn taken(&self, connection: u32, length: usize) {
-        if let Some(Peer { socket, .. }) = self.connections.lock().get(&connection) {
+        if let Some(Connection { socket, .. }) = self.connections.lock().get(&connection) {
             let mut flow = socket.flow.lock();
             flow.unread = flow.unread.saturating_sub(length);
             socket.changed.notify_all();
@@ -82,7 +82,7 @@ impl Peers {
 
     /// Ends both threads of a connection. Its client sees a reset, as one in the world does.
     pub(super) fn cut(&self, connection: u32) {
-        let Some(Peer { socket, .. }) = self.connections.lock().remove(&connection) else { return };
+        let Some(Connection { socket, .. }) = self.connections.lock().remove(&connection) else { return };
         let _gone_already = set_socket_linger(&socket.stream, Some(Duration::ZERO));
         socket.flow.lock().is_cut = true;
         socket.changed.notify_all();
@@ -102,13 +102,13 @@ impl Peers {
         let connection = self.next.fetch_add(1, Ordering::Relaxed);
         let socket = Arc::new(Socket { stream, flow: Mutex::default(), changed: Condvar::new() });
         let (outgoing, out) = channel();
-        self.connections.lock().insert(connection, Peer { socket: socket.clone(), outgoing });
-        let peers = self.clone();
+        self.connections.lock().insert(connection, Connection { socket: socket.clone(), outgoing });
+        let connections = self.clone();
         let started = thread("reader").spawn(move || {
-            peers.tell(Input::Opened { connection, door });
-            peers.carry(connection, &socket, out);
-            peers.connections.lock().remove(&connection);
-            peers.tell(Input::Gone { connection });
+            connections.tell(Input::Opened { connection, door });
+            connections.carry(connection, &socket, out);
+            connections.connections.lock().remove(&connection);
+            connections.tell(Input::Gone { connection });
         });
         started.map(drop).inspect_err(|_| self.cut(connection))
     }

@@ -7,15 +7,15 @@ use sim::SimDisk;
 use storage::stocktaking::take_stock;
 
 use super::session::Session;
-use crate::stock::{DOOMED, owner};
+use crate::nodes::stored_logs::{DELETE_SUFFIX, owner};
 
 impl Session {
     /// Records the logs on every server's disk in the trace, whether the node runs or not.
     pub(super) fn inspect(&self) {
         let mut logs = Vec::new();
-        for member in self.stage.servers() {
-            let disk = self.stage.node(member).disk().look();
-            let mut pending = self.stage.log_dirs(member);
+        for member in self.nodes.servers() {
+            let disk = self.nodes.node(member).disk().look();
+            let mut pending = self.nodes.log_dirs(member);
             while let Some(directory) = pending.pop() {
                 if let Some(partition) = partition_of(&disk, &directory) {
                     let node = NodeName(self.name(member).into());
@@ -33,7 +33,7 @@ impl Session {
 
 /// Whose log a directory holds: `orders-0`, perhaps with a suffix after a dot. None if it is marked for deletion.
 pub(super) fn partition_of(disk: &SimDisk, directory: &str) -> Option<PartitionId> {
-    if directory.ends_with(DOOMED) {
+    if directory.ends_with(DELETE_SUFFIX) {
         return None;
     }
     let topic = owner(disk, directory)?;

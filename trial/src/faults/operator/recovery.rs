@@ -12,7 +12,7 @@ use server::offline::{self, Mode};
 use super::Skipped;
 use super::procedures::VOTERS_TO_SPARE_ONE;
 use super::session::{DiskCopy, POLL, Session};
-use crate::scene::Scene;
+use crate::view::ClusterView;
 
 /// How long the operator waits for a moment at which the voters can be lost without losing committed data with them.
 const MOMENT_MAX: Duration = Duration::from_secs(10);
@@ -53,7 +53,7 @@ pub(super) async fn lose_voters(
     let survivors: Vec<usize> = voters.iter().copied().filter(|voter| !lost.contains(voter)).collect();
     let survivor = find_survivor(session, &survivors, lost).await?;
     session.power_off(lost);
-    lost.iter().for_each(|&member| session.stage.node(member).disk().wipe());
+    lost.iter().for_each(|&member| session.nodes.node(member).disk().wipe());
     session.inspect();
     if fault.start_empty {
         session.note(OperatorStep::MistakeMade);
@@ -97,7 +97,7 @@ pub(super) async fn lose_voters(
     let intact: Vec<usize> = servers.iter().copied().filter(|member| !lost.contains(member)).collect();
     session.start(&intact).await;
     // Before the empty nodes are back: one of them could win an unclean election.
-    if intact.iter().any(|&member| session.stage.broker(member).is_some()) {
+    if intact.iter().any(|&member| session.nodes.broker(member).is_some()) {
         elect_leaders(session, lost).await;
     }
     session.start(lost).await;
@@ -157,7 +157,7 @@ async fn flip_bit(session: &Session, member: usize) -> std::io::Result<()> {
     /// In the header of the first batch, and covered by its checksum.
     const POSITION: u64 = 40;
 
-    let (node, config) = (session.stage.node(member), session.stage.config(member));
+    let (node, config) = (session.nodes.node(member), session.nodes.config(member));
     let (disk, directory) = (node.disk().look(), format!("{}/__cluster_metadata-0", config.metadata_directory()));
     let segment = disk.list(&directory)?.into_iter().find(|name| name.ends_with(".log"));
     let path = format!("{directory}/{}", segment.ok_or(std::io::ErrorKind::NotFound)?);
@@ -174,13 +174,13 @@ async fn flip_bit(session: &Session, member: usize) -> std::io::Result<()> {
 /// on, any loss of committed data is the broker's fault.
 async fn find_survivor(session: &Session, survivors: &[usize], lost: &[usize]) -> Result<usize, Skipped> {
     let is_kept = |id: &BrokerId| lost.iter().all(|&member| session.id(member) != *id);
-    let find = |scene: Scene| {
-        let are_partitions_kept = scene.partitions().all(|(_, seen)| seen.in_sync.iter().any(is_kept));
-        survivors.iter().copied().find(|&member| are_partitions_kept && scene.has_all_metadata(session.name(member)))
+    let find = |view: ClusterView| {
+        let are_partitions_kept = view.partitions().all(|(_, state)| state.in_sync.iter().any(is_kept));
+        survivors.iter().copied().find(|&member| are_partitions_kept && view.has_all_metadata(session.name(member)))
     };
-    let deadline = session.stage.world.now() + MOMENT_MAX;
-    while session.stage.world.now() < deadline {
-        if let Some(survivor) = find(session.scene()) {
+    let deadline = session.nodes.world.now() + MOMENT_MAX;
+    while session.nodes.world.now() < deadline {
+        if let Some(survivor) = find(session.view()) {
             return Ok(survivor);
         }
         session.sleep(POLL).await;

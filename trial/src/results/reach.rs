@@ -7,7 +7,7 @@ use evidence::{Entry, Harm, NodeName, OperatorStep, Outcome, Process, Table, Wha
 use model::{Event, LogStartReason};
 use scenarios::Reach;
 
-use crate::scene::Change;
+use crate::view::Transition;
 
 /// The points reached so far, counted from when the workload began.
 #[derive(Debug, Default)]
@@ -31,14 +31,14 @@ impl Reached {
     }
 
     /// Takes an entry of the trace, and what it changed in the scene.
-    pub(crate) fn observe(&mut self, entry: &Entry, changes: &[Change]) {
+    pub(crate) fn observe(&mut self, entry: &Entry, changes: &[Transition]) {
         for change in changes {
             self.note(match change {
-                Change::Leader => Reach::LeaderChanged,
-                Change::Offline => Reach::PartitionOffline,
-                Change::InSyncShrank => Reach::InSyncSetShrank,
-                Change::InSyncGrew => Reach::InSyncSetGrew,
-                Change::Controller => Reach::ControllerChanged,
+                Transition::Leader => Reach::LeaderChanged,
+                Transition::Offline => Reach::PartitionOffline,
+                Transition::InSyncShrank => Reach::InSyncSetShrank,
+                Transition::InSyncGrew => Reach::InSyncSetGrew,
+                Transition::Controller => Reach::ControllerChanged,
             });
         }
         match &entry.what {

@@ -10,7 +10,7 @@ use invariants::Outcome;
 use scenarios::Scenario;
 use serde::{Deserialize, Serialize};
 
-use crate::run::Finished;
+use super::Finished;
 
 /// One thing that speaks against a run.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

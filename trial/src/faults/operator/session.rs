@@ -17,9 +17,9 @@ use sim::{DirectoryCopy, SimHost};
 
 use super::Operator;
 use crate::faults::start_if_allowed;
-use crate::scene::Scene;
-use crate::stage::Stage;
-use crate::workload::{client_config, errands};
+use crate::nodes::Nodes;
+use crate::view::ClusterView;
+use crate::workload::{client_config, tasks};
 
 /// How often the operator checks a condition, or repeats a request.
 pub(super) const POLL: Duration = Duration::from_millis(100);
@@ -39,50 +39,50 @@ pub(super) type DiskCopy = Vec<(String, DirectoryCopy)>;
 /// The operator during one procedure.
 pub(super) struct Session {
     pub(super) operator: Operator,
-    pub(super) stage: Stage,
+    pub(super) nodes: Nodes,
 }
 
 impl Session {
-    pub(super) fn scene(&self) -> Scene {
-        (self.operator.scene)()
+    pub(super) fn view(&self) -> ClusterView {
+        (self.operator.view)()
     }
 
     pub(super) fn name(&self, member: usize) -> &str {
-        self.stage.node(member).name()
+        self.nodes.node(member).name()
     }
 
     pub(super) fn id(&self, member: usize) -> BrokerId {
-        self.stage.config(member).node_id
+        self.nodes.config(member).node_id
     }
 
     /// Brokers and controllers that are in service. Call it before stopping any.
     pub(super) fn servers(&self) -> Vec<usize> {
-        self.stage.servers().filter(|&member| !self.stage.is_held(member)).collect()
+        self.nodes.servers().filter(|&member| !self.nodes.is_held(member)).collect()
     }
 
     pub(super) fn note(&self, step: OperatorStep) {
-        self.stage.world.note(What::Operator(step));
+        self.nodes.world.note(What::Operator(step));
     }
 
     pub(super) fn note_of(&self, member: usize, step: OperatorStep) {
-        self.stage.node(member).note(What::Operator(step));
+        self.nodes.node(member).note(What::Operator(step));
     }
 
     /// Fails the run.
     pub(super) fn report(&self, problem: String) {
-        self.stage.world.note(What::Note { text: problem.clone() });
+        self.nodes.world.note(What::Note { text: problem.clone() });
         self.operator.progress.lock().problems.push(problem);
     }
 
     pub(super) async fn sleep(&self, duration: Duration) {
-        self.stage.world.sleep(duration).await;
+        self.nodes.world.sleep(duration).await;
     }
 
     /// Waits until `check` returns a value.
-    pub(super) async fn until<T>(&self, what: &str, check: impl Fn(&Scene) -> Option<T>) -> T {
+    pub(super) async fn until<T>(&self, what: &str, check: impl Fn(&ClusterView) -> Option<T>) -> T {
         self.operator.progress.lock().waiting_for = what.to_owned();
         loop {
-            if let Some(value) = check(&self.scene()) {
+            if let Some(value) = check(&self.view()) {
                 return value;
             }
             self.sleep(POLL).await;
@@ -92,18 +92,18 @@ impl Session {
     /// Sends SIGTERM, and waits until the processes have ended.
     pub(super) async fn stop(&self, members: &[usize]) {
         for &member in members {
-            self.stage.hold(member);
-            self.stage.node(member).resume();
-            self.stage.stop(member, &self.operator.orders.recorder);
+            self.nodes.hold(member);
+            self.nodes.node(member).resume();
+            self.nodes.stop(member, &self.operator.admin_log.recorder);
         }
-        let have_ended = |_: &Scene| members.iter().all(|&member| !self.stage.is_running(member)).then_some(());
+        let have_ended = |_: &ClusterView| members.iter().all(|&member| !self.nodes.is_running(member)).then_some(());
         self.until("nodes to stop", have_ended).await;
     }
 
     pub(super) fn power_off(&self, members: &[usize]) {
         for &member in members {
-            self.stage.hold(member);
-            self.stage.node(member).power_loss();
+            self.nodes.hold(member);
+            self.nodes.node(member).power_loss();
         }
     }
 
@@ -111,23 +111,24 @@ impl Session {
     pub(super) async fn start(&self, members: &[usize]) {
         for &member in members {
             self.release(member);
-            let start = |scene: &Scene| self.stage.is_running(member) || start_if_allowed(member, &self.stage, scene);
-            self.until("a node with a damaged log to leave its in-sync sets", |scene| start(scene).then_some(())).await;
+            let start =
+                |view: &ClusterView| self.nodes.is_running(member) || start_if_allowed(member, &self.nodes, view);
+            self.until("a node with a damaged log to leave its in-sync sets", |view| start(view).then_some(())).await;
         }
     }
 
     /// Starts a node that stays held: if it ends, it is not started again.
     pub(super) fn start_once(&self, member: usize) {
         self.release(member);
-        self.stage.revive(member);
-        self.stage.hold(member);
+        self.nodes.start_if_down(member);
+        self.nodes.hold(member);
     }
 
     /// Lets a node start, with a listener for `/ready`.
     fn release(&self, member: usize) {
         let listener = Endpoint::new(self.name(member), METRICS_PORT);
-        self.stage.edit(member, |config| config.metrics_listener = Some(listener));
-        self.stage.release(member);
+        self.nodes.edit(member, |config| config.metrics_listener = Some(listener));
+        self.nodes.release(member);
     }
 
     /// Polls `/ready` of a node that the operator has started.
@@ -136,7 +137,7 @@ impl Session {
         loop {
             let endpoint = endpoint.clone();
             let response =
-                errands::run(&self.stage.world, MACHINE, REQUEST_MAX, move |host| get_ready(host, endpoint.clone()));
+                tasks::run(&self.nodes.world, MACHINE, REQUEST_MAX, move |host| get_ready(host, endpoint.clone()));
             let response = response.await.and_then(Result::ok).unwrap_or_default();
             if response.starts_with("HTTP/1.1 200") {
                 return;
@@ -156,7 +157,7 @@ impl Session {
     {
         loop {
             let (bootstrap, attempt) = (self.operator.bootstrap.clone(), attempt.clone());
-            let result = errands::run(&self.stage.world, MACHINE, REQUEST_MAX, move |host| {
+            let result = tasks::run(&self.nodes.world, MACHINE, REQUEST_MAX, move |host| {
                 attempt(Admin::new(host, client_config(bootstrap.clone(), MACHINE)))
             });
             let waiting_for = match result.await {
@@ -174,13 +175,13 @@ impl Session {
         let described =
             self.request("a description of the quorum", |admin| async move { admin.describe_quorum().await.map(Some) });
         let voters = described.await.voters;
-        self.stage.servers().filter(|&member| voters.iter().any(|voter| voter.id == self.id(member))).collect()
+        self.nodes.servers().filter(|&member| voters.iter().any(|voter| voter.id == self.id(member))).collect()
     }
 
     /// `broker quorum add`. A first attempt may be refused as a duplicate of one that a change of controller then undoes, so the
     /// result is read back.
     pub(super) async fn add_voter(&self, member: usize) {
-        let (node, endpoint) = (self.id(member), self.stage.config(member).listener);
+        let (node, endpoint) = (self.id(member), self.nodes.config(member).listener);
         let added = self.request("a node to be added to the voters", move |admin| {
             let endpoint = endpoint.clone();
             async move {
@@ -188,7 +189,7 @@ impl Session {
                 Ok(admin.describe_quorum().await?.voters.iter().any(|voter| voter.id == node).then_some(()))
             }
         });
-        self.operator.orders.carry(Order::Vote { node, votes: true }, added).await;
+        self.operator.admin_log.record(Order::Vote { node, votes: true }, added).await;
     }
 
     /// Runs an offline command on a stopped node, again if a fault kills it.
@@ -199,8 +200,8 @@ impl Session {
     {
         let result: Arc<Mutex<Option<Result<(), String>>>> = Arc::default();
         while result.lock().is_none() {
-            let (config, command, result) = (self.stage.config(member), command.clone(), result.clone());
-            self.stage.node(member).start(move |host| {
+            let (config, command, result) = (self.nodes.config(member), command.clone(), result.clone());
+            self.nodes.node(member).start(move |host| {
                 let (running, result) = (command(config.clone(), host), result.clone());
                 async move {
                     let outcome = running.await;
@@ -208,7 +209,7 @@ impl Session {
                     Ok(())
                 }
             });
-            self.until(name, |_| (!self.stage.is_running(member)).then_some(())).await;
+            self.until(name, |_| (!self.nodes.is_running(member)).then_some(())).await;
         }
         let result = result.lock().take();
         if let Some(Err(error)) = result {
@@ -218,10 +219,10 @@ impl Session {
 
     /// Sets `controller.quorum.voters` of a node to these ids, at their current addresses.
     pub(super) fn list_voters(&self, member: usize, ids: &[BrokerId]) {
-        let configs = self.stage.servers().map(|server| self.stage.config(server));
+        let configs = self.nodes.servers().map(|server| self.nodes.config(server));
         let listed = configs.filter(|config| ids.contains(&config.node_id));
         let voters = listed.map(|config| Voter { id: config.node_id, endpoint: config.listener }).collect();
-        self.stage.edit(member, |config| {
+        self.nodes.edit(member, |config| {
             let may_vote = config.is_controller() || config.may_join_quorum;
             config.voters = voters;
             config.may_join_quorum = may_vote && !config.is_controller();
@@ -229,22 +230,23 @@ impl Session {
     }
 
     pub(super) fn copy_disk(&self, member: usize) -> DiskCopy {
-        let disk = self.stage.node(member).disk();
-        self.stage.log_dirs(member).into_iter().map(|path| (path.clone(), disk.copy_directory(&path))).collect()
+        let disk = self.nodes.node(member).disk();
+        self.nodes.log_dirs(member).into_iter().map(|path| (path.clone(), disk.copy_directory(&path))).collect()
     }
 
     /// Replaces directories of a stopped node, without a trace entry.
     pub(super) fn replace_directories(&self, member: usize, copy: &DiskCopy) {
-        copy.iter().for_each(|(path, copy)| self.stage.node(member).disk().replace_directory(path, copy));
+        copy.iter().for_each(|(path, copy)| self.nodes.node(member).disk().replace_directory(path, copy));
     }
 
     /// Ends a mistake, and starts the nodes that stopped because of it.
     pub(super) async fn correct_mistake(&self, stopped: &[usize]) {
         self.note(OperatorStep::MistakeCorrected);
         self.inspect();
-        let scene = self.scene();
-        let gave_up = self.servers().into_iter().filter(|&member| scene.gave_up(self.name(member)));
-        let members: Vec<usize> = stopped.iter().copied().chain(gave_up).collect();
+        let view = self.view();
+        let stopped_with_error =
+            self.servers().into_iter().filter(|&member| view.stopped_with_error(self.name(member)));
+        let members: Vec<usize> = stopped.iter().copied().chain(stopped_with_error).collect();
         self.start(&members).await;
     }
 }

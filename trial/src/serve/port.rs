@@ -11,31 +11,31 @@ use sim::Knock;
 /// Clients that may connect within one tick.
 const BACKLOG: i32 = 1_024;
 
-pub(super) struct Door {
+pub(super) struct Port {
     address: SocketAddr,
     /// Bound even while it does not listen, so that the system gives the port to no client.
     socket: Option<TcpListener>,
     /// None until the world has said it.
     knock: Option<Knock>,
     /// Trouble is told when it begins, not at every tick.
-    has_trouble: bool,
+    is_failing: bool,
 }
 
-impl Door {
-    pub(super) fn new(listener: TcpListener) -> io::Result<Door> {
-        Ok(Door { address: listener.local_addr()?, socket: Some(listener), knock: None, has_trouble: false })
+impl Port {
+    pub(super) fn new(listener: TcpListener) -> io::Result<Port> {
+        Ok(Port { address: listener.local_addr()?, socket: Some(listener), knock: None, is_failing: false })
     }
 
     /// Answers like this from now on, and hands over the clients that have come. Never waits.
-    pub(super) fn keep(&mut self, knock: Knock, admit: impl Fn(TcpStream) -> io::Result<()>) {
-        let kept = self.answer(knock).and_then(|()| self.let_in(admit));
-        if let (Err(error), false) = (&kept, self.has_trouble) {
+    pub(super) fn update(&mut self, knock: Knock, admit: impl Fn(TcpStream) -> io::Result<()>) {
+        let result = self.set_state(knock).and_then(|()| self.accept(admit));
+        if let (Err(error), false) = (&result, self.is_failing) {
             eprintln!("no client can come in at {}: {error}", self.address);
         }
-        self.has_trouble = kept.is_err();
+        self.is_failing = result.is_err();
     }
 
-    fn answer(&mut self, knock: Knock) -> io::Result<()> {
+    fn set_state(&mut self, knock: Knock) -> io::Result<()> {
         if self.knock == Some(knock) {
             return Ok(());
         }
@@ -54,7 +54,7 @@ impl Door {
         Ok(())
     }
 
-    fn let_in(&self, admit: impl Fn(TcpStream) -> io::Result<()>) -> io::Result<()> {
+    fn accept(&self, admit: impl Fn(TcpStream) -> io::Result<()>) -> io::Result<()> {
         let (Some(socket), Some(Knock::Listening)) = (&self.socket, self.knock) else { return Ok(()) };
         match socket.incoming().take(BACKLOG as usize).try_for_each(|stream| admit(stream?)) {
             Err(error) if error.kind() == ErrorKind::WouldBlock => Ok(()),

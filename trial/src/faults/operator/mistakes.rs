@@ -43,7 +43,7 @@ pub(super) async fn old_disk(
     let mut result = Ok(());
     for (&member, copy) in members.iter().zip(&copies) {
         if old.atlas == Atlas::Off || may_discard_disk(session, member).await {
-            session.stage.node(member).disk().wipe();
+            session.nodes.node(member).disk().wipe();
             put_back(session, member, copy);
         } else {
             result = Err(Skipped("the disk has the last in-sync replica of a partition"));
@@ -69,7 +69,7 @@ pub(super) async fn unmounted(session: &Session, members: &[usize], log_dir: u32
     let path = log_directory(log_dir);
     for &member in members {
         session.stop(&[member]).await;
-        let (config, disk) = (session.stage.config(member), session.stage.node(member).disk());
+        let (config, disk) = (session.nodes.config(member), session.nodes.node(member).disk());
         let (unmounted, mounted): (DiskCopy, DiskCopy) =
             session.copy_disk(member).into_iter().partition(|(directory, _)| *directory == path);
         // Without its metadata, the only configured voter has no other node to ask whether the cluster is new.
@@ -90,7 +90,7 @@ pub(super) async fn unmounted(session: &Session, members: &[usize], log_dir: u32
         session.start_once(member);
         session.sleep(lasts).await;
         if must_refuse {
-            expect_refusal(session, session.stage.node(member), "with partitions but no metadata");
+            expect_refusal(session, session.nodes.node(member), "with partitions but no metadata");
         }
         session.stop(&[member]).await;
         if is_outside {
@@ -108,8 +108,8 @@ pub(super) async fn unmounted(session: &Session, members: &[usize], log_dir: u32
 /// The second process has the same configuration but its own address, and an empty disk.
 pub(super) async fn duplicate(session: &Session, members: &[usize], lasts: Duration) {
     for &member in members {
-        let machine = session.stage.world.node(&format!("duplicate of {}", session.name(member)));
-        let mut config = session.stage.config(member);
+        let machine = session.nodes.world.node(&format!("duplicate of {}", session.name(member)));
+        let mut config = session.nodes.config(member);
         config.listener = Endpoint::new(machine.name(), config.listener.port);
         config.more_listeners.clear();
         config.metrics_listener = None;
@@ -131,13 +131,13 @@ pub(super) async fn duplicate(session: &Session, members: &[usize], lasts: Durat
 pub(super) async fn misconfigure(session: &Session, members: &[usize], wrong: &Misconfigure, lasts: Duration) {
     for &member in members {
         session.stop(&[member]).await;
-        let right = session.stage.config(member);
+        let right = session.nodes.config(member);
         session.inspect();
         session.note(OperatorStep::MistakeMade);
         if let Some(voters) = &wrong.voters {
             session.list_voters(member, &node_ids(voters));
         }
-        session.stage.edit(member, |config| {
+        session.nodes.edit(member, |config| {
             config.node_id = node_ids(wrong.node_id.as_slice()).pop().unwrap_or(config.node_id);
             if let Some(id) = &wrong.cluster_id {
                 config.cluster_id = Some(ClusterId(id.as_str().into()));
@@ -148,16 +148,16 @@ pub(super) async fn misconfigure(session: &Session, members: &[usize], wrong: &M
         });
         session.start_once(member);
         session.sleep(lasts).await;
-        expect_refusal(session, session.stage.node(member), "with a wrong configuration");
+        expect_refusal(session, session.nodes.node(member), "with a wrong configuration");
         session.stop(&[member]).await;
-        session.stage.edit(member, |config| *config = right);
+        session.nodes.edit(member, |config| *config = right);
         session.correct_mistake(&[member]).await;
     }
 }
 
 /// A process that is refused may stop or keep trying, but it must not host a replica or lead the quorum.
 fn expect_refusal(session: &Session, node: &Node, how: &str) {
-    if session.scene().has_served(node.name()) {
+    if session.view().has_served(node.name()) {
         session.report(format!("{} was started {how}, and was not refused", node.name()));
     } else {
         node.note(What::Operator(OperatorStep::Refused));

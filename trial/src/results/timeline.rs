@@ -7,7 +7,7 @@ use evidence::What;
 use model::Time;
 use scenarios::Happened;
 
-use crate::run::{Finished, WORKLOAD_BEGINS};
+use super::{Finished, WORKLOAD_BEGINS};
 
 impl Finished {
     /// The faults as they came, in order, in the time of the workload.
@@ -16,18 +16,18 @@ impl Finished {
         let told: Vec<String> = faults.iter().map(|fault| format!("{}: ", fault.kind)).collect();
         let zero = self.zero();
         let mut happened: Vec<Happened> = Vec::new();
-        let mut going_on: BTreeMap<u32, usize> = BTreeMap::new();
+        let mut active_faults: BTreeMap<u32, usize> = BTreeMap::new();
         for entry in &self.run.entries {
             match &entry.what {
                 What::FaultBegan { id, text } => {
                     let Some(fault) = told.iter().position(|told| text.starts_with(told)) else { continue };
                     let whom = text.get(told[fault].len()..).unwrap_or("");
                     let whom = whom.split(", ").filter(|name| *name != "no node").map(str::to_owned).collect();
-                    going_on.insert(*id, happened.len());
+                    active_faults.insert(*id, happened.len());
                     happened.push(Happened { fault, at: entry.time.since(zero), lasts: None, whom });
                 }
                 What::FaultEnded { id } => {
-                    if let Some(fault) = going_on.get(id).and_then(|place| happened.get_mut(*place)) {
+                    if let Some(fault) = active_faults.get(id).and_then(|place| happened.get_mut(*place)) {
                         fault.lasts = Some(entry.time.since(zero).saturating_sub(fault.at));
                     }
                 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use evidence::{Action, History, Key, MicroOperation, Outcome, Process, Value};
 use model::Time;
 
-use crate::run::Finished;
+use super::Finished;
 use crate::workload::producer::VALUES_MAX;
 
 /// The records of a run by their numbers. No two have the same, and those of one producer rise.

@@ -12,14 +12,15 @@ use scenarios::{Range, ReadFrom, Scenario};
 use sim::Stream;
 use tokio::sync::watch;
 
-use crate::faults::{Faults, draw};
-use crate::phases::Windows;
-use crate::selection::Role;
-use crate::stage::{ClientLife, Stage};
-use crate::workload::Ground;
-use crate::workload::consumer::{Consuming, Ends};
-use crate::workload::pipeline::{Piping, transactional_id};
-use crate::workload::producer::Producing;
+use crate::faults::Faults;
+use crate::nodes::Role;
+use crate::nodes::{ClientStatus, Nodes};
+use crate::workload::WorkloadContext;
+use crate::workload::consumer::{ConsumerTask, EndOffsets};
+use crate::workload::phases::Windows;
+use crate::workload::phases::draw;
+use crate::workload::pipeline::{PipelineTask, transactional_id};
+use crate::workload::producer::ProducerTask;
 
 /// Every process of the history that a consumer was, or a group of them.
 pub(crate) type Processes = Arc<Mutex<BTreeSet<u64>>>;
@@ -34,47 +35,48 @@ pub(crate) struct Readers {
 }
 
 /// What it takes to start clients.
-pub(crate) struct Starting<'a> {
-    pub(crate) stage: &'a mut Stage,
+pub(crate) struct ClientStarter<'a> {
+    pub(crate) nodes: &'a mut Nodes,
     pub(crate) scenario: &'a Scenario,
-    pub(crate) ground: &'a Ground,
+    pub(crate) context: &'a WorkloadContext,
     pub(crate) windows: &'a Windows,
 }
 
 /// When a client works: from then on, and until then if its scenario says so.
-struct Term {
+struct ActivePeriod {
     from: Time,
     to: Option<Time>,
     stream: Stream,
 }
 
-impl Starting<'_> {
+impl ClientStarter<'_> {
     pub(crate) fn producers(&mut self) {
         let mut number = 0;
         for (place, plan) in (1..).zip(&self.scenario.producers) {
             for copy in 1..=plan.count {
                 number += 1;
                 let name = name("producer", place, copy, plan.count);
-                let Term { from, to, stream } = self.term(&name, &plan.during, plan.starts, plan.lasts);
+                let ActivePeriod { from, to, stream } =
+                    self.active_period(&name, &plan.during, plan.starts, plan.lasts);
                 let end = self.windows.of(plan.during.as_deref()).end;
-                let life = ClientLife::default();
-                let producing = Producing {
-                    ground: self.ground.clone(),
+                let status = ClientStatus::default();
+                let task = ProducerTask {
+                    context: self.context.clone(),
                     number,
                     plan: plan.clone(),
                     from,
                     to: to.map_or(end, |to| to.min(end)),
                     stream,
                     counter: Arc::default(),
-                    life: life.clone(),
+                    status: status.clone(),
                 };
-                self.stage.start_client(Role::Producer(place), &name, life, move |host| producing.clone().run(host));
+                self.nodes.start_client(Role::Producer(place), &name, status, move |host| task.clone().run(host));
             }
         }
     }
 
     /// `ends` tells them where every partition ends, once that is known.
-    pub(crate) fn consumers(&mut self, faults: &mut Faults, ends: &watch::Sender<Ends>) -> Readers {
+    pub(crate) fn consumers(&mut self, faults: &mut Faults, ends: &watch::Sender<EndOffsets>) -> Readers {
         let mut readers = Readers::default();
         // What a group has read, its members have read together.
         let mut of_groups: BTreeMap<String, Processes> = BTreeMap::new();
@@ -82,24 +84,24 @@ impl Starting<'_> {
         for (place, plan) in (1..).zip(&self.scenario.consumers) {
             for copy in 1..=plan.count {
                 let name = name("consumer", place, copy, plan.count);
-                let Term { from, to, .. } = self.term(&name, &plan.during, plan.starts, plan.lasts);
+                let ActivePeriod { from, to, .. } = self.active_period(&name, &plan.during, plan.starts, plan.lasts);
                 let window = self.windows.of(plan.during.as_deref());
                 let to = to.or(plan.during.is_some().then_some(window.end));
-                let life = ClientLife::default();
+                let status = ClientStatus::default();
                 let is_first = plan.group.as_ref().is_none_or(|group| !of_groups.contains_key(group));
                 let processes = match &plan.group {
                     Some(group) => of_groups.entry(group.clone()).or_default().clone(),
                     None => Arc::default(),
                 };
-                let consuming = Consuming {
-                    ground: self.ground.clone(),
+                let task = ConsumerTask {
+                    context: self.context.clone(),
                     plan: plan.clone(),
                     groups: Arc::clone(&groups),
                     from,
                     to,
                     workload_ends: self.windows.of(None).end,
                     ends: ends.subscribe(),
-                    life: life.clone(),
+                    status: status.clone(),
                     processes: Arc::clone(&processes),
                 };
                 if is_first {
@@ -108,9 +110,9 @@ impl Starting<'_> {
                 if to.is_none() && plan.from == ReadFrom::Earliest && is_first {
                     readers.of_all.push(processes);
                 }
-                self.stage.start_client(Role::Consumer(place), &name, life, move |host| consuming.clone().run(host));
+                self.nodes.start_client(Role::Consumer(place), &name, status, move |host| task.clone().run(host));
                 if let Some(sleep) = plan.sleeps {
-                    faults.add_sleeper(self.stage.roles().len() - 1, sleep, from, self.stage);
+                    faults.add_sleeper(self.nodes.roles().len() - 1, sleep, from, self.nodes);
                 }
             }
         }
@@ -118,43 +120,49 @@ impl Starting<'_> {
     }
 
     /// Answers whom to tell, for each pipeline, where the topic ends that it reads.
-    pub(crate) fn pipelines(&mut self) -> Vec<watch::Sender<Ends>> {
-        let mut told = Vec::new();
+    pub(crate) fn pipelines(&mut self) -> Vec<watch::Sender<EndOffsets>> {
+        let mut senders = Vec::new();
         // Of each name: how many ids are taken, and how many results there are.
         let mut of_names: BTreeMap<&str, (u32, Arc<AtomicU64>)> = BTreeMap::new();
         for (place, plan) in (1..).zip(&self.scenario.pipelines) {
-            let ends = watch::Sender::new(Ends::None);
+            let ends = watch::Sender::new(EndOffsets::None);
             let (last, counter) = of_names.entry(&plan.name).or_default();
             let first = *last + 1;
             *last += if plan.shares_id { 1 } else { plan.count };
             for copy in 1..=plan.count {
                 let name = name("pipeline", place, copy, plan.count);
-                let Term { from, to, .. } = self.term(&name, &plan.during, plan.starts, plan.lasts);
-                let life = ClientLife::default();
-                let piping = Piping {
-                    ground: self.ground.clone(),
+                let ActivePeriod { from, to, .. } = self.active_period(&name, &plan.during, plan.starts, plan.lasts);
+                let status = ClientStatus::default();
+                let task = PipelineTask {
+                    context: self.context.clone(),
                     plan: plan.clone(),
                     id: transactional_id(&plan.name, if plan.shares_id { first } else { first + copy - 1 }),
                     from,
                     to: to.or(plan.during.as_deref().map(|phase| self.windows.of(Some(phase)).end)),
                     workload_ends: self.windows.of(None).end,
                     ends: ends.subscribe(),
-                    life: life.clone(),
+                    status: status.clone(),
                     counter: Arc::clone(counter),
                 };
-                self.stage.start_client(Role::Pipeline(place), &name, life, move |host| piping.clone().run(host));
+                self.nodes.start_client(Role::Pipeline(place), &name, status, move |host| task.clone().run(host));
             }
-            told.push(ends);
+            senders.push(ends);
         }
-        told
+        senders
     }
 
-    fn term(&self, name: &str, during: &Option<String>, starts: Option<Range>, lasts: Option<Range>) -> Term {
-        let mut stream = self.stage.world.stream(&format!("workload/{name}"));
+    fn active_period(
+        &self,
+        name: &str,
+        during: &Option<String>,
+        starts: Option<Range>,
+        lasts: Option<Range>,
+    ) -> ActivePeriod {
+        let mut stream = self.nodes.world.stream(&format!("workload/{name}"));
         let window = self.windows.of(during.as_deref());
         let from = window.begin + starts.map_or(Duration::ZERO, |starts| draw(starts, &mut stream));
         let to = lasts.map(|lasts| from + draw(lasts, &mut stream));
-        Term { from, to, stream }
+        ActivePeriod { from, to, stream }
     }
 }
 
@@ -166,22 +174,22 @@ fn name(noun: &str, place: u32, copy: u32, count: u32) -> String {
 }
 
 /// Waits until clients of a kind are done; false if some are not in time.
-pub(crate) async fn wait_for(stage: &Stage, kind: impl Fn(Role) -> bool, wait_max: Duration) -> bool {
-    let deadline = stage.world.now() + wait_max;
-    let is_at_work = || (0..).zip(stage.roles()).any(|(member, role)| kind(*role) && stage.is_running(member));
+pub(crate) async fn wait_for(nodes: &Nodes, kind: impl Fn(Role) -> bool, wait_max: Duration) -> bool {
+    let deadline = nodes.world.now() + wait_max;
+    let is_at_work = || (0..).zip(nodes.roles()).any(|(member, role)| kind(*role) && nodes.is_running(member));
     while is_at_work() {
-        if deadline <= stage.world.now() {
+        if deadline <= nodes.world.now() {
             return false;
         }
-        stage.world.sleep(Duration::from_millis(100)).await;
+        nodes.world.sleep(Duration::from_millis(100)).await;
     }
     true
 }
 
-pub(crate) fn end(stage: &Stage, kind: impl Fn(Role) -> bool, recorder: &Recorder) {
-    for (member, role) in (0..).zip(stage.roles()) {
-        if kind(*role) && stage.is_running(member) {
-            stage.crash(member, recorder);
+pub(crate) fn end(nodes: &Nodes, kind: impl Fn(Role) -> bool, recorder: &Recorder) {
+    for (member, role) in (0..).zip(nodes.roles()) {
+        if kind(*role) && nodes.is_running(member) {
+            nodes.crash(member, recorder);
         }
     }
 }

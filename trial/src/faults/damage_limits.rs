@@ -1,0 +1,128 @@
+//! The fault atlas: where harm may be done to stored bytes, so that enough good copies are left. Its rules, in the words of those
+//! who write scenarios, are in `scenarios/src/fault/disk.rs`.
+//!
+//! It asks no list of its own but the world: which bytes are wrong, who is up, who is in sync by the newest metadata that anybody
+//! has seen. A copy counts as good if its node is up and in sync and nothing is wrong with its log. Harm is done only next to a
+//! good copy; and since a node with a hurt log may find that log shorter than it was, it is kept from coming back as a member
+//! of the in-sync set. So each committed record is, at any time, in a log that is whole.
+
+use scenarios::PartitionName;
+use sim::Scope;
+
+use crate::nodes::Nodes;
+use crate::view::{ClusterView, PartitionState};
+
+/// What may be done with a node that is down, and whose logs are hurt (or will be).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Decision {
+    /// No copy of its own counts.
+    MayStart,
+    /// It is in sync, and others are too: it will soon be taken out.
+    MustWait,
+    /// Some log of its own is the last copy in sync.
+    MustBeRepaired,
+}
+
+/// The logs of this member that may be hurt now.
+pub(super) fn scope(member: usize, nodes: &Nodes, view: &ClusterView) -> Scope {
+    let logs = view.partitions().filter(|(_, state)| is_replica(member, state, nodes));
+    let spare = logs.filter(|(name, state)| {
+        is_settled(member, name, nodes, view) && has_good_copy_beside(member, name, state, nodes)
+    });
+    Scope::Directories(spare.map(|(name, _)| nodes.log_directory(member, &name)).collect())
+}
+
+/// May a member that is down start on its disk as it is?
+pub(super) fn may_start(member: usize, nodes: &Nodes, view: &ClusterView) -> Decision {
+    if !nodes.is_protected(member) {
+        return Decision::MayStart;
+    }
+    decision(member, |log| is_hurt(member, log, nodes, view), nodes, view)
+}
+
+/// Is anything wrong with a member's log? Its bytes, or what the node told of it: a log that was shortened for the sake of bytes that
+/// have since been mended is not what it was.
+pub(super) fn is_hurt(member: usize, log: &PartitionName, nodes: &Nodes, view: &ClusterView) -> bool {
+    let node = nodes.node(member);
+    node.disk().is_hurt(&nodes.log_directory(member, log)) || view.has_found_damaged(node.name(), log)
+}
+
+/// May it start if these logs are hurt?
+fn decision(member: usize, is_hurt: impl Fn(&PartitionName) -> bool, nodes: &Nodes, view: &ClusterView) -> Decision {
+    let logs = view.partitions().filter(|(_, state)| is_replica(member, state, nodes));
+    let hurt = logs.filter(|(name, _)| is_hurt(name));
+    let decisions = hurt.map(|(name, state)| {
+        if !nodes.broker(member).is_some_and(|id| state.in_sync.contains(&id)) {
+            Decision::MayStart
+        } else if has_good_copy_beside(member, &name, state, nodes) {
+            Decision::MustWait
+        } else {
+            Decision::MustBeRepaired
+        }
+    });
+    decisions.max().unwrap_or(Decision::MayStart)
+}
+
+/// May it start if the disk with these logs is replaced by an empty one, and others are not? Metadata knows what lay there (KIP-858), so
+/// that nobody takes it for in sync by its name alone. It may therefore be in sync once all of those are given up who were, as long as
+/// another of them has the records. Not before: a broker that is back is taken out where another one seems to be there, so that the one
+/// with the empty disk could be the last one in sync.
+pub(super) fn may_lose_a_disk(
+    member: usize,
+    is_lost: impl Fn(&str) -> bool,
+    nodes: &Nodes,
+    view: &ClusterView,
+) -> (Decision, Vec<PartitionName>) {
+    let (mut decision, mut reset_logs) = (Decision::MayStart, Vec::new());
+    for (name, state) in view.partitions().filter(|(_, state)| is_replica(member, state, nodes)) {
+        let is_in_sync = nodes.broker(member).is_some_and(|id| state.in_sync.contains(&id));
+        if !is_in_sync || !is_lost(&nodes.log_directory(member, &name)) {
+            continue;
+        }
+        let is_alone = !others_in_sync(member, &name, state, nodes).any(|_| true);
+        if is_alone {
+            decision = decision.max(Decision::MustBeRepaired);
+        } else if state.leader.is_some() {
+            decision = decision.max(Decision::MustWait);
+        }
+        reset_logs.push(name);
+    }
+    (decision, reset_logs)
+}
+
+/// The same for the operator, of a whole disk: none while it must wait. If it may, the member's logs count as no copies any more.
+pub(crate) fn may_replace_disk(member: usize, nodes: &Nodes, view: &ClusterView) -> Option<bool> {
+    let (decision, reset_logs) = may_lose_a_disk(member, |_| true, nodes, view);
+    if decision == Decision::MayStart {
+        reset_logs.into_iter().for_each(|partition| nodes.mark_log_reset(member, partition));
+    }
+    (decision != Decision::MustWait).then_some(decision == Decision::MayStart)
+}
+
+/// Between the start of a process and the opening of a log nobody can tell any more whether that log may be a short one.
+fn is_settled(member: usize, name: &PartitionName, nodes: &Nodes, view: &ClusterView) -> bool {
+    !nodes.is_running(member) || view.has_opened(nodes.node(member).name(), name)
+}
+
+fn is_replica(member: usize, state: &PartitionState, nodes: &Nodes) -> bool {
+    nodes.broker(member).is_some_and(|id| state.replicas.contains(&id))
+}
+
+/// Is there another replica that is up, in sync and unhurt?
+fn has_good_copy_beside(member: usize, name: &PartitionName, state: &PartitionState, nodes: &Nodes) -> bool {
+    others_in_sync(member, name, state, nodes).any(|other| nodes.is_up(other))
+}
+
+/// Other replicas that are in sync and unhurt.
+fn others_in_sync<'a>(
+    member: usize,
+    name: &'a PartitionName,
+    state: &'a PartitionState,
+    nodes: &'a Nodes,
+) -> impl Iterator<Item = usize> + 'a {
+    let others = state.in_sync.iter().filter_map(|&id| nodes.member_of(id)).filter(move |&other| other != member);
+    others.filter(move |&other| {
+        let directory = nodes.log_directory(other, name);
+        !nodes.was_log_reset(other, name) && !nodes.node(other).disk().is_hurt(&directory)
+    })
+}
