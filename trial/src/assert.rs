@@ -21,7 +21,10 @@ use std::time::{Duration, Instant};
 
 use scenarios::{Profile, Scenario, Span, random};
 
-use crate::{Failure, Finished, Options, Reason, Seen, ShrinkLimits, run, shrink};
+use crate::results::Finished;
+use crate::results::reason::Reason;
+use crate::run::{Options, run};
+use crate::shrink::{Failure, Seen, ShrinkLimits, shrink};
 
 /// A run that takes longer than this may be one that never ends.
 const PATIENCE: Duration = Duration::from_secs(5);

@@ -1,18 +1,21 @@
-//! The trial: the whole broker, run in a simulated world, judged by invariants.
+//! Runs the whole broker in a deterministic simulation and checks invariants.
+//!
+//! [`run()`] takes a scenario and a seed, and returns [`Finished`]: verdicts, trace, history and digest.
+//! [`assert_scenario`] does the same from `cargo test`, [`shrink()`] reduces a failing scenario, and [`serve`] opens a
+//! simulated cluster to external clients.
 //!
 //! ```text
-//!  Scenario, seed ─▶ run ─▶ Finished: digest, verdicts, what was reached, trace, history
-//!                     │
-//!     cluster.rs   the nodes and their configuration      workload/  clients, and what they are told
-//!     faults.rs    what goes wrong, and when              scene.rs   who leads what, for faults that are aimed
-//!     selection.rs whom a selector means                  reach.rs   what a run must have seen to prove anything
-//!     records.rs   what became of the records              lesson.rs  what a lesson's runs must show
-//!     quiet.rs     after the faults: who is left broken, and what the rest must come to
-//!     operator/    procedures and mistakes of an operator
-//!     serve/       the same cluster for real clients, whose traffic is recorded
-//!     assert.rs    scenarios in `cargo test`              shrink.rs  a failing scenario made small
+//! assert, shrink, serve   the entry points above
+//! run                     one run: setup, drive, recover, judge
+//! results                 what is computed from a finished run
+//! faults                  node, network, disk and clock faults, and the operator
+//! workload                producers, consumers, pipelines and administrators
+//! nodes                   the simulated machines, and what can be done to them
+//! view                    leaders and in-sync sets, according to the trace
+//! cluster                 the configuration of each server
 //! ```
-//! Absent from here: what an invariant is, how a record travels, how a world is simulated. This room ties the others together.
+//! A module imports only from those below it; `tests/dependencies.rs` checks that. The `trial` binary (`main.rs` and
+//! `commands/`, feature `cli`) uses this library by its public names.
 
 mod assert;
 mod cluster;

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use scenarios::{Happened, Scenario, Span, Step, unroll};
 
-use crate::Reason;
+use crate::results::reason::Reason;
 
 /// Faults that came one after the other, at most, to be told one by one.
 const UNROLLED_MAX: usize = 120;

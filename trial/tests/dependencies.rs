@@ -198,3 +198,22 @@ fn a_crate_that_only_runs_scenarios_builds_no_http_server_and_no_argument_parser
         assert!(!example.contains(*name), "examples/own-tale depends on {name}");
     }
 }
+
+/// The modules of trial's library, lowest layer first.
+const TRIAL_LAYERS: &[&str] =
+    &["cluster", "view", "nodes", "workload", "faults", "results", "run", "serve", "shrink", "assert"];
+
+#[test]
+fn a_module_of_the_trial_library_imports_only_from_lower_layers() {
+    let layer = |module: &str| TRIAL_LAYERS.iter().position(|name| *name == module);
+    let mut seen = BTreeSet::new();
+    for (path, code) in crate::sources::below("trial/src") {
+        let Some(own) = path.split(['/', '.']).nth(2).and_then(layer) else { continue };
+        seen.insert(own);
+        for import in code.split("crate::").skip(1) {
+            let module = import.split(|c: char| !c.is_alphanumeric() && c != '_').next().unwrap();
+            assert!(layer(module).is_some_and(|used| used <= own), "{path} may not import crate::{module}");
+        }
+    }
+    assert_eq!(seen.len(), TRIAL_LAYERS.len(), "TRIAL_LAYERS names a module that does not exist");
+}

@@ -28,9 +28,9 @@ use sim::{DiskState, Stream, Streams, World};
 
 use crate::faults::operator::{Job, Operator};
 use crate::faults::selection::select;
-use crate::nodes::Nodes;
-use crate::nodes::Role;
+use crate::nodes::{Nodes, Role};
 use crate::view::ClusterView;
+use crate::workload::clients::SleepingConsumer;
 use crate::workload::phases::{Windows, draw};
 
 /// A server that was asked to stop and has not, or that may not come back yet, is asked about again after this.
@@ -53,7 +53,7 @@ pub(crate) struct Faults {
     /// No sleep begins after this.
     end: Time,
     /// How often somebody slept, and woke.
-    pub(crate) wakings: u64,
+    pub(crate) has_consumer_slept: bool,
     schedule: BTreeMap<(Time, u64), Action>,
     /// Faults that strike after the next write.
     waiting: Vec<AwaitingWrites>,
@@ -176,7 +176,7 @@ impl Faults {
             faults: Vec::new(),
             sleepers: Vec::new(),
             end: windows.whole().end,
-            wakings: 0,
+            has_consumer_slept: false,
             schedule: BTreeMap::new(),
             waiting: Vec::new(),
             active: BTreeMap::new(),
@@ -212,7 +212,8 @@ impl Faults {
     }
 
     /// A consumer that sleeps; `from` is when it begins its work.
-    pub(crate) fn add_sleeper(&mut self, member: usize, sleep: Sleep, from: Time, nodes: &Nodes) {
+    pub(crate) fn add_sleeper(&mut self, consumer: SleepingConsumer, nodes: &Nodes) {
+        let SleepingConsumer { member, sleep, from } = consumer;
         let mut stream = nodes.world.stream(&format!("sleep/{}", nodes.node(member).name()));
         let first = match sleep {
             Sleep::Once { at, .. } => draw(at, &mut stream),
@@ -290,7 +291,7 @@ impl Faults {
         let Sleeper { member, sleep, stream } = &mut self.sleepers[sleeper];
         if nodes.node(*member).is_paused() {
             nodes.node(*member).resume();
-            self.wakings += 1;
+            self.has_consumer_slept = true;
         }
         if let Sleep::Repeated { every, .. } = *sleep {
             let next = now + draw(every, stream);
@@ -316,7 +317,7 @@ impl Faults {
                 }
                 Action::Wake(sleeper) => {
                     nodes.node(self.sleepers[sleeper].member).resume();
-                    self.wakings += 1;
+                    self.has_consumer_slept = true;
                 }
                 Action::Note(_)
                 | Action::Begin(_)

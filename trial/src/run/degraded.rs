@@ -5,29 +5,17 @@
 //! partition as many replicas as must be in sync. Mostly, but not always, one of them was in the last in-sync set; where none
 //! is, that partition may stay out of service, and the promise says why.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
-use std::time::Duration;
+use std::collections::BTreeSet;
 
-use evidence::{NodeName, Recorder, What};
+use evidence::{Recorder, What};
 use model::BrokerId;
-use parking_lot::Mutex;
 use scenarios::{Change, ChangeKind, PartitionName, Scenario, Selector, Topic};
 use sim::{Links, Stream};
 
-use crate::faults::restart_if_failed;
 use crate::faults::selection::select;
-use crate::nodes::Nodes;
-use crate::nodes::Role;
+use crate::nodes::{Nodes, Role};
 use crate::view::ClusterView;
-use crate::workload::WorkloadContext;
-use crate::workload::tasks::{self, Probed, probe};
-
-/// How soon the core must have found itself, where the scenario does not say.
-pub(crate) const WITHIN: Duration = Duration::from_secs(60);
-
-/// How often it is looked at.
-const LOOK: Duration = Duration::from_millis(250);
+use crate::workload::tasks;
 
 /// The fault that those who are left broken suffer; faults of scenarios are numbered from 1.
 const FAULT: u32 = 0;
@@ -42,10 +30,10 @@ enum Condition {
 }
 
 /// What every node suffered when the faults ended.
-pub(crate) struct Conditions(Vec<Condition>);
+pub(super) struct Conditions(Vec<Condition>);
 
 impl Conditions {
-    pub(crate) fn of(nodes: &Nodes) -> Conditions {
+    pub(super) fn of(nodes: &Nodes) -> Conditions {
         let of = |member| match nodes.node(member) {
             node if !node.has_power() => Condition::PoweredOff,
             node if !node.is_running() => Condition::Down,
@@ -56,25 +44,18 @@ impl Conditions {
     }
 }
 
-/// Who is left broken.
-pub(crate) enum Left {
-    Nobody,
-    /// The core goes without these; if without any, somebody in it has lost a log directory.
-    These(BTreeSet<usize>),
-}
-
 /// Breaks who is to be left broken, in a world that is healed.
-pub(crate) fn leave(
+pub(super) fn break_nodes(
     scenario: &Scenario,
     nodes: &Nodes,
     view: &ClusterView,
     conditions: &Conditions,
     recorder: &Recorder,
-) -> Left {
+) -> Option<BTreeSet<usize>> {
     let mut stream = nodes.world.stream("quiet");
     let mut left = choose(scenario, nodes, view, conditions, &mut stream);
     if left.is_empty() {
-        return Left::Nobody;
+        return None;
     }
     let mut descriptions = Vec::new();
     for member in left.clone() {
@@ -104,7 +85,7 @@ pub(crate) fn leave(
         descriptions.push(format!("{} {how}", nodes.node(member).name()));
     }
     nodes.world.note(What::FaultBegan { id: FAULT, text: format!("left broken: {}", descriptions.join(", ")) });
-    Left::These(left)
+    Some(left)
 }
 
 /// One time in two: a log directory of a broker that has several, but not the first, which has the metadata. Its logs are open, so that it
@@ -119,7 +100,7 @@ fn some_directory(member: usize, nodes: &Nodes, view: &ClusterView, stream: &mut
 }
 
 /// Makes whole who was left broken.
-pub(crate) fn heal(nodes: &mut Nodes, view: &ClusterView) {
+pub(super) fn heal(nodes: &mut Nodes, view: &ClusterView) {
     nodes.restore_disks();
     nodes.crash_brokers_with_failed_directory(view);
     nodes.heal();
@@ -250,45 +231,4 @@ fn keep_healthy(left: &mut BTreeSet<usize>, group: &BTreeSet<usize>, least: usiz
     for member in missed.into_iter().take(least.saturating_sub(whole)) {
         left.remove(&member);
     }
-}
-
-/// Demands that all but `left` find themselves: every partition that can takes a record and gives it back, and `stalls` says what is
-/// missing yet. A node of theirs that gives up is attended to as ever. Answers what was not to be had, besides what the promise will tell
-/// of.
-pub(crate) async fn demand(
-    nodes: &Nodes,
-    context: &WorkloadContext,
-    left: &BTreeSet<usize>,
-    within: Duration,
-    stalls: impl Fn() -> Vec<String>,
-    view: impl Fn() -> ClusterView,
-) -> Option<String> {
-    let world = &nodes.world;
-    let is_core =
-        |member: &usize| !nodes.roles()[*member].is_client() && !left.contains(member) && !nodes.is_held(*member);
-    let core: Vec<usize> = (0..nodes.roles().len()).filter(is_core).collect();
-    let names = core.iter().map(|&member| NodeName(nodes.node(member).name().into()));
-    world.note(What::QuietBegan { core: names.collect() });
-    let progress: Arc<Mutex<BTreeMap<_, Probed>>> = Arc::default();
-    let (own, noted) = (context.clone(), progress.clone());
-    let prober = tasks::start(world, tasks::PROBE, move |host| probe(host, own.clone(), noted.clone()));
-    let unread = || {
-        let progress = progress.lock();
-        progress.iter().find(|(_, probed)| **probed == Probed::Written).map(|(partition, _)| partition.to_string())
-    };
-    let deadline = world.now() + within;
-    loop {
-        let view = view();
-        let waiting = core.iter().filter(|&&member| !restart_if_failed(member, nodes, &view)).count();
-        if deadline <= world.now() || waiting == 0 && stalls().is_empty() && unread().is_none() {
-            break;
-        }
-        world.sleep(LOOK).await;
-    }
-    prober.crash();
-    world.note(What::QuietEnded);
-    let seconds = within.as_secs();
-    unread().map(|partition| {
-        format!("{partition} took a record and did not give it back within {seconds} s after the healing")
-    })
 }

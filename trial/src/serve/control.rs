@@ -7,15 +7,14 @@ use miette::Diagnostic;
 use scenarios::{Fault, Scenario, Span, Topic};
 use serde_json::json;
 
-use crate::nodes::Nodes;
-use crate::nodes::Role;
+use crate::nodes::{Nodes, Role};
 use crate::view::ClusterView;
 
 /// Reads a fault such as `crash leader of orders/0`, or `slow { of = "broker 1", latency = "200ms" }`.
 ///
 /// # Errors
 /// What is wrong with it, for whoever wrote it.
-pub(crate) fn fault(
+pub(super) fn fault(
     words: &str,
     lasts: Option<Span>,
     scenario: &Scenario,
@@ -79,7 +78,7 @@ fn topics(view: &ClusterView) -> Vec<Topic> {
 }
 
 /// How the cluster stands, as JSON.
-pub(crate) fn status(nodes: &Nodes, view: &ClusterView, brokers: &[SocketAddr], faults: &[String]) -> String {
+pub(super) fn status(nodes: &Nodes, view: &ClusterView, brokers: &[SocketAddr], faults: &[String]) -> String {
     let state = |member: usize| match (nodes.is_running(member), nodes.is_up(member)) {
         (false, _) => "down",
         (true, false) => "paused",

@@ -14,8 +14,7 @@ use sim::{Knock, Network, SimHost};
 use tokio::sync::{Semaphore, mpsc};
 
 use super::{Command, Gate, Input, Output, Outside, TICK, WINDOW, resume};
-use crate::nodes::Role;
-use crate::nodes::{ClientStatus, Nodes};
+use crate::nodes::{ClientStatus, Nodes, Role};
 
 const NODE: &str = "gateway";
 
@@ -26,21 +25,21 @@ const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 const CHUNK_BYTES: usize = 64 << 10;
 
 /// What is asked of the world by hand, and how it answers.
-pub(crate) struct Commands {
+pub(super) struct Commands {
     asked: mpsc::UnboundedReceiver<(u32, Command)>,
     link: Link,
 }
 
 impl Commands {
     /// The next one; never, if nobody can ask any more.
-    pub(crate) async fn next(&mut self) -> (u32, Command) {
+    pub(super) async fn next(&mut self) -> (u32, Command) {
         match self.asked.recv().await {
             Some(asked) => asked,
             None => std::future::pending().await,
         }
     }
 
-    pub(crate) fn answer(&self, number: u32, answer: Result<String, String>) {
+    pub(super) fn answer(&self, number: u32, answer: Result<String, String>) {
         self.link.send(Output::Answered { number, answer });
     }
 }
@@ -73,7 +72,7 @@ struct Proxied {
 }
 
 /// Opens the gate. `brokers` are where each broker listens for whom comes through it.
-pub(crate) fn open(nodes: &mut Nodes, brokers: Vec<Endpoint>, gate: Gate) -> Commands {
+pub(super) fn open(nodes: &mut Nodes, brokers: Vec<Endpoint>, gate: Gate) -> Commands {
     let resumed = gate.outside.is_resumed().then(|| (nodes.world.clone(), gate.epoch));
     let link = Link(Arc::new(Shared { outside: Mutex::new(gate.outside), tick: AtomicU64::new(0) }));
     let (commands, asked) = mpsc::unbounded_channel();

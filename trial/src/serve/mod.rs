@@ -27,27 +27,25 @@ mod port;
 mod recording;
 mod replay;
 mod resume;
+mod session;
 
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::Bytes;
 use model::Timestamp;
-use scenarios::{Scenario, Span};
+use scenarios::Span;
 use serde::{Deserialize, Serialize};
 use sim::{Knock, Node};
 
-pub(crate) use self::control::{fault, status};
 pub use self::disks::Stored;
 pub use self::folder::Folder;
-pub(crate) use self::gateway::open;
 pub use self::live::{Hand, Live, Pace, ServeError, listen, now};
 pub use self::migration::Contents;
 pub use self::persistent::Kept;
 pub use self::recording::{Header, Recorded, RecordingError};
 pub use self::replay::{Difference, Replay};
-pub(crate) use self::resume::mount;
-pub use self::resume::run;
+pub use self::session::run;
 
 /// World time between two looks at the outside.
 pub(crate) const TICK: Duration = Duration::from_millis(1);
@@ -166,11 +164,4 @@ pub struct Gate {
     pub is_checked: bool,
     /// What the clients take for the time when the run begins.
     pub epoch: Timestamp,
-}
-
-/// The scenario as it is served: it lasts until somebody ends it.
-pub(crate) fn endless(scenario: &Scenario) -> Scenario {
-    let mut scenario = scenario.clone();
-    scenario.cluster.duration = Some(Span(Duration::from_secs(30 * 24 * 3_600)));
-    scenario
 }

@@ -4,48 +4,23 @@ use std::time::Duration;
 
 use client::Channel;
 use host::Host;
-use invariants::Outcome;
 use model::Endpoint;
 use protocol::messages::MetadataRequest;
 use protocol::messages::metadata_response::MetadataResponsePartition;
 use scenarios::Scenario;
-use sim::{SimHost, World};
-
-use super::Gate;
-use crate::cluster::Plan;
-use crate::{Finished, Options};
+use sim::SimHost;
 
 /// Simulated time after which clients are let in although a broker or a replica is still missing.
 const RECOVERY_MAX: Duration = Duration::from_secs(30);
 const PAUSE: Duration = Duration::from_millis(100);
 const METADATA_VERSION: i16 = 12;
 
-/// Runs a scenario for real clients, who come through `gate`, until it is asked to stop.
-pub fn run(scenario: &Scenario, seed: u64, options: &Options, gate: Gate) -> Finished {
-    if !gate.outside.is_resumed() {
-        return crate::run::serve(scenario, seed, options, gate);
-    }
-    let mut finished = crate::run::serve(&cluster_only(scenario), seed, options, gate);
-    // The invariants assume that they have seen every log from its first record.
-    finished.violation = None;
-    for verdict in finished.run.verdicts.iter_mut().filter(|verdict| verdict.outcome == Outcome::Broken) {
-        verdict.outcome = Outcome::Unknown;
-        verdict.detail = "not judged: the session started on stored disks".into();
-    }
-    finished
-}
-
 /// The scenario without what has happened in the first session. Repeating its changes could delete a topic again.
-fn cluster_only(scenario: &Scenario) -> Scenario {
+pub(super) fn cluster_only(scenario: &Scenario) -> Scenario {
     let mut scenario = scenario.clone();
     (scenario.topics, scenario.producers, scenario.consumers, scenario.pipelines) = Default::default();
     (scenario.groups, scenario.phases, scenario.faults, scenario.changes, scenario.expect) = Default::default();
     scenario
-}
-
-/// Lets the outside restore the disks of the servers, which have not started yet.
-pub(crate) fn mount(world: &World, plans: &[Plan], gate: &mut Gate) {
-    gate.outside.mount(&plans.iter().map(|plan| world.node(&plan.name)).collect::<Vec<_>>());
 }
 
 /// Waits until each broker reports all brokers, and a leader and a full in-sync set for every partition.

@@ -8,17 +8,14 @@ use std::time::Duration;
 use evidence::Recorder;
 use model::Time;
 use parking_lot::Mutex;
-use scenarios::{Range, ReadFrom, Scenario};
+use scenarios::{Range, ReadFrom, Scenario, Sleep};
 use sim::Stream;
 use tokio::sync::watch;
 
-use crate::faults::Faults;
-use crate::nodes::Role;
-use crate::nodes::{ClientStatus, Nodes};
+use crate::nodes::{ClientStatus, Nodes, Role};
 use crate::workload::WorkloadContext;
 use crate::workload::consumer::{ConsumerTask, EndOffsets};
-use crate::workload::phases::Windows;
-use crate::workload::phases::draw;
+use crate::workload::phases::{Windows, draw};
 use crate::workload::pipeline::{PipelineTask, transactional_id};
 use crate::workload::producer::ProducerTask;
 
@@ -34,7 +31,15 @@ pub(crate) struct Readers {
     pub(crate) any: Vec<Processes>,
 }
 
-/// What it takes to start clients.
+/// A consumer that the scenario pauses.
+pub(crate) struct SleepingConsumer {
+    pub(crate) member: usize,
+    pub(crate) sleep: Sleep,
+    /// When it starts to consume.
+    pub(crate) from: Time,
+}
+
+/// Starts the clients of a scenario.
 pub(crate) struct ClientStarter<'a> {
     pub(crate) nodes: &'a mut Nodes,
     pub(crate) scenario: &'a Scenario,
@@ -76,8 +81,8 @@ impl ClientStarter<'_> {
     }
 
     /// `ends` tells them where every partition ends, once that is known.
-    pub(crate) fn consumers(&mut self, faults: &mut Faults, ends: &watch::Sender<EndOffsets>) -> Readers {
-        let mut readers = Readers::default();
+    pub(crate) fn consumers(&mut self, ends: &watch::Sender<EndOffsets>) -> (Readers, Vec<SleepingConsumer>) {
+        let (mut readers, mut sleepers) = (Readers::default(), Vec::new());
         // What a group has read, its members have read together.
         let mut of_groups: BTreeMap<String, Processes> = BTreeMap::new();
         let groups = Arc::new(self.scenario.groups.clone());
@@ -112,11 +117,11 @@ impl ClientStarter<'_> {
                 }
                 self.nodes.start_client(Role::Consumer(place), &name, status, move |host| task.clone().run(host));
                 if let Some(sleep) = plan.sleeps {
-                    faults.add_sleeper(self.nodes.roles().len() - 1, sleep, from, self.nodes);
+                    sleepers.push(SleepingConsumer { member: self.nodes.roles().len() - 1, sleep, from });
                 }
             }
         }
-        readers
+        (readers, sleepers)
     }
 
     /// Answers whom to tell, for each pipeline, where the topic ends that it reads.

@@ -212,14 +212,13 @@ async fn read_one(host: &SimHost, context: &WorkloadContext, partition: &TopicPa
     }
 }
 
-/// Reads every partition from its beginning to its end. `progress` is the process that reads, and the ends once they are known.
-pub(crate) async fn read_all(host: SimHost, context: WorkloadContext, progress: Arc<Mutex<ReadAll>>) {
+/// Reads every partition from its start to its end.
+pub(crate) async fn read_all(host: SimHost, context: WorkloadContext) -> ReadAll {
     let names: Vec<String> = context.topics.keys().cloned().collect();
     let partitions = context.all_of(&names);
     let ends = end_offsets(host.clone(), context.clone(), names).await;
     let mut consumer = Consumer::new(host.clone(), ConsumerConfig::new(context.client(&host)));
     let identity = Identity::new(&context.recorder, ClientStatus::default());
-    *progress.lock() = ReadAll { process: Some(identity.process()), ends: ends.clone(), is_done: false };
     let keys = Action::Assign(partitions.iter().map(key_of).collect());
     identity.invoke(&host, keys.clone());
     consumer.assign(partitions.iter().map(|partition| (partition.clone(), Position::Earliest)));
@@ -227,15 +226,14 @@ pub(crate) async fn read_all(host: SimHost, context: WorkloadContext, progress: 
     while !has_read(&consumer, &partitions, &ends) {
         poll(&identity, &host, &mut consumer, Duration::from_secs(1)).await;
     }
-    progress.lock().is_done = true;
+    ReadAll { process: identity.process(), ends }
 }
 
-/// How far the last reader came.
-#[derive(Default)]
+/// The result of [`read_all`].
 pub(crate) struct ReadAll {
-    pub(crate) process: Option<u64>,
+    /// The history process that read.
+    pub(crate) process: u64,
     pub(crate) ends: BTreeMap<TopicPartition, Offset>,
-    pub(crate) is_done: bool,
 }
 
 /// Where every partition of these topics ends, with what no transaction has decided yet: whoever reads decided records alone comes there

@@ -1,0 +1,115 @@
+//! Step 2: runs the clients, the administrative changes and the faults of a scenario.
+
+use std::sync::Arc;
+
+use evidence::{Order, What};
+use model::Time;
+use scenarios::Fault;
+use tokio::sync::watch;
+
+use super::Simulation;
+use super::setup::ReadyCluster;
+use crate::cluster;
+use crate::faults::Faults;
+use crate::faults::operator::Operator;
+use crate::nodes::Nodes;
+use crate::results::WORKLOAD_BEGINS;
+use crate::view::ClusterView;
+use crate::workload::WorkloadContext;
+use crate::workload::admin_log::{self, AdminLog};
+use crate::workload::changes::Changes;
+use crate::workload::clients::ClientStarter;
+use crate::workload::consumer::EndOffsets;
+use crate::workload::phases::Windows;
+
+/// A cluster under its workload and its faults.
+pub(crate) struct Workload {
+    pub(crate) nodes: Nodes,
+    pub(crate) faults: Faults,
+    pub(super) operator: Operator,
+    pub(super) changes: Changes,
+    pub(super) context: WorkloadContext,
+    /// Tells the consumers up to which offsets they must read before they stop.
+    pub(super) consumer_ends: watch::Sender<EndOffsets>,
+    /// The same for each pipeline of the scenario.
+    pub(super) pipeline_ends: Vec<watch::Sender<EndOffsets>>,
+    start: Time,
+    end: Time,
+}
+
+impl Workload {
+    /// Starts the clients and the changes, and schedules the faults. This is the scenario's time zero.
+    pub(crate) fn start(simulation: &mut Simulation, cluster: ReadyCluster) -> Workload {
+        let Simulation { world, scenario, recorder, monitor, progress } = simulation;
+        let ReadyCluster { mut nodes, bootstrap, topics } = cluster;
+        let (start, end) = (world.now(), world.now() + scenario.length());
+        world.count_points_anew();
+        world.note(What::Note { text: WORKLOAD_BEGINS.into() });
+
+        let log = AdminLog::new(world, recorder);
+        log.completed(log.requested(Order::Configure { settings: cluster::configuration(&scenario.cluster) }));
+        for topic in &scenario.topics {
+            log.completed(log.requested(admin_log::create_topic(topic, scenario)));
+        }
+        let changes = Changes::start(world, scenario, start, &bootstrap, &log);
+        let monitor = monitor.clone();
+        let operator = Operator::new(move || monitor.view(), &log, &bootstrap);
+        let windows = Windows::new(scenario, start, world);
+        let mut faults = Faults::new(&scenario.faults, &windows, &nodes, recorder.clone(), operator.clone());
+
+        let compacting = scenario.changes.iter().filter(|change| change.compacts_topic());
+        let context = WorkloadContext {
+            bootstrap,
+            recorder: recorder.clone(),
+            topics: Arc::new(topics),
+            grown: changes.grown.clone(),
+            probes: Arc::default(),
+            compacted: Arc::new(compacting.filter_map(|change| Some(change.topic()?.to_owned())).collect()),
+        };
+        let consumer_ends = watch::Sender::new(EndOffsets::None);
+        let mut starter = ClientStarter { nodes: &mut nodes, scenario, context: &context, windows: &windows };
+        starter.producers();
+        let (readers, sleepers) = starter.consumers(&consumer_ends);
+        let pipeline_ends = starter.pipelines();
+        sleepers.into_iter().for_each(|sleeper| faults.add_sleeper(sleeper, &nodes));
+        (progress.workload, progress.readers) = (Some((start, end)), readers);
+        Workload { nodes, faults, operator, changes, context, consumer_ends, pipeline_ends, start, end }
+    }
+
+    /// Injects each fault when it is due, until the scenario's time is up.
+    pub(super) async fn run(&mut self, simulation: &Simulation) {
+        loop {
+            self.next_fault().await;
+            if self.step(simulation).is_none() {
+                return;
+            }
+        }
+    }
+
+    /// Waits until a fault is due to begin or end, or the scenario's time is up.
+    pub(crate) async fn next_fault(&mut self) {
+        self.faults.next(self.end, &self.nodes.world).await;
+    }
+
+    /// Begins and ends the faults that are due. Returns the view that selected their targets, or none if time is up.
+    pub(crate) fn step(&mut self, simulation: &Simulation) -> Option<ClusterView> {
+        if self.end <= simulation.world.now() {
+            return None;
+        }
+        let view = simulation.monitor.view();
+        self.faults.step(&mut self.nodes, &view);
+        Some(view)
+    }
+
+    /// Begins a fault that is not in the scenario.
+    pub(crate) fn inject(&mut self, simulation: &Simulation, fault: Fault, view: &ClusterView) {
+        simulation.monitor.expect_fault(&fault);
+        self.faults.begin_now(fault, &mut self.nodes, view);
+    }
+
+    /// Ends the workload before the scenario's time is up.
+    pub(crate) fn end_now(&mut self, simulation: &mut Simulation) {
+        self.end = simulation.world.now();
+        simulation.progress.workload = Some((self.start, self.end));
+    }
+}

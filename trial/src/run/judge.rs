@@ -1,0 +1,130 @@
+//! Step 4: turns the trace and the history of a run into verdicts.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use evidence::{Action, History, MicroOperation, Outcome, Table};
+use invariants::{Verdict, Watch};
+use model::{Time, TopicId};
+use reports::{Run, Stats};
+use scenarios::{Change, Reach, Scenario};
+
+use super::monitor::Observations;
+use super::{Clients, Options, Progress};
+use crate::results::records::Records;
+use crate::results::{Finished, bounds};
+use crate::workload::clients::Processes;
+
+/// `wall` is the real time that the run took.
+pub(super) fn judge(
+    scenario: &Scenario,
+    options: &Options,
+    clients: Clients,
+    outcome: sim::Outcome<(Progress, Observations)>,
+    mut history: History,
+    wall: Duration,
+) -> Finished {
+    let (progress, observations) = outcome.value;
+    let Progress { topics, mut missed, workload, readers, has_consumer_slept, last_reader } = progress;
+    let Observations { mut invariants, mut reached, violation, unexpected_stops, restores } = observations;
+    missed.extend(unexpected_stops);
+
+    let topic_names = invariants.names_of_topics();
+    topics.iter().for_each(|(name, info)| invariants.name_topic(name, info.id));
+    restores.into_iter().for_each(|(backup, restored)| history.forget_rolled_back(backup, restored));
+    excuse_intended_losses(&mut history, scenario, clients, &invariants);
+    let table = invariants.table(&history).unwrap_or_else(|error| {
+        missed.push(format!("the client history is invalid and cannot be checked: {error}"));
+        Table::new(history.claims.clone())
+    });
+
+    let processes = |of: &[Processes]| of.iter().map(|one| one.lock().clone()).collect::<Vec<_>>();
+    let consumers = processes(&readers.any);
+    if outcome.points.contains_key("a producer sent a batch again") {
+        reached.note(Reach::ProducerRetried);
+    }
+    if has_consumer_slept {
+        reached.note(Reach::ConsumerSlept);
+    }
+    reached.judge_history(&table, last_reader, &processes(&readers.of_all));
+
+    let acknowledged = count_records(&history, |action| matches!(action, Action::Send(_)));
+    if let Some((start, end)) = workload {
+        missed.extend(bounds::missed(&scenario.expect, &outcome.entries, start, end, acknowledged));
+    }
+    missed.extend(bounds::missed_by_consumers(&scenario.expect, || Records::of(&history, &consumers, last_reader)));
+
+    let run = Run {
+        scenario: scenario.clone(),
+        source: options.source.clone(),
+        seed: outcome.seed,
+        digest: format!("{:016x}", outcome.digest),
+        replay: replay_command(options, outcome.seed),
+        verdicts: with_topic_names(invariants.finish_with(&history, &table), &topic_names),
+        entries: outcome.entries,
+        topics: topics.into_iter().map(|(name, info)| (info.id, name)).collect(),
+        reached: reached.into_counts().into_keys().collect(),
+        points: outcome.points,
+        missed,
+        stats: Stats {
+            simulated: outcome.world_time.since(Time::ZERO),
+            wall,
+            events: outcome.events,
+            acknowledged,
+            consumed: count_records(&history, |action| matches!(action, Action::Poll(_))),
+        },
+    };
+    Finished { run, history, violation, tally: outcome.tally, recording: outcome.recording, consumers, last_reader }
+}
+
+/// Edits the history so that intended losses do not count, here or when `trial check` judges its export.
+fn excuse_intended_losses(history: &mut History, scenario: &Scenario, clients: Clients, invariants: &Watch) {
+    if let Clients::External { .. } = clients {
+        history.forget_topics_of_others();
+    }
+    // A deleted topic lost its records on request, and the name of a recreated one stands for two topics.
+    for topic in scenario.changes.iter().filter(|change| change.loses_topic()).filter_map(Change::topic) {
+        history.forget_topic(topic);
+    }
+    history.claims = invariants.claims();
+    for (key, from, to) in invariants.holes() {
+        history.holes.entry(key).or_default().push((from, to));
+    }
+}
+
+/// Replaces the topic ids of the trace by topic names.
+fn with_topic_names(mut verdicts: Vec<Verdict>, topics: &BTreeMap<TopicId, String>) -> Vec<Verdict> {
+    for detail in verdicts.iter_mut().map(|verdict| &mut verdict.detail) {
+        for (id, name) in topics {
+            let id = id.to_string();
+            if detail.contains(&id) {
+                *detail = detail.replace(&id, name);
+            }
+        }
+    }
+    verdicts
+}
+
+/// The number of records in the successful operations of one kind.
+fn count_records(history: &History, is_wanted: impl Fn(&Action) -> bool) -> u64 {
+    let successful = history.operations.iter().filter(|line| line.outcome == Outcome::Ok && is_wanted(&line.action));
+    let records = successful.flat_map(|line| line.action.micro_operations()).map(|micro| match micro {
+        MicroOperation::Send { .. } => 1,
+        MicroOperation::Poll => 0,
+        MicroOperation::Polled(records) => records.values().map(Vec::len).sum::<usize>() as u64,
+    });
+    records.sum()
+}
+
+fn replay_command(options: &Options, seed: u64) -> String {
+    let settings: String = options.settings.iter().map(|setting| format!(" --set {}", quoted(setting))).collect();
+    let plant = options.plant.map(|bug| format!(" --plant {}", bug.name())).unwrap_or_default();
+    format!("trial run {} --seed {seed}{settings}{plant}", options.source)
+}
+
+/// Quotes a word for a shell, if it needs quotes.
+pub fn quoted(word: impl std::fmt::Display) -> String {
+    let text = word.to_string();
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "._-=/:+%".contains(c);
+    if text.chars().all(is_plain) { text } else { format!("'{}'", text.replace('\'', "'\\''")) }
+}

@@ -1,0 +1,142 @@
+//! Observes every trace event of a run: updates the cluster view, checks the invariants and notes reach points.
+
+use std::collections::BTreeMap;
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use evidence::{Entry, OperatorStep, What};
+use invariants::{Violation, Watch};
+use model::{Time, TopicId};
+use scenarios::{Fault, FaultKind, Scenario};
+use sim::Confined;
+
+use super::{Clients, Options, claims};
+use crate::results::WORKLOAD_BEGINS;
+use crate::results::reach::Reached;
+use crate::view::ClusterView;
+
+/// A handle to the observer of one run. The simulator feeds it, and the steps of the run query it.
+#[derive(Clone)]
+pub(super) struct Monitor(Arc<Confined<State>>);
+
+struct State {
+    view: ClusterView,
+    /// Invariants that the scenario expects or allows to be violated: they do not end the run.
+    tolerated: Vec<String>,
+    /// No violation ends the run.
+    to_the_end: bool,
+    /// The run has a fault that may make a server stop with an error.
+    may_stop_a_node: bool,
+    last_backup: Time,
+    /// None once the run has ended.
+    observations: Option<Observations>,
+}
+
+/// What the monitor found in the trace.
+pub(super) struct Observations {
+    pub(super) invariants: Watch,
+    pub(super) reached: Reached,
+    /// The violation that ended the run.
+    pub(super) violation: Option<Violation>,
+    /// Processes that stopped with an error which no fault explains, a sentence each.
+    pub(super) unexpected_stops: Vec<String>,
+    /// For each restored backup: when it was taken, and when it was restored.
+    pub(super) restores: Vec<(Time, Time)>,
+}
+
+impl Monitor {
+    pub(super) fn new(scenario: &Scenario, options: &Options, clients: Clients) -> Monitor {
+        let expectations = claims::expectations(scenario);
+        let observations = Observations {
+            invariants: match clients {
+                Clients::Simulated => Watch::new(expectations),
+                Clients::External { .. } => Watch::among_strangers(expectations),
+            },
+            reached: Reached::default(),
+            violation: None,
+            unexpected_stops: Vec::new(),
+            restores: Vec::new(),
+        };
+        Monitor(Arc::new(Confined::new(State {
+            view: ClusterView::default(),
+            tolerated: scenario.expect.tolerated().cloned().collect(),
+            to_the_end: options.to_the_end,
+            may_stop_a_node: scenario.faults.iter().any(may_stop_a_node),
+            last_backup: Time::ZERO,
+            observations: Some(observations),
+        })))
+    }
+
+    /// Takes the next trace event. Breaks if it ends the run.
+    pub(super) fn observe(&self, entry: &Entry) -> ControlFlow<()> {
+        let State { view, tolerated, to_the_end, may_stop_a_node, last_backup, observations } = &mut *self.0.lock();
+        let transitions = view.observe(entry);
+        let Some(observations) = observations else { return ControlFlow::Continue(()) };
+        observations.reached.observe(entry, &transitions);
+        match &entry.what {
+            What::Note { text } if text == WORKLOAD_BEGINS => observations.reached.begin(),
+            What::Operator(OperatorStep::BackupTaken) => *last_backup = entry.time,
+            What::Operator(OperatorStep::BackupRestored) => observations.restores.push((*last_backup, entry.time)),
+            What::NodeStopped { error: Some(error) } => {
+                // No fault excuses a panic.
+                let is_excused =
+                    (*may_stop_a_node || view.may_refuse(&entry.node)) && !error.starts_with(sim::PANICKED);
+                let stop = format!("{} stopped unexpectedly: {error}", entry.node);
+                // A node that is restarted may fail in the same way each time.
+                if !is_excused && !observations.unexpected_stops.contains(&stop) {
+                    observations.unexpected_stops.push(stop);
+                }
+            }
+            _ => {}
+        }
+        match observations.invariants.observe(entry) {
+            Some(violation) if !*to_the_end && !tolerated.iter().any(|name| name == violation.promise) => {
+                observations.violation = Some(violation);
+                ControlFlow::Break(())
+            }
+            Some(_) | None => ControlFlow::Continue(()),
+        }
+    }
+
+    /// A copy of the cluster view, since acting on it produces trace events that update the original.
+    pub(super) fn view(&self) -> ClusterView {
+        self.0.lock().view.clone()
+    }
+
+    pub(super) fn name_topic(&self, name: &str, id: TopicId) {
+        let state = &mut *self.0.lock();
+        state.view.name_topic(name, id);
+        if let Some(observations) = &mut state.observations {
+            observations.invariants.name_topic(name, id);
+        }
+    }
+
+    /// Announces a fault that is not in the scenario.
+    pub(super) fn expect_fault(&self, fault: &Fault) {
+        self.0.lock().may_stop_a_node |= may_stop_a_node(fault);
+    }
+
+    /// Whether the nodes that must recover have converged.
+    pub(super) fn has_converged(&self) -> bool {
+        self.0.lock().observations.as_ref().is_none_or(|observations| observations.invariants.stalls().is_empty())
+    }
+
+    /// The current id of each topic.
+    pub(super) fn topics(&self) -> BTreeMap<String, TopicId> {
+        let state = self.0.lock();
+        state.observations.as_ref().map(|observations| observations.invariants.topics_by_name()).unwrap_or_default()
+    }
+
+    /// Ends the checks and returns their results.
+    ///
+    /// # Panics
+    /// If it is called twice for one run.
+    pub(super) fn finish(self) -> Observations {
+        let observations = self.0.lock().observations.take();
+        observations.unwrap_or_else(|| panic!("the monitor of a run was finished twice"))
+    }
+}
+
+fn may_stop_a_node(fault: &Fault) -> bool {
+    matches!(&fault.kind, FaultKind::Disk(fault) if fault.may_stop_a_node())
+}
