@@ -231,9 +231,8 @@ impl std::str::FromStr for Goal {
             return Ok(Goal::Seen(*reach));
         }
         let points = model::coverage::names();
-        // A program without a broker has few points: it takes a sentence as it stands.
-        let has_broker = model::coverage::points().any(|point| point.file().contains("server/src/"));
-        let may_be_one = !has_broker && model::coverage::is_sentence(text);
+        // A program that does not link the broker cannot know its points, so it accepts any sentence.
+        let may_be_one = !model::coverage::is_complete() && model::coverage::is_sentence(text);
         if points.contains(text) || may_be_one {
             return Ok(Goal::Point(text.to_owned()));
         }

@@ -35,3 +35,5 @@ pub use results::reason::Reason;
 pub use results::records::Records;
 pub use run::{Options, quoted, run};
 pub use shrink::{Failure, Seen, ShrinkLimits, Small, shrink};
+
+model::links_all_points!();

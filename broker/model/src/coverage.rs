@@ -15,6 +15,14 @@ pub use linkme;
 #[linkme::distributed_slice]
 pub static POINTS: [Point];
 
+/// Has an entry if the program contains [`links_all_points!`](crate::links_all_points).
+#[doc(hidden)]
+#[linkme::distributed_slice]
+pub static COMPLETE: [bool];
+
+/// The point that `trial` also reports as the reach word "producer retried".
+pub const PRODUCER_RETRIED: &str = "a producer sent a batch again";
+
 thread_local! {
     /// The points passed on this thread since [`begin`], by place in [`POINTS`]; empty where nobody asked.
     static PASSED: RefCell<Vec<u64>> = const { RefCell::new(Vec::new()) };
@@ -79,6 +87,22 @@ macro_rules! reached {
         static POINT: $crate::coverage::Point = $crate::coverage::Point::new($name, file!(), line!());
         POINT.pass();
     }};
+}
+
+/// Declares that the calling crate links every crate that has points. See [`is_complete`].
+#[macro_export]
+macro_rules! links_all_points {
+    () => {
+        #[$crate::coverage::linkme::distributed_slice($crate::coverage::COMPLETE)]
+        #[linkme(crate = $crate::coverage::linkme)]
+        #[allow(unsafe_code, reason = "a section of the program's own, which the linker makes a slice of")]
+        static LINKS_ALL_POINTS: bool = true;
+    };
+}
+
+/// Whether [`points`] lists every point that a run can reach. In a program that cannot run scenarios, it does not.
+pub fn is_complete() -> bool {
+    !COMPLETE.is_empty()
 }
 
 /// May this be the name of a point? It has four words or more.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use evidence::{Action, History, MicroOperation, Outcome, Table};
 use invariants::{Verdict, Watch};
-use model::{Time, TopicId};
+use model::{Time, TopicId, coverage};
 use reports::{Run, Stats};
 use scenarios::{Change, Reach, Scenario};
 
@@ -40,7 +40,7 @@ pub(super) fn judge(
 
     let processes = |of: &[Processes]| of.iter().map(|one| one.lock().clone()).collect::<Vec<_>>();
     let consumers = processes(&readers.any);
-    if outcome.points.contains_key("a producer sent a batch again") {
+    if outcome.points.contains_key(coverage::PRODUCER_RETRIED) {
         reached.note(Reach::ProducerRetried);
     }
     if has_consumer_slept {

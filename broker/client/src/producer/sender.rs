@@ -451,7 +451,7 @@ impl<H: Host> Sender<H> {
             break_off(&mut self.sequences, &batch, reason);
             return batch.fail(reason, &self.buffered);
         }
-        model::reached!("a producer sent a batch again");
+        model::reached!(model::coverage::PRODUCER_RETRIED);
         batch.note(reason);
         let ready = &mut self.queues.of(&batch.partition).ready;
         let place = ready.partition_point(|other| other.sequence < batch.sequence);
