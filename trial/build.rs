@@ -1,5 +1,5 @@
-//! One flag switches madsim's simulated world on, for every crate of a build. Where it is missing, the build fails here, within seconds,
-//! and says what to do: without the flag this crate has no dependencies that could be built first.
+//! Stops the build with instructions if `--cfg madsim` is missing. That takes seconds, because without the flag this
+//! crate has no dependencies.
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");
@@ -7,11 +7,11 @@ fn main() {
         return;
     }
     for line in [
-        "the simulated world needs a flag. In your own repository, write into .cargo/config.toml:",
+        "trial needs the compiler flag `--cfg madsim`. Add it to .cargo/config.toml in your repository:",
         "    [build]",
         "    rustflags = [\"--cfg\", \"madsim\"]",
-        "The variable RUSTFLAGS hides that file: unset it, or add --cfg madsim to it.",
-        "To install a program: RUSTFLAGS=\"--cfg madsim\" cargo install …",
+        "RUSTFLAGS overrides that file: unset it, or add --cfg madsim to it.",
+        "To install the binary: RUSTFLAGS=\"--cfg madsim\" cargo install …",
     ] {
         println!("cargo::error={line}");
     }

@@ -1,16 +1,16 @@
-//! For `cargo test`: scenarios as assertions, for this project's tales and for anybody's own.
+//! Scenarios as assertions, for `cargo test`.
 //!
-//! The environment says how much is run, and wins over what the test says:
+//! These environment variables override what a test asks for:
 //!
-//! | variable | means |
+//! | variable | effect |
 //! |---|---|
-//! | `TRIAL_SEED=17` | this seed alone |
-//! | `TRIAL_SEEDS=200` | so many seeds |
-//! | `TRIAL_BUDGET=10min` | as many seeds as fit into this time, at least one |
-//! | `TRIAL_SHRINK=1min` | a failing scenario is made smaller for so long; `0s`: not at all |
+//! | `TRIAL_SEED=17` | run only this seed |
+//! | `TRIAL_SEEDS=200` | run this many seeds |
+//! | `TRIAL_BUDGET=10min` | run as many seeds as fit into this time, and at least one |
+//! | `TRIAL_SHRINK=1min` | shrink a failing scenario for this long; `0s` turns shrinking off |
 //!
-//! A failure panics with what was missed, the verdicts, one line that replays it, and the smallest scenario that fails alike. That line is out before, past the capture of
-//! `cargo test`, and so is the seed of a run that takes long: whoever is killed has told it.
+//! A failure panics with the verdicts, the shrunk scenario, an explanation and the replay command. The replay command,
+//! and the seed of a slow run, are also written to standard error at once, so that a killed job has still logged them.
 
 use std::convert::Infallible;
 use std::io::Write;
@@ -26,21 +26,22 @@ use crate::results::reason::Reason;
 use crate::run::{Options, run};
 use crate::shrink::{Failure, Seen, ShrinkLimits, shrink};
 
-/// A run that takes longer than this may be one that never ends.
-const PATIENCE: Duration = Duration::from_secs(5);
+/// A run that takes longer may never end, so its seed is reported.
+const SLOW_RUN: Duration = Duration::from_secs(5);
 
-/// How long a failing scenario is made smaller, if the environment says nothing.
-const SHRINK: Duration = Duration::from_secs(10);
+/// How long a failing scenario is shrunk if `TRIAL_SHRINK` is not set.
+const SHRINK_DEFAULT: Duration = Duration::from_secs(10);
 
-/// Runs a scenario file with its own seed, or with seed 1, or as the environment says.
+/// Runs a scenario file with the seed that it pins, or with seed 1. `TRIAL_SEED`, `TRIAL_SEEDS` and `TRIAL_BUDGET`
+/// override that.
 ///
 /// # Panics
-/// If it cannot be read, or if a run is not as expected: with what was missed, and the command that shows it.
+/// If the file cannot be read or a run fails. The message ends with an explanation and the replay command.
 pub fn assert_scenario(path: impl AsRef<Path>) {
     assert_scenario_seeds(path, 1..=1);
 }
 
-/// Runs a scenario file with each of these seeds, or with its own alone if it pins one, or as the environment says.
+/// As [`assert_scenario`], with each of these seeds unless the file pins one.
 ///
 /// # Panics
 /// As [`assert_scenario`].
@@ -48,7 +49,7 @@ pub fn assert_scenario_seeds(path: impl AsRef<Path>, seeds: RangeInclusive<u64>)
     assert_scenario_with(path, seeds, |_| Ok(()));
 }
 
-/// As [`assert_scenario_seeds`], with an invariant of one's own: what `judge` says against a run fails it too.
+/// As [`assert_scenario_seeds`], with a check of your own: a run also fails if `judge` returns an error.
 ///
 /// # Panics
 /// As [`assert_scenario`].
@@ -60,25 +61,25 @@ pub fn assert_scenario_with(
     let (path, scenario) = (path.as_ref(), read(path.as_ref()));
     Seeds::new(seeds, scenario.seed).for_each(|seed| {
         let source = path.display().to_string();
-        let (finished, judged) = watched(seed, || {
+        let (finished, judged) = report_if_slow(seed, || {
             let finished = run(&scenario, seed, &Options { source, ..Options::default() });
             let judged = judge(&finished);
             (finished, judged)
         });
         // Only the test knows its own invariant.
-        let replay = if judged.is_err() { &repeats(seed) } else { &finished.run.replay };
+        let replay = if judged.is_err() { &test_command(seed) } else { &finished.run.replay };
         assert_finished(&finished, judged, replay, &judge);
     });
 }
 
-/// Runs random scenarios of a profile: those of each of these seeds, or as the environment says.
+/// Generates a scenario of this profile from each seed, and runs it.
 ///
 /// # Panics
 /// As [`assert_scenario`].
 pub fn assert_random(profile: Profile, seeds: RangeInclusive<u64>) {
     Seeds::new(seeds, None).for_each(|seed| {
         let options = Options { source: "random".into(), ..Options::default() };
-        let finished = watched(seed, || run(&random(seed, profile), seed, &options));
+        let finished = report_if_slow(seed, || run(&random(seed, profile), seed, &options));
         let replay = format!("trial fuzz --profile {profile} --from {seed} --seeds 1");
         assert_finished(&finished, Ok(()), &replay, |_| Ok(()));
     });
@@ -95,15 +96,30 @@ fn assert_finished(
     if missed.is_empty() {
         return;
     }
-    tell(&format!("not as expected: {}; replay: {replay}", missed[0]));
+    report_now(&format!("not as expected: {}; replay: {replay}", missed[0]));
+    let explanation = explain(finished, &judged);
     let verdicts = reports::verdicts(&finished.run);
-    let small = smaller(finished, judged, judge);
-    panic!("{}\n{verdicts}\nreplay: {replay}\n{small}", missed.join("\n"));
+    let shrunk = shrunk_scenario(finished, judged, judge);
+    panic!("{verdicts}\n{shrunk}{explanation}replay: {replay}");
 }
 
-/// The smallest scenario that fails alike, as text; empty if none is smaller.
-fn smaller(finished: &Finished, judged: Result<(), String>, judge: impl Fn(&Finished) -> Result<(), String>) -> String {
-    let limits = ShrinkLimits::from_environment(SHRINK).unwrap_or_else(|error| panic!("{error}"));
+/// A line for each reason why the run failed.
+fn explain(finished: &Finished, judged: &Result<(), String>) -> String {
+    let reasons = finished.reasons().into_iter().filter_map(|(reason, detail)| match reason.promise {
+        Some(invariant) if finished.run.scenario.expect.allowed.contains(&invariant) => None,
+        Some(invariant) => Some(format!("violated: {invariant}: {detail}\n")),
+        None => Some(format!("failed: {detail}\n")),
+    });
+    reasons.chain(judged.as_ref().err().map(|error| format!("failed: {error}\n"))).collect()
+}
+
+/// The smallest scenario with the same failure, as text; empty if none is smaller.
+fn shrunk_scenario(
+    finished: &Finished,
+    judged: Result<(), String>,
+    judge: impl Fn(&Finished) -> Result<(), String>,
+) -> String {
+    let limits = ShrinkLimits::from_environment(SHRINK_DEFAULT).unwrap_or_else(|error| panic!("{error}"));
     let scenario = &finished.run.scenario;
     let Some(failure) = Failure::of(finished.run.seed, seen(finished, judged)) else { return String::new() };
     let Ok(small) = shrink(scenario.clone(), failure, limits, |scenario, seed| {
@@ -112,7 +128,11 @@ fn smaller(finished: &Finished, judged: Result<(), String>, judge: impl Fn(&Fini
         Ok::<_, Infallible>(seen(&finished, judged))
     });
     if small.scenario.to_toml().len() < scenario.to_toml().len() {
-        format!("\na smaller scenario that fails alike, found in {} runs:\n\n{}", small.runs, small.scenario.to_toml())
+        format!(
+            "shrunk scenario with the same failure, found in {} runs:\n\n{}\n",
+            small.runs,
+            small.scenario.to_toml()
+        )
     } else {
         String::new()
     }
@@ -124,22 +144,22 @@ fn seen(finished: &Finished, judged: Result<(), String>) -> Seen {
     Seen { reasons, happened: finished.happened(), ended: finished.ended() }
 }
 
-/// The command that repeats the test that runs now with this seed.
-fn repeats(seed: u64) -> String {
+/// The command that repeats the current test with this seed.
+fn test_command(seed: u64) -> String {
     // The harness names each thread after its test.
     let thread = std::thread::current();
     let test = thread.name().filter(|name| *name != "main").map(|name| format!(" {name}")).unwrap_or_default();
     format!("TRIAL_SEED={seed} cargo test{test}")
 }
 
-/// Runs, and tells the seed if that takes long.
-fn watched<T>(seed: u64, run: impl FnOnce() -> T) -> T {
+/// Calls `run`, and reports the seed if that takes long.
+fn report_if_slow<T>(seed: u64, run: impl FnOnce() -> T) -> T {
     let (running, over) = mpsc::channel::<()>();
-    let repeats = repeats(seed);
+    let test_command = test_command(seed);
     #[allow(clippy::disallowed_methods, reason = "it watches a run from outside")]
     std::thread::spawn(move || {
-        if over.recv_timeout(PATIENCE) == Err(RecvTimeoutError::Timeout) {
-            tell(&format!("seed {seed} runs for more than {} s; to repeat it: {repeats}", PATIENCE.as_secs()));
+        if over.recv_timeout(SLOW_RUN) == Err(RecvTimeoutError::Timeout) {
+            report_now(&format!("seed {seed} is still running after {} s; replay: {test_command}", SLOW_RUN.as_secs()));
         }
     });
     let done = run();
@@ -147,9 +167,9 @@ fn watched<T>(seed: u64, run: impl FnOnce() -> T) -> T {
     done
 }
 
-/// On standard error itself: what is printed by macros is kept back until a test has ended.
-fn tell(line: &str) {
-    let _nobody_listens = writeln!(std::io::stderr(), "trial: {line}");
+/// Writes to standard error directly: `cargo test` captures `eprintln!` until the test has ended.
+fn report_now(line: &str) {
+    let _closed = writeln!(std::io::stderr(), "trial: {line}");
 }
 
 fn read(path: &Path) -> Scenario {
@@ -170,11 +190,11 @@ struct Seeds {
 
 impl Seeds {
     #[allow(clippy::disallowed_methods, reason = "a budget is of real time")]
-    fn new(told: RangeInclusive<u64>, pinned: Option<u64>) -> Seeds {
-        let said = |name: &str| std::env::var(name).ok();
-        let wanted = Wanted::read(said).unwrap_or_else(|error| panic!("{error}"));
-        let (first, last) = wanted.seeds(told, pinned);
-        let deadline = wanted.budget.and_then(|budget| Instant::now().checked_add(budget));
+    fn new(requested: RangeInclusive<u64>, pinned: Option<u64>) -> Seeds {
+        let variable = |name: &str| std::env::var(name).ok();
+        let overrides = Overrides::read(variable).unwrap_or_else(|error| panic!("{error}"));
+        let (first, last) = overrides.seeds(requested, pinned);
+        let deadline = overrides.budget.and_then(|budget| Instant::now().checked_add(budget));
         Seeds { next: Some(first), last, deadline }
     }
 }
@@ -193,39 +213,40 @@ impl Iterator for Seeds {
     }
 }
 
-/// What the environment wants.
+/// The settings from environment variables.
 #[derive(Debug, Default, PartialEq, Eq)]
-struct Wanted {
+struct Overrides {
     seed: Option<u64>,
     seeds: Option<u64>,
     budget: Option<Duration>,
 }
 
-impl Wanted {
-    fn read(said: impl Fn(&str) -> Option<String>) -> Result<Wanted, String> {
+impl Overrides {
+    fn read(variable: impl Fn(&str) -> Option<String>) -> Result<Overrides, String> {
         let number = |name: &str| -> Result<Option<u64>, String> {
-            let wrong = |text: &str| format!("{name}={text} is not understood: write a whole number");
-            said(name).map(|text| text.parse().map_err(|_| wrong(&text))).transpose()
+            let wrong = |text: &str| format!("invalid {name}={text}: write a non-negative integer");
+            variable(name).map(|text| text.parse().map_err(|_| wrong(&text))).transpose()
         };
-        let budget = said("TRIAL_BUDGET").map(|text| {
-            let wrong = |error: scenarios::WordError| format!("TRIAL_BUDGET={text} is not understood: {}", error.help);
+        let budget = variable("TRIAL_BUDGET").map(|text| {
+            let wrong = |error: scenarios::WordError| format!("invalid TRIAL_BUDGET={text}: {}", error.help);
             text.parse::<Span>().map(|span| span.0).map_err(wrong)
         });
-        let wanted = Wanted { seed: number("TRIAL_SEED")?, seeds: number("TRIAL_SEEDS")?, budget: budget.transpose()? };
-        match wanted.seeds {
-            Some(0) => Err("TRIAL_SEEDS=0 would try nothing: write 1 or more".into()),
-            _ => Ok(wanted),
+        let overrides =
+            Overrides { seed: number("TRIAL_SEED")?, seeds: number("TRIAL_SEEDS")?, budget: budget.transpose()? };
+        match overrides.seeds {
+            Some(0) => Err("invalid TRIAL_SEEDS=0: write 1 or more".into()),
+            _ => Ok(overrides),
         }
     }
 
-    /// The first and the last seed. A tale that pins its seed is about that one, whatever the number of others.
-    fn seeds(&self, told: RangeInclusive<u64>, pinned: Option<u64>) -> (u64, u64) {
-        let first = *told.start();
+    /// The first and the last seed. Only `TRIAL_SEED` overrides a seed that the scenario pins.
+    fn seeds(&self, requested: RangeInclusive<u64>, pinned: Option<u64>) -> (u64, u64) {
+        let first = *requested.start();
         match (self.seed.or(pinned), self.seeds, self.budget) {
             (Some(seed), _, _) => (seed, seed),
             (None, Some(seeds), _) => (first, first.saturating_add(seeds - 1)),
             (None, None, Some(_)) => (first, u64::MAX),
-            (None, None, None) => (first, *told.end()),
+            (None, None, None) => (first, *requested.end()),
         }
     }
 }
@@ -234,28 +255,32 @@ impl Wanted {
 mod tests {
     use super::*;
 
-    fn wanted(said: &[(&str, &str)]) -> Result<(u64, u64), String> {
-        let said = |name: &str| said.iter().find(|(known, _)| *known == name).map(|(_, text)| (*text).to_owned());
-        Wanted::read(said).map(|wanted| wanted.seeds(3..=5, None))
+    fn overrides(variable: &[(&str, &str)]) -> Result<(u64, u64), String> {
+        let variable =
+            |name: &str| variable.iter().find(|(known, _)| *known == name).map(|(_, text)| (*text).to_owned());
+        Overrides::read(variable).map(|overrides| overrides.seeds(3..=5, None))
     }
 
     #[test]
     fn the_environment_says_how_many_seeds() {
-        assert_eq!(wanted(&[]), Ok((3, 5)));
-        assert_eq!(wanted(&[("TRIAL_SEEDS", "200")]), Ok((3, 202)));
-        assert_eq!(wanted(&[("TRIAL_SEED", "17"), ("TRIAL_SEEDS", "200")]), Ok((17, 17)));
-        assert_eq!(wanted(&[("TRIAL_BUDGET", "10min")]), Ok((3, u64::MAX)));
-        assert_eq!(wanted(&[("TRIAL_BUDGET", "10min"), ("TRIAL_SEEDS", "2")]), Ok((3, 4)));
+        assert_eq!(overrides(&[]), Ok((3, 5)));
+        assert_eq!(overrides(&[("TRIAL_SEEDS", "200")]), Ok((3, 202)));
+        assert_eq!(overrides(&[("TRIAL_SEED", "17"), ("TRIAL_SEEDS", "200")]), Ok((17, 17)));
+        assert_eq!(overrides(&[("TRIAL_BUDGET", "10min")]), Ok((3, u64::MAX)));
+        assert_eq!(overrides(&[("TRIAL_BUDGET", "10min"), ("TRIAL_SEEDS", "2")]), Ok((3, 4)));
     }
 
     #[test]
     fn a_pinned_seed_is_the_only_one_unless_another_is_named() {
-        let wanted = |seed, seeds| Wanted { seed, seeds, budget: None }.seeds(3..=5, Some(42));
-        assert_eq!((wanted(None, None), wanted(None, Some(9)), wanted(Some(17), None)), ((42, 42), (42, 42), (17, 17)));
+        let overrides = |seed, seeds| Overrides { seed, seeds, budget: None }.seeds(3..=5, Some(42));
+        assert_eq!(
+            (overrides(None, None), overrides(None, Some(9)), overrides(Some(17), None)),
+            ((42, 42), (42, 42), (17, 17))
+        );
     }
 
     #[test]
-    fn what_the_environment_says_wrongly_is_named() {
+    fn an_invalid_variable_is_named() {
         for (name, text) in [
             ("TRIAL_SEED", "-1"),
             ("TRIAL_SEED", "x"),
@@ -263,7 +288,7 @@ mod tests {
             ("TRIAL_SEEDS", ""),
             ("TRIAL_BUDGET", "ten"),
         ] {
-            let error = wanted(&[(name, text)]).unwrap_err();
+            let error = overrides(&[(name, text)]).unwrap_err();
             assert!(error.contains(name) && error.contains("write"), "{error}");
         }
     }

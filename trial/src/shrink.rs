@@ -1,9 +1,7 @@
-//! The smallest scenario that still fails in the same way.
+//! Shrinks a failing scenario to the smallest one that fails in the same way.
 //!
-//! Steps are tried as long as one of them helps. Where a step changes what everybody meets (another cluster, fewer clients), a few
-//! further seeds are tried before it is given up: a bug that one order of events shows, another one may show too.
-//!
-//! Absent from here: how a scenario is run. The caller does that, in this process or in others.
+//! Steps are applied until none of them helps. A step that changes the cluster or its clients also changes the order
+//! of all events, so it is tried with a few more seeds. The caller runs the candidates, in this process or in others.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -12,16 +10,16 @@ use scenarios::{Happened, Scenario, Span, Step, unroll};
 
 use crate::results::reason::Reason;
 
-/// Faults that came one after the other, at most, to be told one by one.
+/// Repeating faults are unrolled only if that gives at most this many single faults.
 const UNROLLED_MAX: usize = 120;
 
-/// A scenario of so many single faults is as short as one of fewer that come again and again.
+/// Up to this many single faults are preferred to fewer repeating ones.
 const FAULTS_FEW: usize = 4;
 
-/// Further seeds that are tried where a step changes what everybody meets.
+/// Extra seeds for a step that changes the cluster or its clients.
 const OTHER_SEEDS: u64 = 2;
 
-/// When a shrink is given up.
+/// When shrinking stops.
 #[derive(Clone, Copy, Debug)]
 pub struct ShrinkLimits {
     pub runs: u32,
@@ -35,10 +33,10 @@ impl Default for ShrinkLimits {
 }
 
 impl ShrinkLimits {
-    /// For as long as the variable `TRIAL_SHRINK` says, or by default so long; `0s` leaves it out.
+    /// Takes the time limit from `TRIAL_SHRINK`, or else `time_default`. `0s` turns shrinking off.
     ///
     /// # Errors
-    /// A sentence, if the variable holds no span of time.
+    /// If the variable is not a duration.
     pub fn from_environment(time_default: Duration) -> Result<ShrinkLimits, String> {
         ShrinkLimits::said(std::env::var("TRIAL_SHRINK").ok(), time_default)
     }
@@ -49,25 +47,25 @@ impl ShrinkLimits {
             Some(text) if text == "0" => Duration::ZERO,
             Some(text) => match text.parse::<Span>() {
                 Ok(span) => span.0,
-                Err(error) => return Err(format!("TRIAL_SHRINK={text} is not understood: {}", error.help)),
+                Err(error) => return Err(format!("invalid TRIAL_SHRINK={text}: {}", error.help)),
             },
         };
         Ok(ShrinkLimits { time, ..ShrinkLimits::default() })
     }
 }
 
-/// What is known of a run.
+/// What the shrinker needs to know about a run.
 #[derive(Clone, Debug, Default)]
 pub struct Seen {
-    /// What speaks against it, with details. Empty: it went as expected.
+    /// Why it failed, with details. Empty if it passed.
     pub reasons: Vec<(Reason, String)>,
-    /// Its faults as they came.
+    /// Its faults, as they occurred.
     pub happened: Vec<Happened>,
     /// When a violation ended it, if one did.
     pub ended: Option<Duration>,
 }
 
-/// A failing run: what speaks first against it, and what is known of it.
+/// A failed run, with its first reason.
 #[derive(Clone, Debug)]
 pub struct Failure {
     pub seed: u64,
@@ -90,7 +88,7 @@ impl Failure {
     }
 }
 
-/// A scenario that is as small as it got.
+/// A shrunk scenario.
 #[derive(Clone, Debug)]
 pub struct Small {
     /// With its seed, a title and an explanation.

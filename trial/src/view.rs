@@ -1,4 +1,4 @@
-//! The scene: who leads what, as the trace last told it. Faults are aimed by it.
+//! The cluster view: leaders, in-sync sets and node states according to the trace. Faults select their targets from it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -8,19 +8,19 @@ use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionEpoch, PartitionId, T
 use scenarios::PartitionName;
 use server::{GROUPS_TOPIC, TRANSACTIONS_TOPIC, partition_of_group};
 
-/// What a bystander who reads the trace knows of the cluster. Cheap to clone: each fault is aimed by a copy.
+/// What the trace has shown of the cluster so far. Cheap to clone.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ClusterView {
     topics: Arc<BTreeMap<String, TopicId>>,
-    /// Topics that are no more. Another one may have the same name.
+    /// Deleted topics. A later topic may have the same name.
     removed: Arc<BTreeSet<TopicId>>,
     partitions: Arc<BTreeMap<PartitionId, PartitionState>>,
     controller: Option<(LeaderEpoch, BrokerId)>,
-    /// Who votes on the metadata has changed, or is about to.
+    /// The voter set has changed, or is about to.
     have_voters_changed: bool,
-    /// Nodes that ended by themselves, with an error, and were not started again.
+    /// Nodes that stopped with an error and have not been restarted.
     stopped_with_error: Arc<BTreeSet<String>>,
-    /// Nodes that gave up a log directory, and have not started since.
+    /// Nodes with a log directory that failed since their last start.
     lost_directory: Arc<BTreeSet<String>>,
     /// Nodes that have had a disk replaced by an empty one.
     wiped: Arc<BTreeSet<NodeName>>,
@@ -37,11 +37,11 @@ pub(crate) struct ClusterView {
     /// Where the metadata log ends that was last appended to by a leader, and up to where each node has synced its own.
     metadata_end: Offset,
     metadata_synced: Arc<BTreeMap<NodeName, Offset>>,
-    /// The scene at the last backup.
+    /// The view at the last backup.
     backup: Option<Arc<ClusterView>>,
 }
 
-/// One partition, as the newest metadata that anybody applied says.
+/// A partition, according to the newest metadata that any node has applied.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PartitionState {
     version: (LeaderEpoch, PartitionEpoch),
@@ -49,17 +49,17 @@ pub(crate) struct PartitionState {
     pub(crate) in_sync: BTreeSet<BrokerId>,
     /// When each broker last left the in-sync set.
     left_at: BTreeMap<BrokerId, Time>,
-    /// When its leader's epoch began, as far as anybody heard; none while it is the first.
+    /// When the current leader epoch began; none in the first.
     elected_at: Option<Time>,
-    /// In which state it came to who holds it.
+    /// The partition epoch of `replicas`.
     placed: PartitionEpoch,
-    /// Who holds it. While it moves, those whom it moves to come first, and then those who are to give it up.
+    /// During a reassignment the target replicas come first, then those that are being removed.
     pub(crate) replicas: Vec<BrokerId>,
-    /// Who of them is on its way.
+    /// Replicas that a reassignment is adding.
     pub(crate) adding: BTreeSet<BrokerId>,
 }
 
-/// What an entry changed in the scene.
+/// What a trace event changed in the view.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Transition {
     Leader,
@@ -80,7 +80,7 @@ impl ClusterView {
         Arc::make_mut(&mut self.topics).insert(name.to_owned(), id);
     }
 
-    /// Takes the next entry of the trace, and says what is new in it.
+    /// Applies the next trace event, and returns what it changed.
     pub(crate) fn observe(&mut self, entry: &Entry) -> Vec<Transition> {
         let event = match &entry.what {
             What::Witnessed(event) => event,
@@ -158,7 +158,7 @@ impl ClusterView {
                 Vec::new()
             }
             Event::TopicMade { topic, name } => {
-                // Whoever starts again hears of all that ever were.
+                // A node that restarts replays the creation of deleted topics too.
                 if !self.removed.contains(topic) {
                     Arc::make_mut(&mut self.topics).insert(name.clone(), *topic);
                 }
@@ -240,17 +240,17 @@ impl ClusterView {
         if before.is_some_and(|(_, before)| before != node) { vec![Transition::Controller] } else { Vec::new() }
     }
 
-    /// Who coordinates a group: it leads the partition that the group lies in.
+    /// The coordinator of a group.
     pub(crate) fn coordinator(&self, group: &str) -> Option<BrokerId> {
         self.coordinator_in(GROUPS_TOPIC, group)
     }
 
-    /// Who coordinates the transactions of a transactional id.
+    /// The coordinator of a transactional id.
     pub(crate) fn transaction_coordinator(&self, id: &str) -> Option<BrokerId> {
         self.coordinator_in(TRANSACTIONS_TOPIC, id)
     }
 
-    /// Who leads the partition in which decisions about this name are kept.
+    /// The leader of the partition of the internal `topic` that `name` maps to.
     fn coordinator_in(&self, topic: &str, name: &str) -> Option<BrokerId> {
         let topic = *self.topics.get(topic)?;
         let partitions = self.partitions.keys().filter(|id| id.topic == topic).count();

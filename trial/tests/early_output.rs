@@ -1,4 +1,4 @@
-//! What a test tells past the capture of `cargo test`, so that whoever is killed in the middle has told it.
+//! The output of a failing or hanging `assert_scenario`.
 
 use std::io::{BufRead, BufReader};
 use std::path::Path;
@@ -12,8 +12,8 @@ fn judge_by(judge: impl Fn() -> Result<(), String>) {
 }
 
 #[test]
-#[ignore = "stands still until it is killed, by the test below"]
-fn stands_still() {
+#[ignore = "hangs until the test below kills it"]
+fn hangs() {
     judge_by(|| {
         loop {
             std::thread::park();
@@ -23,12 +23,12 @@ fn stands_still() {
 
 #[test]
 #[ignore = "fails, for the test below"]
-fn breaks_a_promise_of_its_own() {
+fn fails_its_own_check() {
     judge_by(|| Err("an order was forgotten".into()));
 }
 
-/// The first line that a test of this file tells on standard error before it is killed.
-fn told_by(test: &str) -> String {
+/// The first line that a test of this file writes to standard error before it is killed.
+fn first_line_of(test: &str) -> String {
     let program = std::env::current_exe().unwrap();
     let mut child = Command::new(program).args(["--ignored", "--exact", test]).stderr(Stdio::piped()).spawn().unwrap();
     let line = BufReader::new(child.stderr.take().unwrap()).lines().next().unwrap().unwrap();
@@ -38,14 +38,27 @@ fn told_by(test: &str) -> String {
 }
 
 #[test]
-fn a_test_that_is_killed_has_told_its_seed() {
-    let line = told_by("early_output::stands_still");
-    assert!(line.contains("to repeat it: TRIAL_SEED=17 cargo test early_output::stands_still"), "{line}");
+fn a_test_that_is_killed_has_logged_its_seed() {
+    let line = first_line_of("early_output::hangs");
+    assert!(line.contains("replay: TRIAL_SEED=17 cargo test early_output::hangs"), "{line}");
 }
 
 #[test]
-fn a_test_that_fails_tells_at_once_what_repeats_it() {
-    let line = told_by("early_output::breaks_a_promise_of_its_own");
-    let repeats = "replay: TRIAL_SEED=17 cargo test early_output::breaks_a_promise_of_its_own";
-    assert!(line.contains("an order was forgotten") && line.contains(repeats), "{line}");
+fn a_failing_test_logs_its_replay_command_at_once() {
+    let line = first_line_of("early_output::fails_its_own_check");
+    let replay = "replay: TRIAL_SEED=17 cargo test early_output::fails_its_own_check";
+    assert!(line.contains("an order was forgotten") && line.contains(replay), "{line}");
+}
+
+#[test]
+fn a_failure_ends_with_its_explanation_and_its_replay_command() {
+    let output = Command::new(std::env::current_exe().unwrap())
+        .args(["--ignored", "--exact", "--nocapture", "early_output::fails_its_own_check"])
+        .envs([("TRIAL_SHRINK", "0s"), ("RUST_BACKTRACE", "0")])
+        .output()
+        .unwrap();
+    let text = String::from_utf8_lossy(&output.stderr);
+    let end =
+        "\nfailed: an order was forgotten\nreplay: TRIAL_SEED=17 cargo test early_output::fails_its_own_check\nnote: ";
+    assert!(text.contains(end), "{text}");
 }

@@ -1,10 +1,9 @@
-//! The fault atlas: where harm may be done to stored bytes, so that enough good copies are left. Its rules, in the words of those
-//! who write scenarios, are in `scenarios/src/fault/disk.rs`.
+//! Limits the damage to stored data, so that every committed record always has an intact copy. Scenario files call
+//! these limits the *atlas*; `scenarios/src/fault/disk.rs` has the rules from their point of view.
 //!
-//! It asks no list of its own but the world: which bytes are wrong, who is up, who is in sync by the newest metadata that anybody
-//! has seen. A copy counts as good if its node is up and in sync and nothing is wrong with its log. Harm is done only next to a
-//! good copy; and since a node with a hurt log may find that log shorter than it was, it is kept from coming back as a member
-//! of the in-sync set. So each committed record is, at any time, in a log that is whole.
+//! A copy is good if its broker is up and in sync and its log is undamaged. A log is damaged only while another
+//! replica has a good copy. A broker may truncate a damaged log when it starts, so it is kept down until it has left
+//! the in-sync set.
 
 use scenarios::PartitionName;
 use sim::Scope;
@@ -12,14 +11,14 @@ use sim::Scope;
 use crate::nodes::Nodes;
 use crate::view::{ClusterView, PartitionState};
 
-/// What may be done with a node that is down, and whose logs are hurt (or will be).
+/// What to do with a stopped node whose logs are damaged, or are about to be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Decision {
-    /// No copy of its own counts.
+    /// It is in the in-sync set of no damaged log.
     MayStart,
-    /// It is in sync, and others are too: it will soon be taken out.
+    /// It is in sync, but so are other replicas: it will soon be removed from the in-sync set.
     MustWait,
-    /// Some log of its own is the last copy in sync.
+    /// It has the last in-sync copy of a log.
     MustBeRepaired,
 }
 
@@ -99,7 +98,8 @@ pub(crate) fn may_replace_disk(member: usize, nodes: &Nodes, view: &ClusterView)
     (decision != Decision::MustWait).then_some(decision == Decision::MayStart)
 }
 
-/// Between the start of a process and the opening of a log nobody can tell any more whether that log may be a short one.
+/// False between the start of a process and the opening of the log, when it is unknown whether the log will be
+/// truncated.
 fn is_settled(member: usize, name: &PartitionName, nodes: &Nodes, view: &ClusterView) -> bool {
     !nodes.is_running(member) || view.has_opened(nodes.node(member).name(), name)
 }

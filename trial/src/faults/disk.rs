@@ -196,8 +196,8 @@ fn without(members: Vec<usize>, is_done: impl Fn(usize) -> bool) -> Vec<usize> {
     members.into_iter().filter(|&member| !is_done(member)).collect()
 }
 
-/// An operator does with a node that gave up what its error says: moves damaged logs away, and starts it. False if that must
-/// wait.
+/// Does what an operator would with a node that stopped with an error: removes its damaged logs and starts it. Returns
+/// false if that must wait.
 pub(crate) fn restart_if_failed(member: usize, nodes: &Nodes, view: &ClusterView) -> bool {
     if !view.stopped_with_error(nodes.node(member).name()) {
         return true;

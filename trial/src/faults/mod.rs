@@ -1,9 +1,9 @@
-//! The faults of a scenario: each drawn from a stream of its own, so that taking one out moves no other.
+//! Schedules the faults of a scenario. Each draws from its own random stream, so removing one does not change the rest.
 //!
-//! Time zero is when the workload begins: the cluster has formed and its topics are there. Aimed faults are obeyed, whatever
-//! else is broken at that moment; what a node suffers already is not done to it twice.
+//! Time zero is the start of the workload. A fault with a named target is injected whatever else is broken at that
+//! moment, but a node that is already down or paused is not crashed or paused again.
 //!
-//! This file is the agenda: what is done when. What a fault does, and how it is undone, is in the file of its family.
+//! What a fault does, and how it is undone, is in the module of its family.
 
 mod clock;
 mod damage_limits;
@@ -46,18 +46,21 @@ const WRITES_LOOK: std::ops::Range<Duration> = Duration::ZERO..Duration::from_mi
 /// How often it looks for a new leader. Drawn, so that one is met before its first record or a few records later.
 const ELECTION_POLL: std::ops::Range<Duration> = Duration::from_millis(1)..Duration::from_millis(150);
 
+/// What the trace names as the target of a fault whose selector matched nothing.
+pub(crate) const NO_TARGET: &str = "no node";
+
 /// Drives the faults of one run.
 pub(crate) struct Faults {
     faults: Vec<PlannedFault>,
     sleepers: Vec<Sleeper>,
     /// No sleep begins after this.
     end: Time,
-    /// How often somebody slept, and woke.
+    /// A sleeping consumer has woken up.
     pub(crate) has_consumer_slept: bool,
     schedule: BTreeMap<(Time, u64), Action>,
     /// Faults that strike after the next write.
     waiting: Vec<AwaitingWrites>,
-    /// What goes on: by its identity the fault's place in the scenario, and how it ends.
+    /// Active faults by id: their index in `faults`, and how to undo them.
     active: BTreeMap<u32, (usize, Undo)>,
     next_action: u64,
     next_id: u32,
@@ -95,7 +98,7 @@ enum Action {
     /// The next step of a fault that goes on.
     Step(u32),
     End(u32),
-    /// The laptop lid of this consumer closes.
+    /// A consumer is paused.
     Sleep(usize),
     Wake(usize),
 }
@@ -109,7 +112,7 @@ struct AwaitingWrites {
     disks: Vec<(DiskState, u64)>,
 }
 
-/// Whom a fault befell, and how it ends.
+/// The targets of a fault, and how to undo it.
 struct Injected {
     /// By name.
     targets: Vec<String>,
@@ -125,19 +128,19 @@ enum Undo {
     Clock(clock::Undo),
 }
 
-/// What a fault is begun with.
+/// What a fault's family needs to inject it.
 struct FaultContext<'a> {
     nodes: &'a mut Nodes,
     view: &'a ClusterView,
     /// The fault's own.
     stream: &'a mut Stream,
     recorder: &'a Recorder,
-    /// Whom it waited for.
+    /// The targets, if they were selected before the fault waited for their writes.
     chosen: Option<Vec<usize>>,
 }
 
 impl FaultContext<'_> {
-    /// Whom a selector means now.
+    /// The nodes that a selector matches now.
     fn choose(&mut self, selector: &Selector) -> Vec<usize> {
         if let Some(chosen) = self.chosen.take() {
             return chosen;
@@ -146,7 +149,7 @@ impl FaultContext<'_> {
         select(selector, nodes.roles(), &|member| nodes.is_up(member), self.view, self.stream)
     }
 
-    /// The same for faults of processes and clocks. Those of real clients are out of reach, and their gateway keeps the pace of the world.
+    /// The same for process and clock faults, which skip the gateway: it ties simulated time to real time.
     fn choose_simulated(&mut self, selector: &Selector) -> Vec<usize> {
         let mut members = self.choose(selector);
         members.retain(|&member| self.nodes.roles()[member] != Role::Gateway);
@@ -337,7 +340,7 @@ impl Faults {
         nodes.heal();
     }
 
-    /// A fault that nobody planned begins now.
+    /// Begins a fault that is not in the scenario.
     pub(crate) fn begin_now(&mut self, fault: Fault, nodes: &mut Nodes, view: &ClusterView) {
         let index = self.faults.len();
         let stream = nodes.world.stream(&format!("faults/by hand/{index}"));
@@ -357,7 +360,7 @@ impl Faults {
         }
     }
 
-    /// What goes on now, in words.
+    /// Describes the active faults.
     pub(crate) fn active_faults(&self) -> Vec<String> {
         self.active.values().map(|(index, _)| self.faults[*index].fault.kind.to_string()).collect()
     }
@@ -436,7 +439,7 @@ impl Faults {
         };
         let id = self.next_id;
         self.next_id += 1;
-        let targets = if targets.is_empty() { "no node".to_owned() } else { targets.join(", ") };
+        let targets = if targets.is_empty() { NO_TARGET.to_owned() } else { targets.join(", ") };
         nodes.world.note(What::FaultBegan { id, text: format!("{kind}: {targets}") });
         if let Some(job) = job {
             return self.operator.begin(job, nodes);
@@ -487,7 +490,8 @@ impl Faults {
     }
 }
 
-/// Where the chance of a fault comes from: what it is, not its place in the file, so that it keeps its draws when others go.
+/// The label of a fault's random stream. It depends on the fault's kind and not on its position, so that it survives
+/// shrinking.
 fn label(faults: &[Fault], index: usize) -> String {
     let kind = faults[index].kind.to_string();
     let twins = faults[..index].iter().filter(|other| other.kind.to_string() == kind).count();

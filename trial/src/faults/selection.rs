@@ -1,4 +1,4 @@
-//! Whom a selector means, at the moment when a fault begins.
+//! Resolves a selector to nodes, at the moment when a fault begins.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,6 @@
-//! The stage: every node of a run, and what may befall it. Whatever befalls one is undone by [`Nodes::heal`].
+//! The simulated machines of a run, and what faults can do to them. [`Nodes::heal`] undoes it.
+//!
+//! A node is addressed by its index in [`Nodes`], called `member`.
 
 pub(crate) mod stored_logs;
 
@@ -19,10 +21,10 @@ use tokio::sync::watch;
 use crate::cluster::{self, Plan};
 use crate::view::ClusterView;
 
-/// What a disk holds that is not full.
+/// The capacity of a disk that no fault has filled.
 const DISK_CAPACITY: u64 = 1 << 40;
 
-/// All nodes of a run: brokers, controllers, clients, in this order. A clone acts on the same nodes, but must not change links.
+/// All nodes of a run: brokers, controllers, then clients. A clone acts on the same nodes, but must not change links.
 #[derive(Clone)]
 pub(crate) struct Nodes {
     pub(crate) world: World,
@@ -31,28 +33,28 @@ pub(crate) struct Nodes {
     /// Changes to links, in the order in which they came.
     overlays: Vec<(u32, Overlay)>,
     next_overlay: u32,
-    /// Logs that lay on a disk which was replaced while their owner was in sync.
+    /// Logs whose disk was replaced while their broker was in the in-sync set.
     reset_logs: Arc<Mutex<BTreeSet<(usize, PartitionName)>>>,
-    /// The voter that comes back without its vote, if one does.
+    /// The one voter that may lose its quorum state in this run.
     voter_without_state: Option<usize>,
 }
 
 #[derive(Clone)]
 struct Member {
     node: Node,
-    /// Asks the process to end in order; brokers and controllers listen.
+    /// Requests a controlled shutdown. Only servers listen.
     stop: watch::Sender<bool>,
-    /// What a client's process is called in the history.
+    /// Unused for servers.
     status: ClientStatus,
     /// What a server starts with.
     config: Option<Arc<Mutex<Config>>>,
-    /// The fault atlas looks after its disk.
+    /// The damage limits apply to its disk.
     is_protected: bool,
     /// The operator keeps it down: nothing else starts it.
     is_held: Arc<AtomicBool>,
 }
 
-/// What a node is in the scenario.
+/// A node's role in the scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
     Broker(BrokerId),
@@ -61,7 +63,7 @@ pub(crate) enum Role {
     Producer(u32),
     Consumer(u32),
     Pipeline(u32),
-    /// By which real clients come in.
+    /// The node through which external clients connect.
     Gateway,
 }
 
@@ -99,15 +101,15 @@ pub(crate) enum LinkChange {
     Bandwidth(u64),
 }
 
-/// What is known of a client from outside.
+/// What a client reports about itself.
 #[derive(Clone, Default)]
 pub(crate) struct ClientStatus(Arc<Mutex<Status>>);
 
 #[derive(Default)]
 struct Status {
-    /// Which process of the history it is now; none while it is nobody.
+    /// Its current process in the history, if it has one.
     process: Option<u64>,
-    /// What it still waits for, and what came of its last attempt.
+    /// What it still waits for, and the result of its last attempt.
     waiting_for: Option<String>,
 }
 
@@ -180,13 +182,13 @@ impl Nodes {
         &self.roles
     }
 
-    /// What a client still waits for, as far as it said so.
+    /// What a client last reported to be waiting for.
     pub(crate) fn waiting_for(&self, member: usize) -> Option<String> {
         let Member { node, status, .. } = &self.members[member];
         Some(format!("{}: {}", node.name(), status.0.lock().waiting_for.clone()?))
     }
 
-    /// The number of a broker; none for anybody else.
+    /// The broker id of a node; none for other roles.
     pub(crate) fn broker(&self, member: usize) -> Option<BrokerId> {
         match self.roles[member] {
             Role::Broker(id) => Some(id),
@@ -194,7 +196,7 @@ impl Nodes {
         }
     }
 
-    /// Who the broker of this number is here.
+    /// The index of this broker.
     pub(crate) fn member_of(&self, broker: BrokerId) -> Option<usize> {
         self.roles.iter().position(|role| *role == Role::Broker(broker))
     }
@@ -227,8 +229,9 @@ impl Nodes {
         }
     }
 
-    /// May its metadata be lost, and its vote? Of three voters or more one may come back without, and not another before it has caught up:
-    /// so that is the same one for as long as a run goes. And none where others vote by now than were configured to: of two, each is needed.
+    /// Whether this node may lose its metadata log and its vote. A quorum of three or more can tolerate that for one
+    /// voter until it has caught up, so it is the same voter throughout a run. After the voters have changed, no voter
+    /// may.
     pub(crate) fn may_lose_quorum_state(&mut self, member: usize, view: &ClusterView) -> bool {
         let Some(config) = &self.members[member].config else { return true };
         let config = config.lock();
@@ -268,12 +271,12 @@ impl Nodes {
         }
     }
 
-    /// Does the fault atlas look after its disk?
+    /// Whether the damage limits apply to its disk.
     pub(crate) fn is_protected(&self, member: usize) -> bool {
         self.members[member].is_protected
     }
 
-    /// The log of this partition counts as no copy any more, though metadata may say that its owner is in sync.
+    /// This log no longer counts as a copy, even if the metadata lists its broker as in sync.
     pub(crate) fn mark_log_reset(&self, member: usize, partition: PartitionName) {
         self.reset_logs.lock().insert((member, partition));
     }
@@ -282,7 +285,7 @@ impl Nodes {
         self.reset_logs.lock().contains(&(member, partition.clone()))
     }
 
-    /// A scenario that wants to lose too much says so.
+    /// For faults with `atlas = "off"`, which may destroy the last copy.
     pub(crate) fn unprotect(&mut self, member: usize) {
         self.members[member].is_protected = false;
     }
@@ -295,12 +298,12 @@ impl Nodes {
         members.iter().map(|&member| self.node(member).index()).collect()
     }
 
-    /// True if a process runs there and does not stand still.
+    /// Whether a process runs there and is not paused.
     pub(crate) fn is_up(&self, member: usize) -> bool {
         self.node(member).is_running() && !self.node(member).is_paused()
     }
 
-    /// True if a process is there, be it paused.
+    /// Whether a process runs there, paused or not.
     pub(crate) fn is_running(&self, member: usize) -> bool {
         self.node(member).is_running()
     }
@@ -315,7 +318,7 @@ impl Nodes {
         self.members[member].node.power_loss();
     }
 
-    /// Asks a server to stop in order; a client knows no such thing, and dies.
+    /// Requests a controlled shutdown of a server. A client has none, and crashes.
     pub(crate) fn stop(&self, member: usize, recorder: &Recorder) {
         if self.roles[member].is_client() {
             self.crash(member, recorder);
@@ -324,7 +327,7 @@ impl Nodes {
         }
     }
 
-    /// Starts what is down, unless the operator holds it.
+    /// Starts a node that is down, unless the operator holds it.
     pub(crate) fn start_if_down(&self, member: usize) {
         let Member { node, stop, config, .. } = &self.members[member];
         if node.is_running() || self.is_held(member) {
@@ -350,7 +353,7 @@ impl Nodes {
         self.members[member].is_held.load(Ordering::Relaxed)
     }
 
-    /// The history learns that a client dies. This comes first: a paused one is dropped at once, and forgets who it was.
+    /// Records a client's crash in the history. Call it before the crash, which drops the client's process number.
     fn record_client_crash(&self, member: usize, recorder: &Recorder) {
         if let Some(process) = self.members[member].status.0.lock().process.take() {
             recorder.notice(self.world.now(), process, Action::Crash);
@@ -408,7 +411,7 @@ impl Nodes {
         self.node(member).disk().fill();
     }
 
-    /// Has it room of its own for when its disk is full? Without, it could not even follow the metadata.
+    /// Whether it has reserved space for a full disk. Without it, it could not even append metadata.
     pub(crate) fn has_reserve(&self, member: usize) -> bool {
         let disk = self.node(member).disk().look();
         self.log_dirs(member).iter().all(|directory| disk.open(&format!("{directory}/.reserve")).is_ok())
@@ -424,7 +427,7 @@ impl Nodes {
         self.node(member).set_clock_offset(0);
     }
 
-    /// Every disk works, and all that the atlas looks after have what was ever written to them.
+    /// Ends all disk faults, and undoes the corruption on protected disks.
     pub(crate) fn repair_disks(&self) {
         let servers = self.roles.iter().enumerate().filter(|(_, role)| !role.is_client());
         for (member, _) in servers {
@@ -442,13 +445,13 @@ impl Nodes {
         }
     }
 
-    /// The disks of log directories that died are in their places again.
+    /// Reattaches the disks of failed log directories.
     pub(crate) fn restore_disks(&self) {
         let servers = self.roles.iter().enumerate().filter(|(_, role)| !role.is_client());
         servers.for_each(|(member, _)| self.node(member).disk().come_back());
     }
 
-    /// A broker that gave up a log directory takes it again when it starts.
+    /// A broker uses a failed log directory again only after a restart.
     pub(crate) fn crash_brokers_with_failed_directory(&self, view: &ClusterView) {
         for member in &self.members {
             if view.has_lost_directory(member.node.name()) && member.node.is_running() {
@@ -457,7 +460,7 @@ impl Nodes {
         }
     }
 
-    /// Ends whatever still goes wrong: links, clocks, sleepers, and every server that is down.
+    /// Ends all network, clock and disk-space faults, resumes paused nodes, and starts the servers that are down.
     pub(crate) fn heal(&mut self) {
         self.world.network().lift_all();
         while let Some((id, _)) = self.overlays.first() {

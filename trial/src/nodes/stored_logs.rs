@@ -1,4 +1,4 @@
-//! The last thing that is asked of a run: what lies on the disks of those who are up, whatever they say of it.
+//! Records in the trace what is on the disks of the running servers, read from the files and not from the brokers.
 
 use evidence::{StoredBatch, StoredSegment, What};
 use host::Disk;
@@ -8,10 +8,11 @@ use storage::stocktaking::{Stock, take_stock};
 
 use crate::nodes::Nodes;
 
-/// How the name of a directory ends that is to go.
+/// The suffix of a log's directory once it is marked for deletion.
 pub(crate) const DELETE_SUFFIX: &str = "-delete";
 
-/// Tells of each log, one after the other. `known` is the topic that has a name by now: what is left of one that had it before is nobody's.
+/// Records every log. `known` gives the current id of a topic; the contents of an earlier topic with the same name are
+/// skipped.
 pub(crate) fn record_all(nodes: &Nodes, known: impl Fn(&str) -> Option<TopicId>) {
     let servers = (0..nodes.roles().len()).filter(|&member| !nodes.roles()[member].is_client());
     for member in servers.filter(|&member| nodes.is_up(member)) {
@@ -24,7 +25,7 @@ pub(crate) fn record_all(nodes: &Nodes, known: impl Fn(&str) -> Option<TopicId>)
             for name in names.iter().filter(|name| is_of_log(name)) {
                 let directory = format!("{root}/{name}");
                 let owner = owner(&disk, &directory);
-                // What cannot be read is the world's doing, and no broker's.
+                // An unreadable log is the result of a fault, not of a broker's bug.
                 let contents = take_stock(&disk, &directory).ok().flatten();
                 record_directory(nodes, member, &directory, owner, contents.as_ref());
                 if owner.is_some() && owner != name.rsplit_once('-').and_then(|(topic, _)| known(topic)) {
@@ -46,12 +47,12 @@ pub(crate) fn owner(disk: &impl Disk, directory: &str) -> Option<TopicId> {
     u128::from_str_radix(id, 16).ok().map(TopicId)
 }
 
-/// A topic's name and a partition's number, or what the metadata log's directory is called.
+/// Whether the name has the form `topic-partition`.
 fn is_of_log(name: &str) -> bool {
     name.rsplit_once('-').is_some_and(|(_, number)| number.parse::<u32>().is_ok())
 }
 
-/// Tells that it is there, whoever wants it.
+/// Records that the directory exists, with its segments.
 fn record_directory(nodes: &Nodes, member: usize, directory: &str, topic: Option<TopicId>, contents: Option<&Stock>) {
     let bases = contents.map_or(&[][..], |contents| &contents.segments);
     let mut segments: Vec<StoredSegment> =

@@ -41,14 +41,14 @@ pub(crate) fn missed(expect: &Expect, entries: &[Entry], from: Time, to: Time, a
     }
     let mut missed = Vec::new();
     if let Some(most) = expect.elections_at_most.filter(|most| *most < measured.elections) {
-        missed.push(format!("leaders were elected {} times, more than {most}", measured.elections));
+        missed.push(format!("there were {} leader elections (expected: at most {most})", measured.elections));
     }
     if let Some(most) = expect.failover_at_most.filter(|most| most.0 < measured.failover) {
         let took = Span(Duration::from_millis(u64::try_from(measured.failover.as_millis()).unwrap_or(u64::MAX)));
-        missed.push(format!("a partition was without a living leader for {took}, longer than {most}"));
+        missed.push(format!("a partition had no live leader for {took} (expected: at most {most})"));
     }
     if let Some(least) = expect.acknowledged_at_least.filter(|least| acknowledged < *least) {
-        missed.push(format!("{acknowledged} records were acknowledged, fewer than {least}"));
+        missed.push(format!("{acknowledged} records were acknowledged (expected: at least {least})"));
     }
     missed
 }
@@ -62,8 +62,8 @@ pub(crate) fn missed_by_consumers(expect: &Expect, records: impl FnOnce() -> Rec
     let Records { unread, read_again, out_of_order, .. } = records();
     let told = [
         (unread.len() as u64, unread_at_most, "acknowledged records reached no consumer"),
-        (read_again.len() as u64, read_again_at_most, "records were read again"),
-        (out_of_order.len() as u64, out_of_order_at_most, "records came after one that was sent later"),
+        (read_again.len() as u64, read_again_at_most, "records were read more than once"),
+        (out_of_order.len() as u64, out_of_order_at_most, "records were read out of order"),
     ];
     let missed = told.into_iter().filter_map(|(count, most, what)| Some((count, most?, what)));
     let missed = missed.filter(|(count, most, _)| most < count);
@@ -145,9 +145,9 @@ mod tests {
         let within =
             |seconds| Expect { failover_at_most: Some(Span(Duration::from_secs(seconds))), ..Expect::default() };
         assert_eq!(told(&within(4), &entries), Vec::<String>::new());
-        assert_eq!(told(&within(3), &entries), ["a partition was without a living leader for 4s, longer than 3s"]);
+        assert_eq!(told(&within(3), &entries), ["a partition had no live leader for 4s (expected: at most 3s)"]);
         let never = &entries[..2];
-        assert_eq!(told(&within(20), never), ["a partition was without a living leader for 25s, longer than 20s"]);
+        assert_eq!(told(&within(20), never), ["a partition had no live leader for 25s (expected: at most 20s)"]);
     }
 
     #[test]
@@ -155,7 +155,7 @@ mod tests {
         let entries = [led(0, 1, 0), led(1, 2, 1), led(3, 1, 2), led(3, 1, 2), led(4, 2, 1), led(5, 3, 3)];
         let at_most = |most| Expect { elections_at_most: Some(most), ..Expect::default() };
         assert_eq!(told(&at_most(2), &entries), Vec::<String>::new());
-        assert_eq!(told(&at_most(1), &entries), ["leaders were elected 2 times, more than 1"]);
+        assert_eq!(told(&at_most(1), &entries), ["there were 2 leader elections (expected: at most 1)"]);
     }
 
     #[test]
@@ -166,7 +166,7 @@ mod tests {
             missed_by_consumers(&expect, records)
         };
         assert_eq!(told(None, None), Vec::<String>::new());
-        assert_eq!(told(Some(2), Some(0)), ["1 records came after one that was sent later (expected: at most 0)"]);
+        assert_eq!(told(Some(2), Some(0)), ["1 records were read out of order (expected: at most 0)"]);
         assert_eq!(told(Some(1), None), ["2 acknowledged records reached no consumer (expected: at most 1)"]);
     }
 
@@ -174,6 +174,6 @@ mod tests {
     fn too_few_acknowledged_records_are_told() {
         let at_least = |least| Expect { acknowledged_at_least: Some(least), ..Expect::default() };
         assert_eq!(told(&at_least(5), &[]), Vec::<String>::new());
-        assert_eq!(told(&at_least(6), &[]), ["5 records were acknowledged, fewer than 6"]);
+        assert_eq!(told(&at_least(6), &[]), ["5 records were acknowledged (expected: at least 6)"]);
     }
 }

@@ -17,26 +17,26 @@ use sim::{Recording, Tally};
 /// The note of the trace at time zero of the scenario.
 pub(crate) const WORKLOAD_BEGINS: &str = "the workload begins";
 
-/// A run that is over.
+/// A finished run.
 #[derive(Debug)]
 pub struct Finished {
     /// All that reports show: digest, verdicts, what was reached, the trace.
     pub run: Run,
     pub history: History,
-    /// The promise whose breach ended the run.
+    /// The violation that ended the run.
     pub violation: Option<Violation>,
-    /// What the run was made of.
+    /// Counts of simulator events.
     pub tally: Tally,
-    /// Every event of the world, if asked for.
+    /// Every simulator event, if `Options::record` was set.
     pub recording: Option<Recording>,
-    /// For each consumer of the scenario, or group of them, the processes of the history that it was.
+    /// The history processes of each consumer or consumer group.
     pub(crate) consumers: Vec<BTreeSet<u64>>,
     /// The process that read everything in the end, if one did.
     pub(crate) last_reader: Option<u64>,
 }
 
 impl Finished {
-    /// True if everything came as the scenario expects.
+    /// Whether the run met all expectations of its scenario.
     pub fn is_as_expected(&self) -> bool {
         self.run.disappointments().is_empty()
     }

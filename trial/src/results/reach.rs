@@ -30,7 +30,7 @@ impl Reached {
         }
     }
 
-    /// Takes an entry of the trace, and what it changed in the scene.
+    /// Takes a trace event, and what it changed in the cluster view.
     pub(crate) fn observe(&mut self, entry: &Entry, changes: &[Transition]) {
         for change in changes {
             self.note(match change {

@@ -1,7 +1,7 @@
-//! Why a run is not as expected, told so that two runs with one bug tell the same.
+//! Why a run failed, normalized so that two runs with the same bug give the same reason.
 //!
-//! Numbers, nodes and topics differ from run to run; what is left is the shape of the sentence. Runs are grouped by it, and a
-//! scenario is made smaller only as long as it stays the same.
+//! Numbers, nodes and topics differ between runs; the rest of a message is its *shape*. Campaigns group runs by
+//! reason, and shrinking keeps only candidates with the same one.
 
 use std::collections::BTreeSet;
 
@@ -12,10 +12,10 @@ use serde::{Deserialize, Serialize};
 
 use super::Finished;
 
-/// One thing that speaks against a run.
+/// One reason why a run failed.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Reason {
-    /// The promise that is broken; none: something else was expected and missed.
+    /// The violated invariant; none if another expectation failed.
     pub promise: Option<String>,
     /// What happened, without what differs from run to run.
     pub shape: String,
@@ -25,7 +25,7 @@ pub struct Reason {
 }
 
 impl Reason {
-    /// True if `other` has the same promise broken in the same way. The event at which it first showed may be another one.
+    /// Whether `other` is the same failure. The event at which it first showed may differ.
     pub fn is_same(&self, other: &Reason) -> bool {
         self.promise == other.promise && self.shape == other.shape
     }
@@ -50,7 +50,7 @@ impl std::fmt::Display for Reason {
 }
 
 impl Finished {
-    /// Everything that speaks against the run, what ended it first, each with its details. Empty: it went as expected.
+    /// Every reason why the run failed, with details; the violation that ended it comes first. Empty if it passed.
     pub fn reasons(&self) -> Vec<(Reason, String)> {
         let run = &self.run;
         let expected = |promise: &str| run.scenario.expect.broken.iter().any(|broken| broken == promise);

@@ -1,4 +1,4 @@
-//! What befell a run: its faults as they came, read from its trace.
+//! When the faults of a run occurred, read from its trace.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,21 +8,22 @@ use model::Time;
 use scenarios::Happened;
 
 use super::{Finished, WORKLOAD_BEGINS};
+use crate::faults::NO_TARGET;
 
 impl Finished {
-    /// The faults as they came, in order, in the time of the workload.
+    /// The faults that occurred, in order, with times relative to the start of the workload.
     pub fn happened(&self) -> Vec<Happened> {
         let faults = &self.run.scenario.faults;
-        let told: Vec<String> = faults.iter().map(|fault| format!("{}: ", fault.kind)).collect();
+        let prefixes: Vec<String> = faults.iter().map(|fault| format!("{}: ", fault.kind)).collect();
         let zero = self.zero();
         let mut happened: Vec<Happened> = Vec::new();
         let mut active_faults: BTreeMap<u32, usize> = BTreeMap::new();
         for entry in &self.run.entries {
             match &entry.what {
                 What::FaultBegan { id, text } => {
-                    let Some(fault) = told.iter().position(|told| text.starts_with(told)) else { continue };
-                    let whom = text.get(told[fault].len()..).unwrap_or("");
-                    let whom = whom.split(", ").filter(|name| *name != "no node").map(str::to_owned).collect();
+                    let Some(fault) = prefixes.iter().position(|prefix| text.starts_with(prefix)) else { continue };
+                    let whom = text.get(prefixes[fault].len()..).unwrap_or("");
+                    let whom = whom.split(", ").filter(|name| *name != NO_TARGET).map(str::to_owned).collect();
                     active_faults.insert(*id, happened.len());
                     happened.push(Happened { fault, at: entry.time.since(zero), lasts: None, whom });
                 }
@@ -34,18 +35,18 @@ impl Finished {
                 _ => {}
             }
         }
-        // What befell nobody did nothing.
+        // A fault without a target had no effect.
         happened.retain(|fault| !fault.whom.is_empty());
         happened
     }
 
-    /// When a broken promise ended the run, in the time of the workload; none if none did.
+    /// When a violation ended the run, relative to the start of the workload; none if none did.
     pub fn ended(&self) -> Option<Duration> {
         let at = usize::try_from(self.violation.as_ref()?.at).ok()?;
         Some(self.run.entries.get(at)?.time.since(self.zero()))
     }
 
-    /// When the workload began, in the time of the world.
+    /// When the workload started, in simulated time.
     pub fn zero(&self) -> Time {
         let begins = |what: &What| matches!(what, What::Note { text } if text == WORKLOAD_BEGINS);
         self.run.entries.iter().find(|entry| begins(&entry.what)).map_or(Time::ZERO, |entry| entry.time)

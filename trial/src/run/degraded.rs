@@ -1,9 +1,9 @@
-//! The quiet phase: the faults are over, some nodes stay broken, and the rest must find itself.
+//! Leaves some nodes broken after the faults, to check that the rest of the cluster, the *core*, converges without them.
 //!
-//! Who is left broken is drawn from a stream of its own. Whatever a node suffers already goes on; one that is whole goes down,
-//! stands still or is cut off; or its disk is full, or one of its log directories dies, where it has several, and it stays in the core. The rest, the *core*, always keeps what it cannot do without: a majority of voters, and of each
-//! partition as many replicas as must be in sync. Mostly, but not always, one of them was in the last in-sync set; where none
-//! is, that partition may stay out of service, and the promise says why.
+//! A selected node that was already down or paused stays so. A healthy one is crashed, paused or isolated; or it stays
+//! in the core with a full disk or a failed log directory. The core always keeps a majority of the voters, and
+//! `min.insync.replicas` replicas of each partition. Usually one of them was in the last in-sync set; if none was, the
+//! partition may stay offline, and the invariant's verdict says why.
 
 use std::collections::BTreeSet;
 
@@ -17,10 +17,10 @@ use crate::nodes::{Nodes, Role};
 use crate::view::ClusterView;
 use crate::workload::tasks;
 
-/// The fault that those who are left broken suffer; faults of scenarios are numbered from 1.
+/// The id of this fault in the trace. The scenario's faults are numbered from 1.
 const FAULT: u32 = 0;
 
-/// What a node suffered when the faults ended.
+/// The condition of a node when the faults ended.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Condition {
     Healthy,
@@ -29,7 +29,7 @@ enum Condition {
     Paused,
 }
 
-/// What every node suffered when the faults ended.
+/// The condition of every node.
 pub(super) struct Conditions(Vec<Condition>);
 
 impl Conditions {
@@ -44,7 +44,8 @@ impl Conditions {
     }
 }
 
-/// Breaks who is to be left broken, in a world that is healed.
+/// Breaks the nodes that `quiet.leave` selects, in a healed cluster. Returns those that are not in the core, or none if
+/// nothing was broken.
 pub(super) fn break_nodes(
     scenario: &Scenario,
     nodes: &Nodes,
@@ -88,8 +89,8 @@ pub(super) fn break_nodes(
     Some(left)
 }
 
-/// One time in two: a log directory of a broker that has several, but not the first, which has the metadata. Its logs are open, so that it
-/// can say what it loses.
+/// With probability 1/2, a log directory other than the first, which holds the metadata. Its logs must be open, so that
+/// the broker can report which replicas it loses.
 fn some_directory(member: usize, nodes: &Nodes, view: &ClusterView, stream: &mut Stream) -> Option<String> {
     let directories = nodes.log_dirs(member);
     let others = directories.get(1..).filter(|others| !others.is_empty())?;
@@ -99,7 +100,7 @@ fn some_directory(member: usize, nodes: &Nodes, view: &ClusterView, stream: &mut
     if are_open && stream.chance(0.5) { stream.pick(others).cloned() } else { None }
 }
 
-/// Makes whole who was left broken.
+/// Undoes [`break_nodes`].
 pub(super) fn heal(nodes: &mut Nodes, view: &ClusterView) {
     nodes.restore_disks();
     nodes.crash_brokers_with_failed_directory(view);
@@ -204,7 +205,7 @@ fn choose(
     left
 }
 
-/// The most that a topic ever wants in sync.
+/// The highest `min.insync.replicas` that the topic has during the run.
 fn in_sync_min(scenario: &Scenario, topic: &Topic) -> u32 {
     let altered = scenario.changes.iter().filter_map(|change| match &change.kind {
         ChangeKind::AlterTopic(alter) if alter.topic == topic.name => {

@@ -1,7 +1,7 @@
-//! The connections of real clients. Each has one socket, a thread that reads and one that writes; they know nothing of the world.
+//! The TCP connections of external clients, each with a reader thread and a writer thread.
 //!
-//! A connection is over when both threads are: each side has said that it says no more, or it was cut. Then its socket is closed, its place
-//! is free, and the world hears [`Input::Gone`].
+//! A connection ends when both threads have: both sides have shut down, or it was reset. Then its socket is closed and
+//! the simulation receives [`Input::Gone`].
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind, Read, Write};
@@ -92,7 +92,7 @@ impl Connections {
 
     pub(super) fn admit(self: &Arc<Self>, stream: TcpStream, door: u32) -> io::Result<()> {
         if CONNECTIONS_MAX <= self.connections.lock().len() {
-            eprintln!("a client was sent away: there are {CONNECTIONS_MAX} connections");
+            eprintln!("limit of {CONNECTIONS_MAX} connections reached; closing a new connection");
             return Ok(());
         }
         // On some systems it takes after its door.

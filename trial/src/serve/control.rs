@@ -1,4 +1,4 @@
-//! What is asked of a served world by hand: faults in the words of scenario files, and how it stands.
+//! The commands of a session: parses a fault in the syntax of scenario files, and describes the cluster as JSON.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -34,11 +34,17 @@ pub(super) fn fault(
         let (key, rest) = words.trim().split_at(blank);
         let (key, rest) = (key.replace([' ', '-'], "_"), rest.trim());
         let value = if rest.starts_with('{') { rest.parse() } else { Ok(toml::Value::from(rest)) };
-        let value =
-            value.map_err(|error| format!("{}; write one table, such as {{ of = \"broker 1\" }}", error.message()))?;
+        let value = value.map_err(|error| {
+            format!("{}; expected an inline table, such as {{ of = \"broker 1\" }}", error.message())
+        })?;
         let text = format!("{base}\n[[faults]]\nat = \"0s\"\n{lasts}{} = {value}\n", json!(key));
         match Scenario::parse_ground("the fault", &text) {
-            Ok(mut scenario) => return scenario.faults.pop().ok_or_else(|| "this is no fault".to_owned()),
+            Ok(mut scenario) => {
+                return scenario
+                    .faults
+                    .pop()
+                    .ok_or_else(|| "not a fault; for example: crash leader of orders/0".to_owned());
+            }
             Err(error) => {
                 // The one that knows the key says more than those that do not.
                 // What else there is would be a page.
@@ -57,7 +63,7 @@ pub(super) fn fault(
             }
         }
     }
-    Err(first.unwrap_or_else(|| "say what is to happen, such as: crash leader of orders/0".into()))
+    Err(first.unwrap_or_else(|| "no fault given; for example: crash leader of orders/0".into()))
 }
 
 /// The topics that are there now, as a scenario declares them.

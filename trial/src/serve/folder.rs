@@ -63,7 +63,7 @@ impl Folder {
         } else if path.join(LAST_SESSION).exists() {
             // Starting empty would hide that the cluster is gone.
             return Err(at(&path.join(DISKS))(io::Error::other(
-                "the file is missing: restore it, or name another folder",
+                "the file is missing; restore it, or choose another directory",
             )));
         } else if Recorded::is_in(path) {
             let (lock, recorded) = (own(&path.join(recording::FILE))?, Recorded::read(path)?);
@@ -98,7 +98,7 @@ impl Folder {
         let Some((recorded, _lock)) = self.old.take() else {
             if self.stored.as_ref().is_some_and(|stored| bytes.is_some() && bytes != stored.cluster.migrated_bytes) {
                 tell(&format!(
-                    "warning   an earlier release has written {} since; it is ignored. To migrate it, move it to another folder",
+                    "warning   an earlier release changed {} after the migration; it is ignored. To migrate it, move it to another directory",
                     path.display()
                 ));
             }

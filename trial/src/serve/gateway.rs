@@ -1,4 +1,4 @@
-//! The node by which real connections come into the world. Each has a simulated one of its own, and suffers what that suffers.
+//! The node that proxies each external connection over a simulated one, which is subject to network faults.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,7 +1,6 @@
-//! The outside of a served world: real sockets, and the clock on the wall.
+//! External input from real sockets, paced by real time.
 //!
-//! A thread keeps time: a tick that the world asks for is given when the clock on the wall has come so far, with what the connections
-//! (`peers.rs`) have brought by then.
+//! A thread releases each tick when it is due, with the input that has arrived by then.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -24,20 +23,20 @@ use super::{Command, Input, Output, Outside, TICK};
 /// A world that is so late has lost the pace.
 const LATE: Duration = Duration::from_millis(250);
 
-/// Why a world cannot be served.
+/// Why a session cannot start.
 #[derive(Debug, thiserror::Error)]
 pub enum ServeError {
     #[error("cannot listen at {address}: {error}")]
     Listen { address: SocketAddr, error: io::Error },
-    #[error("no thread can be started: {0}")]
+    #[error("cannot start a thread: {0}")]
     Thread(io::Error),
-    #[error("a port cannot be used: {0}")]
+    #[error("cannot use a listening socket: {0}")]
     Door(io::Error),
     #[error(transparent)]
     Recording(#[from] RecordingError),
 }
 
-/// How far the world is behind the clock on the wall, in milliseconds.
+/// How far simulated time lags behind real time.
 #[derive(Clone, Default)]
 pub struct Pace(Arc<AtomicU64>);
 
@@ -47,7 +46,7 @@ impl Pace {
     }
 }
 
-/// Real clients, and whoever asks something of the world by hand.
+/// The [`Outside`] of a live session: external clients, and commands.
 pub struct Live {
     ticks: Sender<(u64, Vec<Knock>)>,
     /// How the doors answer in the next tick.
@@ -57,7 +56,7 @@ pub struct Live {
     shared: Arc<Shared>,
 }
 
-/// Asks the world for something, from any thread.
+/// Sends commands to the simulation, from any thread.
 #[derive(Clone)]
 pub struct Hand {
     inputs: Sender<Input>,
@@ -78,7 +77,7 @@ enum Record {
     Failed(RecordingError),
 }
 
-/// Takes all of these addresses.
+/// Binds all of these addresses.
 ///
 /// # Errors
 /// If one of them is in use.
@@ -90,10 +89,11 @@ pub fn listen(addresses: &[SocketAddr]) -> Result<Vec<TcpListener>, ServeError> 
 }
 
 impl Live {
-    /// Lets clients in by these doors, in their order; the first one leads to any broker. The record of it goes to a folder, if one is named.
+    /// Accepts clients on these listeners; the first one leads to any broker. Records the session if `record` names a
+    /// directory.
     ///
     /// # Errors
-    /// If no threads can be had, or nothing can be written there.
+    /// If a thread cannot be started, or the recording cannot be written.
     pub fn begin(doors: Vec<TcpListener>, record: Option<(&Path, &Header)>) -> Result<(Live, Hand, Pace), ServeError> {
         let recorder = record.map(|(folder, header)| Recorder::begin(folder, header)).transpose()?;
         Live::open(doors, recorder)
@@ -144,7 +144,7 @@ impl Shared {
             if recorder.is_kept {
                 *record = Record::Failed(error);
             } else {
-                eprintln!("the recording ends here: {error}");
+                eprintln!("recording stopped; the cluster keeps running: {error}");
                 *record = Record::Off;
             }
         }
@@ -224,15 +224,15 @@ impl Live {
 }
 
 impl Hand {
-    /// Asks, and waits for the answer.
+    /// Sends a command and waits for the response.
     ///
     /// # Errors
-    /// What the world has against it, or that it is over.
+    /// If the command is invalid, or the run has ended.
     pub fn ask(&self, command: Command) -> Result<String, String> {
         let number = self.shared.next_question.fetch_add(1, Ordering::Relaxed);
         let (sender, answer) = channel();
         self.shared.asking.lock().insert(number, sender);
-        let over = || "the run is over".to_owned();
+        let over = || "no response from the simulation; the run may have ended".to_owned();
         self.inputs.send(Input::Asked { number, command }).map_err(|_| over())?;
         answer.recv_timeout(Duration::from_secs(10)).unwrap_or_else(|_| Err(over()))
     }
@@ -251,9 +251,9 @@ impl Hand {
 }
 
 impl Pace {
-    /// A word for whoever serves, if the pace is lost.
+    /// A warning, if the simulation has fallen behind.
     pub fn complaint(&self) -> Option<String> {
         let behind = self.behind();
-        (LATE < behind).then(|| format!("the world is {:.1} s behind the clock on the wall", behind.as_secs_f64()))
+        (LATE < behind).then(|| format!("the simulation is {:.1} s behind real time", behind.as_secs_f64()))
     }
 }

@@ -1,18 +1,16 @@
-//! A simulated cluster that real clients talk to: `trial serve`, and the same again without them: `trial replay`.
+//! A simulated cluster for external clients (`trial serve`), and the replay of such a session (`trial replay`).
 //!
 //! ```text
-//!  real client ─TCP─▶ live.rs ──Input──▶ gateway.rs ─simulated connection─▶ broker
-//!                     the clock on the wall            one tick of world time after the other
-//!              ◀─TCP─ peers.rs ◀─Output─
-//!                        │
-//!                  recording.rs: what came in, at which tick, and a checksum of what went out
-//!                        │
-//!                    replay.rs ──Input──▶ gateway.rs: the same ticks, as fast as the world goes
+//!  client ─TCP─▶ port, connections ─▶ live ──Input──▶ gateway ─simulated connection─▶ broker
+//!                                      │  ◀─Output──     ▲
+//!                                      ▼                 │ Input
+//!                                  recording ───────▶ replay
 //! ```
-//! The world hears of the outside at ticks alone. So whoever gives it the same inputs at the same ticks gives it the same run, to the bit.
+//! The simulation takes external input only at ticks, which `live` paces by real time. So the same inputs at the same
+//! ticks reproduce the run exactly. `session` runs the scenario, and executes commands with the help of `control`.
 //!
-//! With `--data`, `kept.rs` sits between the gateway and `live.rs`. It saves the simulated disks to a folder (`folder.rs`, `disks.rs`)
-//! before a response leaves, and the next session starts its servers on them (`resume.rs`).
+//! With `--data`, `persistent` sits between the gateway and `live`. It saves the simulated disks (`folder`, `disks`)
+//! before a response leaves, and the next session starts its servers on them (`resume`).
 
 mod connections;
 mod control;
@@ -47,16 +45,16 @@ pub use self::recording::{Header, Recorded, RecordingError};
 pub use self::replay::{Difference, Replay};
 pub use self::session::run;
 
-/// World time between two looks at the outside.
+/// Simulated time between two polls for external input.
 pub(crate) const TICK: Duration = Duration::from_millis(1);
 
-/// Bytes of one connection that are on their way to a client, or from it, and not taken yet. Whoever does not read is waited for.
+/// Bytes that may be in flight on one connection in each direction, before the sender has to wait.
 pub(crate) const WINDOW: usize = 1 << 20;
 
-/// What comes from outside. Connections have numbers.
+/// External input. Connections are numbered.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input {
-    /// A client connected to a door: 0 leads to any broker, each other one to the broker of that number.
+    /// A client connected to a port: `door` 0 leads to any broker, any other to the broker with that id.
     Opened {
         connection: u32,
         door: u32,
@@ -78,7 +76,7 @@ pub enum Input {
         connection: u32,
         length: u32,
     },
-    /// Somebody asks something of the world itself.
+    /// A command for the simulation.
     Asked {
         number: u32,
         command: Command,
@@ -86,11 +84,11 @@ pub enum Input {
 }
 
 impl Input {
-    /// Ends the run, though nobody asked.
+    /// Ends the run without a request from a user.
     const STOP: Input = Input::Asked { number: 0, command: Command::Stop };
 }
 
-/// What the world answers.
+/// What the simulation sends to the outside.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
     Bytes {
@@ -110,7 +108,7 @@ pub enum Output {
     Reset {
         connection: u32,
     },
-    /// What a client meets at each door in the next tick.
+    /// How each port responds to a connection attempt during the next tick.
     Doors(Vec<Knock>),
     /// The answer to a command, as JSON.
     Answered {
@@ -119,7 +117,7 @@ pub enum Output {
     },
 }
 
-/// What may be asked of the world by hand.
+/// A command for a running simulation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Command {
@@ -131,7 +129,7 @@ pub enum Command {
     /// Every fault ends.
     Heal,
     Status,
-    /// The world stood still, while it was no process. Outside it is this time now.
+    /// The session resumes after a pause. `now` is the current real time.
     GoOn {
         now: Timestamp,
     },
@@ -139,9 +137,9 @@ pub enum Command {
     Stop,
 }
 
-/// The outside, as the world sees it.
+/// The source of external input: real sockets, or a recording.
 pub trait Outside: Send {
-    /// What has come by this tick. Answers when it is time for it.
+    /// The input that has arrived by this tick. Blocks until the tick is due.
     fn until(&mut self, tick: u64) -> Vec<Input>;
 
     fn send(&mut self, tick: u64, output: Output);
@@ -155,13 +153,13 @@ pub trait Outside: Send {
     fn mount(&mut self, _servers: &[Node]) {}
 }
 
-/// By which the outside comes in.
+/// Connects a run to external clients.
 pub struct Gate {
     /// Where clients find each broker, by number.
     pub brokers: Vec<SocketAddr>,
     pub outside: Box<dyn Outside>,
-    /// Whether the world is healed and judged in the end, or left as it is.
+    /// Whether the faults are healed and the recovery is checked at the end.
     pub is_checked: bool,
-    /// What the clients take for the time when the run begins.
+    /// The real time at the start of the run.
     pub epoch: Timestamp,
 }

@@ -1,5 +1,5 @@
-//! A real port that answers a knock as its simulated broker would. To accept a connection and reset it is not the same: a client that goes
-//! through its list of brokers until one accepts would never get past one that is dead.
+//! A real port that accepts, refuses or ignores connections as its simulated broker would. Accepting and resetting is
+//! not enough: a client that tries brokers until one accepts would never get past a dead one.
 
 use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -30,7 +30,7 @@ impl Port {
     pub(super) fn update(&mut self, knock: Knock, admit: impl Fn(TcpStream) -> io::Result<()>) {
         let result = self.set_state(knock).and_then(|()| self.accept(admit));
         if let (Err(error), false) = (&result, self.is_failing) {
-            eprintln!("no client can come in at {}: {error}", self.address);
+            eprintln!("cannot accept connections at {}: {error}", self.address);
         }
         self.is_failing = result.is_err();
     }

@@ -79,29 +79,29 @@ impl Header {
 pub enum RecordingError {
     #[error("{path}: {error}")]
     Disk { path: PathBuf, error: io::Error },
-    #[error("{path} is no recording of `trial serve`")]
+    #[error("{path} is not a recording of `trial serve`")]
     Foreign { path: PathBuf },
     #[error(
-        "{path} has format {found}, and this program reads formats 1 to {VERSION}: replay it with the release that wrote it"
+        "{path} has format {found}, but this release reads formats 1 to {VERSION}; replay it with the release that wrote it"
     )]
     OtherVersion { path: PathBuf, found: u32 },
-    #[error("{path} is damaged at byte {position}: restore it, or give up the rest with `truncate -s {position}`")]
+    #[error("{path} is damaged at byte {position}; restore it, or discard the rest with `truncate -s {position}`")]
     Damaged { path: PathBuf, position: usize },
-    #[error("another `trial serve` writes {path}: stop it, or name another folder")]
+    #[error("another `trial serve` is using {path}; stop it, or choose another directory")]
     InUse { path: PathBuf },
-    #[error("{path} has a cluster that is kept: go on with it by --data, or name another folder")]
+    #[error("{path} holds a stored cluster; resume it with --data, or choose another directory")]
     Kept { path: PathBuf },
-    #[error("{path} was written by --record, and can only be replayed: name another folder")]
+    #[error("{path} was written by --record and can only be replayed; choose another directory for --data")]
     NotKept { path: PathBuf },
-    #[error("{path} has format {found}, which a later release wrote: serve it with that release")]
+    #[error("{path} has format {found}, which a later release wrote; serve it with that release")]
     LaterDisks { path: PathBuf, found: u32 },
-    #[error("{path} is damaged at byte {position}, before its first complete state: restore it from a backup")]
+    #[error("{path} is damaged at byte {position}, before its first complete state; restore it from a backup")]
     DamagedDisks { path: PathBuf, position: usize },
     #[error("{path} has reached its limit of {bytes_max} bytes; use --record DIR to record a whole session")]
     TooLong { path: PathBuf, bytes_max: u64 },
     #[error("{path} no longer has a recording of its last session; use --record DIR to keep one")]
     NoSession { path: PathBuf },
-    #[error("{path} cannot be migrated, and is unchanged: {reason}; the release that wrote it can still serve it")]
+    #[error("{path} cannot be migrated and is unchanged: {reason}; the release that wrote it can still serve it")]
     Migration { path: PathBuf, reason: String },
 }
 

@@ -56,7 +56,7 @@ impl Replay {
         if let Some((at, then)) = self.sent.front().filter(|(at, _)| *at < tick) {
             let connection = then.connection;
             let at = (TICK * u32::try_from(*at).unwrap_or(u32::MAX)).as_secs_f64();
-            let missing = || format!("connection {connection} gets nothing at {at:.3} s, and did when it was recorded");
+            let missing = || format!("connection {connection} receives nothing at {at:.3} s, unlike in the recording");
             self.difference.0.lock().get_or_insert_with(missing);
         }
     }
@@ -96,12 +96,12 @@ impl Outside for Replay {
         if is_same || self.difference.told().is_some() {
             return;
         }
-        let what = |length: u32| if length == 0 { "its end".to_owned() } else { format!("{length} bytes") };
+        let what = |length: u32| if length == 0 { "a close".to_owned() } else { format!("{length} bytes") };
         let at = |tick: u64| format!("{:.3} s", (TICK * u32::try_from(tick).unwrap_or(u32::MAX)).as_secs_f64());
-        let then = then.map_or("nothing more".into(), |(tick, then)| {
-            format!("connection {} got {} at {}", then.connection, what(then.length), at(tick))
+        let then = then.map_or("nothing more was sent".into(), |(tick, then)| {
+            format!("connection {} received {} at {}", then.connection, what(then.length), at(tick))
         });
-        let now = format!("connection {} gets {} at {}", now.connection, what(now.length), at(tick));
-        *self.difference.0.lock() = Some(format!("{now}, and when it was recorded {then}"));
+        let now = format!("connection {} receives {} at {}", now.connection, what(now.length), at(tick));
+        *self.difference.0.lock() = Some(format!("{now}; in the recording, {then}"));
     }
 }

@@ -1,4 +1,4 @@
-//! What the cluster is told to do, for the trace: by those who tell it.
+//! Records administrative requests in the trace, so that invariants can check their effects.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -9,12 +9,12 @@ use sim::World;
 
 use crate::cluster;
 
-/// Numbers the orders of a run.
+/// Numbers and records the administrative requests of a run.
 #[derive(Clone)]
 pub(crate) struct AdminLog {
     world: World,
     next: Arc<AtomicU32>,
-    /// Takes down what clients would see of it, too.
+    /// For requests that also belong in the history, such as DeleteRecords.
     pub(crate) recorder: Recorder,
 }
 
@@ -23,19 +23,19 @@ impl AdminLog {
         AdminLog { world: world.clone(), next: Arc::default(), recorder: recorder.clone() }
     }
 
-    /// Notes that it is asked for. The number is for [`AdminLog::completed`].
+    /// Records a request. Returns its id for [`AdminLog::completed`].
     pub(crate) fn requested(&self, order: Order) -> u32 {
         let id = self.next.fetch_add(1, Ordering::Relaxed);
         self.world.note(What::Ordered { id, order });
         id
     }
 
-    /// The cluster said that it is done.
+    /// Records that the cluster has confirmed the request.
     pub(crate) fn completed(&self, id: u32) {
         self.world.note(What::OrderDone { id });
     }
 
-    /// Gives an order, and carries it out.
+    /// Records a request, awaits `work`, and records its completion.
     pub(crate) async fn record<T>(&self, order: Order, work: impl Future<Output = T>) -> T {
         let id = self.requested(order);
         let result = work.await;
@@ -44,7 +44,7 @@ impl AdminLog {
     }
 }
 
-/// What a topic that is made now has, and what holds for it.
+/// The request that creates this topic, with the settings that apply to it.
 pub(crate) fn create_topic(topic: &Topic, scenario: &Scenario) -> Order {
     let settings = cluster::topic_settings(&scenario.cluster);
     Order::MakeTopic {

@@ -1,4 +1,4 @@
-//! What an administrator changes while everything runs: each change by a client of its own, which asks until it is done.
+//! The administrative changes of a scenario. Each has its own admin client, which retries until the change is made.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -83,7 +83,10 @@ impl Changes {
                         ChangeKind::Refused(kind) if administrator.is_refused(kind).await => {
                             host.note(What::Operator(OperatorStep::Refused));
                         }
-                        ChangeKind::Refused(_) => own.accepted.lock().push(format!("the cluster accepted: {change}")),
+                        ChangeKind::Refused(_) => own
+                            .accepted
+                            .lock()
+                            .push(format!("the cluster accepted a change that it should refuse: {change}")),
                         _ => administrator.apply(&change, topic.as_ref(), creation).await,
                     }
                     if let ChangeKind::AddPartitions(more) = &change.kind {
@@ -110,8 +113,8 @@ impl Changes {
         let late = |(change, last_error): (&String, &LastError)| {
             let last_error = last_error.lock();
             let last_error =
-                last_error.as_ref().map_or(String::new(), |last_error| format!(" (the last answer was: {last_error})"));
-            format!("not done {} s after the healing: {change}{last_error}", wait_max.as_secs())
+                last_error.as_ref().map_or(String::new(), |last_error| format!(" (last error: {last_error})"));
+            format!("not done {} s after the faults ended: {change}{last_error}", wait_max.as_secs())
         };
         self.open.lock().iter().map(late).chain(self.accepted.lock().iter().cloned()).collect()
     }
@@ -124,7 +127,7 @@ fn awaited_by(change: &Change, scenario: &Scenario) -> Vec<String> {
     scenario.changes.iter().filter(is_throttled).map(Change::to_string).collect()
 }
 
-/// An administrator at work.
+/// The admin client of one change.
 struct Administrator<'a> {
     host: &'a SimHost,
     config: &'a ClientConfig,
@@ -136,7 +139,7 @@ struct Administrator<'a> {
 }
 
 impl Administrator<'_> {
-    /// `made` is the order that makes the topic, should it be made again.
+    /// `creation` is the request that creates the topic again, for `remake_topic`.
     async fn apply(&self, change: &Change, topic: Option<&Topic>, creation: Option<Order>) {
         let Administrator { host, admin, admin_log, listeners, .. } = *self;
         match &change.kind {
@@ -290,7 +293,7 @@ impl Administrator<'_> {
         .await;
     }
 
-    /// Asks again after every error but those that say that an earlier attempt was heard.
+    /// Retries after every error, except those that show that an earlier attempt succeeded.
     async fn until_done<F: Future<Output = Result<(), ClientError>>>(&self, mut attempt: impl FnMut() -> F) {
         use protocol::ErrorCode::{
             BrokerIdNotRegistered, DuplicateVoter, InvalidPartitions, NoReassignmentInProgress, TopicAlreadyExists,
@@ -330,7 +333,7 @@ async fn update_level(admin: &Admin<SimHost>, level: MetadataVersion) -> Result<
     admin.update_level(level, update, false).await
 }
 
-/// Asks for everything that there is to see, once. What is not to be had now is nobody's concern: the cluster is to bear the question.
+/// Sends every describe and list request once. Errors are ignored: the cluster only has to survive the requests.
 async fn inspect(admin: &Admin<SimHost>, topic: &str) {
     let _cluster = (admin.describe_cluster().await, admin.describe_quorum().await, admin.describe_features().await);
     let _settings = admin.settings(&Resource::Topic(topic.to_owned())).await;

@@ -22,7 +22,7 @@ use crate::workload::producer::ProducerTask;
 /// Every process of the history that a consumer was, or a group of them.
 pub(crate) type Processes = Arc<Mutex<BTreeSet<u64>>>;
 
-/// The processes of those who read.
+/// The history processes of the consumers.
 #[derive(Default)]
 pub(crate) struct Readers {
     /// Of each consumer, or group of them, that is to read everything.
@@ -47,7 +47,7 @@ pub(crate) struct ClientStarter<'a> {
     pub(crate) windows: &'a Windows,
 }
 
-/// When a client works: from then on, and until then if its scenario says so.
+/// When a client starts and, if the scenario says so, stops.
 struct ActivePeriod {
     from: Time,
     to: Option<Time>,
@@ -124,7 +124,7 @@ impl ClientStarter<'_> {
         (readers, sleepers)
     }
 
-    /// Answers whom to tell, for each pipeline, where the topic ends that it reads.
+    /// Returns, for each pipeline, the channel that tells it the end offsets of its input.
     pub(crate) fn pipelines(&mut self) -> Vec<watch::Sender<EndOffsets>> {
         let mut senders = Vec::new();
         // Of each name: how many ids are taken, and how many results there are.

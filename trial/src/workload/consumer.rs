@@ -100,9 +100,9 @@ impl ConsumerTask {
         let ends = self.ends.borrow();
         let Some(ends) = &*ends else { return false };
         let Some((partition, position, end)) = unread(consumer, partitions, ends) else { return true };
-        let position = position.map_or("nobody told it where".into(), |position| position.to_string());
-        let failed = failed.map_or(String::new(), |error| format!(", and its last poll failed: {error}"));
-        self.status.set_waiting_for(format!("it stands in {partition} at {position} of {end}{failed}"));
+        let position = position.map_or("unknown".into(), |position| position.to_string());
+        let failed = failed.map_or(String::new(), |error| format!(", last poll failed: {error}"));
+        self.status.set_waiting_for(format!("position in {partition} is {position}, end offset is {end}{failed}"));
         false
     }
 }

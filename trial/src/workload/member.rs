@@ -24,7 +24,7 @@ const POLL_INTERVAL_MAX: Duration = Duration::from_secs(8);
 /// Its heartbeats go on meanwhile.
 const LONG_WORK: Duration = Duration::from_secs(2);
 
-/// Where each partition is to be gone on from.
+/// Next offset to read, per partition.
 pub(super) type Read = BTreeMap<TopicPartition, GroupOffset>;
 
 pub(super) struct Member {
@@ -238,7 +238,7 @@ impl Member {
             Err(error) => {
                 self.identity.fail(&self.host, asked, error.to_string());
                 self.identity
-                    .set_waiting_for(format!("what group {} has committed is not to be had: {error}", self.group));
+                    .set_waiting_for(format!("cannot fetch the committed offsets of group {}: {error}", self.group));
                 return false;
             }
         };
@@ -249,9 +249,11 @@ impl Member {
             known.is_none_or(|known| known < end).then_some((partition, known, end))
         });
         if let Some((partition, known, end)) = lacking {
-            let known = known.map_or("nothing".into(), |known| known.to_string());
-            self.identity
-                .set_waiting_for(format!("group {} has committed {known} of {end} in {partition}", self.group));
+            let known = known.map_or("none".into(), |known| known.to_string());
+            self.identity.set_waiting_for(format!(
+                "committed offset of group {} in {partition} is {known}, end offset is {end}",
+                self.group
+            ));
         }
         lacking.is_none()
     }

@@ -1,6 +1,6 @@
-//! The workload: clients as nodes of their own, whatever they ask and are told taken down in the history.
+//! The workload: clients on nodes of their own, whose requests and results are recorded in the history.
 //!
-//! A client's *process* in the history is one stretch of certainty: after an `info` it goes on as another one.
+//! As in Jepsen, a client continues as a new *process* of the history after an operation with an unknown outcome.
 
 pub(crate) mod admin_log;
 pub(crate) mod changes;
@@ -27,15 +27,15 @@ use sim::SimHost;
 
 use crate::nodes::ClientStatus;
 
-/// What every client of a run knows.
+/// What the clients of a run share.
 #[derive(Clone)]
 pub(crate) struct WorkloadContext {
     pub(crate) bootstrap: Vec<Endpoint>,
     pub(crate) recorder: Recorder,
     pub(crate) topics: Arc<BTreeMap<String, TopicInfo>>,
-    /// How many partitions topics were given since.
+    /// The partition counts of topics that have been given more partitions.
     pub(crate) grown: Arc<Mutex<BTreeMap<String, i32>>>,
-    /// How many probes there were: their values lie below those of all producers.
+    /// The number of probe records so far. Their values are below those of the scenario's producers.
     pub(crate) probes: Arc<AtomicI64>,
     /// Topics that take only records with keys, sooner or later.
     pub(crate) compacted: Arc<BTreeSet<String>>,
@@ -73,7 +73,7 @@ impl WorkloadContext {
     }
 }
 
-/// Impatient enough for faults of seconds to be seen by clients.
+/// Has timeouts short enough that clients notice faults which last seconds.
 pub(crate) fn client_config(bootstrap: Vec<Endpoint>, name: &str) -> ClientConfig {
     let mut config = ClientConfig::new(bootstrap);
     config.client_id = name.replace(' ', "-");
@@ -113,14 +113,14 @@ impl Identity {
         self.recorder.fail(host.world_time(), self.process, action, error);
     }
 
-    /// Nobody knows what became of it: from now on the client is somebody else.
+    /// The outcome is unknown, so the client continues as a new process.
     pub(crate) fn info(&mut self, host: &SimHost, action: Action, error: impl Into<String>) {
         self.recorder.info(host.world_time(), self.process, action, error);
         self.process = self.recorder.process();
         self.status.is(self.process);
     }
 
-    /// Notes what this client still waits for, for whoever asks why it is not done.
+    /// Notes what this client still waits for, for the message if it does not finish.
     pub(crate) fn set_waiting_for(&self, what: String) {
         self.status.set_waiting_for(what);
     }

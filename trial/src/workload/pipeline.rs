@@ -305,7 +305,7 @@ impl PipelineTask {
         }
         self.work(host).await;
         if self.changes_its_mind(host) {
-            return abort(writer, "the client changed its mind".into()).await;
+            return abort(writer, "the client chose to abort".into()).await;
         }
         match writer.commit().await {
             Ok(()) => Ended::Committed(places),

@@ -1,4 +1,4 @@
-//! Errands of the run itself: making the topics, asking for service after the healing, reading everything in the end.
+//! The run's own client tasks: creating the topics, probing partitions after the faults, and reading every record.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -23,17 +23,17 @@ use super::{Identity, WorkloadContext, client_config, key_of};
 use crate::nodes::ClientStatus;
 use crate::workload::changes::new_topic;
 
-/// Who asks for service after the healing.
+/// The node that probes partitions after the faults.
 pub(crate) const PROBE: &str = "probe";
-/// Who reads everything in the end.
+/// The node that reads every record at the end.
 pub(crate) const AUDITOR: &str = "auditor";
-/// Those that come when the faults are over.
+/// The nodes that start after the faults.
 pub(crate) const NODES: [&str; 2] = [PROBE, AUDITOR];
 
-/// Pause between two attempts of an errand.
+/// Backoff between attempts.
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// Runs `errand` on a node of its own until it is done; none if it takes longer than `wait_max`, and then it is ended.
+/// Runs `task` on a node of its own. Crashes the node and returns none if it takes longer than `wait_max`.
 pub(crate) async fn run<T, F, P>(world: &World, name: &str, wait_max: Duration, task: F) -> Option<T>
 where
     T: Send + 'static,
@@ -61,7 +61,7 @@ where
     slot.lock().take()
 }
 
-/// Starts `errand` on a node of its own.
+/// Starts `task` on a node of its own.
 pub(crate) fn start<F, P>(world: &World, name: &str, task: F) -> Node
 where
     F: Fn(SimHost) -> P + Send + Sync + 'static,
@@ -78,7 +78,7 @@ where
     node
 }
 
-/// Makes the topics, and waits until each partition has a leader and all of its replicas in sync.
+/// Creates the topics, and waits until each partition has a leader and a full in-sync set.
 pub(crate) async fn create_topics(
     host: SimHost,
     bootstrap: Vec<Endpoint>,
@@ -112,7 +112,7 @@ pub(crate) async fn create_topics(
     }
 }
 
-/// Deletes all that is committed. Where nobody leads for long, there is nobody to do it.
+/// Deletes all committed records of a partition. Gives up if it has no leader for long.
 pub(crate) async fn delete_records(
     host: &SimHost,
     admin: &Admin<SimHost>,
@@ -133,14 +133,13 @@ pub(crate) async fn delete_records(
 /// How far a partition was probed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Probed {
-    /// It took a record.
+    /// It accepted a record.
     Written,
-    /// And gave it back.
+    /// It also served that record.
     Read,
 }
 
-/// Asks every partition to take a record until it does, and then to give it back; those that are added meanwhile too. Goes on until it
-/// is ended.
+/// Writes a record to every partition and reads it back, including partitions that are added meanwhile. Never returns.
 pub(crate) async fn probe(
     host: SimHost,
     context: WorkloadContext,
@@ -200,8 +199,8 @@ async fn write_one(
     }
 }
 
-/// Reads up to the record, whatever transactions are open: who coordinates them may be out of reach. What it gets may be undecided, and is not
-/// taken down.
+/// Reads up to the record with `read_uncommitted`, because the coordinator of an open transaction may be unreachable.
+/// The result is not recorded in the history.
 async fn read_one(host: &SimHost, context: &WorkloadContext, partition: &TopicPartition, offset: Offset) {
     let config = ConsumerConfig { isolation: Isolation::ReadUncommitted, ..ConsumerConfig::new(context.client(host)) };
     let mut consumer = Consumer::new(host.clone(), config);
@@ -236,8 +235,8 @@ pub(crate) struct ReadAll {
     pub(crate) ends: BTreeMap<TopicPartition, Offset>,
 }
 
-/// Where every partition of these topics ends, with what no transaction has decided yet: whoever reads decided records alone comes there
-/// only once all transactions are over.
+/// The end offset of every partition of these topics, including open transactions. A `read_committed` consumer reaches
+/// it only after they have ended.
 pub(crate) async fn end_offsets(
     host: SimHost,
     context: WorkloadContext,

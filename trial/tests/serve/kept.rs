@@ -163,8 +163,8 @@ fn a_folder_that_cannot_be_served_is_left_as_it_is() {
     let served = site.serve(&["--data", "data"]);
     create(&site, "first");
     let other = Site::new();
-    other.ends(other.serve(&["--record", &site.path("data")]), 2, "another `trial serve` writes");
-    other.ends(other.serve(&["--data", &site.path("data")]), 2, "another `trial serve` writes");
+    other.ends(other.serve(&["--record", &site.path("data")]), 2, "another `trial serve` is using");
+    other.ends(other.serve(&["--data", &site.path("data")]), 2, "another `trial serve` is using");
     site.stop(served);
 
     let file = site.path("data/cluster.disks");
@@ -175,7 +175,7 @@ fn a_folder_that_cannot_be_served_is_left_as_it_is() {
         assert!(std::fs::read(&file).unwrap() == content, "{because}, and it was changed");
     };
     refused(&whole, &["--data", "data", "--seed", "5"], "of another scenario, seed or address");
-    refused(&whole, &["--record", "data"], "has a cluster that is kept");
+    refused(&whole, &["--record", "data"], "holds a stored cluster");
     refused(&whole, &["--data", "data/last-session"], "can only be replayed");
     refused(&[], &["--data", "data"], "damaged at byte 0");
 

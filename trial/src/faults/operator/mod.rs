@@ -119,7 +119,8 @@ impl Operator {
         }
         let Progress { open, waiting_for, problems } = &mut *self.progress.lock();
         let seconds = FINISHING_MAX.as_secs();
-        let stuck = |fault| format!("{fault} is not done {seconds} s after the healing: waiting for {waiting_for}");
+        let stuck =
+            |fault| format!("{fault} is not done {seconds} s after the faults ended: waiting for {waiting_for}");
         problems.extend(open.values().next().map(stuck));
         open.is_empty()
     }

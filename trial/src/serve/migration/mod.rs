@@ -112,7 +112,7 @@ impl Contents {
         let mut contents = model.finish();
         if !(scenario.producers.is_empty() && scenario.pipelines.is_empty() && scenario.changes.is_empty()) {
             let warning =
-                "the scenario's own clients and changes are not in the recording: what they did is not carried over";
+                "the scenario's own clients and changes are not in the recording; their effects are not carried over";
             contents.warnings.push(warning.into());
         }
         contents

@@ -99,7 +99,8 @@ pub(super) fn rebuild(contents: Contents, scenario: &Scenario, cluster: Cluster)
         let (contents, brokers) = (Arc::new(contents), bootstrap(&plans));
         let timeout = plans.iter().map(|plan| plan.config.transactions.timeout_max).min().unwrap_or_default();
         let write = move |host| Writer::new(host, brokers.clone(), timeout).write(contents.clone());
-        let done = tasks::run(&world, "migration", TIME_MAX, write).await.ok_or("it did not finish")??;
+        let done =
+            tasks::run(&world, "migration", TIME_MAX, write).await.ok_or("writing the new cluster timed out")??;
         exports.iter_mut().for_each(|(_, export)| export.changes(&mut |_| {}));
         let mut file = Vec::new();
         disks::write_whole(&mut file, &cluster, &exports).map_err(|error| error.to_string())?;
@@ -137,7 +138,7 @@ impl Caller {
                 let response =
                     channel.call(version, request, REQUEST_TIME_MAX).await.map_err(|error| error.to_string())?;
                 self.channels.insert(self.current, channel);
-                let code = code(&response).ok_or("a response is empty")?;
+                let code = code(&response).ok_or("a broker sent an empty response")?;
                 if TRY_AGAIN.iter().all(|error| error.code() != code) {
                     return Ok((code, response));
                 }
