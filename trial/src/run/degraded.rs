@@ -64,7 +64,7 @@ pub(super) fn break_nodes(
             && let Some(directory) = some_directory(member, nodes, view, &mut stream)
         {
             nodes.node(member).disk().die(&directory);
-            descriptions.push(format!("{} is without {directory}", nodes.node(member).name()));
+            descriptions.push(format!("{} has lost the log directory {directory}", nodes.node(member).name()));
             left.remove(&member);
         } else if conditions.0[member] == Condition::Healthy
             && matches!(nodes.roles()[member], Role::Broker(_))
@@ -128,7 +128,7 @@ fn break_one(
         }
         (Condition::Paused, _) | (Condition::Healthy, 2) => {
             nodes.node(member).pause();
-            "stands still"
+            "is paused"
         }
         (Condition::Healthy, way) => {
             // Those who are cut off may still hear each other, and clients that come later are cut off from them too.
@@ -137,9 +137,9 @@ fn break_one(
             let mut others: Vec<_> = others.map(|other| nodes.node(other).index()).collect();
             others.extend(tasks::NODES.map(|name| nodes.world.node(name).index()));
             let (links, words) = match way {
-                3 => (Links::both_ways(&[own], &others), "is cut off"),
-                4 => (Links::one_way(&[own], &others), "is not heard"),
-                _ => (Links::one_way(&others, &[own]), "hears nobody"),
+                3 => (Links::both_ways(&[own], &others), "is isolated"),
+                4 => (Links::one_way(&[own], &others), "cannot send"),
+                _ => (Links::one_way(&others, &[own]), "cannot receive"),
             };
             // Lifted with everything else when the rest is healed.
             let _lasts = nodes.world.network().partition(&links);

@@ -70,7 +70,7 @@ fn heal(simulation: &mut Simulation, workload: &mut Workload) {
     workload.faults.heal(&mut workload.nodes, &simulation.monitor.view());
     simulation.progress.has_consumer_slept = workload.faults.has_consumer_slept;
     simulation.world.stop_buggify();
-    simulation.world.note(What::Note { text: "the workload is over, and the world is healed".into() });
+    simulation.world.note(What::Note { text: "the workload ends; all faults are healed".into() });
 }
 
 /// Stops the producers, and waits for the cluster to converge: first without the nodes that stay broken, then whole.

@@ -68,7 +68,7 @@ impl Changes {
                     while first.iter().any(|one| own.open.lock().contains_key(one)) {
                         host.sleep(PAUSE).await;
                     }
-                    world.note(What::Note { text: format!("asked: {change}") });
+                    world.note(What::Note { text: format!("requested: {change}") });
                     let config = client_config(bootstrap, host.name());
                     let admin = Admin::new(host.clone(), config.clone());
                     let administrator = Administrator {
@@ -96,7 +96,7 @@ impl Changes {
                         let known = grown.entry(more.topic.clone()).or_default();
                         *known = count.max(*known);
                     }
-                    world.note(What::Note { text: format!("done: {change}") });
+                    world.note(What::Note { text: format!("completed: {change}") });
                     own.open.lock().remove(&change.to_string());
                 }
             });

@@ -104,7 +104,7 @@ impl Operator {
             session.inspect();
             session.nodes.world.note(match result {
                 Ok(()) => What::Operator(OperatorStep::Done),
-                Err(Skipped(why)) => What::Note { text: format!("the operator does not go on: {why}") },
+                Err(Skipped(why)) => What::Note { text: format!("the operator abandons the procedure: {why}") },
             });
             session.nodes.world.note(What::FaultEnded { id });
             session.operator.progress.lock().open.remove(&id);
