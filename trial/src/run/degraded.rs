@@ -1,4 +1,4 @@
-//! Leaves some nodes broken after the faults, to check that the rest of the cluster, the *core*, converges without them.
+//! Leaves some nodes broken after the faults, to check that the rest, the *core*, converges without them.
 //!
 //! A selected node that was already down or paused stays so. A healthy one is crashed, paused or isolated; or it stays
 //! in the core with a full disk or a failed log directory. The core always keeps a majority of the voters, and
@@ -131,7 +131,7 @@ fn break_one(
             "is paused"
         }
         (Condition::Healthy, way) => {
-            // Those who are cut off may still hear each other, and clients that come later are cut off from them too.
+            // Isolated nodes can still reach each other. They are also isolated from the clients that start later.
             let own = nodes.node(member).index();
             let others = (0..nodes.roles().len()).filter(|other| !left.contains(other));
             let mut others: Vec<_> = others.map(|other| nodes.node(other).index()).collect();

@@ -47,7 +47,7 @@ pub struct Options {
     pub settings: Vec<Setting>,
     /// Keep every simulator event, to find the first one that differs from another run's.
     pub record: bool,
-    /// Do not keep the trace: [`reports::Run::entries`] stays empty, unless a bound of the scenario is measured from it.
+    /// Do not keep the trace: [`reports::Run::entries`] stays empty, unless a scenario bound is measured from it.
     pub without_trace: bool,
     /// Continue after an invariant is violated.
     pub to_the_end: bool,
@@ -96,7 +96,7 @@ struct Progress {
     last_reader: Option<u64>,
 }
 
-/// Runs `steps` in a new simulation and judges the run. If they return an error, it is reported as a failed expectation.
+/// Runs `steps` in a new simulation and judges the run. An error from them counts as a failed expectation.
 pub(crate) fn simulate(
     scenario: &Scenario,
     seed: u64,
