@@ -1,7 +1,6 @@
-//! The outside of a served world: real sockets, and the clock on the wall.
+//! External input from real sockets, paced by real time.
 //!
-//! A thread keeps time: a tick that the world asks for is given when the clock on the wall has come so far, with what the connections
-//! (`peers.rs`) have brought by then.
+//! A thread releases each tick when it is due, with the input that has arrived by then.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -16,28 +15,28 @@ use model::Timestamp;
 use parking_lot::Mutex;
 use sim::Knock;
 
-use super::door::Door;
-use super::peers::{Out, Peers, thread};
+use super::connections::{Connections, Out, thread};
+use super::port::Port;
 use super::recording::{Header, Recorder, RecordingError, Sent};
 use super::{Command, Input, Output, Outside, TICK};
 
 /// A world that is so late has lost the pace.
 const LATE: Duration = Duration::from_millis(250);
 
-/// Why a world cannot be served.
+/// Why a session cannot start.
 #[derive(Debug, thiserror::Error)]
 pub enum ServeError {
     #[error("cannot listen at {address}: {error}")]
     Listen { address: SocketAddr, error: io::Error },
-    #[error("no thread can be started: {0}")]
+    #[error("cannot start a thread: {0}")]
     Thread(io::Error),
-    #[error("a port cannot be used: {0}")]
+    #[error("cannot use a listening socket: {0}")]
     Door(io::Error),
     #[error(transparent)]
     Recording(#[from] RecordingError),
 }
 
-/// How far the world is behind the clock on the wall, in milliseconds.
+/// How far simulated time lags behind real time.
 #[derive(Clone, Default)]
 pub struct Pace(Arc<AtomicU64>);
 
@@ -47,17 +46,17 @@ impl Pace {
     }
 }
 
-/// Real clients, and whoever asks something of the world by hand.
+/// The [`Outside`] of a live session: external clients, and commands.
 pub struct Live {
     ticks: Sender<(u64, Vec<Knock>)>,
     /// How the doors answer in the next tick.
     knocks: Vec<Knock>,
     given: Receiver<Vec<Input>>,
-    peers: Arc<Peers>,
+    connections: Arc<Connections>,
     shared: Arc<Shared>,
 }
 
-/// Asks the world for something, from any thread.
+/// Sends commands to the simulation, from any thread.
 #[derive(Clone)]
 pub struct Hand {
     inputs: Sender<Input>,
@@ -78,7 +77,7 @@ enum Record {
     Failed(RecordingError),
 }
 
-/// Takes all of these addresses.
+/// Binds all of these addresses.
 ///
 /// # Errors
 /// If one of them is in use.
@@ -90,10 +89,11 @@ pub fn listen(addresses: &[SocketAddr]) -> Result<Vec<TcpListener>, ServeError> 
 }
 
 impl Live {
-    /// Lets clients in by these doors, in their order; the first one leads to any broker. The record of it goes to a folder, if one is named.
+    /// Accepts clients on these listeners; the first one leads to any broker. Records the session if `record` names a
+    /// directory.
     ///
     /// # Errors
-    /// If no threads can be had, or nothing can be written there.
+    /// If a thread cannot be started, or the recording cannot be written.
     pub fn begin(doors: Vec<TcpListener>, record: Option<(&Path, &Header)>) -> Result<(Live, Hand, Pace), ServeError> {
         let recorder = record.map(|(folder, header)| Recorder::begin(folder, header)).transpose()?;
         Live::open(doors, recorder)
@@ -101,27 +101,29 @@ impl Live {
 
     pub(super) fn open(doors: Vec<TcpListener>, recorder: Option<Recorder>) -> Result<(Live, Hand, Pace), ServeError> {
         let (inputs, come) = channel();
-        let peers = Arc::new(Peers::new(inputs.clone()));
+        let connections = Arc::new(Connections::new(inputs.clone()));
         let shared = Arc::new(Shared {
             record: Mutex::new(recorder.map_or(Record::Off, Record::On)),
             asking: Mutex::default(),
             next_question: AtomicU32::new(1),
         });
-        let mut doors: Vec<Door> =
-            doors.into_iter().map(Door::new).collect::<Result<_, _>>().map_err(ServeError::Door)?;
-        let admitting = peers.clone();
-        let keep_doors = move |knocks: Vec<Knock>| {
-            for ((number, door), knock) in (0..).zip(&mut doors).zip(knocks) {
-                door.keep(knock, |stream| admitting.admit(stream, number));
+        let mut ports: Vec<Port> =
+            doors.into_iter().map(Port::new).collect::<Result<_, _>>().map_err(ServeError::Door)?;
+        let admitting = connections.clone();
+        let update_ports = move |knocks: Vec<Knock>| {
+            for ((number, port), knock) in (0..).zip(&mut ports).zip(knocks) {
+                port.update(knock, |stream| admitting.admit(stream, number));
             }
         };
         let (ticks, asked) = channel();
         let (give, given) = channel();
         let pace = Pace::default();
         let own = pace.clone();
-        thread("time").spawn(move || keep_time(&asked, &come, &give, &own, keep_doors)).map_err(ServeError::Thread)?;
+        thread("time")
+            .spawn(move || keep_time(&asked, &come, &give, &own, update_ports))
+            .map_err(ServeError::Thread)?;
         let hand = Hand { inputs, shared: shared.clone() };
-        Ok((Live { ticks, knocks: Vec::new(), given, peers, shared }, hand, pace))
+        Ok((Live { ticks, knocks: Vec::new(), given, connections, shared }, hand, pace))
     }
 }
 
@@ -142,7 +144,7 @@ impl Shared {
             if recorder.is_kept {
                 *record = Record::Failed(error);
             } else {
-                eprintln!("the recording ends here: {error}");
+                eprintln!("recording stopped; the cluster keeps running: {error}");
                 *record = Record::Off;
             }
         }
@@ -157,11 +159,11 @@ fn keep_time(
     come: &Receiver<Input>,
     give: &Sender<Vec<Input>>,
     pace: &Pace,
-    mut keep_doors: impl FnMut(Vec<Knock>),
+    mut update_ports: impl FnMut(Vec<Knock>),
 ) {
     let mut first = None;
     for (tick, knocks) in asked {
-        keep_doors(knocks);
+        update_ports(knocks);
         let (began, first) = *first.get_or_insert_with(|| (Instant::now(), tick));
         let due = TICK * u32::try_from(tick - first).unwrap_or(u32::MAX);
         let elapsed = began.elapsed();
@@ -187,10 +189,10 @@ impl Outside for Live {
             return;
         }
         match output {
-            Output::Bytes { connection, bytes } => self.peers.send(connection, Out::Bytes(bytes)),
-            Output::Finished { connection } => self.peers.send(connection, Out::Finished),
-            Output::Taken { connection, length } => self.peers.taken(connection, length as usize),
-            Output::Reset { connection } => self.peers.cut(connection),
+            Output::Bytes { connection, bytes } => self.connections.send(connection, Out::Bytes(bytes)),
+            Output::Finished { connection } => self.connections.send(connection, Out::Finished),
+            Output::Taken { connection, length } => self.connections.taken(connection, length as usize),
+            Output::Reset { connection } => self.connections.cut(connection),
             Output::Doors(knocks) => self.knocks = knocks,
             Output::Answered { number, answer } => {
                 if let Some(asking) = self.shared.asking.lock().remove(&number) {
@@ -222,15 +224,15 @@ impl Live {
 }
 
 impl Hand {
-    /// Asks, and waits for the answer.
+    /// Sends a command and waits for the response.
     ///
     /// # Errors
-    /// What the world has against it, or that it is over.
+    /// If the command is invalid, or the run has ended.
     pub fn ask(&self, command: Command) -> Result<String, String> {
         let number = self.shared.next_question.fetch_add(1, Ordering::Relaxed);
         let (sender, answer) = channel();
         self.shared.asking.lock().insert(number, sender);
-        let over = || "the run is over".to_owned();
+        let over = || "no response from the simulation; the run may have ended".to_owned();
         self.inputs.send(Input::Asked { number, command }).map_err(|_| over())?;
         answer.recv_timeout(Duration::from_secs(10)).unwrap_or_else(|_| Err(over()))
     }
@@ -249,9 +251,9 @@ impl Hand {
 }
 
 impl Pace {
-    /// A word for whoever serves, if the pace is lost.
+    /// A warning, if the simulation has fallen behind.
     pub fn complaint(&self) -> Option<String> {
         let behind = self.behind();
-        (LATE < behind).then(|| format!("the world is {:.1} s behind the clock on the wall", behind.as_secs_f64()))
+        (LATE < behind).then(|| format!("the simulation is {:.1} s behind real time", behind.as_secs_f64()))
     }
 }

@@ -1,0 +1,89 @@
+//! Records in the trace what is on the disks of the running servers, read from the files and not from the brokers.
+
+use evidence::{StoredBatch, StoredSegment, What};
+use host::Disk;
+use model::{Timestamp, TopicId};
+use storage::checkpoint::read_file;
+use storage::stocktaking::{Stock, take_stock};
+
+use crate::nodes::Nodes;
+
+/// The suffix of a log's directory once it is marked for deletion.
+pub(crate) const DELETE_SUFFIX: &str = "-delete";
+
+/// Records every log. `known` gives the current id of a topic; the contents of an earlier topic with the same name are
+/// skipped.
+pub(crate) fn record_all(nodes: &Nodes, known: impl Fn(&str) -> Option<TopicId>) {
+    let servers = (0..nodes.roles().len()).filter(|&member| !nodes.roles()[member].is_client());
+    for member in servers.filter(|&member| nodes.is_up(member)) {
+        let disk = nodes.node(member).disk().look();
+        for root in nodes.log_dirs(member) {
+            let names = disk.list(&root).unwrap_or_default();
+            for name in names.iter().filter(|name| name.ends_with(DELETE_SUFFIX)) {
+                record_directory(nodes, member, &format!("{root}/{name}"), None, None);
+            }
+            for name in names.iter().filter(|name| is_of_log(name)) {
+                let directory = format!("{root}/{name}");
+                let owner = owner(&disk, &directory);
+                // An unreadable log is the result of a fault, not of a broker's bug.
+                let contents = take_stock(&disk, &directory).ok().flatten();
+                record_directory(nodes, member, &directory, owner, contents.as_ref());
+                if owner.is_some() && owner != name.rsplit_once('-').and_then(|(topic, _)| known(topic)) {
+                    continue;
+                }
+                if let Some(contents) = contents {
+                    record_contents(nodes, member, directory, contents);
+                }
+            }
+        }
+    }
+}
+
+/// The topic that a directory says it belongs to; that of the metadata log says nothing.
+pub(crate) fn owner(disk: &impl Disk, directory: &str) -> Option<TopicId> {
+    let bytes = read_file(disk, &format!("{directory}/partition.metadata")).ok()??;
+    let text = String::from_utf8(bytes).ok()?;
+    let id = text.lines().find_map(|line| line.strip_prefix("topic_id: "))?;
+    u128::from_str_radix(id, 16).ok().map(TopicId)
+}
+
+/// Whether the name has the form `topic-partition`.
+fn is_of_log(name: &str) -> bool {
+    name.rsplit_once('-').is_some_and(|(_, number)| number.parse::<u32>().is_ok())
+}
+
+/// Records that the directory exists, with its segments.
+fn record_directory(nodes: &Nodes, member: usize, directory: &str, topic: Option<TopicId>, contents: Option<&Stock>) {
+    let bases = contents.map_or(&[][..], |contents| &contents.segments);
+    let mut segments: Vec<StoredSegment> =
+        bases.iter().map(|&base| StoredSegment { base, bytes: 0, latest: Timestamp(-1) }).collect();
+    for header in contents.into_iter().flat_map(|contents| &contents.batches) {
+        let place = bases.partition_point(|base| *base <= header.base_offset);
+        if let Some(segment) = place.checked_sub(1).and_then(|place| segments.get_mut(place)) {
+            segment.bytes += header.size as u64;
+            segment.latest = segment.latest.max(header.max_timestamp);
+        }
+    }
+    let dead = contents.map_or(&[][..], |contents| &contents.dead);
+    let dead = dead.iter().map(|&(base, bytes)| StoredSegment { base, bytes, latest: Timestamp(-1) });
+    segments.splice(..0, dead);
+    let (node, directory) = (nodes.node(member), directory.to_owned());
+    node.note(What::LogKept { directory, topic, clock: node.wall_clock(), segments });
+}
+
+fn record_contents(nodes: &Nodes, member: usize, directory: String, contents: Stock) {
+    let node = nodes.node(member);
+    for flaw in contents.flaws {
+        let (file, position, reason, producer) = (flaw.file, flaw.position, flaw.reason, flaw.producer);
+        node.note(What::LogFlawed { file, position, reason, producer });
+    }
+    let batches = contents.batches.iter().map(|header| StoredBatch {
+        base: header.base_offset,
+        end: header.end_offset(),
+        epoch: header.leader_epoch,
+        crc: if header.record_count == 0 { 0 } else { header.crc },
+        codec: (0 < header.record_count && !header.is_control()).then(|| header.compression()),
+    });
+    let (start, end, batches) = (contents.start, contents.end, batches.collect());
+    node.note(What::LogStored { directory, start, end, batches });
+}

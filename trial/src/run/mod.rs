@@ -1,0 +1,205 @@
+//! One run of a scenario, in four steps.
+//!
+//! ```text
+//! setup     start the servers and create the topics
+//! drive     run the workload and inject the faults; the scenario's time zero is its start
+//! recover   heal the faults, wait for the cluster to converge, read every record, inspect the disks
+//! judge     turn the trace and the history into verdicts
+//! ```
+//! The first three run inside the simulation. The `monitor` checks each trace event meanwhile, and the first violation
+//! of an invariant ends them.
+
+mod claims;
+mod degraded;
+pub(crate) mod drive;
+mod judge;
+mod monitor;
+pub(crate) mod recover;
+pub(crate) mod setup;
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use client::TopicInfo;
+use evidence::Recorder;
+use model::{Bug, Planted, Time, Timestamp};
+use scenarios::{Scenario, Setting};
+use sim::{WORLD_EPOCH, World};
+
+use self::drive::Workload;
+pub use self::judge::quoted;
+use self::monitor::{Monitor, Observations};
+use crate::cluster;
+use crate::results::{Finished, bounds};
+use crate::workload::clients::Readers;
+
+/// Added to the time limit, for the short waits between the steps.
+const SLACK: Duration = Duration::from_secs(60);
+
+/// How a scenario is run.
+#[derive(Clone, Debug, Default)]
+pub struct Options {
+    /// Where the scenario came from, for reports and replay commands.
+    pub source: String,
+    /// The bug to plant in every node.
+    pub plant: Option<Bug>,
+    /// The overrides that were applied to the scenario file, for replay commands.
+    pub settings: Vec<Setting>,
+    /// Keep every simulator event, to find the first one that differs from another run's.
+    pub record: bool,
+    /// Do not keep the trace: [`reports::Run::entries`] stays empty, unless a scenario bound is measured from it.
+    pub without_trace: bool,
+    /// Continue after an invariant is violated.
+    pub to_the_end: bool,
+}
+
+/// Runs a scenario with one seed, on a thread of its own.
+pub fn run(scenario: &Scenario, seed: u64, options: &Options) -> Finished {
+    simulate(scenario, seed, options, Clients::Simulated, async |simulation| {
+        let cluster = setup::start_cluster(simulation, cluster::plans(&simulation.scenario.cluster)).await?;
+        let mut workload = Workload::start(simulation, cluster);
+        workload.run(simulation).await;
+        recover::recover(simulation, workload).await;
+        Ok(())
+    })
+}
+
+/// Which clients use the cluster.
+#[derive(Clone, Copy)]
+pub(crate) enum Clients {
+    /// Only those of the scenario.
+    Simulated,
+    /// External ones too. Their requests are not in the history, and their clocks read `epoch` when the run starts.
+    External { epoch: Timestamp },
+}
+
+/// A run in progress.
+pub(crate) struct Simulation {
+    pub(crate) world: World,
+    pub(crate) scenario: Scenario,
+    pub(crate) recorder: Recorder,
+    monitor: Monitor,
+    progress: Progress,
+}
+
+/// What the steps have established so far. A violation can cancel them at any `await`, so they record it as they go.
+#[derive(Default)]
+struct Progress {
+    topics: BTreeMap<String, TopicInfo>,
+    /// Failed expectations other than invariants, a sentence each.
+    missed: Vec<String>,
+    /// Start and end of the workload, if it started.
+    workload: Option<(Time, Time)>,
+    readers: Readers,
+    has_consumer_slept: bool,
+    /// The history process that read every record at the end, if it finished.
+    last_reader: Option<u64>,
+}
+
+/// Runs `steps` in a new simulation and judges the run. An error from them counts as a failed expectation.
+pub(crate) fn simulate(
+    scenario: &Scenario,
+    seed: u64,
+    options: &Options,
+    clients: Clients,
+    steps: impl AsyncFnOnce(&mut Simulation) -> Result<(), String> + Send + 'static,
+) -> Finished {
+    #[allow(clippy::disallowed_methods, reason = "reports say how long a run took in real time")]
+    let started = Instant::now();
+    let recorder = Recorder::new(claims::claims(scenario));
+    let monitor = Monitor::new(scenario, options, clients);
+    let sim_options = sim_options(scenario, seed, options, clients, monitor.clone());
+    let moved = (scenario.clone(), recorder.clone());
+    #[allow(clippy::disallowed_methods, reason = "a panic in a process is read from the trace and fails the run")]
+    let result = sim::run(sim_options, move |world| {
+        let (scenario, recorder) = moved;
+        Simulation { world, scenario, recorder, monitor, progress: Progress::default() }.execute(steps)
+    });
+    let outcome = result.unwrap_or_else(|failure| salvage(failure, Monitor::new(scenario, options, clients)));
+    judge::judge(scenario, options, clients, outcome, recorder.into_history(), started.elapsed())
+}
+
+impl Simulation {
+    /// Runs `steps` until they finish, an invariant is violated, or the time limit passes.
+    async fn execute(
+        mut self,
+        steps: impl AsyncFnOnce(&mut Simulation) -> Result<(), String>,
+    ) -> (Progress, Observations) {
+        let (world, limit) = (self.world.clone(), time_limit(&self.scenario));
+        let result = tokio::select! {
+            biased;
+            () = world.stopped() => Ok(()),
+            result = steps(&mut self) => result,
+            () = world.sleep_until(Time::ZERO + limit) => {
+                Err(format!("the run did not finish within {} s of simulated time", limit.as_secs()))
+            }
+        };
+        self.progress.missed.extend(result.err());
+        (self.progress, self.monitor.finish())
+    }
+}
+
+fn time_limit(scenario: &Scenario) -> Duration {
+    setup::STARTUP_MAX + scenario.length() + recover::duration_max(scenario) + SLACK
+}
+
+fn sim_options(scenario: &Scenario, seed: u64, options: &Options, clients: Clients, monitor: Monitor) -> sim::Options {
+    sim::Options {
+        // Only a backstop: `Simulation::execute` enforces the limit, and can still return its results.
+        time_limit: time_limit(scenario) + SLACK,
+        planted: options.plant.map_or(Planted::NONE, |bug| Planted::NONE.with(bug)),
+        buggify: scenario.cluster.buggify,
+        epoch: match clients {
+            Clients::Simulated => WORLD_EPOCH,
+            Clients::External { epoch } => epoch,
+        },
+        record: options.record,
+        keep_trace: !options.without_trace || bounds::need_trace(&scenario.expect),
+        observer: Box::new(move |entry| monitor.observe(entry)),
+        ..sim::Options::new(seed)
+    }
+}
+
+/// A panic outside the simulated processes ends a simulation without results. A new monitor checks its trace again.
+fn salvage(failure: sim::Failure, monitor: Monitor) -> sim::Outcome<(Progress, Observations)> {
+    let sim::Outcome { seed, value: (), digest, events, world_time, entries, points, tally, recording } =
+        *failure.outcome;
+    let _first_violation = entries.iter().try_for_each(|entry| monitor.observe(entry));
+    let progress = Progress { missed: vec![format!("the run {}", failure.reason)], ..Progress::default() };
+    let value = (progress, monitor.finish());
+    sim::Outcome { seed, value, digest, events, world_time, entries, points, tally, recording }
+}
+
+#[cfg(test)]
+mod tests {
+    use invariants::Outcome;
+    use scenarios::catalogue;
+
+    use super::*;
+
+    fn simulate_steps(steps: impl AsyncFnOnce(&mut Simulation) -> Result<(), String> + Send + 'static) -> Finished {
+        simulate(&catalogue()[0].scenario().unwrap(), 1, &Options::default(), Clients::Simulated, steps)
+    }
+
+    #[test]
+    fn a_run_that_exceeds_its_time_limit_keeps_its_earlier_findings() {
+        let finished = simulate_steps(async |simulation| {
+            simulation.progress.missed.push("an earlier finding".into());
+            std::future::pending().await
+        });
+        let [earlier, limit] = &finished.run.missed[..] else { panic!("{:?}", finished.run.missed) };
+        assert_eq!(earlier, "an earlier finding");
+        assert!(limit.starts_with("the run did not finish within"), "{limit}");
+    }
+
+    #[test]
+    fn a_run_that_panics_fails_and_its_trace_is_still_checked() {
+        let finished = simulate_steps(async |simulation| {
+            setup::start_cluster(simulation, cluster::plans(&simulation.scenario.cluster)).await?;
+            panic!("a bug in a step");
+        });
+        let [panic] = &finished.run.missed[..] else { panic!("{:?}", finished.run.missed) };
+        assert!(panic.starts_with("the run panicked: a bug in a step"), "{panic}");
+        assert!(finished.run.verdicts.iter().any(|verdict| verdict.outcome == Outcome::Kept));
+    }
+}

@@ -1,0 +1,118 @@
+//! The commands of a session: parses a fault in the syntax of scenario files, and describes the cluster as JSON.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+
+use miette::Diagnostic;
+use scenarios::{Fault, Scenario, Span, Topic};
+use serde_json::json;
+
+use crate::nodes::{Nodes, Role};
+use crate::view::ClusterView;
+
+/// Reads a fault such as `crash leader of orders/0`, or `slow { of = "broker 1", latency = "200ms" }`.
+///
+/// # Errors
+/// What is wrong with it, for whoever wrote it.
+pub(super) fn fault(
+    words: &str,
+    lasts: Option<Span>,
+    scenario: &Scenario,
+    view: &ClusterView,
+) -> Result<Fault, String> {
+    let mut base = Scenario { faults: Vec::new(), changes: Vec::new(), ..scenario.clone() };
+    base.topics = topics(view);
+    // Nobody here reads what is not there any more.
+    (base.producers, base.consumers) = (Vec::new(), Vec::new());
+    (base.pipelines, base.groups, base.phases) = (Vec::new(), Vec::new(), Vec::new());
+    let base = base.to_toml();
+    let lasts = lasts.map_or(String::new(), |lasts| format!("for = \"{lasts}\"\n"));
+    let blanks = words.trim().match_indices(' ').map(|(blank, _)| blank);
+    let mut first = None;
+    // A key of several words may be written as such: `power loss broker 1`.
+    for blank in blanks.take(3).chain([words.trim().len()]) {
+        let (key, rest) = words.trim().split_at(blank);
+        let (key, rest) = (key.replace([' ', '-'], "_"), rest.trim());
+        let value = if rest.starts_with('{') { rest.parse() } else { Ok(toml::Value::from(rest)) };
+        let value = value.map_err(|error| {
+            format!("{}; expected an inline table, such as {{ of = \"broker 1\" }}", error.message())
+        })?;
+        let text = format!("{base}\n[[faults]]\nat = \"0s\"\n{lasts}{} = {value}\n", json!(key));
+        match Scenario::parse_ground("the fault", &text) {
+            Ok(mut scenario) => {
+                return scenario
+                    .faults
+                    .pop()
+                    .ok_or_else(|| "not a fault; for example: crash leader of orders/0".to_owned());
+            }
+            Err(error) => {
+                // The one that knows the key says more than those that do not.
+                // What else there is would be a page.
+                let help = error.help().map(|help| help.to_string());
+                let help = help.as_deref().and_then(|help| help.split(" (").next());
+                let help = help.map_or(String::new(), |help| format!("; {help}"));
+                let told = error.to_string();
+                let told = told.split_once(": ").map_or(told.as_str(), |(_place, what)| what).to_owned();
+                let is_known = !told.contains(&format!("unknown key `{key}`"));
+                if first.is_none() || is_known {
+                    first = Some(format!("{told}{help}"));
+                }
+                if is_known {
+                    break;
+                }
+            }
+        }
+    }
+    Err(first.unwrap_or_else(|| "no fault given; for example: crash leader of orders/0".into()))
+}
+
+/// The topics that are there now, as a scenario declares them.
+fn topics(view: &ClusterView) -> Vec<Topic> {
+    let mut topics: BTreeMap<String, Topic> = BTreeMap::new();
+    for (name, state) in view.partitions() {
+        let partitions = name.index + 1;
+        let replicas = u32::try_from(state.replicas.len()).unwrap_or(1);
+        let known = topics.entry(name.topic.clone()).or_insert_with(|| Topic {
+            name: name.topic,
+            partitions,
+            replicas,
+            min_insync_replicas: 1,
+        });
+        known.partitions = known.partitions.max(partitions);
+    }
+    topics.into_values().collect()
+}
+
+/// How the cluster stands, as JSON.
+pub(super) fn status(nodes: &Nodes, view: &ClusterView, brokers: &[SocketAddr], faults: &[String]) -> String {
+    let state = |member: usize| match (nodes.is_running(member), nodes.is_up(member)) {
+        (false, _) => "down",
+        (true, false) => "paused",
+        (true, true) => "up",
+    };
+    let servers = nodes.roles().iter().enumerate().filter_map(|(member, role)| match role {
+        Role::Broker(id) => {
+            let address = usize::try_from(id.0 - 1).ok().and_then(|place| brokers.get(place));
+            Some(json!({ "broker": id.0, "address": address, "state": state(member) }))
+        }
+        Role::Controller(id) => Some(json!({ "controller": id.0, "state": state(member) })),
+        _ => None,
+    });
+    let partitions = view.partitions().map(|(name, state)| {
+        let ids = |ids: &mut dyn Iterator<Item = i32>| ids.collect::<Vec<_>>();
+        json!({
+            "partition": name.to_string(),
+            "leader": state.leader.map(|leader| leader.0),
+            "in_sync": ids(&mut state.in_sync.iter().map(|id| id.0)),
+            "replicas": ids(&mut state.replicas.iter().map(|id| id.0)),
+        })
+    });
+    let seconds = nodes.world.now().0 as f64 / 1e9;
+    json!({
+        "world_seconds": seconds,
+        "nodes": servers.collect::<Vec<_>>(),
+        "partitions": partitions.collect::<Vec<_>>(),
+        "faults": faults,
+    })
+    .to_string()
+}
