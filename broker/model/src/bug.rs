@@ -76,14 +76,14 @@ macro_rules! bugs {
 
             /// What comes of it.
             pub fn breaks(self) -> &'static str {
-                match self { $(Bug::$name => $breaks,)+ Bug::Own(_) => "that is the question", }
+                match self { $(Bug::$name => $breaks,)+ Bug::Own(_) => "unknown", }
             }
         }
     };
 }
 
 bugs! {
-    /// A leader answers acks=all as soon as the batch is in its own log.
+    /// A leader acknowledges an acks=all request as soon as the batch is in its own log.
     AckBeforeReplication = "ack-before-replication", had: "Kafka 0.8, in effect, when the in-sync set had shrunk to the leader (Jepsen, 2013)", breaks: "an acknowledged record is lost if its leader fails";
     /// A leader counts its own copy of a batch as safe before it is synced, although the flush policy requires a sync.
     AckBeforeSync = "ack-before-sync", had: "every store that acknowledges writes from the page cache and calls them durable", breaks: "a power loss destroys acknowledged records";
@@ -98,13 +98,13 @@ bugs! {
     /// A follower accepts a fetch response even if it is from a former leader or was requested in an earlier leader epoch.
     StaleFetchAnswer = "stale-fetch-answer", had: "Kafka (KAFKA-18991)", breaks: "it appends batches of a deposed leader, or truncates records that were committed since";
     /// After an unclean election, a follower whose log starts beyond the end of its leader's log keeps its start offset.
-    StartPastLeader = "start-past-leader", had: "this broker, until random scenarios showed it", breaks: "the follower is out of sync until the leader's log reaches that offset, and then lacks all records before it";
+    StartPastLeader = "start-past-leader", had: "prevented by resetting the follower's log to the leader's start offset", breaks: "the follower is out of sync until the leader's log reaches that offset, and then lacks all records before it";
     /// A leader rejects a batch because of a gap in the sequence numbers without making sure that it is still the leader.
-    GapToldByZombie = "gap-told-by-zombie", had: "this broker, until fifty faults on real processes showed it; users of librdkafka report the same fatal error (librdkafka 3584)", breaks: "a producer that lost nothing gives up, or renumbers its batches and writes some twice";
+    GapToldByZombie = "gap-told-by-zombie", had: "users of librdkafka report the same fatal error (librdkafka 3584)", breaks: "a producer that lost nothing gives up, or renumbers its batches and writes some twice";
     /// A voter grants its vote before the vote is synced to disk.
     UnsyncedVote = "unsynced-vote", had: "implementations of Raft that overlook this rule of its figure 2", breaks: "after a restart it votes again in the same epoch, and the epoch has two leaders";
     /// A voter does not check whether it has already voted in this epoch.
-    VoteTwice = "vote-twice", had: "the textbook mistake; openraft stored a higher vote as if it had been granted (openraft 1220)", breaks: "one epoch of the quorum has two leaders";
+    VoteTwice = "vote-twice", had: "a classic Raft mistake; openraft stored a higher vote as if it had been granted (openraft 1220)", breaks: "one epoch of the quorum has two leaders";
     /// A voter grants its vote to any candidate, even if the candidate's log is behind its own.
     VoteWithoutLogCheck = "vote-without-log-check", had: "Raft without its section 5.4.1", breaks: "the elected controller lacks committed metadata";
     /// A quorum leader commits records that a majority has before any record of its own epoch is among them.
@@ -134,7 +134,7 @@ bugs! {
     /// The controller leaves leaders and in-sync sets unchanged when a restarted broker registers.
     RestartKeepsLeadership = "restart-keeps-leadership", had: "Kafka without the detection of unclean shutdowns (KIP-966, KAFKA-18106)", breaks: "a broker that lost the end of its log still leads in the leader epoch in which it wrote those records";
     /// A restarted broker leads partitions according to metadata that is older than its new registration.
-    ResumeOldEpoch = "resume-old-epoch", had: "this broker, before its first simulated run", breaks: "it writes different records at the same offsets and in the same leader epoch as those that it lost";
+    ResumeOldEpoch = "resume-old-epoch", had: "prevented by waiting for the metadata that contains the new registration", breaks: "it writes different records at the same offsets and in the same leader epoch as those that it lost";
     /// Recovery accepts the end of a log without verifying the checksums of its batches, and so do reads.
     RecoveryTrustsTornTail = "recovery-trusts-torn-tail", had: "Kafka, where a log could have the marker of a clean shutdown by mistake (KAFKA-15375)", breaks: "a torn batch is sent to clients, or can never be read";
     /// A broker does not sync the directory when it syncs a log, nor at startup before it relies on the files that it finds.
@@ -150,7 +150,7 @@ bugs! {
     /// A follower rejoins the in-sync set before it has reached the offset at which the leader's epoch began.
     IsrJoinTooEarly = "isr-join-too-early", had: "Kafka before 1.1.1 (KAFKA-7128)", breaks: "an in-sync replica lacks committed records, and may be elected";
     /// A leader that gets no response to AlterPartition assumes a refusal, although the controller may have accepted it.
-    ForgottenProposal = "forgotten-proposal", had: "this broker, before its first simulated run", breaks: "the controller counts replicas as in sync that the leader does not wait for";
+    ForgottenProposal = "forgotten-proposal", had: "prevented by treating the outcome as unknown until the controller confirms it", breaks: "the controller counts replicas as in sync that the leader does not wait for";
     /// A leader serves consumers up to its log end offset instead of the high watermark.
     ServeUncommitted = "serve-uncommitted", had: "Redpanda, for acks=1 (redpanda 14794)", breaks: "a consumer reads records that are lost in the next election";
     /// A follower serves consumers up to its log end offset instead of the high watermark.
@@ -166,31 +166,31 @@ bugs! {
     /// A broker takes a log directory offline after a disk failure without telling the controller.
     OfflineDirectoryKeepsLeading = "offline-directory-keeps-leading", had: "early versions of Kafka in KRaft mode, which supported only one log directory per broker for that reason (KIP-858)", breaks: "partitions in that directory keep a leader that cannot serve them, for as long as the broker runs";
     /// A broker with a single log directory gives it no id, so the controller cannot tell it from an empty replacement.
-    OnlyDirectoryWithoutId = "only-directory-without-id", had: "this broker, until manual operation showed it; every Kafka version before directories had ids (KIP-858)", breaks: "a broker whose disk is not mounted leads with an empty log, and the other replicas truncate theirs to match";
+    OnlyDirectoryWithoutId = "only-directory-without-id", had: "every Kafka version before directories had ids (KIP-858)", breaks: "a broker whose disk is not mounted leads with an empty log, and the other replicas truncate theirs to match";
     /// The controller accepts the registration of a second process with the node id of a running broker.
-    DuplicateIdAccepted = "duplicate-id-accepted", had: "this broker, until manual operation showed it; Kafka answers DUPLICATE_BROKER_REGISTRATION (KIP-631)", breaks: "the two processes take the registration from each other, and their partitions keep losing their leader";
+    DuplicateIdAccepted = "duplicate-id-accepted", had: "prevented in Kafka by DUPLICATE_BROKER_REGISTRATION (KIP-631)", breaks: "the two processes take the registration from each other, and their partitions keep losing their leader";
     /// The controller still counts replicas as in sync after their log directory was restored from an older snapshot.
-    RolledBackDiskLeads = "rolled-back-disk-leads", had: "this broker, until manual operation showed it", breaks: "a replica that lacks committed records leads, and the other replicas truncate theirs to match";
+    RolledBackDiskLeads = "rolled-back-disk-leads", had: "prevented by detecting a rolled-back directory when the broker registers", breaks: "a replica that lacks committed records leads, and the other replicas truncate theirs to match";
     /// A restarted leader makes a follower truncate although the follower's log only extends its own.
-    NoHandoverToLongerLog = "no-handover-to-longer-log", had: "this broker, until manual operation showed it", breaks: "a disk that is restored from a snapshot of a running broker erases committed records on the other replicas";
+    NoHandoverToLongerLog = "no-handover-to-longer-log", had: "prevented by handing leadership to the follower with the longer log", breaks: "a disk that is restored from a snapshot of a running broker erases committed records on the other replicas";
     /// A follower truncates records that it knew to be committed without saving a copy.
-    CommittedTailNotSetAside = "committed-tail-not-set-aside", had: "this broker, until manual operation showed it", breaks: "the last copy of acknowledged records is destroyed";
+    CommittedTailNotSetAside = "committed-tail-not-set-aside", had: "prevented by setting committed records aside before a truncation", breaks: "the last copy of acknowledged records is destroyed";
     /// After a crash, a follower takes the records above its checkpointed high watermark for uncommitted, although its leader restarted too.
-    StaleCheckpointTrusted = "stale-checkpoint-trusted", had: "this broker", breaks: "a disk that is restored from a snapshot of a running broker erases the last seconds of acknowledged records";
+    StaleCheckpointTrusted = "stale-checkpoint-trusted", had: "prevented by also setting aside the records above the checkpoint", breaks: "a disk that is restored from a snapshot of a running broker erases the last seconds of acknowledged records";
     /// A broker treats a damaged log as a disk failure and takes the whole log directory offline.
-    DamageStopsNode = "damage-stops-node", had: "this broker, until manual operation showed it; Kafka also takes the log directory offline if it cannot read an old segment", breaks: "one corrupt byte stops the node, and stops it again after each restart";
+    DamageStopsNode = "damage-stops-node", had: "Kafka, which takes the log directory offline if it cannot read an old segment", breaks: "one corrupt byte stops the node, and stops it again after each restart";
     /// A leader whose disk is full stays leader and rejects every record.
-    FullDiskKeepsLeading = "full-disk-keeps-leading", had: "this broker, until manual operation showed it", breaks: "a partition accepts no records, although other replicas have room";
+    FullDiskKeepsLeading = "full-disk-keeps-leading", had: "prevented by handing leadership to another in-sync replica", breaks: "a partition accepts no records, although other replicas have free space";
     /// A broker whose writes failed for lack of space accepts records again as soon as the disk reports free space.
-    FreeSpaceTrusted = "free-space-trusted", had: "this broker, until a test under a disk quota showed it", breaks: "under a disk quota retention frees nothing, and a leader that cannot write stays leader";
+    FreeSpaceTrusted = "free-space-trusted", had: "implementations that rely on the reported free space, which can ignore quotas", breaks: "under a disk quota retention frees nothing, and a leader that cannot write stays leader";
     /// The controller still counts a replica as in sync after the disk that held its log was replaced.
     ReplacedDiskStaysInSync = "replaced-disk-stays-in-sync", had: "prevented by the directory ids that KIP-858 keeps in the metadata", breaks: "a replica with an empty log leads, and the other replicas truncate theirs to match";
     /// A voter that loses contact with the quorum leader never starts an election.
     NeverElect = "never-elect", had: "implementations that do not restart the election timer", breaks: "after the active controller fails, there is none";
     /// A voter whose leader restarted and no longer leads waits for an election timeout instead of starting an election at once.
-    WaitForTheDeposed = "wait-for-the-deposed", had: "this broker; Kafka, which waits for its fetch timeout after the leader's connections were closed", breaks: "a controller that is killed and restarted at once blocks writes for longer than one that stays down";
+    WaitForTheDeposed = "wait-for-the-deposed", had: "Kafka, which waits for its fetch timeout after the leader's connections were closed", breaks: "a controller that is killed and restarted at once blocks writes for longer than one that stays down";
     /// A log sync that a follower's fetcher started is dropped when the fetcher ends, and the partition waits for it forever.
-    AbandonedSync = "abandoned-sync", had: "this broker, before its first simulated run", breaks: "the replica never syncs again, and no record is committed";
+    AbandonedSync = "abandoned-sync", had: "async code that is cancelled while other tasks wait for its result", breaks: "the replica never syncs again, and no record is committed";
     /// A time index stores the timestamp of the last batch instead of the largest timestamp so far.
     TimeIndexOfLastBatch = "time-index-of-last-batch", had: "implementations that assume that all producers share one clock", breaks: "a lookup by timestamp skips records";
     /// The leader epoch checkpoint is not updated when the log gets new epochs, and a starting broker trusts it.
@@ -206,7 +206,7 @@ bugs! {
     /// A compacted segment file replaces the original before it is synced.
     SwapUnsynced = "swap-unsynced", had: "applications that rename a file before they sync it (Pillai et al., OSDI 2014)", breaks: "a power loss destroys records that were committed long ago";
     /// A broker sends consumers the empty batches that compaction leaves in place of removed records.
-    EmptyBatchesServed = "empty-batches-served", had: "this broker, until clients read its compacted topics; kafka-go fails on those that Kafka keeps for its producer state (kafka-go 874)", breaks: "clients report that a record is too large, or fetch the same offset forever";
+    EmptyBatchesServed = "empty-batches-served", had: "kafka-go fails on the empty batches that Kafka keeps for its producer state (kafka-go 874)", breaks: "clients report that a record is too large, or fetch the same offset forever";
     /// A broker opens an existing partition directory by its name without checking the topic id.
     StaleDirectory = "stale-directory", had: "Kafka before topic ids (KIP-516)", breaks: "a topic that is deleted and created again starts with the old topic's records";
     /// A restarted broker does not restore the producer state of its logs.
@@ -220,7 +220,7 @@ bugs! {
     /// A leader accepts a batch even if it leaves a gap in the producer's sequence numbers.
     GapInSequences = "gap-in-sequences", had: "Redpanda, which accepted sequence number n+1 after n had failed (redpanda 16706)", breaks: "the records of a producer are in the wrong order";
     /// A leader that knows a producer only by a transaction marker reports its next batch as out of order.
-    MarkerRestartsSequence = "marker-restarts-sequence", had: "Kafka since 2.5, and this broker", breaks: "a producer is told of a gap in its sequence, although all its batches were acknowledged";
+    MarkerRestartsSequence = "marker-restarts-sequence", had: "Kafka since 2.5", breaks: "a producer gets an out-of-order sequence error, although all its batches were acknowledged";
     /// A leader does not recognize a retried batch and rejects it as out of order.
     NoRepeatedBatches = "no-repeated-batches", had: "Redpanda 21.10 (redpanda 3039)", breaks: "the producer starts a new producer epoch and writes the batch twice";
     /// A metadata snapshot includes records that are not committed yet.
@@ -234,24 +234,24 @@ bugs! {
     /// A replication throttle also limits in-sync replicas.
     ThrottleInSync = "throttle-in-sync", had: "prevented by KIP-73, which exempts in-sync replicas because producers wait for them", breaks: "a reassignment that was throttled to protect producers slows down the replicas that they wait for";
     /// A broker reads every request at once, however much memory other requests hold.
-    RequestsIgnoreBudget = "requests-ignore-budget", had: "this broker before it had a memory budget; Kafka unless queued.max.request.bytes is set (KIP-72)", breaks: "many producers that send large batches at the same time exhaust the broker's memory";
+    RequestsIgnoreBudget = "requests-ignore-budget", had: "Kafka, unless queued.max.request.bytes is set (KIP-72)", breaks: "many producers that send large batches at the same time exhaust the broker's memory";
     /// A broker reads all records of a fetch response into memory, however much memory is in use.
-    FetchesIgnoreBudget = "fetches-ignore-budget", had: "this broker before it had a memory budget, for compacted topics", breaks: "slow consumers each hold a whole response and exhaust the broker's memory";
+    FetchesIgnoreBudget = "fetches-ignore-budget", had: "prevented by charging fetch responses to the memory budget", breaks: "slow consumers each hold a whole response and exhaust the broker's memory";
     /// A metadata snapshot omits which producer ids are already allocated.
     SnapshotForgetsProducerIds = "snapshot-forgets-producer-ids", had: "snapshots that omit one type of record (KAFKA-13968 and similar bugs)", breaks: "two nodes have different metadata, and two producers get the same id";
     /// The controller writes metadata that needs the newest metadata.version, even if the cluster is at an older one.
     NewerRecordsBelowLevel = "newer-records-below-level", had: "prevented by checks of metadata.version (KIP-778)", breaks: "a node of the previous release misreads the metadata, or stops";
     /// The controller raises metadata.version without checking that every node supports the new version.
     LevelRaisedTooEarly = "level-raised-too-early", had: "Kafka before KIP-584, where operators had to check this themselves for inter.broker.protocol.version", breaks: "a node of the previous release can no longer read the metadata";
-    /// A new group coordinator answers requests without loading its log.
+    /// A new group coordinator serves requests without loading its log.
     CoordinatorBeginsEmpty = "coordinator-begins-empty", had: "Bufstream, which sometimes returned offset zero to a group (Jepsen, 2024)", breaks: "a group loses its committed offsets and starts over";
     /// A coordinator derives a member id from the whole client id, however long that is.
-    MemberIdUnbounded = "member-id-unbounded", had: "this broker, until a review showed it", breaks: "the member id does not fit the group's record, and the broker aborts";
-    /// A coordinator accepts offsets for the group without a name, but cannot delete or expire that group.
-    NamelessGroupNeverEnds = "nameless-group-never-ends", had: "this broker, until a review showed it", breaks: "the broker aborts when the group is deleted, or at every start once its offsets expire";
+    MemberIdUnbounded = "member-id-unbounded", had: "prevented by truncating the client id", breaks: "the member id does not fit the group's record, and the broker aborts";
+    /// A coordinator accepts offsets for the empty group id, but cannot delete or expire that group.
+    NamelessGroupNeverEnds = "nameless-group-never-ends", had: "prevented by deleting and expiring that group like any other", breaks: "the broker aborts when the group is deleted, or at every start once its offsets expire";
     /// The coordinator of a classic group does not raise the generation id in a rebalance.
     GenerationStays = "generation-stays", had: "prevented by generation ids", breaks: "a member of an earlier generation is taken for a current one";
-    /// A coordinator answers SyncGroup with the previous generation's assignment before the group's leader has sent the new one.
+    /// A coordinator responds to SyncGroup with the previous generation's assignment before the group's leader has sent the new one.
     PartToldTooEarly = "part-told-too-early", had: "prevented by SyncGroup, which waits for the group's leader", breaks: "two members read the same partition";
     /// A coordinator takes the assignments from a generation's first SyncGroup request, even if it is not from the group's leader.
     AnybodyAssigns = "anybody-assigns", had: "prevented by SyncGroup, which waits for the group's leader", breaks: "the group is stable, but its members have no partitions to read";
@@ -263,7 +263,7 @@ bugs! {
     DepartedKeepsPartitions = "departed-keeps-partitions", had: "implementations that do not remove departed members from the table of owners", breaks: "the other members wait forever for these partitions";
     /// The assignor of a consumer group omits the last partition of each topic.
     LastPartitionUnassigned = "last-partition-unassigned", had: "implementations with an off-by-one error", breaks: "no member reads that partition";
-    /// A coordinator answers a request before the records of its decision are committed.
+    /// A coordinator responds to a request before the resulting records are committed.
     DecisionToldEarly = "decision-told-early", had: "prevented by the purgatory of Kafka's coordinator, which holds such responses back", breaks: "a committed offset is lost if the coordinator fails";
     /// A coordinator keeps committed offsets only in memory and does not write them to its log.
     CommitNotWritten = "commit-not-written", had: "implementations that rely on a cache as if it were a log", breaks: "the next coordinator sends the group back to older offsets";
@@ -280,66 +280,66 @@ bugs! {
     /// A coordinator does not extend a member's session when it receives a heartbeat.
     HeartbeatUnheard = "heartbeat-unheard", had: "implementations that set the session deadline only once", breaks: "live members are removed from a healthy group again and again";
     /// A leader adds a record to its producer's open transaction without comparing the epochs.
-    NextTransactionJoins = "next-transaction-joins", had: "this broker, until random scenarios showed it; Kafka 4.0 in another form (KAFKA-18575)", breaks: "the first records of a transaction share the fate of the one before";
-    /// A leader accepts the first record of a transaction without asking the transaction's coordinator.
-    UnverifiedTransaction = "unverified-transaction", had: "Kafka before 3.6 (KIP-890, KAFKA-14402)", breaks: "nobody ends the transaction in this partition, and read_committed consumers wait for ever";
-    /// A coordinator tells partitions what it decided before the decision is committed.
-    MarkersBeforeDecision = "markers-before-decision", had: "two-phase commit without its first phase", breaks: "the next coordinator decides otherwise, and the transaction is torn";
-    /// A leader gives read_committed consumers everything below the high watermark.
+    NextTransactionJoins = "next-transaction-joins", had: "Kafka 4.0, in a different form (KAFKA-18575)", breaks: "the first records of a transaction are committed or aborted with the previous transaction";
+    /// A leader accepts the first record of a transaction without verifying the transaction with its coordinator.
+    UnverifiedTransaction = "unverified-transaction", had: "Kafka before 3.6 (KIP-890, KAFKA-14402)", breaks: "the transaction hangs in this partition, and read_committed consumers wait forever";
+    /// A coordinator writes transaction markers before its decision is committed.
+    MarkersBeforeDecision = "markers-before-decision", had: "two-phase commit without its first phase", breaks: "the next coordinator decides differently, and the transaction is only partly committed";
+    /// A leader serves read_committed consumers up to the high watermark instead of the last stable offset.
     UndecidedServed = "undecided-served", had: "implementations that ignore the isolation level", breaks: "consumers read records that are aborted later";
-    /// A leader does not name the aborted transactions in its answers.
+    /// A leader does not list the aborted transactions in its fetch responses.
     AbortedUnlisted = "aborted-unlisted", had: "Redpanda before 23.1 in some cases; Tansu", breaks: "read_committed consumers read aborted records";
-    /// A leader names only those aborted transactions that begin at or after the offset that is read.
-    AbortedListedByBeginning = "aborted-listed-by-beginning", had: "the obvious wrong search in the list of aborted transactions", breaks: "a consumer that begins in the middle of an aborted transaction reads the rest of it";
-    /// A group's coordinator counts the offsets of a transaction as committed before the transaction is.
-    StagedOffsetsCount = "staged-offsets-count", had: "implementations that treat TxnOffsetCommit as OffsetCommit", breaks: "after an abort, the group skips records that have no result";
-    /// A group's coordinator commits the offsets of a transaction that was aborted.
-    AbortedOffsetsCount = "aborted-offsets-count", had: "the textbook mistake", breaks: "the group skips records that have no result";
-    /// A new coordinator of a group does not load the offsets of transactions that are still open.
-    StagedOffsetsForgotten = "staged-offsets-forgotten", had: "a relative of Redpanda's CORE-16998", breaks: "the transaction is committed without its offsets, and records are processed twice";
-    /// A group's coordinator returns the old offset while a transaction that changes it is still open.
+    /// A leader lists only the aborted transactions that start at or after the fetch offset.
+    AbortedListedByBeginning = "aborted-listed-by-beginning", had: "implementations that search aborted transactions by their first offset", breaks: "a consumer that starts in the middle of an aborted transaction reads the rest of it";
+    /// A group coordinator treats the offsets of a transaction as committed before the transaction commits.
+    StagedOffsetsCount = "staged-offsets-count", had: "implementations that treat TxnOffsetCommit as OffsetCommit", breaks: "after an abort, the group skips records whose output was discarded";
+    /// A group coordinator commits the offsets of an aborted transaction.
+    AbortedOffsetsCount = "aborted-offsets-count", had: "implementations that treat an abort marker like a commit marker", breaks: "the group skips records whose output was discarded";
+    /// A new group coordinator does not load the offsets of transactions that are still open.
+    StagedOffsetsForgotten = "staged-offsets-forgotten", had: "Redpanda, in a different form (CORE-16998)", breaks: "the transaction is committed without its offsets, and records are processed twice";
+    /// A group coordinator returns the old offset while a transaction that changes it is still open.
     UnstableOffsetsTold = "unstable-offsets-told", had: "Kafka before 2.5 (KIP-447)", breaks: "the next member processes the records of the open transaction again";
     /// A coordinator does not change the epoch when another producer starts with the same transactional id.
-    ProducerNotFenced = "producer-not-fenced", had: "implementations of InitProducerId that only look up the producer id", breaks: "a producer that was thought dead writes into its successor's transaction";
+    ProducerNotFenced = "producer-not-fenced", had: "implementations of InitProducerId that only look up the producer id", breaks: "a zombie producer writes into its successor's transaction";
     /// A coordinator leaves the open transaction of a transactional id to the next producer, instead of aborting it.
-    OpenTransactionInherited = "open-transaction-inherited", had: "the textbook mistake", breaks: "records of the dead producer are committed with those of its successor, which wrote them again";
+    OpenTransactionInherited = "open-transaction-inherited", had: "prevented by InitProducerId, which aborts the open transaction", breaks: "records of the dead producer are committed with those of its successor, which wrote them again";
     /// A new coordinator does not finish the transactions that the previous one had decided.
-    DecisionNotFinished = "decision-not-finished", had: "implementations that keep pending markers only in memory", breaks: "some partitions never learn of the decision, and read_committed consumers wait for ever";
+    DecisionNotFinished = "decision-not-finished", had: "implementations that keep pending markers only in memory", breaks: "some partitions never get their marker, and read_committed consumers wait forever";
     /// A coordinator does not abort transactions that exceed their timeout.
-    TransactionNeverTimesOut = "transaction-never-times-out", had: "implementations that leave it to the next producer", breaks: "if the producer never returns, read_committed consumers wait for ever";
-    /// A coordinator does not compare the epoch in a request to end a transaction with that of the transaction.
-    LateEndAccepted = "late-end-accepted", had: "Kafka's first generation of the protocol, in effect (KIP-890); found in Bufstream by Jepsen, 2024 (KAFKA-17754)", breaks: "a delayed request ends the next transaction";
-    /// A coordinator tries only once to tell a partition of its decision.
-    MarkerTriedOnce = "marker-tried-once", had: "implementations that do not retry WriteTxnMarkers", breaks: "a partition whose leader was down never learns of the decision";
+    TransactionNeverTimesOut = "transaction-never-times-out", had: "implementations that leave it to the next producer", breaks: "if the producer never returns, read_committed consumers wait forever";
+    /// A coordinator does not compare the producer epoch of an EndTxn request with that of the transaction.
+    LateEndAccepted = "late-end-accepted", had: "Kafka's original transaction protocol, in effect (KIP-890); found in Bufstream by Jepsen, 2024 (KAFKA-17754)", breaks: "a delayed request ends the next transaction";
+    /// A coordinator tries only once to write a transaction marker.
+    MarkerTriedOnce = "marker-tried-once", had: "implementations that do not retry WriteTxnMarkers", breaks: "a partition whose leader was down never gets its marker";
     /// A producer's epoch stays the same from one transaction to the next.
-    EpochStays = "epoch-stays", had: "Kafka before 4.0 (KIP-890)", breaks: "a delayed record or request belongs to the next transaction";
-    /// A coordinator tells committed offsets at once, without making sure that it still leads.
-    OffsetsToldByZombie = "offsets-told-by-zombie", had: "this broker, until random scenarios showed it; Kafka answers from its cache as well", breaks: "a member that asks a coordinator just resumed from a pause begins at old offsets, and processes records again";
-    /// A controller answers that a topic is deleted, and leaves it as it is.
-    TopicDeletionAnsweredOnly = "topic-deletion-answered-only", had: "handlers that answer before they act, and then fail", breaks: "the topic and its records stay";
-    /// A controller answers that a topic has more partitions, and adds none.
-    GrowthAnsweredOnly = "growth-answered-only", had: "handlers that answer before they act, and then fail", breaks: "clients wait for partitions that never come";
-    /// A controller answers that settings have changed, and keeps the old ones.
-    SettingsAnsweredOnly = "settings-answered-only", had: "handlers that answer before they act, and then fail", breaks: "disks fill up, or records are deleted that should stay";
-    /// A controller answers that preferred leaders were elected, and elects none.
-    ElectionAnsweredOnly = "election-answered-only", had: "handlers that answer before they act, and then fail", breaks: "some brokers keep the work of others";
-    /// A controller never returns partitions to their preferred leaders by itself.
+    EpochStays = "epoch-stays", had: "Kafka before 4.0 (KIP-890)", breaks: "a delayed record or request becomes part of the next transaction";
+    /// A coordinator returns committed offsets without confirming that it is still the leader.
+    OffsetsToldByZombie = "offsets-told-by-zombie", had: "Kafka, which responds from its cache", breaks: "a member gets stale offsets from a coordinator that was paused, and processes records again";
+    /// The controller acknowledges a topic deletion but does not delete the topic.
+    TopicDeletionAnsweredOnly = "topic-deletion-answered-only", had: "handlers that respond before they act, and then fail", breaks: "the topic and its records stay";
+    /// The controller acknowledges CreatePartitions but adds no partitions.
+    GrowthAnsweredOnly = "growth-answered-only", had: "handlers that respond before they act, and then fail", breaks: "clients wait for partitions that are never created";
+    /// The controller acknowledges a config change but keeps the old values.
+    SettingsAnsweredOnly = "settings-answered-only", had: "handlers that respond before they act, and then fail", breaks: "disks fill up, or records are deleted that should stay";
+    /// The controller acknowledges a preferred leader election but elects no leaders.
+    ElectionAnsweredOnly = "election-answered-only", had: "handlers that respond before they act, and then fail", breaks: "leadership stays unbalanced";
+    /// The controller never moves leadership back to the preferred leaders automatically.
     LeadersNeverGivenBack = "leaders-never-given-back", had: "Kafka, where auto.leader.rebalance.enable is false", breaks: "after a few restarts, one broker leads nearly everything";
-    /// A controller answers that the metadata version has changed, and keeps the old one.
-    LevelAnsweredOnly = "level-answered-only", had: "handlers that answer before they act, and then fail", breaks: "new features stay off, or a downgrade is unsafe";
-    /// A controller answers that partitions move, and moves none.
-    MoveAnsweredOnly = "move-answered-only", had: "handlers that answer before they act, and then fail", breaks: "a broker that is to be taken out still holds data";
-    /// Of several partitions that are to move, a controller moves half.
-    HalfOfAMove = "half-of-a-move", had: "loops that end one round too early", breaks: "a broker that is to be taken out still holds data";
-    /// A controller answers that moves are cancelled, and goes on with them.
-    CancelAnsweredOnly = "cancel-answered-only", had: "handlers that answer before they act, and then fail", breaks: "replicas end up on brokers that should not have them";
+    /// The controller acknowledges a change of metadata.version but keeps the old version.
+    LevelAnsweredOnly = "level-answered-only", had: "handlers that respond before they act, and then fail", breaks: "new features stay off, or a downgrade is unsafe";
+    /// The controller acknowledges a reassignment but moves no partitions.
+    MoveAnsweredOnly = "move-answered-only", had: "handlers that respond before they act, and then fail", breaks: "a broker that is being decommissioned still holds data";
+    /// The controller reassigns only half of the partitions in a request.
+    HalfOfAMove = "half-of-a-move", had: "loops that exit early", breaks: "a broker that is being decommissioned still holds data";
+    /// The controller acknowledges the cancellation of a reassignment but continues it.
+    CancelAnsweredOnly = "cancel-answered-only", had: "handlers that respond before they act, and then fail", breaks: "replicas end up on brokers that should not have them";
     /// A node follows a metadata leader that lacks what the node knows to be committed.
     ForeignMetadataAccepted = "foreign-metadata-accepted", had: "Raft implementations that trust every leader with the right cluster id", breaks: "two voters with empty disks erase the survivor's topics";
     /// A node whose metadata directory is empty starts a new cluster, although its other directories have partitions.
     StartsWithoutMetadata = "starts-without-metadata", had: "servers that format an empty directory by themselves", breaks: "one unmounted disk erases the partitions on the other";
-    /// A broker deletes every partition that its metadata does not know, whichever metadata that is.
+    /// A broker deletes every partition that is not in its metadata, even if that metadata is stale or was reset.
     DeletedWithoutProof = "deleted-without-proof", had: "Kafka, which deletes stray partitions when it starts", breaks: "the only copy of a topic is deleted after the metadata was lost";
-    /// After a restore, the controller hands out producer ids from where the backup ends.
+    /// After a restore, the controller allocates producer ids from where the backup ends.
     RestoreReusesProducerIds = "restore-reuses-producer-ids", had: "counters that are restored with the data", breaks: "new records are acknowledged, and dropped as duplicates";
     /// After a restore, leader epochs continue from where the backup ends.
     RestoreKeepsEpochs = "restore-keeps-epochs", had: "counters that are restored with the data", breaks: "clients that kept running ignore the restored cluster";
@@ -350,8 +350,8 @@ bugs! {
     /// Nodes look for a voter only at its address in the metadata log.
     VotersOnlyAtOldAddresses = "voters-only-at-old-addresses", had: "implementations that keep addresses in the replicated log", breaks: "no controller is elected after all addresses change";
     /// A node with a damaged metadata log stops, although other voters have the log.
-    DamagedMetadataStopsNode = "damaged-metadata-stops-node", had: "Kafka, where the operator must delete the log", breaks: "one flipped bit costs a node";
-    /// A broker leaves the files of a replica that it no longer holds.
+    DamagedMetadataStopsNode = "damaged-metadata-stops-node", had: "Kafka, where the operator must delete the log", breaks: "one flipped bit takes a node down";
+    /// A broker does not delete the files of a replica that it no longer hosts.
     RemovedLogsStay = "removed-logs-stay", had: "implementations that remove a replica from memory but not from disk", breaks: "disks fill up";
     /// A broker does not notice that a topic was deleted, and keeps its replicas.
     DeletedTopicsStay = "deleted-topics-stay", had: "implementations that learn of a deletion by a message alone, which a broker can miss", breaks: "disks fill up";
@@ -362,38 +362,38 @@ bugs! {
     /// A broker applies a topic's new log settings only when it restarts.
     LogSettingsWaitForRestart = "log-settings-wait-for-restart", had: "many servers, by design", breaks: "disks fill up, or records are deleted that should stay";
     /// The log cleaner never runs.
-    CompactionAsleep = "compaction-asleep", had: "Kafka, where an error stopped the cleaner's thread (KAFKA-3894 and others)", breaks: "disks fill up, and a restart reads everything";
-    /// A broker keeps a replication throttle after it was lifted.
-    ThrottleNeverLifted = "throttle-never-lifted", had: "operators who forget --verify after a move", breaks: "replicas take hours to get back in sync";
-    /// A leader answers DeleteRecords, and deletes nothing.
-    DeletionAnsweredOnly = "deletion-answered-only", had: "handlers that answer before they act, and then fail", breaks: "records that must be erased can still be read";
-    /// Followers do not delete what clients asked their leader to delete.
+    CompactionAsleep = "compaction-asleep", had: "Kafka, where an error stopped the log cleaner thread (KAFKA-3894 and others)", breaks: "disks fill up, and a restart reads everything";
+    /// A broker keeps applying a replication throttle after it was removed.
+    ThrottleNeverLifted = "throttle-never-lifted", had: "operators who forget --verify after a reassignment", breaks: "replicas take hours to get back in sync";
+    /// A leader acknowledges DeleteRecords but deletes nothing.
+    DeletionAnsweredOnly = "deletion-answered-only", had: "handlers that respond before they act, and then fail", breaks: "records that must be erased can still be read";
+    /// Followers do not delete the records that DeleteRecords removed on their leader.
     DeletionOnLeaderAlone = "deletion-on-leader-alone", had: "implementations without a replicated log start offset", breaks: "deleted records come back when another replica leads";
-    /// A controller answers that the voters have changed, and changes none.
-    VoterChangeAnsweredOnly = "voter-change-answered-only", had: "handlers that answer before they act, and then fail", breaks: "a machine that is switched off next still counts for the majority";
-    /// A controller answers that a broker is no longer registered, and keeps it.
-    UnregisterAnsweredOnly = "unregister-answered-only", had: "handlers that answer before they act, and then fail", breaks: "the broker is listed for ever, and new partitions may be placed on it";
-    /// A controller answers that partitions were given to replicas out of sync, and gives them to nobody.
-    UncleanElectionAnsweredOnly = "unclean-election-answered-only", had: "handlers that answer before they act, and then fail", breaks: "partitions stay out of service although an operator accepted the loss";
-    /// A leader never asks for a replica to be back in sync.
-    InSyncNeverGrows = "in-sync-never-grows", had: "Kafka, where a leader missed the moment to expand the set (KAFKA-9672 and others)", breaks: "after a few restarts, each partition has one copy that counts";
-    /// A controller never ends a move: the replicas that should go stay.
-    MoveNeverEnds = "move-never-ends", had: "Kafka before 2.4, when the controller failed during a move", breaks: "a broker that is to be taken out still holds data";
-    /// A controller places new replicas only on brokers that are up.
-    DownBrokerGetsNoReplicas = "down-broker-gets-no-replicas", had: "Kafka with ZooKeeper, and this broker", breaks: "while one of three brokers is down, no topic can be created, and the first group cannot start";
-    /// A controller never adds replicas to the internal topics.
-    InternalTopicsNeverGrow = "internal-topics-never-grow", had: "Kafka, by design, and this broker", breaks: "in a cluster that has grown, the failure of its first broker stops every group";
+    /// The controller acknowledges a change of the voters but does not apply it.
+    VoterChangeAnsweredOnly = "voter-change-answered-only", had: "handlers that respond before they act, and then fail", breaks: "a node that is then shut down still counts towards the majority";
+    /// The controller acknowledges UnregisterBroker but keeps the registration.
+    UnregisterAnsweredOnly = "unregister-answered-only", had: "handlers that respond before they act, and then fail", breaks: "the broker is listed forever, and new partitions may be placed on it";
+    /// The controller acknowledges an unclean leader election but elects no leaders.
+    UncleanElectionAnsweredOnly = "unclean-election-answered-only", had: "handlers that respond before they act, and then fail", breaks: "partitions stay offline although an operator accepted the data loss";
+    /// A leader never proposes adding a replica back to the in-sync set.
+    InSyncNeverGrows = "in-sync-never-grows", had: "Kafka, where a leader missed the moment to expand the set (KAFKA-9672 and others)", breaks: "after a few restarts, each partition has only one in-sync replica";
+    /// The controller never completes a reassignment, so the old replicas are not removed.
+    MoveNeverEnds = "move-never-ends", had: "Kafka before 2.4, when the controller failed during a reassignment", breaks: "a broker that is being decommissioned still holds data";
+    /// The controller places new replicas only on brokers that are up.
+    DownBrokerGetsNoReplicas = "down-broker-gets-no-replicas", had: "Kafka with ZooKeeper", breaks: "while one of three brokers is down, no topic can be created, and the first group cannot start";
+    /// The controller never adds replicas to the internal topics.
+    InternalTopicsNeverGrow = "internal-topics-never-grow", had: "Kafka, by design", breaks: "in a cluster that has grown, the failure of its first broker stops every group";
     /// A coordinator reads a damaged log again and again, although no other replica can restore it.
-    DamageBlocksCoordinator = "damage-blocks-coordinator", had: "this broker", breaks: "one wrong byte in an old record stops groups or transactions for good";
-    /// A leader ignores the compression that a topic asks for.
-    CompressionSettingIgnored = "compression-setting-ignored", had: "implementations that store batches as they come", breaks: "logs take more space than planned";
-    /// A follower that met an error with a partition never fetches it again.
-    FailedFetchNeverRetried = "failed-fetch-never-retried", had: "Kafka, which marks a partition as failed after an unexpected error (KIP-431)", breaks: "the replica stays behind until its broker restarts";
+    DamageBlocksCoordinator = "damage-blocks-coordinator", had: "prevented by skipping damaged records that no replica can restore", breaks: "one corrupt byte in an old record stops groups or transactions permanently";
+    /// A leader ignores the topic's compression.type.
+    CompressionSettingIgnored = "compression-setting-ignored", had: "implementations that store batches as they arrive", breaks: "logs take more space than planned";
+    /// A follower never fetches a partition again after an error.
+    FailedFetchNeverRetried = "failed-fetch-never-retried", had: "Kafka, which marks a partition as failed after an unexpected error (KIP-461)", breaks: "the replica stays behind until its broker restarts";
     /// Followers pause their fetching whenever the metadata changes.
     MetadataChangeStopsFetching = "metadata-change-stops-fetching", had: "implementations that restart every fetcher when anything changes", breaks: "creating a topic delays every producer of the cluster";
-    /// A broker renames the directory of a replica that it no longer holds, and never removes it.
+    /// A broker renames the directory of a replica that it no longer hosts, but never deletes it.
     RenamedLogsStay = "renamed-logs-stay", had: "a background task that has died", breaks: "disks fill up";
-    /// Retention moves the start of a log, and leaves the files below it.
+    /// Retention advances the log start offset but does not delete the segments below it.
     FilesBelowStartStay = "files-below-start-stay", had: "a background task that has died", breaks: "disks fill up";
 }
 
