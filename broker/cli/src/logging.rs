@@ -36,7 +36,7 @@ pub(crate) fn start(config: &Config) {
     *QUEUE.lock().unwrap_or_else(PoisonError::into_inner) = Some(guard);
     subscribe(config.log_format, filter, queue);
     let settings = config_file::settings(config);
-    tracing::info!(%settings, "broker {} starts", env!("CARGO_PKG_VERSION"));
+    tracing::info!(%settings, "starting broker {}", env!("CARGO_PKG_VERSION"));
 }
 
 fn subscribe(format: LogFormat, filter: EnvFilter, queue: impl for<'a> MakeWriter<'a> + Send + Sync + 'static) {
@@ -79,7 +79,7 @@ impl Write for Output {
     fn flush(&mut self) -> std::io::Result<()> {
         let lost = self.lost.get().map_or(0, ErrorCounter::dropped_lines);
         if self.told < lost {
-            tracing::warn!(lines = lost - self.told, "standard error was blocked: lines were lost");
+            tracing::warn!(lines = lost - self.told, "standard error was blocked; log lines were dropped");
             self.told = lost;
         }
         self.stderr.flush()

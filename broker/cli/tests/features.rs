@@ -70,9 +70,9 @@ fn a_directory_of_the_first_level_is_read_raised_and_lowered() {
     assert!(told.contains("metadata.version is below 2") && told.contains("broker features upgrade"), "{told}");
 
     let told = refused(call(&["features", "upgrade", "--to", "9"]), 1);
-    assert!(told.contains("the controller knows metadata.version 1 to 2, and not 9"), "{told}");
+    assert!(told.contains("the controller supports metadata.version 1 to 2, not 9"), "{told}");
     let told = refused(call(&["features", "downgrade", "--to", "2"]), 1);
-    assert!(told.contains("ask for an upgrade"), "{told}");
+    assert!(told.contains("request an upgrade"), "{told}");
     refused(call(&["features", "upgrade", "--to", "0"]), 2);
     assert_eq!(printed(call(&["features", "upgrade", "--dry-run"])), "metadata.version can be set to 2\n");
     assert_eq!(printed(call(&["features", "upgrade"])), "metadata.version is 2\n");
@@ -86,7 +86,7 @@ fn a_directory_of_the_first_level_is_read_raised_and_lowered() {
     let (node, address) = single(data);
     let call = |arguments: &[&str]| run(&[arguments, &["--bootstrap", &address]].concat());
     let told = refused(call(&["features", "upgrade", "--to", "1"]), 1);
-    assert!(told.contains("metadata.version is 2: to go back to 1, ask for a downgrade"), "{told}");
+    assert!(told.contains("metadata.version is 2: to lower it to 1, request a downgrade"), "{told}");
     assert_eq!(printed(call(&["features", "downgrade", "--to", "1"])), "metadata.version is 1\n");
     node.stop();
 

@@ -59,7 +59,7 @@ fn a_torn_or_damaged_file_is_shown_as_far_as_it_goes_and_named() {
     let output = dump();
     assert!(String::from_utf8_lossy(&output.stdout).contains("value \"two\""));
     let said = refused(output, 1);
-    let place = format!("error: {segment}: it is damaged at byte {}: the batch is cut short", whole.len());
+    let place = format!("error: {segment}: damaged at byte {}: the batch is truncated", whole.len());
     assert!(said.starts_with(&place) && said.lines().count() == 1, "{said}");
 
     let mut flipped = whole.clone();
@@ -67,7 +67,7 @@ fn a_torn_or_damaged_file_is_shown_as_far_as_it_goes_and_named() {
     fs::write(&segment, flipped).unwrap();
     let output = dump();
     assert!(String::from_utf8_lossy(&output.stdout).contains("CHECKSUM WRONG"));
-    assert!(refused(output, 1).contains("damaged at byte 0: the batch's checksum does not fit"));
+    assert!(refused(output, 1).contains("damaged at byte 0: batch checksum mismatch"));
 
     fs::write(&segment, [0xff; 500]).unwrap();
     assert!(refused(dump(), 1).contains("damaged at byte 0"));

@@ -305,10 +305,10 @@ fn a_topic_that_is_not_there_and_a_cluster_that_is_not_there_are_told_apart() {
     let (_directory, data) = directory();
     let (node, address) = single(&data);
     let said = refused(run(&["consume", "absent", "--bootstrap", &address]), 1);
-    assert_eq!(said, "error: there is no topic \"absent\": create it with `broker topic create absent`\n");
+    assert_eq!(said, "error: topic \"absent\" does not exist: create it with `broker topic create absent`\n");
     node.kill();
     let said = refused(run(&["topic", "list", "--bootstrap", &address]), 1);
-    assert!(said.starts_with("error: no broker of the cluster answers") && said.contains("`broker serve`"), "{said}");
+    assert!(said.starts_with("error: no broker is reachable") && said.contains("`broker serve`"), "{said}");
 }
 
 #[test]

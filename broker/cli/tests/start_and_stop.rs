@@ -154,7 +154,7 @@ fn a_reader_of_the_log_that_stands_still_stops_nobody_and_is_told_what_it_missed
     ]);
     printed(written);
     printed(run_with(&["produce", "orders", "--bootstrap", &address], "one more\n"));
-    let missed = node.tells("lines were lost");
+    let missed = node.tells("log lines were dropped");
     assert!(missed.contains("lines="), "{missed}");
     // Again nobody reads.
     assert!(node.stop("TERM") < PATIENCE);
@@ -165,13 +165,13 @@ fn a_log_for_programs_has_an_object_a_line_with_version_settings_and_names_of_to
     let (_directory, mut node) = Logged::start("listeners = \"127.0.0.1:0\"\n\"log.format\" = \"json\"\n");
     let first: serde_json::Value = serde_json::from_str(&node.tells("")).unwrap();
     assert_eq!(first["level"], "INFO");
-    assert_eq!(first["message"], concat!("broker ", env!("CARGO_PKG_VERSION"), " starts"));
+    assert_eq!(first["message"], concat!("starting broker ", env!("CARGO_PKG_VERSION")));
     let settings = first["settings"].as_str().unwrap();
     assert!(settings.contains("log.format = \"json\"") && !settings.contains("log.level"), "{settings}");
     let address = node.address();
     printed(run(&["topic", "create", "orders", "--partitions", "2", "--bootstrap", &address]));
     let leads: serde_json::Value = serde_json::from_str(&node.tells("orders/1")).unwrap();
-    assert_eq!((&leads["message"], &leads["partition"]), (&"leads a partition".into(), &"orders/1".into()));
+    assert_eq!((&leads["message"], &leads["partition"]), (&"now leads a partition".into(), &"orders/1".into()));
     node.stop("TERM");
 }
 

@@ -132,7 +132,9 @@ fn an_operator_finds_a_transaction_that_was_left_open_and_ends_it() {
     assert!(printed(at(&["transaction", "describe", "billing"])).contains("orders/0"));
     assert_eq!(printed(at(&["transaction", "abort", "billing"])), "aborted the transaction of billing\n");
     assert_eq!(printed(at(&["transaction", "abort", "billing"])), "billing has no open transaction\n");
-    assert!(refused(at(&["transaction", "describe", "nobody"]), 1).contains("nobody uses the transactional id"));
+    assert!(
+        refused(at(&["transaction", "describe", "nobody"]), 1).contains("transactional id \"nobody\" does not exist")
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -142,7 +144,7 @@ async fn a_transaction_that_no_coordinator_knows_is_found_and_ended() {
     let at = |arguments: &[&str]| run(&[arguments, &["--bootstrap", &bootstrap]].concat());
     printed(at(&["topic", "create", "orders"]));
     printed(at(&["transaction", "open", "billing", "orders", "lost"]));
-    assert_eq!(printed(at(&["transaction", "hanging"])), "no transaction hangs\n", "its coordinator ends it");
+    assert_eq!(printed(at(&["transaction", "hanging"])), "no hanging transactions\n", "its coordinator ends it");
     printed(at(&["topic", "delete", "__transaction_state"]));
     let client = Client::of(&home, &bootstrap);
     let mut next = client.producer().await;
@@ -150,8 +152,8 @@ async fn a_transaction_that_no_coordinator_knows_is_found_and_ended() {
     next.commit().await.unwrap();
     assert_eq!(client.committed().await, [""; 0], "readers wait");
     let found = printed(at(&["transaction", "hanging"]));
-    assert!(found.starts_with("orders/0 from offset 0 on, producer 0, epoch 0\n"), "{found}");
-    assert!(printed(at(&["transaction", "hanging", "--abort"])).starts_with("aborted: orders/0 from offset 0 on"));
+    assert!(found.starts_with("orders/0 from offset 0, producer 0, epoch 0\n"), "{found}");
+    assert!(printed(at(&["transaction", "hanging", "--abort"])).starts_with("aborted: orders/0 from offset 0"));
     assert_eq!(client.committed().await, ["next"]);
-    assert_eq!(printed(at(&["transaction", "hanging"])), "no transaction hangs\n");
+    assert_eq!(printed(at(&["transaction", "hanging"])), "no hanging transactions\n");
 }

@@ -65,7 +65,7 @@ fn a_quorum_is_handed_over_from_one_node_to_another() {
         |arguments: &[&str], at: usize| run(&[&["quorum"], arguments, &["--bootstrap", &addresses[at]]].concat());
 
     let told = refused(quorum(&["add", "2"], 0), 1);
-    assert!(told.contains("node 2 is no broker of the cluster") && told.contains("--at"), "{told}");
+    assert!(told.contains("node 2 is not a broker of this cluster") && told.contains("--at"), "{told}");
     let told = refused(quorum(&["remove", "1"], 0), 1);
     assert!(told.contains("it is the last voter"), "{told}");
     let told = refused(quorum(&["remove", "2"], 0), 1);

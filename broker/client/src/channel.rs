@@ -19,25 +19,25 @@ const ANSWER_BYTES_MAX: usize = 256 << 20;
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum CallError {
     /// Nothing was sent.
-    #[error("no connection: {0}")]
+    #[error("cannot connect: {0}")]
     Connect(String),
     /// Nothing was sent: the peer's machine says that nobody listens there.
-    #[error("no connection: {0}")]
+    #[error("cannot connect: {0}")]
     Refused(String),
     /// Nothing was sent: the request cannot be said in this version, or is too large.
-    #[error("the request cannot be written: {0}")]
+    #[error("cannot encode the request: {0}")]
     Request(String),
     /// Whether the request was served is unknown.
-    #[error("no answer in time")]
+    #[error("the request timed out")]
     Timeout,
     /// Whether the request was served is unknown.
     #[error("the peer closed the connection")]
     Closed,
     /// Whether the request was served is unknown.
-    #[error("the connection broke: {0}")]
+    #[error("the connection failed: {0}")]
     Reset(String),
     /// The request may have been served.
-    #[error("the answer makes no sense: {0}")]
+    #[error("malformed response: {0}")]
     Malformed(String),
 }
 
@@ -78,7 +78,7 @@ impl<H: Host> Channel<H> {
                 return Err(CallError::Refused(format!("{endpoint}: {error}")));
             }
             Ok(Err(error)) => return Err(CallError::Connect(format!("{endpoint}: {error}"))),
-            Err(Elapsed) => return Err(CallError::Connect(format!("{endpoint} does not answer"))),
+            Err(Elapsed) => return Err(CallError::Connect(format!("{endpoint}: connection timed out"))),
         };
         let (reader, writer) = connection.split();
         Ok(Channel {
@@ -121,7 +121,7 @@ impl<H: Host> Channel<H> {
                 let answered = correlation_id(&frame).map_err(malformed)?;
                 return match self.unanswered.pop_front() {
                     Some(asked) if asked == answered => Ok((answered, frame)),
-                    _ => Err(CallError::Malformed(format!("an answer to request {answered}, which is not next"))),
+                    _ => Err(CallError::Malformed(format!("unexpected correlation id {answered}"))),
                 };
             }
             match self.reader.read(&mut self.buffer).await {
@@ -142,7 +142,7 @@ impl<H: Host> Channel<H> {
         request: &R,
         wait_max: Duration,
     ) -> Result<R::Response, CallError> {
-        assert!(self.unanswered.is_empty(), "a call stands alone on its channel");
+        assert!(self.unanswered.is_empty(), "call() requires a channel with no requests in flight");
         let host = self.host.clone();
         let answer = async {
             self.send(version, request).await?;

@@ -171,7 +171,7 @@ impl<H: Host> Cluster<H> {
                 let topic = |name: &Arc<str>| MetadataRequestTopic::default().with_name(Some(topic_name(name)));
                 topics.iter().map(topic).collect()
             });
-            debug_assert!(version >= 4, "the oldest that is spoken");
+            debug_assert!(version >= 4, "Metadata versions below 4 are not supported");
             MetadataRequest::default().with_topics(names).with_allow_auto_topic_creation(true)
         };
         let answer = self.ask_any(request).await?;

@@ -7,21 +7,21 @@ use crate::CallError;
 
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum ClientError {
-    #[error("no broker of the cluster answers; the last one tried: {0}")]
+    #[error("no broker is reachable; last error: {0}")]
     NoBroker(CallError),
     #[error("no bootstrap server is configured")]
     NoBootstrap,
     #[error(transparent)]
     Call(#[from] CallError),
-    #[error("the broker speaks no version of {0} that this client speaks: upgrade the older of the two")]
+    #[error("the broker and this client have no version of {0} in common: upgrade the older of the two")]
     Version(&'static str),
     #[error("refused: {code}{}", reason(message))]
     Refused { code: ErrorCode, message: Option<String> },
     #[error("{topic}/{partition} has no leader")]
     NoLeader { topic: String, partition: i32 },
-    #[error("there is no topic \"{0}\"")]
+    #[error("topic \"{0}\" does not exist")]
     Unknown(String),
-    #[error("the answer leaves out what was asked for")]
+    #[error("the response is missing a requested item")]
     Missing,
 }
 

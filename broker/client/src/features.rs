@@ -52,7 +52,10 @@ pub(crate) async fn api_versions<H: Host>(
     let answer = channel.call(3, &request, config.connect_timeout).await.map_err(unsent)?;
     // A refusal of version 3 names the ranges all the same.
     if answer.error_code != NO_ERROR && answer.error_code != ErrorCode::UnsupportedVersion.code() {
-        return Err(CallError::Connect(format!("{endpoint} refuses ApiVersions with error {}", answer.error_code)));
+        return Err(CallError::Connect(format!(
+            "{endpoint} rejected ApiVersions with error code {}",
+            answer.error_code
+        )));
     }
     Ok(answer)
 }

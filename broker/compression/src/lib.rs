@@ -15,9 +15,9 @@ pub const DECOMPRESSED_BYTES_MAX: usize = 128 << 20;
 /// Why bytes cannot be decompressed.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum DecompressError {
-    #[error("the records cannot be decompressed: {0}")]
+    #[error("cannot decompress the records: {0}")]
     Codec(String),
-    #[error("the records have more than {max} bytes when decompressed")]
+    #[error("the decompressed records exceed the limit of {max} bytes")]
     Bomb { max: usize },
 }
 
@@ -67,7 +67,7 @@ pub fn compress(codec: Compression, level: Level, plain: &[u8], out: &mut Vec<u8
         Compression::Zstd => zstandard::compress(if let Level::Of(level) = level { level } else { 0 }, plain, out),
     };
     // Compressing from memory into memory has nothing outside that could fail.
-    assert!(done.is_ok(), "{codec:?} failed in memory: {done:?}");
+    assert!(done.is_ok(), "in-memory {codec:?} compression failed: {done:?}");
 }
 
 fn gzip(level: Level, plain: &[u8], out: &mut Vec<u8>) -> io::Result<()> {
@@ -159,11 +159,11 @@ impl Snappy {
             return Ok(std::mem::take(&mut self.rest));
         }
         if self.rest.len() < 4 {
-            return Err(DecompressError::Codec("a block has no length".into()));
+            return Err(DecompressError::Codec("truncated block length".into()));
         }
         let length = self.rest.get_u32() as usize;
         if self.rest.len() < length {
-            return Err(DecompressError::Codec("a block goes past the end".into()));
+            return Err(DecompressError::Codec("truncated block".into()));
         }
         Ok(self.rest.split_to(length))
     }
@@ -203,10 +203,9 @@ fn unsnappy(bytes: &[u8], bytes_max: usize) -> Result<Bytes, DecompressError> {
     };
     while !rest.is_empty() {
         let (length, after) =
-            rest.split_first_chunk::<4>().ok_or(DecompressError::Codec("a block has no length".into()))?;
+            rest.split_first_chunk::<4>().ok_or(DecompressError::Codec("truncated block length".into()))?;
         let length = u32::from_be_bytes(*length) as usize;
-        let (block, after) =
-            after.split_at_checked(length).ok_or(DecompressError::Codec("a block goes past the end".into()))?;
+        let (block, after) = after.split_at_checked(length).ok_or(DecompressError::Codec("truncated block".into()))?;
         unsnappy_block(block, &mut plain, bytes_max)?;
         rest = after;
     }
@@ -221,7 +220,7 @@ fn unsnappy_block(block: &[u8], plain: &mut Vec<u8>, bytes_max: usize) -> Result
     }
     // Snappy makes at most 64 bytes out of three, so a claim beyond that is false and gets no memory.
     if claimed / 64 > block.len() {
-        return Err(DecompressError::Codec("a block claims more than it can hold".into()));
+        return Err(DecompressError::Codec("a block declares an impossible decompressed size".into()));
     }
     plain.resize(start + claimed, 0);
     snap::raw::Decoder::new().decompress(block, &mut plain[start..]).map_err(codec_error)?;

@@ -91,8 +91,8 @@ impl fmt::Display for TooManyFiles {
         let limit = self.limit;
         write!(
             formatter,
-            "this process may have no more than {limit} files and connections open: raise that limit (LimitNOFILE= of systemd, \
-             --ulimit nofile= of Docker, ulimit -n of a shell) and start it again"
+            "the limit of {limit} open files and connections is reached: raise it (LimitNOFILE= in systemd, --ulimit \
+             nofile= in Docker, ulimit -n in a shell) and restart the process"
         )
     }
 }

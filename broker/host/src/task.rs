@@ -14,7 +14,7 @@ use tokio::sync::oneshot;
 use crate::Host;
 
 /// A running task; dropping it ends the task at its next wait.
-#[must_use = "dropping a task ends it"]
+#[must_use = "dropping a Task cancels it"]
 pub struct Task {
     leash: Arc<Leash>,
     over: oneshot::Receiver<()>,

@@ -46,15 +46,15 @@ pub struct BatchHeader {
 /// Why bytes are not a batch that a log may hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum BatchError {
-    #[error("the batch is cut short: {have} bytes of {need}")]
+    #[error("the batch is truncated: {have} of {need} bytes")]
     Truncated { have: usize, need: usize },
-    #[error("the batch claims {size} bytes, fewer than its header has")]
+    #[error("the batch size of {size} bytes is smaller than a batch header")]
     Undersized { size: i64 },
     #[error("the batch has magic {0}; only magic 2 is supported")]
     Magic(i8),
-    #[error("the batch's checksum is {stored:#010x}, its bytes give {computed:#010x}")]
+    #[error("batch checksum mismatch: stored {stored:#010x}, computed {computed:#010x}")]
     Checksum { stored: u32, computed: u32 },
-    #[error("the batch claims {records} records up to offset delta {last_offset_delta}")]
+    #[error("the batch's record count {records} does not match its last offset delta {last_offset_delta}")]
     Count { records: i32, last_offset_delta: i32 },
 }
 

@@ -32,7 +32,7 @@ pub struct Point {
 impl Point {
     #[doc(hidden)]
     pub const fn new(name: &'static str, file: &'static str, line: u32) -> Point {
-        assert!(is_sentence(name), "a point is named by a sentence of four words or more");
+        assert!(is_sentence(name), "the name of a coverage point must be a sentence of four or more words");
         Point { name, file, line, hits: AtomicU64::new(0) }
     }
 

@@ -44,12 +44,13 @@ pub enum Admission {
 /// Why a batch may not be appended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum SequenceError {
-    #[error("sequence {asked} of producer {producer} is out of order: {expected} comes next")]
+    #[error("out of order sequence number for producer {producer}: got {asked}, expected {expected}")]
     OutOfOrder { producer: ProducerId, epoch: i16, expected: i32, asked: i32 },
-    #[error("epoch {asked} of producer {producer} has passed: {current} has begun")]
+    #[error("producer {producer} is fenced: epoch {asked} is older than {current}")]
     InvalidProducerEpoch { producer: ProducerId, current: i16, asked: i16 },
     #[error(
-        "producer {producer} is not known, sequence {asked} is not its first, and what it wrote may be deleted: the log begins at {log_start}"
+        "unknown producer {producer} sent sequence number {asked} instead of 0; its earlier records may have been \
+         deleted (log start offset {log_start})"
     )]
     UnknownProducer { producer: ProducerId, asked: i32, log_start: Offset },
 }

@@ -20,7 +20,7 @@ use crate::{log_start, producer_snapshot, recovery_point};
 pub(crate) const FILE_NAME: &str = "log-start-offset-checkpoint.anew";
 
 /// A log that is to be given up, and is not yet. Dropping it changes nothing.
-#[must_use = "the log is as it was before this has run"]
+#[must_use = "the log is unchanged until this is run"]
 pub struct PendingAnew<D: Disk> {
     disk: D,
     directory: String,
@@ -30,13 +30,13 @@ pub struct PendingAnew<D: Disk> {
 
 /// For [`Log::finish_anew`]: a start that comes now finds the log given up.
 #[derive(Clone, Debug)]
-#[must_use = "the log must hear of it"]
+#[must_use = "pass the result back to the log"]
 pub struct AnewKept {
     to: Offset,
 }
 
 /// A log that was begun anew, and takes no records before that is safe.
-#[must_use = "the log takes no records before this has run"]
+#[must_use = "the log accepts no records until this is run"]
 pub struct PendingSettling<D: Disk> {
     disk: D,
     directory: String,
@@ -45,7 +45,7 @@ pub struct PendingSettling<D: Disk> {
 
 /// For [`Log::settled`].
 #[derive(Debug)]
-#[must_use = "the log must hear of it"]
+#[must_use = "pass the result back to the log"]
 pub struct Settled(());
 
 impl<D: Disk> Log<D> {

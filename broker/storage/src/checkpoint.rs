@@ -33,7 +33,7 @@ pub fn read_file<D: Disk>(disk: &D, path: &str) -> io::Result<Option<Vec<u8>>> {
     };
     let length = file.length()?;
     if FILE_BYTES_MAX < length {
-        let reason = format!("{path} has {length} bytes; a state file has at most {FILE_BYTES_MAX}");
+        let reason = format!("{path} has {length} bytes, but the limit for a state file is {FILE_BYTES_MAX}");
         return Err(io::Error::new(io::ErrorKind::InvalidData, reason));
     }
     let mut bytes = vec![0; length as usize];

@@ -41,7 +41,7 @@ pub async fn take<D: Disk>(disk: &D, directory: &str, planted: Planted) -> io::R
         return Ok(epoch);
     }
     if found.is_some() {
-        tracing::warn!(path, "this does not say who left the directory in order: it is not believed");
+        tracing::warn!(path, "invalid clean-shutdown file; recovering as after a crash");
     }
     if !planted.has(Bug::UnsyncedDirectory) {
         disk.sync_names_below(directory).await?;

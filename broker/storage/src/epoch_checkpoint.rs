@@ -51,7 +51,7 @@ pub(crate) fn read<D: Disk>(disk: &D, directory: &str) -> io::Result<Option<Epoc
     let Some(bytes) = checkpoint::read_file(disk, &path)? else { return Ok(None) };
     let epochs = std::str::from_utf8(&bytes).ok().and_then(from_text);
     if epochs.is_none() {
-        tracing::warn!(path, "the checkpoint of leader epochs is damaged: the whole log is walked");
+        tracing::warn!(path, "damaged leader epoch checkpoint; rebuilding it from the log");
     }
     Ok(epochs)
 }

@@ -9,28 +9,28 @@ use thiserror::Error;
 
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum StorageError {
-    #[error("the disk is full: nothing was added to {file}; free some space and try again")]
+    #[error("the disk is full: nothing was written to {file}; free some space and try again")]
     Full { file: String },
-    #[error("{file} cannot be opened: {reason}")]
+    #[error("cannot open {file}: {reason}")]
     TooManyFiles { file: String, reason: TooManyFiles },
     /// Final for this log: every later call gives it again. What was not synced before is in doubt.
-    #[error("{file} failed ({reason}): this log takes no more until it is opened again")]
+    #[error("I/O error on {file} ({reason}): the log rejects writes until it is reopened")]
     Failed { file: String, reason: String },
-    #[error("{file} cannot be read at byte {position} ({reason})")]
+    #[error("cannot read {file} at byte {position} ({reason})")]
     Unreadable { file: String, position: u64, reason: String },
     /// Bytes that were safe are damaged. Cutting them off would lose what others were promised.
     #[error("{file} is damaged at byte {position} ({reason}): another replica can restore this log")]
     Corrupt { file: String, position: u64, reason: String },
     /// Whoever wrote it could, and consumers may: the log stays as it is.
-    #[error("{file} cannot be compacted: the records of the batch at byte {position} make no sense ({reason})")]
+    #[error("cannot compact {file}: the batch at byte {position} has invalid records ({reason})")]
     Uncompactable { file: String, position: u64, reason: String },
-    #[error("this log is closed: its broker is stopping")]
+    #[error("the log is closed because the broker is shutting down")]
     Closed,
-    #[error("the log ends at {end}, and the batch begins at {base}: appends must leave no gap and no overlap")]
+    #[error("cannot append a batch with base offset {base}: the log end offset is {end}")]
     Gap { end: Offset, base: Offset },
-    #[error("the batch is refused: {0}")]
+    #[error("invalid batch: {0}")]
     Batch(#[from] BatchError),
-    #[error("offset {offset} is outside of the log, which has {start}..{end}")]
+    #[error("offset {offset} is out of range: the log has offsets {start}..{end}")]
     OutOfRange { offset: Offset, start: Offset, end: Offset },
 }
 

@@ -189,7 +189,7 @@ impl<F: File> Index<F> {
 
     /// The segment grows no more, and all is written: nothing stays in memory.
     pub(crate) fn rest(&mut self) {
-        assert!(!self.has_unwritten(), "what is not written would be lost");
+        assert!(!self.has_unwritten(), "the index must be written before it is dropped from memory");
         self.blocks += u32::from(!self.newest.is_empty());
         (self.newest, self.written) = (Vec::new(), 0);
     }

@@ -94,8 +94,9 @@ impl<F: File> IndexFile<F> {
     /// Of the first `blocks` the last one that begins before what is looked for, by its number, and its places. `is_before` is true of the
     /// first places and false of the others.
     pub(crate) fn find(&self, blocks: u32, is_before: impl Fn(&Place) -> bool) -> Option<(u32, Vec<Place>)> {
-        let file =
-            (self.open)().inspect_err(|error| tracing::warn!(base = %self.base, %error, "an index is not there"));
+        let file = (self.open)().inspect_err(
+            |error| tracing::warn!(base = %self.base, %error, "cannot open the index; scanning the segment instead"),
+        );
         let file = file.ok()?;
         let (mut low, mut high, mut found) = (0, blocks, None);
         while low < high {

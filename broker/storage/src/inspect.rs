@@ -61,9 +61,9 @@ pub struct FoundBatch {
 /// Why a file cannot be read on.
 #[derive(Debug, Error)]
 pub enum InspectError {
-    #[error("it cannot be read at byte {position}: {error}")]
+    #[error("cannot be read at byte {position}: {error}")]
     Unreadable { position: u64, error: io::Error },
-    #[error("it is damaged at byte {position}: {reason}")]
+    #[error("damaged at byte {position}: {reason}")]
     Damaged { position: u64, reason: String },
 }
 
@@ -102,7 +102,7 @@ pub fn content(file: LogFile, bytes: &[u8]) -> Result<Option<Content>, InspectEr
         LogFile::LogStart => text().and_then(log_start::from_text).map(Content::LogStart),
         LogFile::Compacted => text().and_then(log_start::from_text).map(Content::Compacted),
     };
-    let damaged = || InspectError::Damaged { position: 0, reason: "its checksum or its form is wrong".into() };
+    let damaged = || InspectError::Damaged { position: 0, reason: "invalid checksum or format".into() };
     content.map(Some).ok_or_else(damaged)
 }
 
@@ -117,7 +117,7 @@ fn offset_index(bytes: &[u8], base: Offset) -> Result<Content, InspectError> {
         for (block, bytes) in bytes.chunks(BLOCK_BYTES).enumerate() {
             let damaged = || InspectError::Damaged {
                 position: (block * BLOCK_BYTES) as u64,
-                reason: "the checksum of the places from there on is wrong".into(),
+                reason: "index block checksum mismatch".into(),
             };
             let found = index_file::decode(bytes, base).ok_or_else(damaged)?;
             let latest = |latest| Some(latest).filter(|latest| *latest != Timestamp(i64::MIN));
@@ -142,7 +142,7 @@ fn is_whole(bytes: &[u8], entry_bytes: usize) -> Result<(), InspectError> {
     match bytes.len() % entry_bytes {
         0 => Ok(()),
         rest => {
-            let reason = format!("{rest} bytes are left over, and an entry has {entry_bytes}");
+            let reason = format!("{rest} trailing bytes, but an entry has {entry_bytes}");
             Err(InspectError::Damaged { position: (bytes.len() - rest) as u64, reason })
         }
     }
@@ -153,7 +153,7 @@ fn rises<T>(entries: &[T], entry_bytes: usize, is_next: impl Fn(&T, &T) -> bool)
         None => Ok(()),
         Some(before) => {
             let position = ((before + 1) * entry_bytes) as u64;
-            Err(InspectError::Damaged { position, reason: "the entry is not after the one before it".into() })
+            Err(InspectError::Damaged { position, reason: "the entry is out of order".into() })
         }
     }
 }
@@ -194,7 +194,7 @@ impl<'a, F: File> Batches<'a, F> {
     pub fn bytes(&self, batch: &FoundBatch) -> Result<Bytes, InspectError> {
         let (position, size) = (batch.position, batch.header.size);
         if BATCH_BYTES_MAX < size {
-            let reason = format!("the batch has {size} bytes, and records are read of {BATCH_BYTES_MAX} at most");
+            let reason = format!("the batch has {size} bytes, but the limit for reading records is {BATCH_BYTES_MAX}");
             return Err(InspectError::Damaged { position, reason });
         }
         let mut bytes = BytesMut::zeroed(size);

@@ -157,7 +157,7 @@ impl<D: Disk> Log<D> {
     /// the log can still be used.
     pub fn append(&mut self, bytes: &[u8]) -> Result<(), StorageError> {
         self.may_change()?;
-        assert!(self.is_settled, "a log that is being begun anew takes no records");
+        assert!(self.is_settled, "cannot append to a log that is being reset");
         let headers = self.admit(bytes)?;
         let mut rest = bytes;
         let (Some(first), Some(last)) = (headers.first(), headers.last()) else { return Ok(()) };
@@ -185,7 +185,7 @@ impl<D: Disk> Log<D> {
             if segment.index.is_block_full()
                 && let Err(error) = segment.index.write(&self.disk, &self.directory, segment.base)
             {
-                tracing::warn!(file = segment.path, %error, "the newest part of an index stays in memory");
+                tracing::warn!(file = segment.path, %error, "cannot write the index block; keeping it in memory");
             }
             self.epochs.assign(header.leader_epoch, header.base_offset.max(self.start));
             let (batch, others) = rest.split_at(header.size);
@@ -416,10 +416,10 @@ impl<D: Disk> Log<D> {
                 return bad(error.to_string());
             }
             if base != offset {
-                return bad(format!("the batch has offset {base} in the place of {offset}"));
+                return bad(format!("the batch has offset {base}, expected {offset}"));
             }
             if self.epochs.epoch_at(base.max(self.start)) != Some(header.leader_epoch) {
-                return bad(format!("the batch at offset {base} has epoch {}", header.leader_epoch));
+                return bad(format!("the batch at offset {base} has unexpected leader epoch {}", header.leader_epoch));
             }
             expected = Some(header.end_offset());
             whole_before += header.size;

@@ -35,7 +35,7 @@ pub(crate) fn read_file<D: Disk>(disk: &D, directory: &str, name: &str) -> Resul
     let Some(bytes) = read.map_err(|error| StorageError::of(&file, &error))? else { return Ok(None) };
     match std::str::from_utf8(&bytes).ok().and_then(from_text) {
         Some(start) => Ok(Some(start)),
-        None => Err(StorageError::Corrupt { file, position: 0, reason: "its checksum does not fit".into() }),
+        None => Err(StorageError::Corrupt { file, position: 0, reason: "checksum mismatch".into() }),
     }
 }
 

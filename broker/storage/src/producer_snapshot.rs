@@ -43,13 +43,13 @@ pub(crate) fn read<D: Disk>(disk: &D, path: &str) -> Option<Producers> {
     let producers = match checkpoint::read_file(disk, path) {
         Ok(bytes) => decode(&bytes?),
         Err(error) => {
-            tracing::warn!(path, %error, "a snapshot of producers cannot be read");
+            tracing::warn!(path, %error, "cannot read the producer state snapshot");
             None
         }
     };
     if producers.is_none() {
         model::reached!("a damaged snapshot of producers was passed over");
-        tracing::warn!(path, "the snapshot of producers is of no use: the batches before it are read instead");
+        tracing::warn!(path, "unusable producer state snapshot; rebuilding the state from the log");
     }
     producers
 }
@@ -115,9 +115,8 @@ pub(crate) fn path(directory: &str, offset: Offset) -> String {
 }
 
 pub(crate) fn encode(producers: &Producers) -> Vec<u8> {
-    let content = minicbor::to_vec(producers).unwrap_or_else(|never: minicbor::encode::Error<_>| {
-        unreachable!("a vector takes all that is written: {never}")
-    });
+    let content = minicbor::to_vec(producers)
+        .unwrap_or_else(|never: minicbor::encode::Error<_>| unreachable!("writing to a Vec cannot fail: {never}"));
     checkpoint::seal(&content)
 }
 

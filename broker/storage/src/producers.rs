@@ -117,7 +117,7 @@ impl<D: Disk> Log<D> {
         for passed in self.snapshots.extract_if(.., is_passed) {
             let path = producer_snapshot::path(&self.directory, passed.offset);
             if let Err(error) = self.disk.remove(&path) {
-                tracing::warn!(path, %error, "a snapshot of producers stays that is of no use any more");
+                tracing::warn!(path, %error, "cannot delete an obsolete producer state snapshot");
             }
         }
     }

@@ -25,7 +25,7 @@ pub(crate) struct RawRecord<'a> {
 /// Why they cannot be.
 pub(crate) fn plain_records(header: &BatchHeader, batch: &[u8]) -> Result<Bytes, String> {
     let number = header.compression();
-    let codec = Compression::from_number(number).ok_or_else(|| format!("compression {number} is unknown"))?;
+    let codec = Compression::from_number(number).ok_or_else(|| format!("unknown compression type {number}"))?;
     let records = Bytes::copy_from_slice(&batch[BATCH_HEADER_LENGTH..]);
     compression::decompress(codec, records, DECOMPRESSED_BYTES_MAX).map_err(|error| error.to_string())
 }

@@ -149,10 +149,7 @@ async fn recover_from<D: Disk>(
     let gathered = match known {
         Some(known) => match scan.run(&bases, Some(&known)) {
             Err(Damage::Epochs) => {
-                tracing::warn!(
-                    directory,
-                    "the checkpoint of leader epochs does not agree with the log, which is walked"
-                );
+                tracing::warn!(directory, "leader epoch checkpoint does not match the log; rebuilding it from the log");
                 scan.run(&bases, None)
             }
             gathered => gathered,

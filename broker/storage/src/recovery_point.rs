@@ -53,7 +53,7 @@ impl RecoveryPoint {
         let Some(bytes) = checkpoint::read_file(disk, &path)? else { return Ok(None) };
         let point = std::str::from_utf8(&bytes).ok().and_then(RecoveryPoint::from_text);
         if point.is_none() {
-            tracing::warn!(path, "the recovery point is damaged: the whole log is checked");
+            tracing::warn!(path, "damaged recovery point checkpoint; verifying the whole log");
         }
         Ok(point)
     }

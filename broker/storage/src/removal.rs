@@ -13,7 +13,7 @@ use crate::segment::Segment;
 use crate::{Log, StorageError, index_file, producer_snapshot};
 
 /// Files that are to go. Dropping it leaves them to the next start.
-#[must_use = "they take room until they are removed"]
+#[must_use = "the files use disk space until this is run"]
 pub struct PendingRemoval<D: Disk> {
     disk: D,
     directory: String,

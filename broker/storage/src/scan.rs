@@ -37,7 +37,7 @@ pub(crate) enum Damage {
 impl Damage {
     pub(crate) fn into_error(self) -> StorageError {
         match self {
-            Damage::Epochs => unreachable!("without a checkpoint there is nothing to disagree with"),
+            Damage::Epochs => unreachable!("an epoch mismatch requires a leader epoch checkpoint"),
             Damage::Final(error) => error,
         }
     }
@@ -193,15 +193,15 @@ impl<D: Disk> Scan<'_, D> {
                 Err(error) => return Err(segment.refused(position, error).into()),
             };
             if header.base_offset != expected {
-                break format!("the batch has offset {} in the place of {expected}", header.base_offset);
+                break format!("the batch has offset {}, expected {expected}", header.base_offset);
             }
             if next_base.is_some_and(|next| next < header.end_offset()) {
-                break format!("the batch ends at {} and reaches into the next file", header.end_offset());
+                break format!("the batch ends at offset {} and overlaps the next segment", header.end_offset());
             }
             if has_known_epochs {
                 self.compare(&recovered.epochs, &header)?;
             } else if recovered.epochs.last().is_some_and(|last| header.leader_epoch < last) {
-                break format!("the batch at offset {expected} has an epoch before the last one");
+                break format!("the batch at offset {expected} has a lower leader epoch than the previous batch");
             }
             let batch = walk.batch(&header).map_err(|error| segment.refused(position, error))?;
             if verify {
@@ -229,7 +229,12 @@ impl<D: Disk> Scan<'_, D> {
             return Err(StorageError::Corrupt { file, position, reason: damage }.into());
         }
         model::reached!("a torn tail was cut");
-        tracing::warn!(file = segment.path, position = walk.position(), damage, "a torn tail is cut");
+        tracing::warn!(
+            file = segment.path,
+            position = walk.position(),
+            damage,
+            "truncating an incomplete write at the end of the log"
+        );
         Ok(true)
     }
 }

@@ -100,7 +100,7 @@ impl<F: File> Segment<F> {
     /// The same; what cannot be written stays in memory until the next checkpoint.
     pub(crate) fn rest_if_there_is_room<D: Disk<File = F>>(&mut self, disk: &D, directory: &str) {
         if let Err(error) = self.rest(disk, directory) {
-            tracing::warn!(file = self.path, %error, "an index stays in memory");
+            tracing::warn!(file = self.path, %error, "cannot write the index; keeping it in memory for now");
         }
     }
 
@@ -265,7 +265,7 @@ impl<F: File> Segment<F> {
         if header.base_offset == expected {
             return Ok(());
         }
-        let reason = format!("the batch has offset {} in the place of {expected}", header.base_offset);
+        let reason = format!("the batch has offset {}, expected {expected}", header.base_offset);
         Err(StorageError::Corrupt { file: self.path.clone(), position, reason })
     }
 

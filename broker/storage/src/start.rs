@@ -14,7 +14,7 @@ use crate::segment::Segment;
 use crate::{Log, PendingRemoval, StorageError, checkpoint, index_file, log_start, producer_snapshot, recovery_point};
 
 /// A log start that was decided on, and is not safe yet. One at a time for one log. Dropping it changes nothing.
-#[must_use = "the log begins where it did before this has run"]
+#[must_use = "the log start offset is unchanged until this is run"]
 pub struct PendingStart<D: Disk> {
     disk: D,
     directory: String,
@@ -27,7 +27,7 @@ pub struct PendingStart<D: Disk> {
 
 /// A log start that is safe, for [`Log::finish_start`].
 #[derive(Clone, Debug)]
-#[must_use = "the log must hear of it"]
+#[must_use = "pass the result back to the log"]
 pub struct StartKept {
     to: Offset,
     has_snapshot: bool,

@@ -147,7 +147,7 @@ impl<'a> Taking<'a> {
                 (Content::LogStart(start), _) => self.stock.start = start,
                 (Content::Compacted(compacted), _) => self.compacted = Some(compacted),
                 (Content::OffsetIndex(_) | Content::TimeIndex(_) | Content::Producers(_), other) => {
-                    unreachable!("{other:?} is read as what it is")
+                    unreachable!("the content does not match the file type {other:?}")
                 }
             },
         }
@@ -165,7 +165,8 @@ impl<'a> Taking<'a> {
         self.stock.end = first.unwrap_or(self.stock.start);
         match first {
             Some(first) if self.stock.start < first => {
-                let reason = format!("the log begins at {}, and its first segment at {first}", self.stock.start);
+                let reason =
+                    format!("the log start offset is {}, but the first segment starts at {first}", self.stock.start);
                 self.flaw(self.path(log_start::FILE_NAME), 0, reason);
             }
             Some(first) if first != Offset::ZERO => self.snapshots.retain(|offset, _| first <= *offset),
@@ -175,14 +176,14 @@ impl<'a> Taking<'a> {
         let orphans = self.places.keys().copied().filter(|base| self.bases.binary_search(base).is_err());
         for base in orphans.collect::<Vec<_>>() {
             let path = index_file::path(self.directory, base);
-            self.flaw(path, 0, "it is the index of a segment that is not there".into());
+            self.flaw(path, 0, "the index has no segment".into());
         }
         // What retention took may have had it.
         if let Some(point) = self.point
             && first.is_none_or(|first| first <= point.segment)
             && !self.bases.contains(&point.segment)
         {
-            let reason = format!("it names the segment at {}, which is not there", point.segment);
+            let reason = format!("the recovery point refers to segment {}, which does not exist", point.segment);
             self.flaw(self.path(recovery_point::FILE_NAME), 0, reason);
         }
     }
@@ -193,7 +194,8 @@ impl<'a> Taking<'a> {
         let length = file.length()?;
         let synced_bytes = self.point.map_or(0, |point| point.synced_bytes(base));
         if synced_bytes != u64::MAX && length < synced_bytes {
-            let reason = format!("the segment at {base} is said to have {synced_bytes} bytes, and has {length}");
+            let reason =
+                format!("the recovery point says that segment {base} has {synced_bytes} bytes, but it has {length}");
             self.flaw(self.path(recovery_point::FILE_NAME), 0, reason);
         }
         // What a truncation left beyond the next segment's base is no part of the log.
@@ -210,7 +212,8 @@ impl<'a> Taking<'a> {
                 Ok(Some(header)) => header,
                 Ok(None) => {
                     if let Some(next) = next {
-                        let reason = format!("it ends at offset {expected}, and the next one begins at {next}");
+                        let reason =
+                            format!("the segment ends at offset {expected}, but the next one starts at {next}");
                         self.flaw(path.clone(), position, reason);
                     }
                     break;
@@ -240,7 +243,8 @@ impl<'a> Taking<'a> {
         }
         if let Some(Place { offset, position, latest }) = waiting.left_over(self.stock.end, walk.position()) {
             let latest = latest.0;
-            let reason = format!("no batch at offset {offset} begins at byte {position} after timestamp {latest}");
+            let reason =
+                format!("the index entry (offset {offset}, position {position}, timestamp {latest}) matches no batch");
             self.flaw(index_file::path(self.directory, base), 0, reason);
         }
         Ok(())
@@ -250,13 +254,16 @@ impl<'a> Taking<'a> {
     fn misfit(&self, header: &BatchHeader, next: Option<Offset>) -> Option<String> {
         let (expected, end) = (self.stock.end, header.end_offset());
         if header.base_offset != expected {
-            return Some(format!("the batch has offset {} in the place of {expected}", header.base_offset));
+            return Some(format!("the batch has offset {}, expected {expected}", header.base_offset));
         }
         if header.leader_epoch < self.last_epoch {
-            return Some(format!("the batch has epoch {} after {}", header.leader_epoch, self.last_epoch));
+            return Some(format!(
+                "the batch has leader epoch {}, lower than the previous batch's {}",
+                header.leader_epoch, self.last_epoch
+            ));
         }
         let next = next.filter(|next| *next < end)?;
-        Some(format!("the batch ends at {end}, and the next segment begins at {next}"))
+        Some(format!("the batch ends at offset {end}, but the next segment starts at {next}"))
     }
 
     fn compare_epoch(&mut self, header: &BatchHeader) {
@@ -265,7 +272,10 @@ impl<'a> Taking<'a> {
         let said = kept.epoch_at(at);
         if self.stock.start < header.end_offset() && said != Some(header.leader_epoch) {
             let said = said.map_or("none".into(), |epoch| epoch.to_string());
-            let reason = format!("the batch at {at} has epoch {}, and the checkpoint says {said}", header.leader_epoch);
+            let reason = format!(
+                "the batch at offset {at} has leader epoch {}, but the checkpoint has {said}",
+                header.leader_epoch
+            );
             self.flaw(self.path(epoch_checkpoint::FILE_NAME), 0, reason);
             // Once is enough.
             self.kept_epochs = None;
@@ -303,7 +313,11 @@ impl<'a> Taking<'a> {
             let ids: BTreeSet<ProducerId> = told.keys().chain(kept.keys()).copied().collect();
             for id in ids.into_iter().filter(|id| told.get(id) != kept.get(id)) {
                 let file = producer_snapshot::path(self.directory, offset);
-                let reason = format!("of producer {id} it has {:?}, the batches {:?}", kept.get(&id), told.get(&id));
+                let reason = format!(
+                    "the state of producer {id} differs from the log: the snapshot has {:?}, the log has {:?}",
+                    kept.get(&id),
+                    told.get(&id)
+                );
                 self.stock.flaws.push(Flaw { file, position: 0, reason, producer: Some(id) });
             }
         }
@@ -315,10 +329,10 @@ impl<'a> Taking<'a> {
         self.compare_producers_before(end.plus(1));
         for offset in std::mem::take(&mut self.snapshots).into_keys() {
             let path = producer_snapshot::path(self.directory, offset);
-            self.flaw(path, 0, format!("it tells of batches up to {offset}, and the log ends at {end}"));
+            self.flaw(path, 0, format!("the snapshot is at offset {offset}, beyond the log end offset {end}"));
         }
         if let Some(compacted) = self.compacted.filter(|compacted| end < *compacted) {
-            let reason = format!("it says {compacted}, and the log ends at {end}");
+            let reason = format!("the cleaner checkpoint is at offset {compacted}, beyond the log end offset {end}");
             self.flaw(self.path(crate::compaction::CHECKPOINT), 0, reason);
         }
     }

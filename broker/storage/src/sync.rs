@@ -20,7 +20,7 @@ const RECOVERY_POINT_LAG_MAX: u64 = 16 << 20;
 const BYTES_A_PRODUCER: u64 = 1 << 10;
 
 /// A sync that was begun: what must reach the device for everything appended so far to be safe. Dropping it loses nothing.
-#[must_use = "nothing is safe before it has run"]
+#[must_use = "nothing is synced until this is run"]
 pub struct PendingSync<D: Disk> {
     disk: D,
     directory: String,
@@ -34,7 +34,7 @@ pub struct PendingSync<D: Disk> {
 
 /// What a sync has made safe, for [`Log::finish_sync`].
 #[derive(Debug)]
-#[must_use = "the log must hear of it"]
+#[must_use = "pass the result back to the log"]
 pub struct SyncedTo {
     end: Offset,
     /// Bytes of each segment, by base offset.
@@ -210,7 +210,7 @@ impl<D: Disk> Log<D> {
         let mut full = full.iter_mut().filter(|segment| !segment.is_at_rest());
         let rested = full.try_for_each(|segment| segment.rest(&self.disk, &self.directory));
         if let Err(error) = rested.and_then(|()| active.write_index(&self.disk, &self.directory)) {
-            tracing::warn!(%error, "the recovery point stays where it was");
+            tracing::warn!(%error, "cannot write an index; the recovery point is not advanced");
             return None;
         }
         Some(Checkpoint {
@@ -244,7 +244,10 @@ impl<D: Disk> Log<D> {
         let paths = checkpoint.paths(&self.directory);
         let rename = |path: &&String| {
             let renamed = self.disk.rename(&checkpoint.temporary(path), path);
-            renamed.inspect_err(|error| tracing::warn!(path, %error, "the recovery point stays where it was")).is_ok()
+            if let Err(error) = &renamed {
+                tracing::warn!(path, %error, "cannot rename a checkpoint file; the recovery point is not advanced");
+            }
+            renamed.is_ok()
         };
         let placed = paths.iter().take_while(rename).count();
         checkpoint.remove_temporary(&self.disk, paths[placed..].iter().cloned());
@@ -328,7 +331,7 @@ impl<D: Disk> Log<D> {
             match segment.file.set_length(segment.length) {
                 Ok(()) => segment.has_surplus = false,
                 Err(error) => {
-                    tracing::warn!(file = segment.path, %error, "a truncated file keeps its length");
+                    tracing::warn!(file = segment.path, %error, "cannot free the space of a truncated segment");
                     self.surplus_dropped = 0;
                 }
             }
@@ -361,7 +364,7 @@ impl<D: Disk> PendingSync<D> {
         let mut done = self.done;
         if let Err((path, error)) = kept {
             // A full disk, say: the log itself is safe, and a start has more to check.
-            tracing::warn!(path, %error, "the recovery point stays where it was");
+            tracing::warn!(path, %error, "cannot write a checkpoint file; the recovery point is not advanced");
             if let Some(checkpoint) = done.checkpoint.take() {
                 checkpoint.remove_temporary(&self.disk, checkpoint.paths(&self.directory));
             }

@@ -81,7 +81,7 @@ impl<'a, F: File> Walk<'a, F> {
     pub(crate) fn step(&mut self, header: &BatchHeader) {
         self.position += header.size as u64;
         self.is_sparse = self.chunk < header.size;
-        assert!(self.position <= self.end, "a batch that was seen whole ends within the file");
+        assert!(self.position <= self.end, "a verified batch must end within the file");
     }
 
     /// `length` bytes from the walk's position on, or as many as there are.

@@ -13,9 +13,10 @@ use self::produce::Produce;
 use self::report::Report;
 use crate::failure::Failure;
 
-/// Measure throughput and latency of a cluster, by writing to or reading from a topic.
+/// Measure the throughput and latency of a cluster by producing to or consuming from a topic.
 ///
-/// With --rounds, --other, --against or --report it measures several times, and says which differences are noise.
+/// With --rounds, --other, --against or --report, it runs several rounds and reports which differences are within
+/// noise.
 #[derive(Args)]
 pub(crate) struct Bench {
     #[command(subcommand)]

@@ -16,7 +16,7 @@ const PATIENCE: Duration = Duration::from_secs(15);
 
 #[derive(Args, Clone)]
 pub(crate) struct ClusterAccess {
-    /// The brokers to connect to first, as host:port, separated by commas. The other brokers are found through them.
+    /// The bootstrap servers, as a comma-separated list of host:port. The other brokers are discovered through them.
     #[arg(long, value_name = "ADDRESSES", default_value = "localhost:9092", value_delimiter = ',')]
     bootstrap: Vec<Endpoint>,
 }
@@ -48,7 +48,7 @@ impl ClusterAccess {
 pub(crate) async fn find_topic(admin: &Admin<RealHost>, name: &str) -> Result<TopicInfo, Failure> {
     admin.topic(name).await.map_err(|error| match error {
         ClientError::Refused { code: ErrorCode::UnknownTopicOrPartition, .. } => {
-            Failure::failed(format!("there is no topic \"{name}\": create it with `broker topic create {name}`"))
+            Failure::failed(format!("topic \"{name}\" does not exist: create it with `broker topic create {name}`"))
         }
         error => refused(error),
     })

@@ -32,10 +32,11 @@ pub(super) const PATIENCE: Duration = Duration::from_secs(30);
 pub(crate) struct Consume {
     /// The topic to read.
     topic: String,
-    /// Where to start: earliest, latest, an offset such as 4200, or a time such as 2026-01-31T12:00:00Z (UTC without a time zone).
-    #[arg(long, value_name = "PLACE", default_value = "earliest")]
+    /// Where to start: earliest, latest, an offset such as 4200, or a time such as 2026-01-31T12:00:00Z (UTC if no time
+    /// zone is given).
+    #[arg(long, value_name = "POSITION", default_value = "earliest")]
     from: Begin,
-    /// Exit after this number of records.
+    /// Exit after this many records.
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u64).range(1..))]
     count: Option<u64>,
     /// Wait for more records at the end.
@@ -74,9 +75,9 @@ impl FromStr for Begin {
             "latest" => Position::Latest,
             _ => match text.parse::<i64>() {
                 Ok(offset) if 0 <= offset => Position::Offset(Offset(offset)),
-                Ok(_) => return Err("an offset is 0 or more".into()),
+                Ok(_) => return Err("an offset must be 0 or more".into()),
                 Err(_) => Position::Time(timestamp(text).ok_or(
-                    "write earliest, latest, an offset, or a time such as 2026-01-31T12:00:00Z or 2026-01-31",
+                    "expected earliest, latest, an offset, or a time such as 2026-01-31T12:00:00Z or 2026-01-31",
                 )?),
             },
         };
@@ -156,7 +157,8 @@ async fn in_group(
         Position::Latest => OutOfRange::Latest,
         Position::Offset(_) | Position::Time(_) => {
             return Err(Failure::bad_input(format!(
-                "with --group, --from is earliest or latest: to start elsewhere, run `broker group reset {group} --topic {topic} --to PLACE --execute` first"
+                "with --group, --from must be earliest or latest: to start elsewhere, first run `broker group reset \
+                 {group} --topic {topic} --to POSITION --execute`"
             )));
         }
     };
@@ -329,7 +331,7 @@ pub(super) fn failed(error: ConsumeError) -> Failure {
 }
 
 pub(super) fn no_answer() -> Failure {
-    Failure::failed(format!("no leader answered for {} s: are the brokers running?", PATIENCE.as_secs()))
+    Failure::failed(format!("no partition leader responded for {} s: are the brokers running?", PATIENCE.as_secs()))
 }
 
 #[cfg(test)]
@@ -346,7 +348,7 @@ mod tests {
         assert_eq!(place("2000-02-29T12:00:00.250Z"), Ok(Position::Time(Timestamp(951_825_600_250))));
         assert_eq!(place("2026-03-01T01:30:00+01:30"), Ok(Position::Time(Timestamp(1_772_323_200_000))));
         assert!(place("-1").unwrap_err().contains("0 or more"));
-        assert!(place("yesterday").unwrap_err().contains("write earliest"));
+        assert!(place("yesterday").unwrap_err().contains("expected earliest"));
         assert!(place("12:00:00").is_err(), "a time without a date is no place");
     }
 }

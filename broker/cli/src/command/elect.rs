@@ -17,8 +17,8 @@ pub(crate) struct Elect {
     /// Elect a leader only for this partition.
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(i32).range(0..))]
     partition: Option<i32>,
-    /// For partitions without a leader, elect a replica that was not in sync. Records that it does not have are lost, even
-    /// acknowledged ones. Use this only if all in-sync replicas are gone for good.
+    /// For partitions without a leader, elect a replica that was not in sync. Records that it does not have are lost,
+    /// even acknowledged ones. Use this only if all in-sync replicas are permanently lost.
     #[arg(long)]
     unclean: bool,
     #[command(flatten)]

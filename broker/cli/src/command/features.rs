@@ -22,7 +22,7 @@ pub(crate) struct Features {
 enum What {
     /// Show the cluster's metadata.version, and the versions that each broker supports.
     Describe {
-        /// One JSON object.
+        /// Print one JSON object.
         #[arg(long)]
         json: bool,
         #[command(flatten)]
@@ -98,11 +98,11 @@ async fn update(
 fn newest_of_all(info: &FeaturesInfo) -> Result<MetadataVersion, Failure> {
     let known = info.brokers.iter().map(|(broker, versions)| {
         versions.map(|versions| versions.newest).ok_or_else(|| {
-            Failure::failed(format!("broker {broker} does not answer: restart it, or name the version with --to"))
+            Failure::failed(format!("broker {broker} does not respond: restart it, or specify the version with --to"))
         })
     });
     let known = known.collect::<Result<Vec<_>, _>>()?;
-    known.into_iter().min().ok_or_else(|| Failure::failed("no broker is up"))
+    known.into_iter().min().ok_or_else(|| Failure::failed("the cluster has no live broker"))
 }
 
 fn to_json(info: &FeaturesInfo) -> Value {
@@ -123,7 +123,7 @@ fn to_json(info: &FeaturesInfo) -> Value {
 fn to_text(info: &FeaturesInfo) -> String {
     let mut text = format!("{} is {}\n", MetadataVersion::FEATURE, info.finalized);
     for (broker, versions) in &info.brokers {
-        let supports = versions.map_or("does not answer".into(), |versions| format!("supports {versions}"));
+        let supports = versions.map_or("does not respond".into(), |versions| format!("supports {versions}"));
         let _ = writeln!(text, "broker {broker} {supports}");
     }
     text
@@ -154,7 +154,7 @@ mod tests {
                 "metadata.version is 1",
                 "broker 1 supports 1 to 2",
                 "broker 2 supports 1 to 2",
-                "broker 3 does not answer"
+                "broker 3 does not respond"
             ]
         );
     }

@@ -27,7 +27,7 @@ enum What {
         #[command(flatten)]
         cluster: ClusterAccess,
     },
-    /// Show a group's committed offset, its lag and the member that reads, for each partition.
+    /// Show a group's committed offset, lag and assigned member for each partition.
     Describe {
         /// The group.
         name: String,
@@ -57,7 +57,7 @@ struct Reset {
     #[arg(long = "topic", value_name = "TOPIC")]
     topics: Vec<String>,
     /// The new position: earliest, latest, an offset such as 4200, or a time such as 2026-01-31T12:00:00Z.
-    #[arg(long, value_name = "PLACE", required_unless_present = "by")]
+    #[arg(long, value_name = "POSITION", required_unless_present = "by")]
     to: Option<Begin>,
     /// Add this number to each committed offset, or to the log start offset if there is none. A negative number moves back.
     #[arg(long, value_name = "NUMBER", conflicts_with = "to", allow_hyphen_values = true)]
@@ -102,7 +102,7 @@ async fn delete(host: RealHost, config: ClientConfig, names: Vec<String>) -> Res
 async fn describe(host: RealHost, config: ClientConfig, name: String) -> Result<(), Failure> {
     let admin = Admin::new(host.clone(), config.clone());
     let group = admin.group(&name).await.map_err(refused)?;
-    let group = group.ok_or_else(|| Failure::failed(format!("there is no group \"{name}\"")))?;
+    let group = group.ok_or_else(|| Failure::failed(format!("group \"{name}\" does not exist")))?;
     let offsets = admin.group_offsets(&name).await.map_err(refused)?;
     let mut partitions: BTreeSet<TopicPartition> = offsets.keys().cloned().collect();
     partitions.extend(group.members.iter().flat_map(|member| member.partitions.iter().cloned()));
@@ -157,7 +157,7 @@ impl Reset {
             }
             if partitions.is_empty() {
                 return Err(Failure::bad_input(format!(
-                    "\"{name}\" has no committed offsets: name the topics to reset with --topic"
+                    "group \"{name}\" has no committed offsets: specify the topics to reset with --topic"
                 )));
             }
             let mut consumer = Consumer::new(host, ConsumerConfig::new(config));
@@ -191,10 +191,10 @@ impl Reset {
 fn in_words(error: ClientError, name: &str) -> Failure {
     match error {
         ClientError::Refused { code: ErrorCode::UnknownMemberId | ErrorCode::NonEmptyGroup, .. } => {
-            Failure::failed(format!("\"{name}\" has members: stop its consumers first"))
+            Failure::failed(format!("group \"{name}\" has members: stop its consumers first"))
         }
         ClientError::Refused { code: ErrorCode::GroupIdNotFound, .. } => {
-            Failure::failed(format!("there is no group \"{name}\""))
+            Failure::failed(format!("group \"{name}\" does not exist"))
         }
         error => refused(error),
     }

@@ -40,7 +40,8 @@ impl NodeAccess {
         let directories = config.directories();
         if let Some(missing) = directories.iter().find(|directory| !Path::new(directory).is_dir()) {
             return Err(Failure::bad_input(format!(
-                "the data directory {missing} does not exist: name the node's configuration with --config, or its directories with --data"
+                "the data directory {missing} does not exist: specify the node's configuration with --config, or its \
+                 directories with --data"
             )));
         }
         super::serve::runtime(1)?.block_on(async {

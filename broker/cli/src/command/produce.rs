@@ -220,7 +220,7 @@ fn read_lines(file: Option<PathBuf>, line_bytes_max: usize) -> Result<mpsc::Rece
                     Ok(line)
                 }
                 Ok(_) if line_bytes_max < line.len() => Err(Failure::bad_input(format!(
-                    "a line is longer than {line_bytes_max} bytes, the largest record allowed"
+                    "a line is longer than the maximum record size of {line_bytes_max} bytes"
                 ))),
                 Ok(_) => Ok(line),
                 Err(error) => Err(Failure::failed(format!("cannot read the input: {error}"))),

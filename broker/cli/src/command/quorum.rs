@@ -14,7 +14,7 @@ use super::cluster_access::{ClusterAccess, refused};
 use super::node_access::Procedure;
 use crate::failure::Failure;
 
-/// Describe the metadata quorum, add or remove voters, and recover from the loss of most of them.
+/// Describe the metadata quorum, add or remove voters, and recover from the loss of a majority.
 #[derive(Args)]
 pub(crate) struct Quorum {
     #[command(subcommand)]
@@ -25,7 +25,7 @@ pub(crate) struct Quorum {
 enum What {
     /// Show the leader, the other voters and the observers of the metadata log, and the lag of each.
     Describe {
-        /// Print one JSON object. Times are in milliseconds since 1970.
+        /// Print one JSON object. Times are in milliseconds since the Unix epoch.
         #[arg(long)]
         json: bool,
         #[command(flatten)]
@@ -50,15 +50,15 @@ enum What {
         #[command(flatten)]
         cluster: ClusterAccess,
     },
-    /// Make a stopped voter the only one, after most voters were lost for good.
+    /// Make a stopped voter the only voter, after a majority was permanently lost.
     ///
-    /// Stop all nodes first. If several voters are left, choose the one with the longest metadata log (`broker log dump`). Changes to the
-    /// metadata that only the lost voters had are lost.
+    /// Stop all nodes first. If several voters are left, choose the one with the longest metadata log (`broker log
+    /// dump`). Metadata changes that only the lost voters had are lost.
     Recover(Procedure),
-    /// Give up a stopped node's copy of the metadata, so that it fetches the quorum's.
+    /// Reset a stopped node's copy of the metadata, so that it fetches the quorum's.
     ///
-    /// For a node that refuses to start because its metadata differs from the quorum's. Nothing is deleted: the metadata log, and
-    /// partitions that the quorum does not know, are set aside (`broker set-aside`).
+    /// Use this for a node that refuses to start because its metadata differs from the quorum's. Nothing is deleted:
+    /// the metadata log, and partitions that the quorum does not know, are set aside (`broker set-aside`).
     Reset(Procedure),
 }
 
@@ -70,11 +70,12 @@ impl Quorum {
             What::Remove { node, cluster } => cluster.run(|host, config| remove(host, config, BrokerId(node))),
             What::Recover(procedure) => procedure.run(
                 |config, host, mode| async move { offline::recover_quorum(&config, &host, mode).await },
-                "start the nodes that still have their disks, and follow `broker doctor`. Then start the others, and run `broker quorum add ID` for each new voter.",
+                "start the nodes that still have their disks, and fix what `broker doctor` reports. Then start the \
+                 others, and run `broker quorum add ID` for each new voter.",
             ),
             What::Reset(procedure) => procedure.run(
                 |config, host, mode| async move { offline::reset_metadata(&config, &host, mode).await },
-                "start the node, and look at `broker set-aside list`.",
+                "start the node, and check `broker set-aside list`.",
             ),
         }
     }
@@ -91,7 +92,9 @@ async fn add(host: RealHost, config: ClientConfig, node: BrokerId, at: Option<En
     let at = match at {
         Some(at) => at,
         None => admin.describe_cluster().await.map_err(refused)?.brokers.remove(&node).ok_or_else(|| {
-            Failure::failed(format!("node {node} is no broker of the cluster: give its address with --at HOST:PORT"))
+            Failure::failed(format!(
+                "node {node} is not a broker of this cluster: specify its address with --at HOST:PORT"
+            ))
         })?,
     };
     admin.add_voter(node, &at).await.map_err(refused)?;

@@ -68,8 +68,8 @@ struct Start {
     /// brokers to choose from.
     #[arg(long, value_name = "IDS", value_delimiter = ',', required_unless_present = "replicas")]
     to: Vec<i32>,
-    /// The new replication factor. Existing replicas stay where possible; new ones go to the live brokers, in other racks if there
-    /// are any, that have the fewest replicas of the topic.
+    /// The new replication factor. Existing replicas stay where possible. New ones go to the live brokers with the
+    /// fewest replicas of the topic, in other racks if there are any.
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..))]
     replicas: Option<u16>,
     /// Print the new replicas of each partition, and change nothing.
@@ -170,7 +170,7 @@ async fn check(
     let mut seen = BTreeSet::new();
     for id in to {
         if !seen.insert(id) {
-            return Err(Failure::bad_input(format!("--to names broker {id} twice")));
+            return Err(Failure::bad_input(format!("--to lists broker {id} twice")));
         }
         if !registered.contains_key(id) {
             let known: Vec<BrokerId> = registered.into_keys().collect();
@@ -209,7 +209,8 @@ fn spread(name: &str, topic: &TopicInfo, over: &[BrokerId]) -> Result<Vec<Target
         let wanted = partition.replicas.len();
         if over.len() < wanted {
             return Err(Failure::bad_input(format!(
-                "{name}/{index} has {wanted} replicas, and --to names only {} broker(s): name at least {wanted}, or change the replication factor with --replicas",
+                "{name}/{index} has {wanted} replicas, but --to lists only {} broker(s): list at least {wanted}, or \
+                 change the replication factor with --replicas",
                 over.len()
             )));
         }

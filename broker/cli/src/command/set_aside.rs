@@ -13,8 +13,8 @@ use crate::failure::Failure;
 
 /// List and restore the logs that a node has set aside.
 ///
-/// A node never deletes records without proof that they were meant to be deleted. It moves them to `set-aside` in its data directory, where
-/// they stay until you remove them.
+/// A node deletes records only if its metadata proves that they should be deleted. Otherwise it moves them to
+/// `set-aside` in its data directory, where they stay until you remove them.
 #[derive(Args)]
 pub(crate) struct SetAside {
     #[command(subcommand)]
@@ -31,7 +31,8 @@ enum What {
         #[command(flatten)]
         node: NodeAccess,
     },
-    /// Move the logs of an entry back, with their offsets. The node must be stopped, and its metadata must have their topics again.
+    /// Move the logs of an entry back, keeping their offsets. The node must be stopped, and their topics must be in its
+    /// metadata again.
     Restore {
         /// The entry, as `list` prints it.
         entry: String,

@@ -40,7 +40,7 @@ enum What {
     Describe {
         /// The topic.
         name: String,
-        /// Show all settings, including those that have their defaults.
+        /// Show all settings, including defaults.
         #[arg(long)]
         all: bool,
         #[command(flatten)]
@@ -75,10 +75,10 @@ struct Create {
 /// Changed settings take effect at once on every replica.
 #[derive(Args)]
 struct Alter {
-    /// The topic to change. Leave it out with --cluster-wide.
+    /// The topic to change. Omit it with --cluster-wide.
     #[arg(required_unless_present = "cluster_wide")]
     name: Option<String>,
-    /// Change the defaults for all topics that do not have the setting themselves. Use the names of node keys: log.retention.ms
+    /// Change the defaults for all topics that do not override them. Use the broker config names: log.retention.ms
     /// instead of retention.ms.
     #[arg(long, conflicts_with = "name")]
     cluster_wide: bool,
@@ -188,7 +188,7 @@ async fn delete(host: RealHost, config: ClientConfig, names: Vec<String>) -> Res
 }
 
 fn setting(text: &str) -> Result<(String, String), String> {
-    let (key, value) = text.split_once('=').ok_or("write KEY=VALUE")?;
+    let (key, value) = text.split_once('=').ok_or("expected KEY=VALUE")?;
     Ok((key.into(), value.into()))
 }
 

@@ -10,7 +10,7 @@ use host::real::RealHost;
 use super::cluster_access::{ClusterAccess, refused};
 use crate::failure::Failure;
 
-/// List and describe transactions, abort one that was left open, or leave one open to test what comes of it.
+/// List, describe and abort transactions, or leave one open as a test.
 #[derive(Args)]
 pub(crate) struct Transaction {
     #[command(subcommand)]
@@ -31,11 +31,11 @@ enum What {
         #[command(flatten)]
         cluster: ClusterAccess,
     },
-    /// Find transactions that no coordinator knows, so that they would keep consumers waiting for ever.
+    /// Find hanging transactions: open in a partition, but unknown to their coordinator.
     ///
-    /// They can remain if `__transaction_state` was deleted or lost.
+    /// They block read_committed consumers indefinitely. They can occur if `__transaction_state` was deleted or lost.
     Hanging {
-        /// Abort them.
+        /// Abort the hanging transactions.
         #[arg(long)]
         abort: bool,
         #[command(flatten)]
@@ -44,8 +44,8 @@ enum What {
     Open(Open),
     /// Abort the open transaction of a transactional id.
     ///
-    /// Consumers with isolation.level=read_committed can then read on. The producer that wrote in it is fenced: it gets an error, and must
-    /// be started again.
+    /// This unblocks consumers with isolation.level=read_committed. The transaction's producer is fenced: it gets an
+    /// error and must be restarted.
     Abort {
         /// The transactional.id.
         id: String,
@@ -54,19 +54,19 @@ enum What {
     },
 }
 
-/// Write a record in a transaction, and leave it open.
+/// Write a record in a transaction, and leave the transaction open.
 ///
-/// This is a test of an application and its alerts: consumers with isolation.level=read_committed wait at this record until the
-/// transaction is aborted, after its timeout or by `broker transaction abort`.
+/// Use this to test an application and its alerts: consumers with isolation.level=read_committed wait at this record
+/// until the transaction times out or `broker transaction abort` aborts it.
 #[derive(Args)]
 struct Open {
     /// The transactional.id.
     id: String,
     /// The topic to write to.
     topic: String,
-    /// The record.
+    /// The record's value.
     value: String,
-    /// After so many seconds the cluster aborts the transaction.
+    /// The transaction timeout in seconds, after which the coordinator aborts the transaction.
     #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = clap::value_parser!(u32).range(1..=900))]
     timeout: u32,
     #[command(flatten)]
@@ -104,7 +104,7 @@ async fn describe(host: RealHost, config: ClientConfig, id: String) -> Result<()
     let found = found.ok_or_else(|| nobody(&id))?;
     let mut text = format!("{id}  {}, producer {}, epoch {}\n", found.state, found.producer, found.epoch);
     if let Some(began) = found.began.filter(|_| found.is_open()) {
-        let _ = writeln!(text, "  open for {} s, aborted after {} s", age(began.0).as_secs(), found.timeout.as_secs());
+        let _ = writeln!(text, "  open for {} s, timeout {} s", age(began.0).as_secs(), found.timeout.as_secs());
     }
     found.partitions.iter().for_each(|partition| _ = writeln!(text, "  {partition}"));
     super::print(&text)
@@ -113,11 +113,14 @@ async fn describe(host: RealHost, config: ClientConfig, id: String) -> Result<()
 async fn hanging(host: RealHost, config: ClientConfig) -> Result<(), Failure> {
     let found = Admin::new(host, config).hanging_transactions().await.map_err(refused)?;
     if found.is_empty() {
-        return super::print("no transaction hangs\n");
+        return super::print("no hanging transactions\n");
     }
     let mut text = String::new();
     found.iter().for_each(|one| _ = writeln!(text, "{}", told(one)));
-    let _ = writeln!(text, "consumers with isolation.level=read_committed wait there: end them with --abort");
+    let _ = writeln!(
+        text,
+        "these transactions block consumers with isolation.level=read_committed: abort them with --abort"
+    );
     super::print(&text)
 }
 
@@ -125,7 +128,7 @@ async fn abort_hanging(host: RealHost, config: ClientConfig) -> Result<(), Failu
     let admin = Admin::new(host, config);
     let found = admin.hanging_transactions().await.map_err(refused)?;
     if found.is_empty() {
-        return super::print("no transaction hangs\n");
+        return super::print("no hanging transactions\n");
     }
     for one in &found {
         admin.abort_hanging_transaction(one).await.map_err(refused)?;
@@ -135,7 +138,7 @@ async fn abort_hanging(host: RealHost, config: ClientConfig) -> Result<(), Failu
 }
 
 fn told(one: &HangingTransaction) -> String {
-    format!("{} from offset {} on, producer {}, epoch {}", one.partition, one.first, one.producer, one.epoch)
+    format!("{} from offset {}, producer {}, epoch {}", one.partition, one.first, one.producer, one.epoch)
 }
 
 async fn open(
@@ -153,7 +156,7 @@ async fn open(
     let sent = sent.map_err(|error| Failure::failed(error.to_string()))?;
     let (partition, seconds) = (sent.partition, timeout.as_secs());
     super::print(&format!(
-        "{id} has an open transaction with a record in {topic}/{partition}; it is aborted after {seconds} s\n"
+        "{id} has an open transaction with a record in {topic}/{partition}; it times out after {seconds} s\n"
     ))
 }
 
@@ -168,7 +171,7 @@ async fn abort(host: RealHost, config: ClientConfig, id: String) -> Result<(), F
 }
 
 fn nobody(id: &str) -> Failure {
-    Failure::failed(format!("nobody uses the transactional id \"{id}\": `broker transaction list` shows all"))
+    Failure::failed(format!("transactional id \"{id}\" does not exist: `broker transaction list` shows all ids"))
 }
 
 #[allow(clippy::disallowed_methods, reason = "a tool for people goes by the clock on the wall")]

@@ -7,10 +7,10 @@ use model::BrokerId;
 use super::cluster_access::{ClusterAccess, refused};
 use crate::failure::Failure;
 
-/// Remove a broker from the cluster for good.
+/// Remove a broker from the cluster permanently.
 ///
-/// Its replicas stay assigned to it, so move them to other brokers first (`broker reassign start`). A broker that is still
-/// running registers again.
+/// Its replicas stay assigned to it, so move them to other brokers first (`broker reassign start`). A broker that is
+/// still running registers again.
 #[derive(Args)]
 pub(crate) struct Unregister {
     /// The broker's node.id.

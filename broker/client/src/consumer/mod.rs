@@ -94,11 +94,12 @@ pub struct Polled {
 /// Why a poll has to tell its caller. What other partitions had is kept for the next poll.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum ConsumeError {
-    #[error("{partition} has no offset {}: seek to one that it has", position.0)]
+    #[error("offset {} is out of range for {partition}: seek to a valid offset", position.0)]
     OutOfRange { partition: TopicPartition, position: Offset },
     /// An unclean election gave up what this consumer had read, from `agreed` on; others may stand there now. It goes on from `agreed`
     /// (KIP-320).
-    #[error("{partition} was read up to offset {}, and its log holds what was read only below {}: an unclean election gave up the rest", position.0, agreed.0)]
+    #[error("log truncation detected for {partition}: the consumer is at offset {}, but the log diverges at offset {} \
+         after an unclean leader election", position.0, agreed.0)]
     Truncated { partition: TopicPartition, position: Offset, agreed: Offset },
     #[error("{partition} at offset {}: {error}", position.0)]
     Corrupt { partition: TopicPartition, position: Offset, error: DecodeError },

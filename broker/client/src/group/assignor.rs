@@ -89,11 +89,13 @@ fn history(said: &Subscription) -> (Partitions, i32) {
 /// As Kafka's sticky assignor has it.
 fn encode_history(had: &Partitions, generation: i32) -> Bytes {
     let mut out = BytesMut::new();
-    let count = |count: usize| i32::try_from(count).unwrap_or_else(|_| panic!("what a member has came in one answer"));
+    let count = |count: usize| {
+        i32::try_from(count).unwrap_or_else(|_| panic!("an assignment from one response has fewer than 2^31 entries"))
+    };
     out.put_i32(count(had.len()));
     for (topic, partitions) in had {
         out.put_i16(
-            i16::try_from(topic.len()).unwrap_or_else(|_| panic!("a topic's name came with a length of two bytes")),
+            i16::try_from(topic.len()).unwrap_or_else(|_| panic!("a topic name from the wire has a 16-bit length")),
         );
         out.put_slice(topic.as_bytes());
         out.put_i32(count(partitions.len()));

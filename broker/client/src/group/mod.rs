@@ -97,10 +97,10 @@ pub enum GroupError {
     #[error(transparent)]
     Consume(#[from] ConsumeError),
     /// The group's coordinator does not answer, or does not take offsets of this member: others may have its partitions by now.
-    #[error("the group's coordinator: {0}")]
+    #[error("group coordinator request failed: {0}")]
     Coordinator(ClientError),
     /// It is in no group any more.
-    #[error("the group does not take this member: {0}")]
+    #[error("the coordinator rejected this member: {0}")]
     Refused(ClientError),
 }
 

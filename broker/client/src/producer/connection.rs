@@ -101,7 +101,7 @@ impl<H: Host> ProduceConnection<H> {
                 Input::Answer(Err(error)) => break error,
                 Input::Answer(Ok(frame)) => {
                     let Some(Unanswered { batches, version, .. }) = unanswered.pop_front() else {
-                        break CallError::Malformed("an answer to nothing".into());
+                        break CallError::Malformed("no request is in flight".into());
                     };
                     match decode_response::<ProduceRequest>(version, frame) {
                         Ok(answer) => self.answer(batches, answer),
@@ -129,7 +129,7 @@ impl<H: Host> ProduceConnection<H> {
     ) -> Result<(), CallError> {
         let wait_max = self.cluster.config().request_timeout;
         let Ok(version) = node.versions.of::<ProduceRequest>() else {
-            let error = CallError::Request("no common version of Produce".into());
+            let error = CallError::Request("the broker and this client have no version of Produce in common".into());
             self.fail(batches, error.clone());
             return Err(error);
         };

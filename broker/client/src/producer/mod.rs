@@ -134,29 +134,29 @@ pub enum SendError {
     #[error("not written: {0}")]
     NotWritten(Reason),
     /// It may have been written, or may still be.
-    #[error("perhaps written: {0}")]
+    #[error("possibly written: {0}")]
     InDoubt(Reason),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum Reason {
-    #[error("the broker refuses it: {0}")]
+    #[error("the broker rejected the batch: {0}")]
     Refused(ErrorCode),
     #[error(transparent)]
     Call(#[from] CallError),
-    #[error("the broker's answer leaves the batch out")]
+    #[error("the Produce response has no result for the batch")]
     Missing,
-    #[error("no leader could be reached in time")]
+    #[error("timed out waiting for a reachable partition leader")]
     NoLeader,
     #[error("the topic has no partition {0}")]
     NoPartition(i32),
-    #[error("the cluster gives no producer id, which idempotence needs: {0}")]
+    #[error("cannot get a producer id for idempotent writes: {0}")]
     NoProducerId(ClientError),
-    #[error("the record has {0} bytes, more than a request may have")]
+    #[error("the record has {0} bytes, which exceeds the maximum request size")]
     TooLarge(usize),
-    #[error("too many records wait already")]
+    #[error("the producer's buffer is full")]
     BufferFull,
-    #[error("the producer is gone")]
+    #[error("the producer is closed")]
     Closed,
 }
 

@@ -376,7 +376,7 @@ impl<H: Host> Sender<H> {
         };
         link.in_flight += 1;
         let sent = link.requests.send(batches);
-        assert!(sent.is_ok(), "a connection's task lives as long as its link");
+        assert!(sent.is_ok(), "a connection task must outlive its link");
     }
 
     /// A new connection's task.

@@ -83,7 +83,7 @@ impl Sequences {
                 self.lines.entry(partition.clone()).or_insert(Line { identity, next: 0, known_to: None, broken: None })
             }
         };
-        assert!(line.broken.is_none(), "a broken line takes no more");
+        assert!(line.broken.is_none(), "cannot assign sequence numbers in a broken sequence");
         let stamp = Stamp { identity: line.identity, first_sequence: line.next };
         line.next = sequence_after(line.next, i32::try_from(records).unwrap_or(i32::MAX));
         Some(stamp)

@@ -29,9 +29,9 @@ use crate::{ClientError, Cluster, GroupOffset, TopicPartition};
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum TransactionError {
     /// Nothing else can be done with it.
-    #[error("a record of the transaction was not written: abort it")]
+    #[error("a record of the transaction was not written: abort the transaction")]
     MustAbort,
-    #[error("another producer has this transactional id now")]
+    #[error("the producer is fenced: a newer producer has the same transactional id")]
     Fenced,
     /// Nobody knows yet what becomes of it: ask again, or begin anew.
     #[error(transparent)]

@@ -135,7 +135,7 @@ impl RealDisk {
         };
         let found = self.0.iter().find_map(|root| Some((root, root.strip(path).filter(stays)?)));
         let Some((root, inside)) = found else {
-            let why = format!("\"{path}\" leads out of the data directory");
+            let why = format!("\"{path}\" is outside the data directory");
             return Err(io::Error::new(io::ErrorKind::InvalidInput, why));
         };
         Ok((root, root.directory.join(inside)))
@@ -269,8 +269,8 @@ fn explain_lock(code: Errno) -> io::Error {
         return error;
     }
     let why = format!(
-        "its file system gives no lock ({error}), so a second process could corrupt it: enable locking for this mount, or use a \
-         local disk"
+        "its file system does not support locks ({error}), so a second process could corrupt it: enable locking for \
+         this mount, or use a local disk"
     );
     io::Error::new(io::ErrorKind::Unsupported, why)
 }

@@ -17,7 +17,7 @@ thread_local! {
 #[cfg(target_os = "linux")]
 fn fill(bytes: &mut [u8; AT_ONCE]) {
     use rustix::rand::{GetRandomFlags, getrandom};
-    assert_eq!(getrandom(bytes, GetRandomFlags::empty()), Ok(AT_ONCE), "the kernel gives entropy");
+    assert_eq!(getrandom(bytes, GetRandomFlags::empty()), Ok(AT_ONCE), "cannot read random bytes from the kernel");
 }
 
 /// Only Linux has `getrandom(2)`.
@@ -25,7 +25,7 @@ fn fill(bytes: &mut [u8; AT_ONCE]) {
 fn fill(bytes: &mut [u8; AT_ONCE]) {
     use std::io::Read;
     let read = std::fs::File::open("/dev/urandom").and_then(|mut device| device.read_exact(bytes));
-    assert!(read.is_ok(), "the kernel gives entropy: {read:?}");
+    assert!(read.is_ok(), "cannot read random bytes from the kernel: {read:?}");
 }
 
 /// A number that nobody else draws.

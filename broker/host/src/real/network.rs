@@ -111,12 +111,12 @@ impl network::Listener for RealListener {
             match self.accept_any().await {
                 Ok(stream) => match RealConnection::new(stream) {
                     Ok(connection) => return Ok(connection),
-                    Err(error) => tracing::debug!(%error, "a connection was gone before it was taken"),
+                    Err(error) => tracing::debug!(%error, "connection closed before it was accepted"),
                 },
-                Err(error) if is_gone(&error) => tracing::debug!(%error, "a connection was gone before it was taken"),
+                Err(error) if is_gone(&error) => tracing::debug!(%error, "connection closed before it was accepted"),
                 Err(error) if is_short_of_room(&error) => {
                     if self.pauses.fetch_add(1, Ordering::Relaxed).is_multiple_of(PAUSES_TOLD_OF) {
-                        tracing::warn!(%error, "no room for another connection");
+                        tracing::warn!(%error, "out of file descriptors or memory for new connections; retrying");
                     }
                     tokio::time::sleep(ACCEPT_PAUSE).await;
                 }
@@ -294,7 +294,7 @@ impl network::Writer for RealWriter {
 /// Every address of `endpoint`, each once.
 async fn resolve(endpoint: &Endpoint) -> io::Result<Vec<SocketAddr>> {
     let found = tokio::net::lookup_host((endpoint.host.as_str(), endpoint.port)).await.map_err(|error| {
-        io::Error::new(io::ErrorKind::NotFound, format!("the name \"{}\" is unknown here: {error}", endpoint.host))
+        io::Error::new(io::ErrorKind::NotFound, format!("cannot resolve \"{}\": {error}", endpoint.host))
     })?;
     let mut addresses: Vec<SocketAddr> = Vec::new();
     for address in found {
@@ -306,7 +306,7 @@ async fn resolve(endpoint: &Endpoint) -> io::Result<Vec<SocketAddr>> {
 }
 
 fn unknown_name(host: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::NotFound, format!("the name \"{host}\" has no address"))
+    io::Error::new(io::ErrorKind::NotFound, format!("\"{host}\" resolves to no address"))
 }
 
 #[cfg(test)]

@@ -64,7 +64,7 @@ mod tests {
     fn an_error_for_want_of_open_files_names_the_limit_and_the_remedy() {
         let told = explain(Errno::MFILE.into());
         assert_eq!(TooManyFiles::of(&told), Some(TooManyFiles { limit: limit() }));
-        assert!(told.to_string().contains(&format!("no more than {} files", limit())), "{told}");
+        assert!(told.to_string().contains(&format!("the limit of {} open files", limit())), "{told}");
         assert!(told.to_string().contains("LimitNOFILE="), "{told}");
         let other = explain(Errno::IO.into());
         assert_eq!((Errno::from_io_error(&other), TooManyFiles::of(&other)), (Some(Errno::IO), None));

@@ -151,7 +151,7 @@ impl Syncer {
     /// Answers once everything written to `file` before the call is on the device.
     pub(super) async fn sync(&self, file: Arc<File>, kind: Kind) -> io::Result<()> {
         let (answer, answered) = oneshot::channel();
-        let gone = || io::Error::other("the thread that syncs files is gone");
+        let gone = || io::Error::other("the file sync thread has stopped");
         self.requests.send(Request { file, kind, answer }).map_err(|_| gone())?;
         answered.await.map_err(|_| gone())?
     }

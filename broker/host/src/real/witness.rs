@@ -14,12 +14,12 @@ impl TopicNames {
     pub(super) fn log(&self, event: &Event) {
         match event {
             Event::TopicMade { topic, name } => {
-                debug!(topic = name, id = %topic, "the cluster has a topic");
+                debug!(topic = name, id = %topic, "topic added");
                 self.0.write().unwrap_or_else(PoisonError::into_inner).insert(*topic, name.clone());
             }
             Event::TopicRemoved { topic } => {
                 let name = self.0.write().unwrap_or_else(PoisonError::into_inner).remove(topic);
-                debug!(topic = name, id = %topic, "a topic is gone");
+                debug!(topic = name, id = %topic, "topic removed");
             }
             event => log(event, |partition| self.name(partition)),
         }
@@ -36,42 +36,52 @@ impl TopicNames {
 
 fn log(event: &Event, name: impl Fn(&PartitionId) -> String) {
     match event {
-        Event::QuorumLeader { epoch, log_end } => info!(%epoch, %log_end, "leads the metadata quorum"),
-        Event::QuorumFollower { epoch, leader } => info!(%epoch, %leader, "follows the leader of the metadata quorum"),
+        Event::QuorumLeader { epoch, log_end } => info!(%epoch, %log_end, "now leads the metadata quorum"),
+        Event::QuorumFollower { epoch, leader } => {
+            info!(%epoch, %leader, "now follows the leader of the metadata quorum")
+        }
         Event::BrokerRegistered { broker, epoch, .. } => info!(%broker, broker_epoch = %epoch, "broker registered"),
         Event::BrokerUnregistered { broker } => info!(%broker, "broker unregistered"),
-        Event::LevelFinalized { level } => info!(%level, "the cluster's metadata.version is another"),
-        Event::BrokerFenced { broker } => warn!(%broker, "broker fenced: it leads nothing and serves nobody"),
+        Event::LevelFinalized { level } => info!(%level, "metadata.version changed"),
+        Event::BrokerFenced { broker } => {
+            warn!(%broker, "broker fenced; it cannot lead partitions until it is unfenced")
+        }
         Event::BrokerUnfenced { broker } => info!(%broker, "broker unfenced"),
         Event::BecameLeader { partition: id, epoch, log_end, high_watermark } => {
-            info!(partition = name(id), %id, %epoch, %log_end, %high_watermark, "leads a partition");
+            info!(partition = name(id), %id, %epoch, %log_end, %high_watermark, "now leads a partition");
         }
         Event::BecameFollower { partition: id, epoch, leader, log_end } => {
-            info!(partition = name(id), %id, %epoch, %leader, %log_end, "follows the leader of a partition");
+            info!(partition = name(id), %id, %epoch, %leader, %log_end, "now follows the leader of a partition");
         }
         Event::Recovered { partition: id, log_start, log_end, cut_bytes } if 0 < *cut_bytes => {
-            warn!(partition = name(id), %id, %log_start, %log_end, cut_bytes, "cut a torn tail off a log");
+            warn!(
+                partition = name(id), %id, %log_start, %log_end, cut_bytes,
+                "recovery truncated an incomplete write at the end of the log"
+            );
         }
         Event::Truncated { partition: id, from, to } => {
-            info!(partition = name(id), %id, %from, %to, "cut a log back to its leader's");
+            info!(partition = name(id), %id, %from, %to, "truncated the log to match the leader");
         }
         Event::LogGivenUp { partition: id, leader_epoch, start, end, to } => {
             warn!(
                 partition = name(id), %id, %leader_epoch, %start, %end, %to,
-                "gives up a log of which its leader has nothing, after an unclean election"
+                "log has no overlap with the leader's after an unclean election; resetting it"
             );
         }
         Event::DamagedLogGivenUp { partition: id, leader_epoch, to } => {
-            warn!(partition = name(id), %id, %leader_epoch, %to, "gives up a damaged log, and fetches all of it from its leader");
+            warn!(
+                partition = name(id), %id, %leader_epoch, %to,
+                "discarding the damaged log and fetching it again from the leader"
+            );
         }
         Event::LogStartAdvanced { partition: id, from, to, reason } => {
-            info!(partition = name(id), %id, %from, %to, ?reason, "deleted the first records of a log");
+            info!(partition = name(id), %id, %from, %to, ?reason, "advanced the log start offset");
         }
         Event::Compacted { partition: id, from, to, .. } => {
-            info!(partition = name(id), %id, %from, %to, "compacted a part of a log");
+            info!(partition = name(id), %id, %from, %to, "compacted log segments");
         }
         Event::StorageFailed { partition: id } => {
-            error!(partition = name(id), %id, "storage failed: this replica is in doubt");
+            error!(partition = name(id), %id, "storage error; the replica has failed");
         }
         // The flow of records and of metadata; what a broker learns to say is told here until it earns a line above.
         event => debug!(?event),

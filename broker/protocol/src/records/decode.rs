@@ -12,11 +12,11 @@ use super::{Record, RecordHeader, StoredRecord, varint};
 pub enum DecodeError {
     #[error(transparent)]
     Batch(#[from] BatchError),
-    #[error("compression {0} is unknown")]
+    #[error("unknown compression type {0}")]
     Compression(i16),
     #[error(transparent)]
     Decompress(#[from] DecompressError),
-    #[error("a record is malformed: {0}")]
+    #[error("malformed record: {0}")]
     Record(&'static str),
 }
 
@@ -50,37 +50,37 @@ pub fn batch_records(
     mut batch: Bytes,
     records: &mut Vec<StoredRecord>,
 ) -> Result<(), DecodeError> {
-    assert!(BATCH_HEADER_LENGTH <= batch.len(), "the header of the batch has been parsed");
+    assert!(BATCH_HEADER_LENGTH <= batch.len(), "the batch header must already be parsed");
     batch.advance(BATCH_HEADER_LENGTH);
     let codec = Compression::from_number(header.compression()).ok_or(DecodeError::Compression(header.compression()))?;
     let mut plain = compression::decompress(codec, batch, DECOMPRESSED_BYTES_MAX)?;
     // The count comes from the wire; a record has at least seven bytes.
     records.reserve((header.record_count as usize).min(plain.len() / 7));
     for _ in 0..header.record_count {
-        let record = varint::take_bytes(&mut plain)?.ok_or(DecodeError::Record("it has no length"))?;
+        let record = varint::take_bytes(&mut plain)?.ok_or(DecodeError::Record("null record length"))?;
         records.push(one_record(header, record)?);
     }
     if !plain.is_empty() {
-        return Err(DecodeError::Record("bytes follow the last one"));
+        return Err(DecodeError::Record("trailing bytes after the last record"));
     }
     Ok(())
 }
 
 fn one_record(header: &BatchHeader, mut bytes: Bytes) -> Result<StoredRecord, DecodeError> {
     if bytes.is_empty() {
-        return Err(DecodeError::Record("it is empty"));
+        return Err(DecodeError::Record("empty record"));
     }
     let _attributes = bytes.get_i8();
     let timestamp_delta = varint::take(&mut bytes)?;
     let offset_delta = varint::take(&mut bytes)?;
     if !(0..=i64::from(header.last_offset_delta)).contains(&offset_delta) {
-        return Err(DecodeError::Record("its offset lies outside its batch"));
+        return Err(DecodeError::Record("offset delta outside the batch's range"));
     }
     let key = varint::take_bytes(&mut bytes)?;
     let value = varint::take_bytes(&mut bytes)?;
     let headers = headers(&mut bytes)?;
     if !bytes.is_empty() {
-        return Err(DecodeError::Record("bytes follow its headers"));
+        return Err(DecodeError::Record("trailing bytes after the headers"));
     }
     let timestamp = if header.has_log_append_time() {
         header.max_timestamp
@@ -95,15 +95,14 @@ fn one_record(header: &BatchHeader, mut bytes: Bytes) -> Result<StoredRecord, De
 }
 
 fn headers(bytes: &mut Bytes) -> Result<Vec<RecordHeader>, DecodeError> {
-    let count =
-        usize::try_from(varint::take(bytes)?).map_err(|_| DecodeError::Record("its header count is negative"))?;
+    let count = usize::try_from(varint::take(bytes)?).map_err(|_| DecodeError::Record("negative header count"))?;
     // A header has at least two bytes.
     if bytes.len() / 2 < count {
-        return Err(DecodeError::Record("it claims more headers than it has bytes for"));
+        return Err(DecodeError::Record("header count exceeds the remaining bytes"));
     }
     let mut headers = Vec::with_capacity(count);
     for _ in 0..count {
-        let key = varint::take_bytes(bytes)?.ok_or(DecodeError::Record("a header has no name"))?;
+        let key = varint::take_bytes(bytes)?.ok_or(DecodeError::Record("null header key"))?;
         headers.push(RecordHeader { key, value: varint::take_bytes(bytes)? });
     }
     Ok(headers)

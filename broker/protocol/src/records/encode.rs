@@ -32,7 +32,7 @@ impl Default for ProducerFields {
 pub fn encode_batch(records: &[Record], compression: Compression, producer: ProducerFields) -> Bytes {
     let last_offset_delta = match i32::try_from(records.len()) {
         Ok(count) if count > 0 => count - 1,
-        _ => panic!("a batch has at least one record and at most {}", i32::MAX),
+        _ => panic!("a batch must have between 1 and {} records", i32::MAX),
     };
     let base_timestamp = records[0].timestamp.0;
     let max_timestamp = records.iter().map(|record| record.timestamp.0).max().unwrap_or(base_timestamp);
@@ -67,7 +67,7 @@ pub fn encode_batch(records: &[Record], compression: Compression, producer: Prod
 /// Writes length and checksum into a batch that is whole but for them.
 pub(super) fn seal(batch: &mut [u8]) {
     let length = batch.len() - LENGTH_OVERHEAD;
-    assert!(length <= i32::MAX as usize, "a batch is filled up to a size that its length can say");
+    assert!(length <= i32::MAX as usize, "the batch length must fit in an i32");
     batch[8..12].copy_from_slice(&(length as i32).to_be_bytes());
     let crc = crc32c::crc32c(&batch[CRC_START..]);
     batch[17..21].copy_from_slice(&crc.to_be_bytes());

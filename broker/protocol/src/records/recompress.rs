@@ -30,7 +30,7 @@ pub struct Recompression {
 pub fn check_records(header: &BatchHeader, batch: &Bytes) -> Result<Times, DecodeError> {
     let stream = compression::plain(codec_of(header)?, batch.slice(BATCH_HEADER_LENGTH..), DECOMPRESSED_BYTES_MAX)?;
     if header.record_count < 1 || header.record_count != header.last_offset_delta.wrapping_add(1) {
-        return Err(DecodeError::Record("its batch counts other offsets than records"));
+        return Err(DecodeError::Record("the record count does not match the batch's offset range"));
     }
     let mut plain = Plain { stream: BufReader::new(stream), read: 0 };
     let mut times = Times::NONE;
@@ -98,28 +98,28 @@ struct Passed {
 impl Plain {
     /// Passes over the next record, and writes its key to `key`.
     fn record(&mut self, index: i32, key: &mut impl io::Write) -> Result<Passed, DecodeError> {
-        let length = self.length()?.ok_or(DecodeError::Record("it has no length"))?;
+        let length = self.length()?.ok_or(DecodeError::Record("null record length"))?;
         let end = self.read + length;
         if self.byte()? != 0 {
-            return Err(DecodeError::Record("its attributes are reserved"));
+            return Err(DecodeError::Record("reserved attribute bits are set"));
         }
         let timestamp_delta = self.number()?;
         if self.number()? != i64::from(index) {
-            return Err(DecodeError::Record("its offset is not the next"));
+            return Err(DecodeError::Record("offset deltas are not consecutive"));
         }
         let (has_key, has_value) = (self.field_to(end, key)?.is_some(), self.field(end)?.is_some());
         let headers = self.number()?;
         if headers < 0 {
-            return Err(DecodeError::Record("its header count is negative"));
+            return Err(DecodeError::Record("negative header count"));
         }
         for _ in 0..headers {
-            self.field(end)?.ok_or(DecodeError::Record("a header has no name"))?;
+            self.field(end)?.ok_or(DecodeError::Record("null header key"))?;
             self.field(end)?;
         }
         if self.read == end {
             Ok(Passed { timestamp_delta, has_key, has_value })
         } else {
-            Err(DecodeError::Record("its length is another"))
+            Err(DecodeError::Record("the record length does not match its contents"))
         }
     }
 
@@ -131,7 +131,7 @@ impl Plain {
     fn field_to(&mut self, end: u64, out: &mut impl io::Write) -> Result<Option<()>, DecodeError> {
         let Some(length) = self.length()? else { return Ok(None) };
         if end < self.read.saturating_add(length) {
-            return Err(DecodeError::Record("a length goes past the end"));
+            return Err(DecodeError::Record("a length exceeds the remaining bytes"));
         }
         let copied = io::copy(&mut self.stream.by_ref().take(length), out);
         match copied.map_err(|error| self.failed(&error))? {
@@ -145,7 +145,7 @@ impl Plain {
     fn length(&mut self) -> Result<Option<u64>, DecodeError> {
         match self.number()? {
             -1 => Ok(None),
-            length => u64::try_from(length).map(Some).map_err(|_| DecodeError::Record("a length is negative")),
+            length => u64::try_from(length).map(Some).map_err(|_| DecodeError::Record("negative length")),
         }
     }
 
@@ -159,7 +159,7 @@ impl Plain {
                 return Ok((zigzag >> 1) as i64 ^ -((zigzag & 1) as i64));
             }
         }
-        Err(DecodeError::Record("a number has no end"))
+        Err(DecodeError::Record("unterminated varint"))
     }
 
     fn byte(&mut self) -> Result<u8, DecodeError> {
@@ -173,7 +173,7 @@ impl Plain {
         match self.stream.fill_buf().map(<[u8]>::is_empty) {
             Ok(true) if 0 < self.stream.get_ref().limit() => Ok(()),
             Ok(true) => Err(BOMB.into()),
-            Ok(false) => Err(DecodeError::Record("bytes follow the last one")),
+            Ok(false) => Err(DecodeError::Record("trailing bytes after the last record")),
             Err(error) => Err(self.failed(&error)),
         }
     }
@@ -182,7 +182,7 @@ impl Plain {
     fn failed(&self, error: &io::Error) -> DecodeError {
         match error.kind() {
             ErrorKind::UnexpectedEof if self.stream.get_ref().limit() == 0 => BOMB.into(),
-            ErrorKind::UnexpectedEof => DecodeError::Record("it goes past the end"),
+            ErrorKind::UnexpectedEof => DecodeError::Record("the record is truncated"),
             _ => DecompressError::Codec(error.to_string()).into(),
         }
     }

@@ -29,7 +29,7 @@ pub(super) fn take(bytes: &mut Bytes) -> Result<i64, DecodeError> {
             return Ok((zigzag >> 1) as i64 ^ -((zigzag & 1) as i64));
         }
     }
-    Err(DecodeError::Record("a number has no end"))
+    Err(DecodeError::Record("unterminated varint"))
 }
 
 /// Takes bytes with their length in front; a length of -1 is none.
@@ -38,9 +38,9 @@ pub(super) fn take_bytes(bytes: &mut Bytes) -> Result<Option<Bytes>, DecodeError
     if length == -1 {
         return Ok(None);
     }
-    let length = usize::try_from(length).map_err(|_| DecodeError::Record("a length is negative"))?;
+    let length = usize::try_from(length).map_err(|_| DecodeError::Record("negative length"))?;
     if bytes.len() < length {
-        return Err(DecodeError::Record("a length goes past the end"));
+        return Err(DecodeError::Record("a length exceeds the remaining bytes"));
     }
     Ok(Some(bytes.split_to(length)))
 }

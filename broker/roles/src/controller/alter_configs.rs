@@ -18,7 +18,7 @@ impl Controller {
         let twice = repeated(request.resources.iter().map(|(resource, _)| resource));
         for (resource, changes) in &request.resources {
             let records = if twice.contains(resource) {
-                Err(Refusal::InvalidRequest("a resource is asked for twice".into()))
+                Err(Refusal::InvalidRequest("duplicate resource in the request".into()))
             } else {
                 self.changes(&draft, resource, changes)
             };
@@ -74,12 +74,13 @@ fn known_of_brokers(broker: Option<BrokerId>, key: &str) -> Result<Kind, Refusal
     }
     let Some(setting) = TopicSetting::of_broker(key) else {
         return Err(Refusal::InvalidConfig(format!(
-            "\"{key}\" cannot be changed while brokers run: write it into their configuration and start them again"
+            "\"{key}\" cannot be updated dynamically: set it in the brokers' configuration and restart them"
         )));
     };
     if broker.is_some() {
         return Err(Refusal::InvalidConfig(format!(
-            "\"{key}\" holds for the whole cluster, since replicas of one topic must agree: change it for the broker with the empty name"
+            "\"{key}\" can only be set cluster-wide, because the replicas of a topic must agree: set it on the \
+             default broker resource (empty name)"
         )));
     }
     Ok(setting.kind)
@@ -94,7 +95,7 @@ fn resolve<'a>(
     let mut resolved: Vec<(String, Option<String>)> = Vec::new();
     let mut take = |name: &str, new: Option<String>| {
         if resolved.iter().any(|(other, _)| other == name) {
-            return Err(Refusal::InvalidRequest(format!("\"{name}\" is changed twice")));
+            return Err(Refusal::InvalidRequest(format!("duplicate config key \"{name}\"")));
         }
         resolved.push((name.into(), new));
         Ok(())
@@ -107,7 +108,10 @@ fn resolve<'a>(
                     ConfigOperation::Set(new) => Some(new.clone()),
                     ConfigOperation::Delete => None,
                     ConfigOperation::Append(_) | ConfigOperation::Subtract(_) if !kind.is_list() => {
-                        return Err(Refusal::InvalidConfig(format!("\"{name}\" is no list: set it, or delete it")));
+                        return Err(Refusal::InvalidConfig(format!(
+                            "cannot append to or subtract from \"{name}\" because it is not a list: set or delete it \
+                             instead"
+                        )));
                     }
                     ConfigOperation::Append(more) => {
                         let more = items(more).filter(|item| items(now).all(|known| known != *item));

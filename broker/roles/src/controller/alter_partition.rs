@@ -77,7 +77,7 @@ fn leave(draft: &Draft, broker: BrokerId, change: &InSyncChange) -> Result<Parti
     }
     let others: Vec<BrokerId> = partition.in_sync.iter().copied().filter(|&member| member != broker).collect();
     if !change.in_sync.iter().map(|(member, _)| member).eq(&others) {
-        return Err(Refusal::InvalidRequest("who leaves an in-sync set changes nothing else of it".into()));
+        return Err(Refusal::InvalidRequest("a follower can only remove itself from the in-sync set".into()));
     }
     if !others.iter().any(|&member| draft.image.is_online(partition, member)) {
         return Err(Refusal::IneligibleReplica(broker));
@@ -112,7 +112,7 @@ fn check<'a>(
 ) -> Result<&'a Partition, Refusal> {
     let partition = find(image, change)?;
     if partition.leader != Some(broker) {
-        return Err(Refusal::InvalidRequest("only the leader changes the in-sync set".into()));
+        return Err(Refusal::InvalidRequest("only the leader can change the in-sync set".into()));
     }
     if change.partition_epoch < partition.partition_epoch && !planted.has(Bug::StaleAlterPartition) {
         model::reached!("an in-sync set was proposed over an older one");
@@ -120,14 +120,14 @@ fn check<'a>(
     }
     let mut members: Vec<BrokerId> = change.in_sync.iter().map(|&(member, _)| member).collect();
     if !members.contains(&broker) {
-        return Err(Refusal::InvalidRequest("a leader is in sync with itself".into()));
+        return Err(Refusal::InvalidRequest("the in-sync set must include the leader".into()));
     }
     if let Some(stranger) = members.iter().find(|member| !partition.replicas.contains(member)) {
-        return Err(Refusal::InvalidRequest(format!("broker {stranger} holds no replica")));
+        return Err(Refusal::InvalidRequest(format!("broker {stranger} is not a replica of the partition")));
     }
     members.sort_unstable();
     if members.windows(2).any(|pair| pair[0] == pair[1]) {
-        return Err(Refusal::InvalidRequest("a broker is in sync once".into()));
+        return Err(Refusal::InvalidRequest("the in-sync set contains a duplicate broker".into()));
     }
     for &(member, epoch) in &change.in_sync {
         let eligible = image.brokers.get(&member).is_some_and(|registration| {

@@ -18,7 +18,7 @@ impl Controller {
         let twice = repeated(request.topics.iter().map(|topic| &topic.name));
         for topic in &request.topics {
             results.push(if twice.contains(&topic.name) {
-                Err(Refusal::InvalidRequest(format!("topic \"{}\" is asked for twice", topic.name)))
+                Err(Refusal::InvalidRequest(format!("duplicate topic name \"{}\" in the request", topic.name)))
             } else {
                 add(&mut draft, &mut chance, topic, made).map(|more| made += more)
             });
@@ -33,7 +33,8 @@ fn add(draft: &mut Draft, chance: &mut Chance, asked: &MorePartitions, made: usi
     let topic = draft.image.topic_by_name(&asked.name).ok_or(Refusal::UnknownTopicOrPartition)?;
     if is_internal(&topic.name) {
         return Err(Refusal::InvalidTopic(format!(
-            "{} cannot get more partitions: groups and transactional ids would move to partitions that do not have their state",
+            "cannot add partitions to {}: groups and transactional ids would map to partitions that do not have their \
+             state",
             topic.name
         )));
     }
@@ -63,7 +64,9 @@ fn add(draft: &mut Draft, chance: &mut Chance, asked: &MorePartitions, made: usi
 fn check(draft: &Draft, assignments: &[Vec<BrokerId>], has: usize, more: usize, factor: usize) -> Result<(), Refusal> {
     if assignments.len() != more {
         let given = assignments.len();
-        let why = format!("{more} partitions are added to {has}, and {given} are assigned");
+        let why = format!(
+            "attempted to add {more} partition(s) to the existing {has}, but {given} assignment(s) were specified"
+        );
         return Err(Refusal::InvalidReplicaAssignment(why));
     }
     (has as i32..).zip(assignments).try_for_each(|(index, replicas)| check_replicas(draft, index, replicas, factor))

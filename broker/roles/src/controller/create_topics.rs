@@ -27,7 +27,7 @@ impl Controller {
             .iter()
             .map(|topic| {
                 let result = if twice.contains(&topic.name) {
-                    Err(Refusal::InvalidRequest(format!("topic \"{}\" is asked for twice", topic.name)))
+                    Err(Refusal::InvalidRequest(format!("duplicate topic name \"{}\" in the request", topic.name)))
                 } else {
                     self.create_topic(&mut draft, &mut chance, topic)
                 };
@@ -107,22 +107,22 @@ pub(super) fn partition_record(draft: &Draft, topic: TopicId, index: i32, replic
 pub fn check_topic_name(name: &str) -> Result<(), Refusal> {
     let invalid = |why: &str| Err(invalid_name(name, why));
     if name.is_empty() || name == "." || name == ".." {
-        return invalid("it must be something other than nothing, \".\" and \"..\"");
+        return invalid("it cannot be empty, \".\" or \"..\"");
     }
     if TOPIC_NAME_LENGTH_MAX < name.len() {
-        return invalid("it may have 249 characters");
+        return invalid("it is longer than 249 characters");
     }
     if !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte)) {
-        return invalid("it may have ASCII letters and digits, \".\", \"_\" and \"-\"");
+        return invalid("it contains characters other than ASCII alphanumerics, \".\", \"_\" and \"-\"");
     }
     if name == METADATA_TOPIC {
-        return invalid("the metadata log has it");
+        return invalid("it is reserved for the metadata log");
     }
     Ok(())
 }
 
 fn invalid_name(name: &str, why: &str) -> Refusal {
-    Refusal::InvalidTopic(format!("\"{name}\" is no topic name: {why}"))
+    Refusal::InvalidTopic(format!("topic name \"{name}\" is invalid: {why}"))
 }
 
 /// The rules, and that it is not taken; metrics must be able to tell it from others too.
@@ -135,7 +135,10 @@ fn check_name(draft: &Draft, name: &str) -> Result<(), Refusal> {
     if name.contains(['.', '_'])
         && let Some(other) = draft.image.topic_ids.keys().find(alike)
     {
-        return Err(invalid_name(name, &format!("metrics could not tell it from \"{other}\"")));
+        return Err(invalid_name(
+            name,
+            &format!("it collides with existing topic \"{other}\", because metric names treat \".\" and \"_\" alike"),
+        ));
     }
     Ok(())
 }
@@ -144,13 +147,17 @@ const METADATA_TOPIC: &str = "__cluster_metadata";
 
 fn check_assignments(draft: &Draft, topic: &NewTopic) -> Result<Vec<Vec<BrokerId>>, Refusal> {
     if topic.partitions != -1 || topic.replication_factor != -1 {
-        return Err(Refusal::InvalidRequest("with assignments, partitions and replication factor are -1".into()));
+        return Err(Refusal::InvalidRequest(
+            "with a manual partition assignment, the number of partitions and the replication factor must be -1".into(),
+        ));
     }
     let invalid = |why: String| Err(Refusal::InvalidReplicaAssignment(why));
     let factor = topic.assignments.values().next().map_or(0, Vec::len);
     for ((index, replicas), expected) in topic.assignments.iter().zip(0..) {
         if *index != expected {
-            return invalid(format!("partition {expected} has no assignment: they go from zero without a gap"));
+            return invalid(format!(
+                "partition {expected} has no assignment: partitions must be a consecutive 0-based sequence"
+            ));
         }
         check_replicas(draft, *index, replicas, factor)?;
     }
@@ -161,16 +168,22 @@ fn check_assignments(draft: &Draft, topic: &NewTopic) -> Result<Vec<Vec<BrokerId
 pub(super) fn check_replicas(draft: &Draft, index: i32, replicas: &[BrokerId], factor: usize) -> Result<(), Refusal> {
     let invalid = |why: String| Err(Refusal::InvalidReplicaAssignment(why));
     if replicas.is_empty() || replicas.len() != factor {
-        return invalid(format!("partition {index} has {} replicas, others have {factor}", replicas.len()));
+        return invalid(format!(
+            "partition {index} has {} replicas: all partitions must have the same number (here {factor}), and at \
+             least one",
+            replicas.len()
+        ));
     }
     if replicas.iter().collect::<BTreeSet<_>>().len() != replicas.len() {
-        return invalid(format!("partition {index} names a broker twice"));
+        return invalid(format!("the assignment of partition {index} includes a broker more than once"));
     }
     if let Some(stranger) = replicas.iter().find(|replica| !draft.image.brokers.contains_key(replica)) {
-        return invalid(format!("partition {index} names broker {stranger}, which is not registered"));
+        return invalid(format!(
+            "the assignment of partition {index} includes broker {stranger}, which is not registered"
+        ));
     }
     if !replicas.iter().any(|&replica| draft.image.is_active(replica)) {
-        return invalid(format!("partition {index} names only brokers that are fenced or shutting down"));
+        return invalid(format!("all brokers in the assignment of partition {index} are fenced or shutting down"));
     }
     Ok(())
 }

@@ -15,7 +15,7 @@ impl Controller {
         let results = found.iter().map(|result| {
             let (id, name) = result.clone()?;
             if twice.contains(&id) {
-                return Err(Refusal::InvalidRequest(format!("topic \"{name}\" is named twice")));
+                return Err(Refusal::InvalidRequest(format!("duplicate topic \"{name}\" in the request")));
             }
             Ok((id, name))
         });

@@ -23,14 +23,14 @@ impl Controller {
         let level = request.level;
         let known = MetadataVersions::up_to(self.settings.metadata_version_max);
         if !known.contains(level) {
-            return refused(format!("the controller knows metadata.version {known}, and not {level}"));
+            return refused(format!("the controller supports metadata.version {known}, not {level}"));
         }
         match request.change {
             LevelChange::Raise if level < current => {
-                return refused(format!("metadata.version is {current}: to go back to {level}, ask for a downgrade"));
+                return refused(format!("metadata.version is {current}: to lower it to {level}, request a downgrade"));
             }
             LevelChange::LowerWithoutLoss | LevelChange::LowerWithLoss if current <= level => {
-                return refused(format!("metadata.version is {current}: to go on to {level}, ask for an upgrade"));
+                return refused(format!("metadata.version is {current}: to raise it to {level}, request an upgrade"));
             }
             LevelChange::Raise | LevelChange::LowerWithoutLoss | LevelChange::LowerWithLoss => {}
         }
@@ -42,17 +42,20 @@ impl Controller {
         if let Some((role, id, versions)) = brokers.chain(controllers).find(|(_, _, known)| !known.contains(level)) {
             model::reached!("a level was refused that some node does not know");
             return refused(format!(
-                "{role} {id} knows metadata.version {versions}: start it with a release that knows {level}, or take it out of the cluster"
+                "{role} {id} only supports metadata.version {versions}: run a release that supports {level} on it, or \
+                 remove it from the cluster"
             ));
         }
         if level < current && self.image.voters.is_some() && !level.has_voters() {
             return refused(format!(
-                "the voters were changed, which metadata.version {level} cannot tell: the cluster stays at {current}"
+                "cannot downgrade from {current}: the set of voters has changed, which metadata.version {level} \
+                 cannot represent"
             ));
         }
         if request.change == LevelChange::LowerWithoutLoss && self.image.would_forget(level) {
             return refused(format!(
-                "metadata would be lost that {level} cannot tell: bring the partitions back that nobody leads, or ask for an unsafe downgrade"
+                "a downgrade to {level} would lose metadata: bring the leaderless partitions back online, or request \
+                 an unsafe downgrade"
             ));
         }
         Ok(())
@@ -66,7 +69,8 @@ impl Controller {
         }
         let (broker, versions) = (registrant.broker, registrant.versions);
         Err(Refusal::UnsupportedVersion(format!(
-            "broker {broker} knows metadata.version {versions}, and the cluster is at {level}: start it with a newer release"
+            "broker {broker} only supports metadata.version {versions}, but the cluster is at {level}: run a newer \
+             release on it"
         )))
     }
 }

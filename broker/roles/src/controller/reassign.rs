@@ -20,7 +20,10 @@ impl Controller {
         let twice = repeated(request.partitions.iter().map(|asked| (&asked.topic, asked.index)));
         for asked in &request.partitions {
             let change = if twice.contains(&(&asked.topic, asked.index)) {
-                Err(Refusal::InvalidRequest(format!("{}/{} is moved twice", asked.topic, asked.index)))
+                Err(Refusal::InvalidRequest(format!(
+                    "duplicate partition {}/{} in the request",
+                    asked.topic, asked.index
+                )))
             } else {
                 change(&draft, request, asked)
             };
@@ -59,10 +62,10 @@ fn change(draft: &Draft, request: &Reassign, asked: &Reassignment) -> Result<Par
 fn check(draft: &Draft, target: &[BrokerId]) -> Result<(), Refusal> {
     let invalid = |why: String| Err(Refusal::InvalidReplicaAssignment(why));
     if target.is_empty() {
-        return invalid("a partition has one replica at least".into());
+        return invalid("the assignment must include at least one replica".into());
     }
     if let Some(twice) = repeated(target).first() {
-        return invalid(format!("broker {twice} is named twice"));
+        return invalid(format!("the assignment includes broker {twice} more than once"));
     }
     if let Some(stranger) = target.iter().find(|id| !draft.image.brokers.contains_key(id)) {
         return invalid(format!("broker {stranger} is not registered"));
@@ -81,7 +84,7 @@ pub(super) fn moved(
 ) -> Result<PartitionChange, Refusal> {
     let in_sync: Vec<BrokerId> = partition.in_sync.iter().copied().filter(|id| replicas.contains(id)).collect();
     if in_sync.is_empty() {
-        let why = "nobody who is in sync would be left: whoever comes is in sync first".into();
+        let why = "no in-sync replica would remain: wait for a new replica to catch up first".into();
         return Err(Refusal::InvalidReplicaAssignment(why));
     }
     let next = Partition { replicas, adding, removing, in_sync, ..partition.clone() };

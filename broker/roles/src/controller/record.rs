@@ -250,21 +250,20 @@ impl FeatureLevel {
 /// Bytes of the metadata log that are no record of this version.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum RecordError {
-    #[error("a metadata record cannot be read ({0}): a newer version may have written it; run that version here")]
+    #[error("cannot decode a metadata record ({0}): a newer release may have written it; run that release here")]
     Unreadable(String),
-    #[error("the cluster's {feature} is {level}, and this release knows {known}: run a newer release here")]
+    #[error("the cluster's {feature} is {level}, but this release supports {known}: run a newer release here")]
     Level { feature: String, level: MetadataVersion, known: MetadataVersions },
     #[error(
-        "a metadata record needs metadata.version {needs}, and this release knows {known}: run a newer release here"
+        "a metadata record needs metadata.version {needs}, but this release supports {known}: run a newer release here"
     )]
     Newer { needs: MetadataVersion, known: MetadataVersions },
 }
 
 impl Record {
     pub fn encode(&self) -> Vec<u8> {
-        minicbor::to_vec(self).unwrap_or_else(|never: minicbor::encode::Error<_>| {
-            unreachable!("a vector takes all that is written: {never}")
-        })
+        minicbor::to_vec(self)
+            .unwrap_or_else(|never: minicbor::encode::Error<_>| unreachable!("writing to a Vec cannot fail: {never}"))
     }
 
     /// As a program reads it that knows metadata up to `newest`.
@@ -387,7 +386,7 @@ mod tests {
         let told = of_before(&raised).unwrap_err().to_string();
         assert_eq!(
             told,
-            "the cluster's metadata.version is 2, and this release knows 1 to 1: run a newer release here"
+            "the cluster's metadata.version is 2, but this release supports 1 to 1: run a newer release here"
         );
         let stays = Record::FeatureLevel(FeatureLevel::of(MetadataVersion(1)));
         assert_eq!(of_before(&stays), Ok(stays));

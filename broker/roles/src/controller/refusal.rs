@@ -7,51 +7,54 @@ use thiserror::Error;
 pub enum Refusal {
     #[error("broker {0} is not registered: register it first")]
     BrokerIdNotRegistered(BrokerId),
-    #[error("broker {broker} has registered anew with epoch {current}: this request of epoch {asked} is void")]
+    #[error("stale broker epoch {asked}: broker {broker} has registered again with epoch {current}")]
     StaleBrokerEpoch { broker: BrokerId, current: BrokerEpoch, asked: BrokerEpoch },
     #[error("broker {broker} is already running at {endpoint}: give the second process its own node.id, or stop it")]
     DuplicateBrokerRegistration { broker: BrokerId, endpoint: Endpoint },
-    #[error("no topic has this id")]
+    #[error("unknown topic id")]
     UnknownTopicId,
-    #[error("there is no such topic or partition")]
+    #[error("the topic or partition does not exist")]
     UnknownTopicOrPartition,
-    #[error("the leader's epoch has passed: another leader was elected")]
+    #[error("the leader epoch in the request is stale: another leader was elected")]
     FencedLeaderEpoch,
-    #[error("the partition has changed since: look at its newest state and try again")]
+    #[error("the partition epoch in the request is stale: refresh the partition state and retry")]
     InvalidUpdateVersion,
-    #[error("this controller knows less than who asks: ask the active controller")]
+    #[error("this controller's metadata is older than the request: send it to the active controller")]
     NotController,
     #[error(
-        "broker {0} may not be in sync: it is fenced, shutting down, has registered anew, or lost the disk that had it"
+        "broker {0} is not eligible for the in-sync set: it is fenced, is shutting down, has registered again, or has \
+         lost the replica's log directory"
     )]
     IneligibleReplica(BrokerId),
-    #[error("broker {0} holds no replica of it")]
+    #[error("broker {0} is not a replica of the partition")]
     NotReplica(BrokerId),
     #[error("{0}")]
     InvalidRequest(String),
     #[error("{0}")]
     InvalidTopic(String),
-    #[error("topic \"{0}\" exists")]
+    #[error("topic \"{0}\" already exists")]
     TopicAlreadyExists(String),
-    #[error("{0} partitions are not possible: ask for one or more, or -1 for the default")]
+    #[error("invalid number of partitions {0}: use 1 or more, or -1 for the default")]
     InvalidPartitions(i32),
-    #[error("the topic has {has} partitions: ask for more than that, not for {asked}; partitions are never taken away")]
+    #[error("the topic already has {has} partitions, so {asked} is not an increase; partitions cannot be removed")]
     NoMorePartitions { has: usize, asked: i32 },
     #[error(
-        "a replication factor of {asked} is not possible with {available} brokers to place on: start more, or ask for fewer"
+        "a replication factor of {asked} cannot be reached with {available} available broker(s): use a value from 1 \
+         to the number of brokers, or start more brokers"
     )]
     InvalidReplicationFactor { asked: i16, available: usize },
     #[error(
-        "the partition has {has} replicas, and {asked} are named: allow another replication factor, or name as many"
+        "the reassignment would change the replication factor from {has} to {asked}: allow the change, or list {has} \
+         replicas"
     )]
     OtherReplicationFactor { has: usize, asked: usize },
-    #[error("the preferred leader is not in sync, or not there: wait for it")]
+    #[error("the preferred leader is offline or out of sync: retry when it is back in sync")]
     PreferredLeaderNotAvailable,
-    #[error("none of the replicas is there: start one of their brokers")]
+    #[error("no replica is available to lead: start a broker that has one")]
     NoEligibleLeader,
-    #[error("the partition is led as asked already")]
+    #[error("leader election is not needed for the partition")]
     ElectionNotNeeded,
-    #[error("the partition does not move")]
+    #[error("no reassignment is in progress for the partition")]
     NoReassignmentInProgress,
     #[error("{0}")]
     InvalidReplicaAssignment(String),
@@ -61,6 +64,6 @@ pub enum Refusal {
     InvalidLevel(String),
     #[error("{0}")]
     UnsupportedVersion(String),
-    #[error("one request may create {max} partitions, not {asked}: split it")]
+    #[error("a request can create at most {max} partitions, not {asked}: split it into several requests")]
     PolicyViolation { asked: usize, max: usize },
 }

@@ -360,10 +360,10 @@ impl Kind {
             Kind::Ratio => "a number from 0 to 1".into(),
             Kind::Boolean => "true or false".into(),
             Kind::OneOf(words) => format!("one of {}", words.join(", ")),
-            Kind::SomeOf(words) => format!("some of {}, with commas", words.join(", ")),
-            Kind::Replicas => "* for all replicas, or some as partition:broker, with commas".into(),
+            Kind::SomeOf(words) => format!("a comma-separated list of {}", words.join(", ")),
+            Kind::Replicas => "* for all replicas, or a comma-separated list of partition:broker".into(),
         };
-        Err(Refusal::InvalidConfig(format!("\"{name}\" cannot be \"{value}\": it takes {expected}")))
+        Err(Refusal::InvalidConfig(format!("invalid value \"{value}\" for \"{name}\": expected {expected}")))
     }
 }
 
@@ -381,8 +381,8 @@ impl TopicDefaults {
     /// `InvalidConfig` if no topic has such a setting, or it does not take the value.
     pub fn set(&mut self, key: &str, value: &str) -> Result<(), Refusal> {
         let known = TopicSetting::of_broker(key).and_then(|setting| Some((setting, setting.broker_key?)));
-        let (setting, key) =
-            known.ok_or_else(|| Refusal::InvalidConfig(format!("no setting of topics has the key \"{key}\"")))?;
+        let (setting, key) = known
+            .ok_or_else(|| Refusal::InvalidConfig(format!("\"{key}\" is not a broker default for a topic config")))?;
         setting.kind.check(key, value)?;
         if value == setting.default {
             self.0.remove(key);
@@ -406,7 +406,7 @@ pub(super) fn check(configs: &[(String, Option<String>)]) -> Result<Vec<(String,
             return Err(Refusal::InvalidConfig(format!("\"{name}\" has no value")));
         };
         if checked.iter().any(|(other, _)| other == name) {
-            return Err(Refusal::InvalidConfig(format!("\"{name}\" is set twice")));
+            return Err(Refusal::InvalidConfig(format!("duplicate config key \"{name}\"")));
         }
         known(name)?.kind.check(name, value)?;
         checked.push((name.clone(), value.clone()));
@@ -417,9 +417,8 @@ pub(super) fn check(configs: &[(String, Option<String>)]) -> Result<Vec<(String,
 /// # Errors
 /// `InvalidConfig` if a topic has no such setting.
 pub(super) fn known(name: &str) -> Result<&'static TopicSetting, Refusal> {
-    TopicSetting::of_topic(name).ok_or_else(|| {
-        Refusal::InvalidConfig(format!("a topic has no setting \"{name}\": docs/configuration.md lists them"))
-    })
+    TopicSetting::of_topic(name)
+        .ok_or_else(|| Refusal::InvalidConfig(format!("unknown topic config \"{name}\": see docs/configuration.md")))
 }
 
 #[cfg(test)]

@@ -137,45 +137,46 @@ pub struct ConsumerDescribed {
 /// Why something is not done. The names are Kafka's.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum Refusal {
-    #[error("a group needs a name")]
+    #[error("the group id must not be empty")]
     InvalidGroupId,
     #[error(
-        "the session timeout is outside the limits of group.min.session.timeout.ms and group.max.session.timeout.ms"
+        "the session timeout is not within the range allowed by group.min.session.timeout.ms and \
+         group.max.session.timeout.ms"
     )]
     InvalidSessionTimeout,
-    #[error("the group does not know this member: join again")]
+    #[error("the coordinator is not aware of this member: rejoin the group")]
     UnknownMemberId,
-    #[error("join again with this identity")]
+    #[error("a member id is required: rejoin with the id in this response")]
     MemberIdRequired(Name),
-    #[error("another process has this group.instance.id now")]
+    #[error("the member is fenced: another member has joined with the same group.instance.id")]
     FencedInstanceId,
-    #[error("the member's protocols have none in common with those of the group")]
+    #[error("the member's protocols are incompatible with those of the existing members")]
     InconsistentGroupProtocol,
-    #[error("the group has as many members as group.max.size allows")]
+    #[error("the group has reached group.max.size")]
     GroupMaxSizeReached,
-    #[error("the group is at another generation")]
+    #[error("the generation id is not the group's current one")]
     IllegalGeneration,
-    #[error("the group's members meet anew: join again")]
+    #[error("the group is rebalancing: rejoin the group")]
     RebalanceInProgress,
-    #[error("the metadata of an offset is larger than offset.metadata.max.bytes")]
+    #[error("the offset metadata is larger than offset.metadata.max.bytes")]
     OffsetMetadataTooLarge,
-    #[error("a transaction may yet change the offset: ask again")]
+    #[error("a pending transaction may change the offset: retry")]
     UnstableOffset,
-    #[error("there is no such group")]
+    #[error("the group id does not exist")]
     GroupIdNotFound,
-    #[error("the group has members")]
+    #[error("the group is not empty")]
     NonEmptyGroup,
-    #[error("a member of the group reads the topic")]
+    #[error("the group is still subscribed to the topic")]
     GroupSubscribedToTopic,
-    #[error("the member is at another epoch: let all partitions go and join again")]
+    #[error("the member epoch is fenced: abandon all partitions and rejoin")]
     FencedMemberEpoch,
-    #[error("the member's epoch has passed: its next heartbeat tells it the present one")]
+    #[error("the member epoch is stale: retry with the epoch from the next heartbeat response")]
     StaleMemberEpoch,
-    #[error("another member has this group.instance.id")]
+    #[error("the group.instance.id is still used by another member, which must leave first")]
     UnreleasedInstanceId,
-    #[error("the regular expression cannot be read: {0}")]
+    #[error("the regular expression is not valid: {0}")]
     InvalidRegularExpression(String),
-    #[error("there is no such assignor: ask for uniform or range")]
+    #[error("the assignor is not supported: use uniform or range")]
     UnsupportedAssignor,
     #[error("{0}")]
     InvalidRequest(&'static str),

@@ -669,6 +669,6 @@ pub(super) fn new_identity(step: &Step<'_>, join: &JoinGroup) -> Name {
     let is_unbounded = step.settings.planted.has(Bug::MemberIdUnbounded);
     let stem = if is_unbounded { stem } else { &stem[..stem.floor_char_boundary(NAME_BYTES_MAX - suffix.len())] };
     let id = format!("{stem}{suffix}");
-    assert!(id.len() <= NAME_BYTES_MAX, "a member id fits the group's record");
+    assert!(id.len() <= NAME_BYTES_MAX, "a member id must fit in the group's record");
     id.into()
 }

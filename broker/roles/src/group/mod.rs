@@ -453,7 +453,7 @@ impl Groups {
                 group.consumers.tick(step);
                 group.goes_back(step);
             });
-            assert!(ticked.is_some(), "a group that is due is there");
+            assert!(ticked.is_some(), "a group with a due timer must exist");
             if self.groups.get(&name).is_some_and(Group::is_nothing) {
                 self.forget(&name);
             }

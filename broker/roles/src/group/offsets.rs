@@ -180,7 +180,7 @@ impl Groups {
                 step.append(Record::Classic { group: step.group.clone(), state: None });
             }
         });
-        assert!(ended.is_some(), "a group that ends was there");
+        assert!(ended.is_some(), "a group that is being deleted must exist");
         self.forget(name);
     }
 

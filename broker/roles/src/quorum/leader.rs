@@ -212,7 +212,7 @@ impl Quorum {
     }
 
     pub(super) fn appended(&mut self, end: Offset) {
-        assert!(self.is_leader(), "only a leader appends of its own");
+        assert!(self.is_leader(), "only the leader can append new records");
         self.log.append(self.state.epoch, end);
         self.answer_waiting();
     }

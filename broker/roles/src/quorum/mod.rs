@@ -515,7 +515,7 @@ impl Quorum {
     }
 
     fn persist(&mut self, state: QuorumState) {
-        assert!(self.state.epoch <= state.epoch, "epochs never fall");
+        assert!(self.state.epoch <= state.epoch, "the quorum epoch must not decrease");
         self.version += 1;
         // Who leads is a hint; only what this node promised must be safe before it speaks.
         if (state.epoch, state.voted_for) != (self.state.epoch, self.state.voted_for) {
@@ -599,12 +599,12 @@ impl Quorum {
     }
 
     fn check(&self, (before, high_watermark): (QuorumState, Offset)) {
-        assert!(before.epoch <= self.state.epoch, "epochs never fall");
+        assert!(before.epoch <= self.state.epoch, "the quorum epoch must not decrease");
         assert!(
             before.epoch < self.state.epoch || before.voted_for.is_none() || before.voted_for == self.state.voted_for,
-            "one vote an epoch"
+            "a voter must not change its vote within an epoch"
         );
-        assert!(high_watermark <= self.high_watermark, "what is committed stays committed");
+        assert!(high_watermark <= self.high_watermark, "committed records must stay committed");
         assert!(self.high_watermark <= self.log.end);
         assert!(self.log.start <= self.log.synced);
         assert!(self.log.synced <= self.log.end);

@@ -127,7 +127,7 @@ impl VoterHistory {
         snapshot: Option<VoterSet>,
         changes: Vec<(Offset, VoterSet)>,
     ) -> VoterHistory {
-        assert!(!configured.is_empty(), "a quorum has voters");
+        assert!(!configured.is_empty(), "a quorum must have at least one voter");
         let is_recorded = snapshot.is_some();
         let committed = snapshot.unwrap_or_else(|| configured.clone());
         VoterHistory { configured, committed, is_recorded, changes }

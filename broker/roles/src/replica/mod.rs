@@ -216,7 +216,7 @@ pub struct InSyncProposal {
 /// Why a request was not served. The names are Kafka's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum Refusal {
-    #[error("this broker does not lead the partition: refresh the metadata")]
+    #[error("this broker is not the leader of the partition: refresh the metadata")]
     NotLeaderOrFollower,
     #[error("the request's leader epoch is older than the leader's: refresh the metadata")]
     FencedLeaderEpoch,
@@ -227,14 +227,14 @@ pub enum Refusal {
     /// The leader made sure that its log is the log.
     #[error(transparent)]
     OutOfSequence(#[from] SequenceError),
-    #[error("the offset lies outside the log")]
+    #[error("the offset is out of range")]
     OffsetOutOfRange,
-    #[error("the high watermark of this leader's epoch is not known yet: try again")]
+    #[error("the new leader's high watermark is not known yet: try again")]
     OffsetNotAvailable,
     #[error("the fetching broker does not hold a replica of this partition")]
     UnknownReplica,
     /// The follower must truncate: the leader's log ends `epoch` at `end`.
-    #[error("the logs part: epoch {epoch} ends at {end}")]
+    #[error("the logs diverge: epoch {epoch} ends at offset {end}")]
     Diverging { epoch: LeaderEpoch, end: Offset },
 }
 

@@ -100,16 +100,16 @@ pub struct Listed {
 /// Why it was not done.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum Refusal {
-    #[error("the transaction before is not over yet: ask again")]
+    #[error("the previous transaction is still completing: retry")]
     Concurrent,
-    #[error("another producer has this transactional id now")]
+    #[error("the producer is fenced: a newer producer has the same transactional id")]
     Fenced,
-    #[error("the transactional id belongs to another producer id")]
+    #[error("the producer id is not currently assigned to this transactional id")]
     UnknownProducer,
-    #[error("a transaction timeout is above zero and at most transaction.max.timeout.ms, {} ms", most.as_millis())]
+    #[error("the timeout must be positive and at most transaction.max.timeout.ms ({} ms)", most.as_millis())]
     InvalidTimeout { most: Duration },
-    #[error("there is no transaction that could end like this")]
+    #[error("the operation is not valid in the transaction's current state")]
     InvalidState,
-    #[error("nobody uses this transactional id")]
+    #[error("the transactional id does not exist")]
     NotFound,
 }

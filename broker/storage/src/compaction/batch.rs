@@ -81,10 +81,10 @@ pub(super) fn keys_of<'a>(
 
 fn all_records<'a>(header: &BatchHeader, plain: &'a [u8]) -> Result<Vec<RawRecord<'a>>, String> {
     let all: Option<Vec<RawRecord<'a>>> = records(plain).collect();
-    let all = all.ok_or("a record is malformed")?;
+    let all = all.ok_or("malformed record")?;
     let within = 0..=i64::from(header.last_offset_delta);
     if all.len() as i64 != i64::from(header.record_count) || !all.iter().all(|one| within.contains(&one.offset_delta)) {
-        return Err("its records are not those that its header counts".into());
+        return Err("the records do not match the batch header's count or offset range".into());
     }
     Ok(all)
 }

@@ -15,7 +15,7 @@ pub(crate) const FILE_NAME: &str = "cleaner-offset-checkpoint";
 
 /// A compaction that is done and written down, for [`Log::finish_compaction`].
 #[derive(Debug)]
-#[must_use = "the log must hear of it"]
+#[must_use = "pass the result back to the log"]
 pub struct KeptCompaction {
     end: Offset,
     truncations: u64,
@@ -36,7 +36,7 @@ pub(crate) fn read<D: Disk>(disk: &D, directory: &str, start: Offset, end: Offse
     match compacted.filter(|&compacted| compacted <= end) {
         Some(compacted) => Ok(Some(compacted.max(start))),
         None => {
-            tracing::warn!(directory, "what a log says of its compaction cannot be: all of it is compacted again");
+            tracing::warn!(directory, "invalid cleaner checkpoint; the whole log will be compacted again");
             disk.remove(&path(directory))?;
             Ok(None)
         }

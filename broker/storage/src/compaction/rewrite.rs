@@ -105,14 +105,14 @@ impl<F: File> Rewrite<F> {
             // Offsets and epochs are not under the checksum.
             let next = self.next_offset();
             if header.base_offset != next {
-                let reason = format!("the batch has offset {} in the place of {next}", header.base_offset);
+                let reason = format!("the batch has offset {}, expected {next}", header.base_offset);
                 return Err(StorageError::Corrupt { file: path.clone(), position, reason });
             }
             // Of what lies below the log's start it is not known any more.
             let epoch = rules.epochs.epoch_at(next.max(rules.start));
             if rules.start < header.end_offset() && epoch != Some(header.leader_epoch) {
                 let epoch = epoch.unwrap_or(LeaderEpoch::NONE);
-                let reason = format!("the batch has epoch {} in the place of {epoch}", header.leader_epoch);
+                let reason = format!("the batch has leader epoch {}, expected {epoch}", header.leader_epoch);
                 return Err(StorageError::Corrupt { file: path.clone(), position, reason });
             }
             if header.base_offset < end && is_open_to_compaction(&header, rules.aborted) {
@@ -189,7 +189,7 @@ impl<F: File> Rewrite<F> {
 
     fn put(&mut self, header: &BatchHeader, batch: &[u8]) {
         self.put_placeholder();
-        assert!(header.base_offset == self.segment.end, "batches follow each other without a gap");
+        assert!(header.base_offset == self.segment.end, "compacted batches must be contiguous");
         self.append(batch);
     }
 
@@ -197,7 +197,10 @@ impl<F: File> Rewrite<F> {
         self.put_placeholder();
         self.is_changed = true;
         let new = self.append(bytes);
-        assert!((new.base_offset, new.end_offset()) == (header.base_offset, header.end_offset()), "offsets stay");
+        assert!(
+            (new.base_offset, new.end_offset()) == (header.base_offset, header.end_offset()),
+            "compaction must keep a batch's offset range"
+        );
         let crc = Some(new.crc).filter(|_| !kept.is_empty());
         self.rewritten.push(RewrittenBatch {
             base: new.base_offset,
@@ -209,7 +212,9 @@ impl<F: File> Rewrite<F> {
     }
 
     fn append(&mut self, batch: &[u8]) -> BatchHeader {
-        let Ok(header) = BatchHeader::parse(batch) else { unreachable!("it was read, or made here") };
+        let Ok(header) = BatchHeader::parse(batch) else {
+            unreachable!("the batch was already parsed or was built by compaction")
+        };
         self.buffer.extend_from_slice(batch);
         self.segment.note(&header);
         header

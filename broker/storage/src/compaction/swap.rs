@@ -10,7 +10,7 @@ use crate::segment::Segment;
 use crate::{Log, StorageError};
 
 /// A new file that is written, and not safe yet.
-#[must_use = "it takes no place before it has run"]
+#[must_use = "the segments are not replaced until this is run"]
 pub struct PendingSwap<D: Disk> {
     swap: Swap<D::File>,
     failure: Failure,
@@ -18,7 +18,7 @@ pub struct PendingSwap<D: Disk> {
 }
 
 /// A new file that is safe, for [`Log::swap`].
-#[must_use = "the log must hear of it"]
+#[must_use = "pass the result back to the log"]
 pub struct Swap<F: File> {
     segment: Segment<F>,
     temporary: String,
@@ -84,7 +84,10 @@ impl<D: Disk> Log<D> {
             self.remove(&temporary)?;
             return Ok(false);
         }
-        assert!(segment.end == self.segments[range.end].base, "what was compacted ends where it did");
+        assert!(
+            segment.end == self.segments[range.end].base,
+            "a compacted segment must end where the next segment starts"
+        );
         self.remove_indexes_of(range.clone())?;
         self.directory_changes += 1;
         self.rewrites += 1;

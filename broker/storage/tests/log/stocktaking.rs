@@ -139,7 +139,7 @@ fn leader_epochs_that_no_batch_has_are_found_below_the_recovery_point() {
     disk.overwrite(&path(name), text(11));
     let flaw = flaws(&disk).remove(0);
     assert_eq!(flaw.file, path(name));
-    assert!(flaw.reason.contains("the batch at 10 has epoch 2"), "{}", flaw.reason);
+    assert!(flaw.reason.contains("the batch at offset 10 has leader epoch 2"), "{}", flaw.reason);
     // Above it the checkpoint may be out of date.
     host::Disk::remove(&disk, &path("recovery-point-checkpoint")).unwrap();
     assert_eq!(flaws(&disk), []);

@@ -16,7 +16,7 @@ use crate::failure::Failure;
 pub(super) struct Consume {
     #[command(flatten)]
     reading: Reading,
-    /// Print one JSON object, and nothing else.
+    /// Print only one JSON object.
     #[arg(long)]
     json: bool,
     #[command(flatten)]
@@ -29,7 +29,7 @@ pub(super) struct Consume {
 struct Reading {
     /// The topic to read.
     topic: String,
-    /// Exit after this number of records.
+    /// Exit after this many records.
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u64).range(1..))]
     records: Option<u64>,
 }
@@ -52,7 +52,8 @@ impl Load for Reading {
     fn method(&self) -> String {
         let records = self.records.map_or("all records".into(), |records| format!("{records} records"));
         format!(
-            "One consumer reads {records} of the topic from its start. After the first round they may be in the brokers' memory."
+            "One consumer reads {records} of the topic from the beginning. After the first round they may be in the \
+             brokers' page cache."
         )
     }
 

@@ -58,7 +58,7 @@ impl Counted {
         let latencies = self.latencies_ms();
         let p99 = latencies.iter().find(|(name, _)| *name == "p99");
         let p99 = p99.map_or(String::new(), |(_, latency)| format!(", p99 {latency:.2} ms"));
-        format!("{:.1} MB a second{p99}", self.byte_rate() / MEGABYTE)
+        format!("{:.1} MB/s{p99}", self.byte_rate() / MEGABYTE)
     }
 
     pub(super) fn print(&self, as_json: bool) -> Result<(), Failure> {
@@ -82,12 +82,12 @@ impl Counted {
             return print(&format!("{figures}\n"));
         }
         let mut text = format!(
-            "{records} records in {seconds:.2} s: {record_rate:.0} records a second, {:.1} MB a second\n",
+            "{records} records in {seconds:.2} s: {record_rate:.0} records/s, {:.1} MB/s\n",
             self.byte_rate() / MEGABYTE
         );
         if !latencies.is_empty() {
             let latencies: Vec<_> = latencies.iter().map(|(name, latency)| format!("{name} {latency:.2} ms")).collect();
-            text += &format!("acknowledged after: {}\n", latencies.join(", "));
+            text += &format!("ack latency: {}\n", latencies.join(", "));
         }
         print(&text)
     }

@@ -29,12 +29,12 @@ const RECORD_OVERHEAD: usize = 64;
 
 /// Write records of random bytes, as fast as possible or at a fixed rate.
 ///
-/// With --rate, the latency of a record counts from the moment at which it was due, even if the producer could only send it later.
+/// With --rate, a record's latency is measured from its scheduled send time, even if the producer sent it later.
 #[derive(Args)]
 pub(super) struct Produce {
     #[command(flatten)]
     writing: Writing,
-    /// Print one JSON object, and nothing else.
+    /// Print only one JSON object.
     #[arg(long)]
     json: bool,
     #[command(flatten)]
@@ -50,10 +50,10 @@ struct Writing {
     /// The number of records.
     #[arg(long, value_name = "NUMBER", default_value_t = 1_000_000, value_parser = clap::value_parser!(u64).range(1..))]
     records: u64,
-    /// Write this number of records first, without measuring them.
+    /// Write this many records first as a warm-up, without measuring them.
     #[arg(long, value_name = "NUMBER", default_value_t = 0)]
     warmup: u64,
-    /// Write for this time, after a warm-up that is at least as long, instead of a number of records.
+    /// Write for this many seconds instead of a fixed number of records, after a warm-up that is at least as long.
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..), conflicts_with_all = ["records", "warmup"])]
     seconds: Option<u32>,
     /// The size of each record's value.
@@ -66,7 +66,7 @@ struct Writing {
     /// sent (0).
     #[arg(long, value_enum, default_value_t = AcksWord::All)]
     acks: AcksWord,
-    /// Write to this partition. Default: to all of them in turn.
+    /// Write to this partition. Default: all partitions, round-robin.
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(i32).range(0..))]
     partition: Option<i32>,
     /// The size at which a batch is sent without waiting for more records (batch.size).
@@ -99,12 +99,12 @@ impl Load for Writing {
         let Writing { records, warmup, size, batch_bytes, linger_ms, .. } = self;
         let acks = self.acks.to_possible_value().map_or(String::new(), |acks| acks.get_name().to_owned());
         let (rate, since) = match self.rate {
-            Some(rate) => (format!("{rate} a second"), " Latencies count from when a record was due."),
+            Some(rate) => (format!("{rate} records/s"), " Latency is measured from each record's scheduled send time."),
             None => ("as fast as possible".into(), ""),
         };
         let amount = match self.seconds {
-            Some(seconds) => format!("for {seconds} s, after {seconds} s that do not count"),
-            None => format!("{records} of them, after {warmup} that do not count"),
+            Some(seconds) => format!("for {seconds} s after a warm-up of {seconds} s"),
+            None => format!("{records} records after a warm-up of {warmup} records"),
         };
         format!(
             "One producer writes records of {size} random bytes, {rate}, {amount}; acks={acks}, batch.size={batch_bytes}, \
@@ -119,8 +119,8 @@ impl Load for Writing {
     async fn round(&self, host: &RealHost, config: &ClientConfig, topic: &TopicInfo) -> Result<Counted, Failure> {
         let count = topic.partitions.len();
         if let Some(partition) = self.partition.filter(|partition| count <= *partition as usize) {
-            let (topic, none) = (&self.topic, format!("and no partition {partition}"));
-            return Err(Failure::bad_input(format!("{topic} has {count} partition(s), {none}")));
+            let (topic, none) = (&self.topic, format!("there is no partition {partition}"));
+            return Err(Failure::bad_input(format!("{topic} has {count} partition(s): {none}")));
         }
         let config = ProducerConfig {
             acks: self.acks.into(),

@@ -8,10 +8,10 @@ use figures::{FiguresError, Measurements};
 use crate::command::print;
 use crate::failure::Failure;
 
-/// Make one report of the measurements of several: the first system is compared with each of the others.
+/// Combine several benchmark results into one report that compares the first system with each of the others.
 #[derive(Args)]
 pub(super) struct Report {
-    /// The bench.json files of reports.
+    /// The bench.json files to combine.
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
     /// Write bench.html, bench.md and bench.json to this directory.

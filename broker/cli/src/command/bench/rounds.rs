@@ -22,26 +22,26 @@ pub(super) struct Rounds {
     /// Measure this many times, and print the medians. Default: 1, or 5 with --other, --against or --report.
     #[arg(long, value_name = "NUMBER", value_parser = parse_rounds)]
     rounds: Option<usize>,
-    /// Measure another cluster as well, in turns with this one. It needs a topic of the same name.
+    /// Also measure another cluster, in alternating rounds. It needs a topic with the same name.
     #[arg(long, value_name = "ADDRESSES", value_delimiter = ',')]
     other: Vec<Endpoint>,
     /// Compare with an earlier run: the bench.json of its report.
     #[arg(long, value_name = "FILE")]
     against: Option<PathBuf>,
-    /// Write a report to this directory: bench.html to read, bench.md to paste, bench.json to compare with.
+    /// Write a report to this directory: bench.html, bench.md, and bench.json for use with --against.
     #[arg(long, value_name = "DIRECTORY")]
     report: Option<PathBuf>,
-    /// What the report calls this cluster. Default: its addresses.
+    /// The name of this cluster in the report. Default: its addresses.
     #[arg(long, value_name = "TEXT")]
     name: Option<String>,
-    /// What the report calls the cluster of --other.
+    /// The name of the --other cluster in the report.
     #[arg(long, value_name = "TEXT", requires = "other")]
     other_name: Option<String>,
 }
 
 fn parse_rounds(text: &str) -> Result<usize, String> {
     let rounds = text.parse().ok().filter(|rounds| (1..=ROUNDS_MAX).contains(rounds));
-    rounds.ok_or_else(|| format!("it has to be a number from 1 to {ROUNDS_MAX}"))
+    rounds.ok_or_else(|| format!("expected a number from 1 to {ROUNDS_MAX}"))
 }
 
 /// What is done to a topic and measured.

@@ -77,8 +77,11 @@ pub(super) fn check(facts: &Facts) -> Report {
     let mut findings = quorum::check(facts, view);
     findings.extend(nodes::check(facts, view));
     findings.extend(partitions::check(facts));
-    let incomplete =
-        Finding::warning("incomplete", "some checks could not run", "fix the other findings, and run this again");
+    let incomplete = Finding::warning(
+        "incomplete",
+        "some checks could not run",
+        "fix the other findings, then run `broker doctor` again",
+    );
     findings.extend(incomplete.about(facts.unchecked.iter().cloned()));
     let (brokers, voters) = (view.brokers.len(), view.voters.len());
     Report::new(format!("cluster {}: {brokers} broker(s), {voters} voter(s)", view.cluster), findings)

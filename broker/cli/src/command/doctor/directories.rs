@@ -147,14 +147,14 @@ fn identities(facts: &Facts) -> [Option<Finding>; 4] {
         .about(unusable),
         Finding::warning(
             "empty-directory",
-            "directories hold nothing of a node: they are new, or their disks are not mounted",
+            "directories contain no node data: they are new, or their disks are not mounted",
             "if the node has used them before, mount the disks or correct the paths before you start it",
         )
         .about(empty),
         Finding::critical(
             "bad-meta-properties",
-            "meta.properties is missing or damaged, so nothing says which node and cluster the logs belong to",
-            "copy the file back from a backup of this directory. Never use that of another directory",
+            "meta.properties is missing or damaged, so the node and cluster that own the logs are unknown",
+            "restore the file from a backup of this directory. Never copy it from another directory",
         )
         .about(unnamed),
         Finding::critical(
@@ -198,40 +198,46 @@ fn placement(facts: &Facts) -> [Option<Finding>; 6] {
     let mount = if facts.file.is_some() {
         "mount the missing disk, or correct log.dirs and metadata.log.dir, before you start the node"
     } else {
-        "name all directories of the node in --data. If you did, mount the missing disk before you start the node"
+        "list all of the node's directories in --data. If you did, mount the missing disk before you start the node"
     };
     let stray = facts.directories.iter().filter(|one| one.has_metadata_log() && one.path != facts.metadata_directory);
     let expected = &facts.metadata_directory;
     [
-        Finding::critical("missing-metadata", format!("there are partitions, but {expected} has no metadata that describes them"), mount)
-            .about(unknown().filter(|_| *is_empty)),
+        Finding::critical(
+            "missing-metadata",
+            format!("there are partitions, but {expected} has no metadata that describes them"),
+            mount,
+        )
+        .about(unknown().filter(|_| *is_empty)),
         Finding::warning(
             "unknown-partitions",
-            "the node's metadata does not know the topics of these partitions: they were deleted, or the metadata is older than they are",
+            "the topics of these partitions are not in the node's metadata: they were deleted, or the metadata is \
+             older than the partitions",
             "if they were not deleted, check that all directories come from the same cluster and the same backup",
         )
         .about(unknown().filter(|_| !*is_empty)),
         Finding::critical(
             "missing-partitions",
-            "the metadata places replicas on this node that are in none of its directories",
-            format!("{mount}. If the disk is lost, the node copies what other replicas have"),
+            "replicas that are assigned to this node are missing from its directories",
+            format!("{mount}. If the disk is lost, the node copies the partitions from other replicas"),
         )
         .about(missing),
         Finding::critical(
             "duplicate-partitions",
             "partitions are in two directories, so the node will refuse to start",
-            "compare them with `broker log dump`, and move the one that ends earlier out of the data directories",
+            "compare them with `broker log dump`, and move the one with the lower log end offset out of the data \
+             directories",
         )
         .about(held.values().filter(|paths| 1 < paths.len()).map(|paths| paths.join(" and "))),
         Finding::critical(
             "bad-partition-metadata",
-            "partition.metadata is missing or damaged, so nothing says which topic these logs belong to",
+            "partition.metadata is missing or damaged, so the topic id of these logs is unknown",
             "copy the file from another replica of the partition, or from a backup",
         )
         .about(unclaimed.into_values()),
         Finding::critical(
             "misplaced-metadata",
-            format!("the node looks for its metadata in {expected}, and there is a metadata log elsewhere"),
+            format!("the node expects its metadata in {expected}, but there is a metadata log in another directory"),
             "put the right directory first in log.dirs, or set metadata.log.dir to it",
         )
         .about(stray.map(|one| one.path.clone())),
@@ -275,28 +281,29 @@ fn damage(facts: &Facts) -> [Option<Finding>; 4] {
         Finding::critical(
             "damaged-log",
             "logs are damaged: some of their records cannot be read on this node",
-            "check the disk. A running node copies a log from another in-sync replica when it meets the damage; if there is none, \
-             restore a backup. To see what can still be read, run",
+            "check the disk. A running node copies the log from another in-sync replica when it detects the damage; \
+             if there is none, restore a backup. To see what is still readable, run",
         )
         .run(dumps)
         .about(logs),
         Finding::critical(
             "damaged-metadata",
             "the node's copy of the metadata is damaged",
-            "check the disk. If a majority of the voters is intact, start the node and follow its log: the quorum has the metadata. \
-             Otherwise restore a backup, and run `broker restore --config FILE`",
+            "check the disk. If a majority of the voters is intact, start the node and watch its log: the quorum has \
+             the metadata. Otherwise restore a backup, and run `broker restore --config FILE`",
         )
         .about(metadata),
         Finding::warning(
             "damaged-index",
-            "indexes or checkpoints differ from their logs; no record is lost",
+            "indexes or checkpoints do not match their logs; no records are lost",
             "check the disk. The node rebuilds these files from the log",
         )
         .about(derived),
         Finding::warning(
             "unclean-stop",
-            "the node was not stopped cleanly, or this is a copy of a running node: the ends of its logs may be torn",
-            "start the node: it verifies them. Stop it with SIGTERM before you copy its files",
+            "the node was not shut down cleanly, or this is a copy of a running node: its logs may end in incomplete \
+             writes",
+            "start the node to recover the logs. Stop it with SIGTERM before you copy its files",
         )
         .about(unclean),
     ]
@@ -309,13 +316,14 @@ fn leftovers(facts: &Facts) -> [Option<Finding>; 2] {
         Finding::warning(
             "set-aside",
             "logs were set aside instead of deleted: they may have the only copy of some records",
-            "get back what you need with `broker set-aside restore` or `replay`, and delete the other entries",
+            "recover what you need with `broker set-aside restore` or `broker set-aside replay`, and delete the other \
+             entries",
         )
         .run([format!("broker set-aside list {node}")])
         .about(facts.directories.iter().flat_map(|one| one.set_aside.clone())),
         Finding::warning(
             "foreign-directory",
-            "directories are not the node's own: they take its space, and retention never frees it",
+            "subdirectories do not belong to the node: they use disk space that retention never frees",
             "move them out of the data directory",
         )
         .about(facts.subdirectories().filter(|(_, one)| facts.is_foreign(one)).map(|(path, _)| path)),

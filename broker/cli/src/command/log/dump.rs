@@ -88,7 +88,9 @@ pub(crate) fn files(path: &Path) -> Result<Vec<(PathBuf, LogFile)>, Failure> {
     if !path.metadata().map_err(failed)?.is_dir() {
         let file = kind_of(path).ok_or_else(|| {
             Failure::bad_input(format!(
-                "{shown} is not a log file: those end in .log, .index, .timeindex or .snapshot, or are called leader-epoch-checkpoint, recovery-point-checkpoint, log-start-offset-checkpoint or cleaner-offset-checkpoint"
+                "{shown} is not a log file: expected a name that ends in .log, .index, .timeindex or .snapshot, or \
+                 one of leader-epoch-checkpoint, recovery-point-checkpoint, log-start-offset-checkpoint and \
+                 cleaner-offset-checkpoint"
             ))
         })?;
         return Ok(vec![(path.to_owned(), file)]);
@@ -99,7 +101,7 @@ pub(crate) fn files(path: &Path) -> Result<Vec<(PathBuf, LogFile)>, Failure> {
         files.extend(kind_of(&path).map(|file| (path, file)));
     }
     if files.is_empty() {
-        let hint = "name the directory of a partition, such as data/orders-0";
+        let hint = "specify a partition directory, such as data/orders-0";
         return Err(Failure::bad_input(format!("{shown} contains no log files: {hint}")));
     }
     files.sort_unstable_by(|a, b| a.0.cmp(&b.0));
@@ -108,7 +110,7 @@ pub(crate) fn files(path: &Path) -> Result<Vec<(PathBuf, LogFile)>, Failure> {
 
 impl Printer {
     fn print_file(&mut self, path: &Path, file: LogFile) -> Result<(), Stop> {
-        let unreadable = |error: std::io::Error| Stop::File(format!("it cannot be read: {error}"));
+        let unreadable = |error: std::io::Error| Stop::File(format!("cannot be read: {error}"));
         let name = path.display().to_string();
         let opened = ReadOnly::open(path).map_err(unreadable)?;
         if self.form == Form::Text {
@@ -120,7 +122,7 @@ impl Printer {
         let length = opened.length().map_err(unreadable)?;
         if FILE_BYTES_MAX < length {
             return Err(Stop::File(format!(
-                "it has {length} bytes, but files of this kind have at most {FILE_BYTES_MAX}"
+                "too large: {length} bytes, but the limit for this type of file is {FILE_BYTES_MAX}"
             )));
         }
         let mut bytes = vec![0; length as usize];
@@ -134,16 +136,15 @@ impl Printer {
 
     fn print_segment(&mut self, name: &str, file: &ReadOnly) -> Result<(), Stop> {
         let stop = |error: storage::inspect::InspectError| Stop::File(error.to_string());
-        let mut batches = Batches::of(file).map_err(|error| Stop::File(format!("it cannot be read: {error}")))?;
+        let mut batches = Batches::of(file).map_err(|error| Stop::File(format!("cannot be read: {error}")))?;
         let mut damage = None;
         while let Some(batch) = batches.next_batch().map_err(stop)? {
             writeln!(self.output, "{}", of_batch(self.form, name, &batch))?;
             let position = batch.position;
             if !batch.has_valid_checksum {
-                damage.get_or_insert(format!("it is damaged at byte {position}: the batch's checksum does not fit"));
+                damage.get_or_insert(format!("damaged at byte {position}: batch checksum mismatch"));
             } else if self.with_records {
-                let records =
-                    records(&batches, &batch).map_err(|why| format!("it is damaged at byte {position}: {why}"));
+                let records = records(&batches, &batch).map_err(|why| format!("damaged at byte {position}: {why}"));
                 match records {
                     Ok(records) => self.print_records(name, &batch, &records)?,
                     Err(why) => damage = damage.or(Some(why)),

@@ -21,7 +21,7 @@ pub(super) fn title(name: &str, file: LogFile) -> String {
         LogFile::RecoveryPoint => "recovery point, up to which the log is known to be on disk".into(),
         LogFile::LogStart => "log start offset".into(),
         LogFile::Compacted => "offset up to which the log is compacted".into(),
-        LogFile::Snapshot(snapshot) => format!("snapshot of all metadata before offset {}", snapshot.end),
+        LogFile::Snapshot(snapshot) => format!("metadata snapshot before offset {}", snapshot.end),
     };
     format!("{name}: {what}")
 }

@@ -73,7 +73,7 @@ impl Change<'_> {
                 let free = rotated.filter(|id| !replicas.contains(id));
                 let Some(&best) = free.min_by_key(|id| (in_same_rack(id, &replicas), load.get(id))) else {
                     let (count, have) = (self.count, replicas.len());
-                    let remedy = if self.to.is_empty() { "start more brokers" } else { "name more with --to" };
+                    let remedy = if self.to.is_empty() { "start more brokers" } else { "list more brokers in --to" };
                     return Err(format!("{place} cannot have {count} replicas on {have} broker(s): {remedy}"));
                 };
                 replicas.push(best);

@@ -24,8 +24,8 @@ const RECORD_BYTES_MAX: usize = 100 << 20;
 
 /// Write the records of a log that was set aside to a topic of a running cluster.
 ///
-/// Keys, values, headers, timestamps and order are kept; offsets are new. Records of aborted and unfinished transactions are left out.
-/// Running it twice writes the records twice.
+/// Keys, values, headers, timestamps and order are kept; offsets are new. Records of aborted and unfinished
+/// transactions are skipped. Running it twice writes the records twice.
 #[derive(Args)]
 pub(crate) struct Replay {
     /// The log's directory, such as data/set-aside/1/orders-0.
@@ -56,7 +56,7 @@ impl Replay {
         let named = || self.log.file_name()?.to_str()?.rsplit_once('-')?.1.parse().ok();
         let partition = self.partition.or_else(named).ok_or_else(|| {
             Failure::bad_input(format!(
-                "{} is not named TOPIC-NUMBER: name one log of the entry, or give --partition",
+                "{} is not named TOPIC-NUMBER: specify one partition directory of the entry, or use --partition",
                 self.log.display()
             ))
         })?;
@@ -77,8 +77,7 @@ impl Replay {
             ProducerConfig { request_bytes_max: RECORD_BYTES_MAX, buffer_bytes_max, ..ProducerConfig::new(client) };
         let (producer, topic): (_, Arc<str>) = (Producer::new(host, config), self.to.as_str().into());
         let (mut in_flight, mut in_flight_bytes, mut count) = (VecDeque::new(), 0, 0_u64);
-        let failed =
-            |error: SendError| Failure::failed(format!("stopped after a part of the records: one was {error}"));
+        let failed = |error: SendError| Failure::failed(format!("replay stopped partway: a record was {error}"));
         for segment in &log.segments {
             let file = open(segment)?;
             let mut batches = Batches::of(&file).map_err(|error| unreadable(segment, error))?;
@@ -114,7 +113,7 @@ impl Replay {
         let verb = if self.dry_run { "would write" } else { "wrote" };
         let left_out = match log.left_out.len() {
             0 => String::new(),
-            batches => format!(", and left out {batches} batches of aborted or unfinished transactions"),
+            batches => format!(", skipping {batches} batches of aborted or unfinished transactions"),
         };
         print(&format!("{verb} {count} records to {topic}/{partition}{left_out}\n"))
     }
@@ -160,7 +159,7 @@ fn open(path: &Path) -> Result<ReadOnly, Failure> {
 fn next_batch(batches: &mut Batches<'_, ReadOnly>, path: &Path) -> Result<Option<(BatchHeader, Bytes)>, Failure> {
     let Some(batch) = batches.next_batch().map_err(|error| unreadable(path, error))? else { return Ok(None) };
     if !batch.has_valid_checksum {
-        return Err(unreadable(path, format!("it is damaged at byte {}: the checksum is wrong", batch.position)));
+        return Err(unreadable(path, format!("damaged at byte {}: batch checksum mismatch", batch.position)));
     }
     Ok(Some((batch.header, batches.bytes(&batch).map_err(|error| unreadable(path, error))?)))
 }

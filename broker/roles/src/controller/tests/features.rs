@@ -48,7 +48,7 @@ fn the_level_rises_when_every_broker_knows_the_next_one_and_then_no_older_one_is
     cluster.ask(old(3, 5)).unwrap();
     let refused = ask(&mut cluster, update(TWO, LevelChange::Raise)).unwrap_err().to_string();
     assert!(
-        refused.starts_with("broker 3 knows metadata.version 1 to 1: start it with a release that knows 2"),
+        refused.starts_with("broker 3 only supports metadata.version 1 to 1: run a release that supports 2"),
         "{refused}"
     );
     cluster.register(3, 6);
@@ -124,7 +124,7 @@ fn the_way_back_loses_nothing_unless_the_operator_says_so_and_is_closed_once_vot
     let voter = Voter { id: id(1), directory: None, endpoint: Endpoint::new("one", 9092) };
     cluster.controller.take_voters(&VoterSet::new([voter]));
     let refused = ask(&mut cluster, update(ONE, LevelChange::LowerWithLoss)).unwrap_err().to_string();
-    assert!(refused.starts_with("the voters were changed"), "{refused}");
+    assert!(refused.starts_with("cannot downgrade from 2: the set of voters has changed"), "{refused}");
 }
 
 #[test]

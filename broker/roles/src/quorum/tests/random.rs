@@ -157,7 +157,7 @@ fn a_voter_that_votes_at_once_with_an_empty_disk_breaks_a_promise() {
     };
     let grief = griefs(400, 100, world).next().unwrap();
     assert!(
-        ["committed", "one vote an epoch", "one leader an epoch", "a majority of disks"]
+        ["committed", "one vote an epoch", "must not change its vote", "one leader an epoch", "a majority of disks"]
             .iter()
             .any(|told| grief.contains(told)),
         "{grief}"
@@ -167,7 +167,8 @@ fn a_voter_that_votes_at_once_with_an_empty_disk_breaks_a_promise() {
 #[test]
 fn a_voter_that_forgets_its_vote_breaks_a_promise() {
     let grief = grief(Bug::UnsyncedVote).unwrap();
-    let told = ["one leader an epoch", "epochs never fall", "the votes of a majority of disks"];
+    let told =
+        ["one leader an epoch", "epochs never fall", "epoch must not decrease", "the votes of a majority of disks"];
     assert!(told.iter().any(|told| grief.contains(told)), "{grief}");
 }
 

@@ -50,7 +50,7 @@ pub(in crate::command::doctor) async fn gather(host: RealHost, config: ClientCon
     if facts.quorum.is_none() {
         facts
             .unchecked
-            .push("topics and transactions: without a controller, the metadata of the nodes is stale".into());
+            .push("topics and transactions: there is no active controller, so the nodes' metadata is stale".into());
     } else if let Err(error) = describe_topics(&host, &admin, &mut facts).await {
         facts.topics.clear();
         facts.unchecked.push(format!("topics and transactions: {error}"));
@@ -115,7 +115,7 @@ async fn find_hanging(host: &RealHost, admin: &Admin<RealHost>, facts: &mut Fact
         return Err("a transaction coordinator is offline".into());
     }
     let found = timeout(host, TRANSACTIONS_WAIT_MAX, admin.hanging_transactions()).await;
-    let found = found.map_err(|_| "no result in time".to_owned())?.map_err(|error| error.to_string())?;
+    let found = found.map_err(|_| "timed out".to_owned())?.map_err(|error| error.to_string())?;
     facts.hanging = found.into_iter().map(|one| (one.partition, one.first, one.producer)).collect();
     Ok(())
 }

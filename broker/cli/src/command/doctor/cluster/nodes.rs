@@ -11,11 +11,15 @@ pub(super) fn check(facts: &Facts, view: &NodeInfo) -> Vec<Finding> {
     for (id, broker) in view.brokers.iter().filter(|(_, broker)| broker.is_fenced) {
         let at = &broker.endpoint;
         findings.push(if facts.nodes().contains_key(id) {
-            let problem = format!("broker {id} runs at {at}, but is fenced: it serves none of its partitions");
-            Finding::warning("fenced-broker", problem, "its log and its /ready say what it waits for")
+            let problem = format!("broker {id} is running at {at} but is fenced: it serves none of its partitions");
+            Finding::warning(
+                "fenced-broker",
+                problem,
+                "check its log or its /ready endpoint to see what it is waiting for",
+            )
         } else {
             let problem = format!("broker {id} is fenced and does not respond at {at}: its replicas are offline");
-            let fix = "start it. If it is gone for good, move its partitions with `broker reassign start`, then run";
+            let fix = "start it. If it is permanently lost, move its partitions with `broker reassign start`, then run";
             Finding::warning("fenced-broker", problem, fix).run([facts.command(&format!("unregister {id}"))])
         });
     }
@@ -39,24 +43,25 @@ fn addresses(facts: &Facts, view: &NodeInfo) -> Vec<Finding> {
     let fault = |id: BrokerId, at: &Endpoint| match facts.responses.get(at)? {
         Err(error) => Some(format!("node {id} at {at}: {error}")),
         Ok(node) if node.cluster != view.cluster => {
-            Some(format!("node {id} at {at}: cluster {} responds", node.cluster))
+            Some(format!("node {id} at {at}: the address belongs to cluster {}", node.cluster))
         }
-        Ok(node) => {
-            node.id.filter(|other| *other != id).map(|other| format!("node {id} at {at}: node {other} responds"))
-        }
+        Ok(node) => node
+            .id
+            .filter(|other| *other != id)
+            .map(|other| format!("node {id} at {at}: the address belongs to node {other}")),
     };
     let live = view.brokers.iter().filter(|(_, broker)| !broker.is_fenced);
     let brokers = Finding::critical(
         "unreachable-broker",
-        "brokers cannot be reached from here at the addresses that they advertise, so clients here cannot use their partitions",
-        "start the broker if it has just stopped; otherwise correct its advertised.listeners, or the name or firewall on the way",
+        "brokers are unreachable at their advertised addresses, so clients on this machine cannot use their partitions",
+        "start the broker if it has just stopped; otherwise check its advertised.listeners, DNS and firewalls",
     );
     // A voter that is also a broker is judged by its advertised address: its voter address may be on a network of its own.
     let controllers = view.voters.iter().filter(|(id, _)| !view.brokers.contains_key(id));
     let voters = Finding::warning(
         "unreachable-controller",
-        "voters cannot be reached from here, so their disks and releases are not checked",
-        "start the node, or run this from a machine that reaches the controllers",
+        "voters are unreachable from this machine, so their disks and versions were not checked",
+        "start the node, or run `broker doctor` on a machine that can reach the controllers",
     );
     let is_advertised = |at: &Endpoint| {
         view.brokers.values().map(|broker| &broker.endpoint).chain(view.voters.values()).any(|known| known == at)
@@ -64,18 +69,20 @@ fn addresses(facts: &Facts, view: &NodeInfo) -> Vec<Finding> {
     let stray =
         facts.bootstrap.iter().filter(|at| !is_advertised(at)).filter_map(|at| match facts.responses.get(at)? {
             Err(error) => Some(format!("{at}: {error}")),
-            Ok(node) if node.cluster != view.cluster => Some(format!("{at}: it belongs to cluster {}", node.cluster)),
+            Ok(node) if node.cluster != view.cluster => {
+                Some(format!("{at}: the address belongs to cluster {}", node.cluster))
+            }
             Ok(_) => None,
         });
     let bootstrap = Finding::warning(
         "bad-bootstrap-address",
-        "some bootstrap addresses do not lead to this cluster",
-        "start those nodes, or take the addresses out of the clients' bootstrap.servers",
+        "some bootstrap addresses are unreachable or belong to another cluster",
+        "start those nodes, or remove the addresses from the clients' bootstrap.servers",
     );
     let isolated = facts.nodes().into_iter().filter(|(_, node)| facts.quorum.is_some() && node.controller.is_none());
     let cut_off = Finding::warning(
         "isolated-node",
-        "nodes know no active controller although there is one, so they serve stale metadata",
+        "nodes have lost contact with the active controller, so they serve stale metadata",
         "check their controller.quorum.voters and their network",
     );
     let no_broker = (facts.quorum.is_some() && view.brokers.values().all(|broker| broker.is_fenced)).then(|| {
@@ -98,7 +105,8 @@ fn metadata_version(facts: &Facts, view: &NodeInfo) -> Option<Finding> {
         view.brokers.keys().chain(view.voters.keys()).map(|id| nodes.get(id).map(|node| node.versions.newest));
     let newest = supported.min().flatten()?;
     let finalized = nodes.values().filter_map(|node| node.finalized).max().filter(|finalized| *finalized < newest)?;
-    let problem = format!("metadata.version is {finalized}, and every node supports {newest}: its features are off");
-    let fix = "once no node needs to go back to the previous release, run";
+    let problem =
+        format!("metadata.version is {finalized}, but every node supports {newest}: the newer features are disabled");
+    let fix = "once you no longer need to roll back to the previous release, run";
     Some(Finding::warning("old-metadata-version", problem, fix).run([facts.command("features upgrade")]))
 }

@@ -91,17 +91,20 @@ fn in_sync_sets(facts: &Facts, partitions: &[Partition<'_>]) -> Vec<Finding> {
     let offline = Finding::critical(
         "offline-partitions",
         "partitions have no leader: they can be neither read nor written",
-        "start a broker that was in sync, with its disks. Only if all those are gone for good, give up the records that only they had",
+        "start a broker that was in sync, with its disks. If all of them are permanently lost, run an unclean \
+         election, which loses the records that only they had",
     )
     .run(of(State::Offline).filter(|one| one.info.in_sync.len() < one.info.replicas.len()).map(elect));
-    let bring_back = "start the brokers that are out of sync, or let them catch up; their logs name damaged replicas and full disks. \
-                      Replace a broker that is gone with `broker reassign start`";
-    let under_min = "partitions have fewer in-sync replicas than min.insync.replicas: writes with acks=all are refused";
-    let at_min = "partitions lack replicas and are at min.insync.replicas: do not stop another broker, or writes stop";
+    let bring_back = "start the brokers that are out of sync, or let them catch up; check their logs for damaged \
+         replicas and full disks. Replace a lost broker with `broker reassign start`";
+    let under_min =
+        "partitions have fewer in-sync replicas than min.insync.replicas: writes with acks=all are rejected";
+    let at_min = "partitions are under-replicated and at min.insync.replicas: if another broker stops, writes with \
+         acks=all fail";
     let under_replicated = "partitions have replicas that are out of sync";
     let no_spare = Finding::warning(
         "no-spare-replica",
-        "min.insync.replicas equals the replication factor: writes with acks=all stop whenever one broker does",
+        "min.insync.replicas equals the replication factor: writes with acks=all fail whenever one broker is down",
         "add a replica with `broker reassign start TOPIC --replicas COUNT`, or lower min.insync.replicas with `broker topic alter`",
     );
     let findings = [
@@ -123,7 +126,8 @@ fn few_replicas(facts: &Facts, partitions: &[Partition<'_>]) -> Option<Finding> 
     });
     let topics: Vec<(&str, usize, usize)> = topics.collect();
     let problem = format!(
-        "topics have fewer than the {wanted} replicas that the cluster could give them: fewer failures lose their records"
+        "topics have fewer than {wanted} replicas although the cluster has enough brokers: they tolerate fewer \
+         failures"
     );
     Finding::warning("few-replicas", problem, "add replicas")
         .run(topics.iter().map(|(name, _, count)| facts.command(&format!("reassign start {name} --replicas {count}"))))
@@ -139,13 +143,14 @@ fn stuck_moves(facts: &Facts) -> Option<Finding> {
         let why = match moving.adding.iter().find(|id| !live.contains(id)) {
             Some(id) => format!("broker {id} is not live"),
             None if advancing.contains(&moving.partition.topic) => return None,
-            None => "its new replicas got no closer to the leader in a few seconds".into(),
+            None => "its new replicas did not reduce their lag during the check".into(),
         };
         Some((&moving.partition, why))
     });
     let stuck: Vec<_> = stuck.collect();
-    let fix = "start the brokers, lift a throttle that is below the producers' rate with `broker reassign unthrottle`, or cancel";
-    Finding::warning("stuck-reassignment", "reassignments make no progress", fix)
+    let fix = "start the brokers, remove a throttle that is below the produce rate with `broker reassign unthrottle`, \
+         or cancel the reassignment";
+    Finding::warning("stuck-reassignment", "reassignments are making no progress", fix)
         .run(stuck.iter().map(|(partition, _)| facts.command(&format!("reassign cancel {}", partition.topic))))
         .about(stuck.iter().map(|(partition, why)| format!("{partition}: {why}")))
 }
@@ -167,7 +172,8 @@ fn leftover_throttles(facts: &Facts) -> Option<Finding> {
 }
 
 fn hanging(facts: &Facts) -> Option<Finding> {
-    let problem = "transactions are open that no coordinator knows: read_committed consumers wait at them for ever";
+    let problem =
+        "open transactions are unknown to their coordinators: they block read_committed consumers indefinitely";
     let details =
         facts.hanging.iter().map(|(partition, first, id)| format!("{partition} at offset {first}, producer {id}"));
     Finding::critical("hanging-transaction", problem, "abort them")

@@ -33,7 +33,8 @@ pub(super) fn check(facts: &Facts, view: &NodeInfo) -> Vec<Finding> {
     let count = voters.len() + observers.len();
     if voters.len() < VOTERS_MIN && VOTERS_MIN <= count {
         let problem = format!(
-            "the cluster has {count} nodes, but only node(s) {} vote: the quorum survives the failure of no voter",
+            "the cluster has {count} nodes, but only node(s) {} vote: the quorum cannot tolerate the failure of a \
+             voter",
             joined(&voters)
         );
         let fix = "make three nodes voters. Each must run with \"controller\" in its process.roles; then run";
@@ -43,8 +44,8 @@ pub(super) fn check(facts: &Facts, view: &NodeInfo) -> Vec<Finding> {
     }
     let observing = Finding::warning(
         "controller-not-voter",
-        "nodes with the controller role only observe the quorum: they do not help it survive a failure",
-        "take \"controller\" out of their process.roles, or make them voters (an odd number in all)",
+        "nodes with the controller role are only observers: they add no fault tolerance to the quorum",
+        "remove \"controller\" from their process.roles, or make them voters (keep the number of voters odd)",
     );
     findings
         .extend(observing.run(controllers.iter().map(add)).about(controllers.iter().map(|id| format!("node {id}"))));
@@ -54,11 +55,13 @@ pub(super) fn check(facts: &Facts, view: &NodeInfo) -> Vec<Finding> {
 fn no_controller(facts: &Facts, view: &NodeInfo) -> Finding {
     let nodes = facts.nodes();
     let problem = format!(
-        "there is no active controller, so no leader can be elected and no topic changed: {} of the {} voter(s) must be up and reach each other",
+        "there is no active controller, so leaders cannot be elected and topics cannot be changed: {} of the {} \
+         voter(s) must be up and able to reach each other",
         view.voters.len() / 2 + 1,
         view.voters.len()
     );
-    let fix = "start the voters; their logs say what they wait for. If most have lost their disks for good, stop a surviving voter and run there";
+    let fix = "start the voters; their logs say what they are waiting for. If a majority has permanently lost its \
+         disks, stop a surviving voter and run this on its machine";
     let state = |(id, at)| {
         format!("voter {id} at {at} {}", if nodes.contains_key(id) { "responds" } else { "does not respond" })
     };
@@ -70,14 +73,13 @@ fn no_controller(facts: &Facts, view: &NodeInfo) -> Finding {
 fn voter_fault(facts: &Facts, quorum: &QuorumInfo, voter: &QuorumReplica) -> Option<Finding> {
     let id = voter.id;
     let remove = facts.command(&format!("quorum remove {id}"));
-    let risk = "the quorum survives one failure fewer";
+    let risk = "the quorum tolerates one failure fewer";
     // The leader also remembers disks that the node had before.
     let is_successor = |one: &QuorumReplica| one.id == id && voter.last_fetch < one.last_fetch;
     if quorum.observers.iter().any(|one| is_successor(one) && is_recent(quorum, one.last_fetch)) {
-        let problem =
-            format!("node {id} runs with another disk than the one that voter {id} has, so it does not vote: {risk}");
-        let fix = "if the old disk is only unmounted, stop the node and mount it. Otherwise the node takes the voter's place once it \
-                   has caught up; if it does not, run";
+        let problem = format!("node {id} has a different directory id than voter {id}, so it does not vote: {risk}");
+        let fix = "if the old disk is only unmounted, stop the node and mount it. Otherwise the node replaces the \
+             voter once it has caught up; if it does not, run";
         let commands = [remove, facts.command(&format!("quorum add {id}"))];
         return Some(Finding::warning("voter-with-other-disk", problem, fix).run(commands));
     }
@@ -85,7 +87,9 @@ fn voter_fault(facts: &Facts, quorum: &QuorumInfo, voter: &QuorumReplica) -> Opt
         let since =
             age_ms(quorum, voter.last_fetch).map_or("from this controller".into(), |ms| format!("for {} s", ms / 1000));
         let problem = format!("voter {id} has not fetched metadata {since}: {risk}");
-        return Some(Finding::warning("silent-voter", problem, "start it. If it is gone for good, run").run([remove]));
+        return Some(
+            Finding::warning("silent-voter", problem, "start it. If it is permanently lost, run").run([remove]),
+        );
     }
     let lag = quorum.lag(voter).filter(|lag| 0 < *lag && !is_recent(quorum, voter.last_caught_up))?;
     let problem = format!("voter {id} is {lag} metadata record(s) behind: until it catches up, {risk}");

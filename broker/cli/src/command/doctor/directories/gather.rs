@@ -25,7 +25,7 @@ const LOST_AND_FOUND: &str = "lost+found";
 pub(in crate::command::doctor) fn gather(config: &Config, file: Option<&Path>) -> Result<Facts, Failure> {
     let paths = config.directories();
     if let Some(path) = paths.iter().find(|path| file.is_none() && !Path::new(path).is_dir()) {
-        return Err(Failure::bad_input(format!("{path} is not a directory: --data names the directories of log.dirs")));
+        return Err(Failure::bad_input(format!("{path} is not a directory: --data takes the directories in log.dirs")));
     }
     let in_use = || paths.iter().filter(|path| ReadOnlyDisk::is_locked(&format!("{path}/.lock"))).cloned().collect();
     let mut facts = Facts {
