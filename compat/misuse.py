@@ -101,7 +101,7 @@ def explains_bad_starts(cluster, binary):
     other.mkdir()
     port, second = free_ports(2)
     fails("a port in use", [binary, "serve", "--listen", f"127.0.0.1:{cluster.ports[0]}", "--data", "fresh"], other,
-          "somebody else listens there")
+          "the address is already in use")
     fails("a data directory in use", [binary, "serve", "--listen", f"127.0.0.1:{port}", "--data", str(node / "data")], other,
           "in use by another process")
     single = other / "single.toml"

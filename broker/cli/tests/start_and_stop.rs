@@ -181,7 +181,7 @@ fn a_failure_is_the_last_that_is_said() {
     let (_directory, mut node) = Logged::start(&format!("listeners = \"{}\"\n", taken.local_addr().unwrap()));
     let mut said = String::new();
     node.log.read_to_string(&mut said).unwrap();
-    assert!(said.lines().last().unwrap().contains("somebody else listens there"), "{said}");
+    assert!(said.lines().last().unwrap().contains("the address is already in use"), "{said}");
     assert_eq!(node.child.wait().unwrap().code(), Some(1));
 }
 

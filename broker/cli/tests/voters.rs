@@ -67,9 +67,9 @@ fn a_quorum_is_handed_over_from_one_node_to_another() {
     let told = refused(quorum(&["add", "2"], 0), 1);
     assert!(told.contains("node 2 is not a broker of this cluster") && told.contains("--at"), "{told}");
     let told = refused(quorum(&["remove", "1"], 0), 1);
-    assert!(told.contains("it is the last voter"), "{told}");
+    assert!(told.contains("cannot remove the last voter"), "{told}");
     let told = refused(quorum(&["remove", "2"], 0), 1);
-    assert!(told.contains("no such node votes"), "{told}");
+    assert!(told.contains("the node is not a voter"), "{told}");
 
     let mere_broker = serve(&configure(directory.path(), 2, "broker", ports));
     let told = refused(quorum(&["add", "2", "--at", &addresses[1]], 0), 1);
@@ -79,7 +79,7 @@ fn a_quorum_is_handed_over_from_one_node_to_another() {
     assert_eq!(printed(quorum(&["add", "2", "--at", &addresses[1]], 1)), "node 2 is now a voter\n");
     until_described(&addresses[0], &[("1", "leader"), ("2", "voter")]);
     let told = refused(quorum(&["add", "2", "--at", &addresses[1]], 0), 1);
-    assert!(told.contains("votes already"), "{told}");
+    assert!(told.contains("is already a voter"), "{told}");
 
     assert_eq!(printed(quorum(&["remove", "1"], 0)), "node 1 is no longer a voter\n");
     until_described(&addresses[1], &[("1", "observer"), ("2", "leader")]);
@@ -104,7 +104,7 @@ fn a_voter_that_comes_back_elsewhere_is_looked_for_there() {
     let at_first = address(ports[0]);
     let nowhere = address(free_port());
     let told = refused(run(&["quorum", "add", "2", "--at", &nowhere, "--bootstrap", &at_first]), 1);
-    assert!(told.contains(&format!("nobody answers at {nowhere}")), "{told}");
+    assert!(told.contains(&format!("at {nowhere} (")), "{told}");
     // Somebody else answers there; the new voter says itself where it is.
     printed(run(&["quorum", "add", "2", "--at", &at_first, "--bootstrap", &at_first]));
     second.stop();
