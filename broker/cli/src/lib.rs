@@ -3,13 +3,13 @@
 //! Exit codes: 0 done, 1 failed, 2 wrong usage or bad input.
 
 mod command;
-mod config_file;
 mod failure;
 mod logging;
 
 use std::process::ExitCode;
 
 use clap::Parser;
+use config::file as config_file;
 
 use command::Command;
 

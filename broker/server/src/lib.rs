@@ -13,7 +13,6 @@
 mod asked;
 mod assignments;
 mod cleaner;
-mod config;
 mod connection;
 mod connections;
 mod controller_channel;
@@ -53,6 +52,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+pub(crate) use ::config;
 use host::{Host, Listener as _, Task, buggify, spawn, timeout};
 use model::{Bug, Endpoint, Event};
 use roles::controller::Image;

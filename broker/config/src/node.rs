@@ -1,19 +1,14 @@
 //! The configuration of one node: every key, its default and its reason. Names are Kafka's where Kafka has the key.
 
-pub(crate) mod groups;
-pub(crate) mod keys;
-pub(crate) mod listeners;
-pub(crate) mod transactions;
-
 use std::sync::LazyLock;
 use std::time::Duration;
 
 use model::{BrokerId, ClusterId, Endpoint, MetadataVersion};
 use roles::controller::{TopicDefaults, TopicSetting};
 
-use self::groups::GroupConfig;
-use self::listeners::{Listener, UNNAMED};
-use self::transactions::TransactionConfig;
+use crate::groups::GroupConfig;
+use crate::listeners::{Listener, UNNAMED};
+use crate::transactions::TransactionConfig;
 
 /// When an append is safe enough to speak of.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -186,7 +181,7 @@ pub struct Config {
 }
 
 /// What every key is that nobody sets.
-pub(crate) static VOID: LazyLock<Config> = LazyLock::new(|| Config::single(Endpoint::new("localhost", 9092)));
+pub static VOID: LazyLock<Config> = LazyLock::new(|| Config::single(Endpoint::new("localhost", 9092)));
 
 impl Config {
     /// One node, broker and controller in one, that listens at `listener`: what `broker serve` starts.

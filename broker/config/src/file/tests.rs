@@ -1,7 +1,7 @@
 //! Each wrong configuration has its clear error; the documents are what the table says.
 
+use crate::FlushPolicy;
 use model::{BrokerId, Endpoint};
-use server::FlushPolicy;
 
 use super::*;
 

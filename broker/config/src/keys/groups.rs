@@ -6,7 +6,7 @@ use roles::controller::Unit;
 use roles::group::Migration;
 
 use super::{Draft, INT_MAX, Key, Shape};
-use crate::config::Config;
+use crate::Config;
 
 pub(super) const KEYS: &[Key] = &[
     Key {

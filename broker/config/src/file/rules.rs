@@ -2,8 +2,9 @@
 
 use std::net::{IpAddr, ToSocketAddrs};
 
-use server::keys::Draft;
-use server::{Listener, ListenerProblem, Voter};
+use crate::Voter;
+use crate::keys::Draft;
+use crate::listeners::{Listener, ListenerProblem};
 
 use super::entries::Entries;
 use super::problem::{Problem, Source};

@@ -15,24 +15,24 @@ mod values;
 
 use std::path::Path;
 
+use crate::Config;
+use crate::keys::{Draft, keys};
 use model::Endpoint;
-use server::Config;
-use server::keys::{Draft, keys};
 
 use entries::{Entries, Origin};
-pub(crate) use problem::ConfigError;
+pub use problem::ConfigError;
 use problem::Source;
-pub(crate) use reference::{example, markdown, render, settings, terminal};
+pub use reference::{example, markdown, render, settings, terminal};
 
 /// What the command line says in the place of the file.
 #[derive(Debug, Default)]
-pub(crate) struct Overrides {
-    pub(crate) listen: Option<String>,
-    pub(crate) data: Option<String>,
+pub struct Overrides {
+    pub listen: Option<String>,
+    pub data: Option<String>,
 }
 
 /// The node that `broker serve` starts without a file.
-pub(crate) fn default_config() -> Config {
+pub fn default_config() -> Config {
     Config::single(Endpoint::new("localhost", 9092))
 }
 
@@ -42,7 +42,7 @@ pub(crate) fn default_config() -> Config {
 /// # Errors
 /// All mistakes at once, each with its place and its remedy.
 #[allow(clippy::disallowed_methods, reason = "the file is the operator's, not the broker's")]
-pub(crate) fn load(path: Option<&Path>, overrides: &Overrides) -> Result<Config, ConfigError> {
+pub fn load(path: Option<&Path>, overrides: &Overrides) -> Result<Config, ConfigError> {
     let Some(path) = path else {
         return parse("the command line", "", overrides);
     };
@@ -53,7 +53,7 @@ pub(crate) fn load(path: Option<&Path>, overrides: &Overrides) -> Result<Config,
 }
 
 /// Reads `text` as the content of a file called `name`.
-pub(crate) fn parse(name: &str, text: &str, overrides: &Overrides) -> Result<Config, ConfigError> {
+pub fn parse(name: &str, text: &str, overrides: &Overrides) -> Result<Config, ConfigError> {
     let source = Source::new(name, text);
     let mut entries = Entries::read(&source).map_err(ConfigError::from)?;
     entries.replace("listeners", Origin::Flag("--listen"), overrides.listen.as_deref());

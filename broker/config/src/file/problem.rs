@@ -2,8 +2,8 @@
 
 use std::ops::Range;
 
+use crate::keys::keys;
 use miette::{Diagnostic, NamedSource, SourceSpan};
-use server::keys::keys;
 use thiserror::Error;
 
 use super::entries::{Entry, Origin};
@@ -12,7 +12,7 @@ use super::kafka;
 /// One mistake.
 #[derive(Clone, Debug, Error, Diagnostic)]
 #[error("{message}")]
-pub(crate) struct Problem {
+pub(super) struct Problem {
     message: String,
     #[source_code]
     source_code: NamedSource<String>,
@@ -26,7 +26,7 @@ pub(crate) struct Problem {
 /// All mistakes of one configuration.
 #[derive(Debug, Error)]
 #[error("the configuration has {}", errors(problems.len()))]
-pub(crate) struct ConfigError {
+pub struct ConfigError {
     problems: Vec<Problem>,
 }
 
@@ -42,7 +42,7 @@ impl ConfigError {
     }
 
     /// As people read it: for each mistake the line, marked, and the remedy.
-    pub(crate) fn report(&self, colour: bool) -> String {
+    pub fn report(&self, colour: bool) -> String {
         let theme = if colour { miette::GraphicalTheme::unicode() } else { miette::GraphicalTheme::unicode_nocolor() };
         let handler = miette::GraphicalReportHandler::new_themed(theme).with_links(false);
         let mut report = String::new();

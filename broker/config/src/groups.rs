@@ -61,7 +61,7 @@ impl Default for GroupConfig {
 
 impl GroupConfig {
     /// What a coordinator goes by.
-    pub(crate) fn settings(&self, planted: Planted) -> Settings {
+    pub fn settings(&self, planted: Planted) -> Settings {
         Settings {
             session_timeout: self.session_timeout_min..=self.session_timeout_max,
             initial_rebalance_delay: self.initial_rebalance_delay,

@@ -1,7 +1,8 @@
 //! The value of one key: from a file into a configuration, and back as TOML writes it.
 
-use server::Config;
-use server::keys::{Draft, Key, Kind, Shape, Unit};
+use crate::Config;
+use crate::keys::{Draft, Key, Shape};
+use roles::controller::{Kind, Unit};
 
 use super::entries::{Entry, Value};
 use super::problem::Wrong;

@@ -2,14 +2,15 @@
 
 use std::fmt::Write;
 
-use server::Config;
-use server::keys::{BROKER_SETTINGS, BrokerSetting, Key, Shape, TOPIC_SETTINGS, TopicSetting, Unit, keys};
+use crate::Config;
+use crate::keys::{Key, Shape, keys};
+use roles::controller::{BROKER_SETTINGS, BrokerSetting, TOPIC_SETTINGS, TopicSetting, Unit};
 
 use super::default_config;
 use super::values::{Form, write};
 
 /// `broker config describe`.
-pub(crate) fn terminal() -> String {
+pub fn terminal() -> String {
     let mut text = String::new();
     for key in keys() {
         let _ = writeln!(
@@ -25,7 +26,7 @@ pub(crate) fn terminal() -> String {
 }
 
 /// docs/configuration.md.
-pub(crate) fn markdown() -> String {
+pub fn markdown() -> String {
     let mut text = String::from(
         "# Configuration of a node\n\n\
          `broker serve --config FILE` reads a TOML file with these keys. `--listen` and `--data` override `listeners` and `log.dirs`. \
@@ -82,7 +83,7 @@ pub(crate) fn markdown() -> String {
 }
 
 /// docs/broker.example.toml: every key with its default. One without a plain default stands as a comment.
-pub(crate) fn example() -> String {
+pub fn example() -> String {
     let mut text = String::from(
         "# The configuration of one node: every key with its default.\n# Start the node with: broker serve --config broker.example.toml\n",
     );
@@ -105,7 +106,7 @@ pub(crate) fn example() -> String {
 }
 
 /// The file that makes a node of `config`: the keys that differ from the defaults, and those whose default follows from others.
-pub(crate) fn render(config: &Config) -> String {
+pub fn render(config: &Config) -> String {
     let plain = default_config();
     let differs = |key: &Key| key.absent.is_some() || write(key, config) != write(key, &plain);
     let line = |key: Key| write(&key, config).map(|value| format!("{} = {value}\n", key.name));
@@ -113,7 +114,7 @@ pub(crate) fn render(config: &Config) -> String {
 }
 
 /// The keys of `config` that differ from the defaults, in one line for the log.
-pub(crate) fn settings(config: &Config) -> String {
+pub fn settings(config: &Config) -> String {
     let plain = default_config();
     let set = keys().filter_map(|key| {
         let value = write(&key, config).filter(|value| write(&key, &plain).as_ref() != Some(value))?;
