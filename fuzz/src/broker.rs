@@ -1,5 +1,6 @@
 //! What a broker finds on its disk: logs, metadata records, its vote, its identity, and what its operator wrote.
 
+use config::Sources;
 use futures_util::FutureExt;
 use model::{MetadataVersion, Offset, Timestamp};
 use roles::controller::Record;
@@ -58,9 +59,19 @@ pub(crate) fn state(data: &[u8]) {
     }
 }
 
-/// A broker's configuration file.
+/// A node's configuration: as a file in each format, and its lines as environment variables and as overrides.
 pub(crate) fn config(data: &[u8]) {
-    if let Ok(text) = std::str::from_utf8(data) {
-        let _read = broker::read_config("broker.toml", text);
+    let read = |sources: Sources| {
+        if let Err(error) = (Sources { host_name: Some("this-host".into()), ..sources }).read() {
+            let _report = error.report(false);
+        }
+    };
+    for name in ["broker.toml", "server.properties", "broker.conf"] {
+        read(Sources { file: Some((name.into(), data.into())), ..Sources::default() });
     }
+    let text = String::from_utf8_lossy(data);
+    let variables = text.lines().filter_map(|line| line.split_once('='));
+    let environment = variables.map(|(name, value)| (name.into(), value.into())).collect();
+    read(Sources { environment, ..Sources::default() });
+    read(Sources { overrides: text.lines().map(Into::into).collect(), ..Sources::default() });
 }

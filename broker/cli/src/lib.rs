@@ -3,13 +3,13 @@
 //! Exit codes: 0 done, 1 failed, 2 wrong usage or bad input.
 
 mod command;
+mod config_file;
 mod failure;
 mod logging;
 
 use std::process::ExitCode;
 
 use clap::Parser;
-use config::file as config_file;
 
 use command::Command;
 
@@ -40,10 +40,11 @@ pub fn main() -> ExitCode {
     }
 }
 
-/// Reads `text` as the configuration file `name`, as `broker serve --config` does.
+/// Reads `text` as the TOML or properties file `name`, as `broker serve --config` does, but without the environment.
 ///
 /// # Errors
-/// All mistakes at once, each with its place and its remedy, for people.
+/// A report of all errors, each with its place and its remedy.
 pub fn read_config(name: &str, text: &str) -> Result<server::Config, String> {
-    config_file::parse(name, text, &config_file::Overrides::default()).map_err(|error| error.report(false))
+    let sources = config::Sources { file: Some((name.into(), text.into())), ..config_file::machine() };
+    sources.read().map(config_file::print_warnings).map_err(|error| error.report(false))
 }

@@ -1,4 +1,4 @@
-//! What a node's configuration says of groups, by Kafka's keys.
+//! The keys of the group coordinator.
 
 use std::time::Duration;
 
@@ -6,61 +6,98 @@ use model::Planted;
 use protocol::consumer_protocol::{decode_assignment, encode_assignment};
 use roles::group::{AssignmentFormat, Migration, Settings};
 
-#[derive(Clone, Debug, PartialEq)]
-pub struct GroupConfig {
-    /// `offsets.topic.num.partitions`
-    pub partitions: i32,
-    /// `offsets.topic.replication.factor`; none: automatic.
-    pub replication_factor: Option<i16>,
-    /// `offsets.topic.segment.bytes`
-    pub segment_bytes: i32,
-    /// `group.min.session.timeout.ms`
-    pub session_timeout_min: Duration,
-    /// `group.max.session.timeout.ms`
-    pub session_timeout_max: Duration,
-    /// `group.initial.rebalance.delay.ms`
-    pub initial_rebalance_delay: Duration,
-    /// `group.max.size`
-    pub size_max: usize,
-    /// `group.consumer.session.timeout.ms`
-    pub consumer_session_timeout: Duration,
-    /// `group.consumer.heartbeat.interval.ms`
-    pub consumer_heartbeat_interval: Duration,
-    /// `group.consumer.max.size`
-    pub consumer_size_max: usize,
-    /// `group.consumer.migration.policy`
-    pub migration: Migration,
-    /// `offset.metadata.max.bytes`
-    pub metadata_bytes_max: usize,
-    /// `offsets.retention.minutes`
-    pub offsets_retention: Duration,
-    /// `offsets.retention.check.interval.ms`
-    pub offsets_check_interval: Duration,
-}
+use crate::table::{INT_MAX, SHORT_MAX};
 
-impl Default for GroupConfig {
-    fn default() -> GroupConfig {
-        GroupConfig {
-            partitions: 50,
-            replication_factor: None,
-            segment_bytes: 100 << 20,
-            session_timeout_min: Duration::from_secs(6),
-            session_timeout_max: Duration::from_secs(1_800),
-            initial_rebalance_delay: Duration::from_secs(3),
-            size_max: i32::MAX as usize,
-            consumer_session_timeout: Duration::from_secs(45),
-            consumer_heartbeat_interval: Duration::from_secs(5),
-            consumer_size_max: i32::MAX as usize,
-            migration: Migration { to_consumer: true, to_classic: true },
-            metadata_bytes_max: 4_096,
-            offsets_retention: Duration::from_secs(7 * 86_400),
-            offsets_check_interval: Duration::from_secs(600),
-        }
+table! {
+    /// The configuration of groups and of `__consumer_offsets`.
+    pub struct GroupConfig in [groups] {
+        /// The number of partitions of `__consumer_offsets`. Their leaders coordinate the groups. The topic is created
+        /// when a client first looks for a group's coordinator.
+        "offsets.topic.num.partitions" => partitions: i32 = 50, count(1, 10_000);
+
+        /// The number of replicas of `__consumer_offsets`. 0: three, or `default.replication.factor` if that is larger,
+        /// but at most one on each broker. With any other value, groups wait until that many brokers are registered.
+        /// The controller adds missing replicas when the cluster grows or the value is raised.
+        "offsets.topic.replication.factor" => replication_factor: Option<i16> = None, replicas_or_automatic();
+
+        /// The segment size of `__consumer_offsets`. A new coordinator first reads everything that compaction has left
+        /// in its partition.
+        "offsets.topic.segment.bytes" => segment_bytes: i32 = 100 << 20, bytes(1024, INT_MAX);
+
+        /// How long committed offsets are kept after their group has lost its last member, or after its members have
+        /// stopped reading the topic.
+        "offsets.retention.minutes" => offsets_retention: Duration = Duration::from_secs(7 * 86_400), seconds(60);
+
+        /// How often the coordinator looks for expired offsets.
+        "offsets.retention.check.interval.ms" => offsets_check_interval: Duration = Duration::from_secs(600),
+            milliseconds(1, INT_MAX);
+
+        /// The maximum size of the metadata that a consumer can store with a committed offset, in bytes.
+        "offset.metadata.max.bytes" => metadata_bytes_max: usize = 4_096, count(0, SHORT_MAX);
+
+        /// How long the first member of an empty classic group waits for others, so that fewer partitions are
+        /// reassigned afterwards. Use 0 for tests and local experiments.
+        "group.initial.rebalance.delay.ms" => initial_rebalance_delay: Duration = Duration::from_secs(3),
+            milliseconds(0, INT_MAX);
+
+        /// The shortest `session.timeout.ms` that a member of a classic group can request.
+        "group.min.session.timeout.ms" => session_timeout_min: Duration = Duration::from_secs(6),
+            milliseconds(1, INT_MAX);
+
+        /// The longest `session.timeout.ms` that a member of a classic group can request.
+        "group.max.session.timeout.ms" => session_timeout_max: Duration = Duration::from_secs(1_800),
+            milliseconds(1, INT_MAX);
+
+        /// The maximum number of members of a classic group. Further members are refused.
+        "group.max.size" => size_max: usize = INT_MAX as usize, count(1, INT_MAX);
+
+        /// A member of a consumer group (`group.protocol=consumer`) that has not sent a heartbeat for this time is
+        /// removed.
+        "group.consumer.session.timeout.ms" => consumer_session_timeout: Duration = Duration::from_secs(45),
+            milliseconds(1, INT_MAX);
+
+        /// How often members of consumer groups are told to send a heartbeat.
+        "group.consumer.heartbeat.interval.ms" => consumer_heartbeat_interval: Duration = Duration::from_secs(5),
+            milliseconds(1, INT_MAX);
+
+        /// The maximum number of members of a consumer group.
+        "group.consumer.max.size" => consumer_size_max: usize = INT_MAX as usize, count(1, INT_MAX);
+
+        /// Whether a group can change its protocol while its members read: to the consumer protocol as soon as one
+        /// member uses it (`upgrade`), and back to the classic one when no member does any more (`downgrade`). A group
+        /// without members can always change.
+        "group.consumer.migration.policy" => migration: Migration = Migration { to_consumer: true, to_classic: true },
+            one_of("`bidirectional`, `upgrade`, `downgrade` or `disabled`", POLICIES);
     }
 }
 
+/// Kafka's keys that are accepted with a warning and have no effect. A name that ends with a dot is a prefix.
+pub(crate) const NO_EFFECT: &[&str] = &[
+    "group.consumer.assignors",
+    "group.consumer.max.heartbeat.interval.ms",
+    "group.consumer.max.session.timeout.ms",
+    "group.consumer.min.heartbeat.interval.ms",
+    "group.consumer.min.session.timeout.ms",
+    "group.consumer.regex.refresh.interval.ms",
+    "group.coordinator.",
+    "group.share.",
+    "group.streams.",
+    "offsets.commit.required.acks",
+    "offsets.commit.timeout.ms",
+    "offsets.load.buffer.size",
+    "offsets.topic.compression.codec",
+    "share.",
+];
+
+const POLICIES: [(&str, Migration); 4] = [
+    ("bidirectional", Migration { to_consumer: true, to_classic: true }),
+    ("upgrade", Migration { to_consumer: true, to_classic: false }),
+    ("downgrade", Migration { to_consumer: false, to_classic: true }),
+    ("disabled", Migration { to_consumer: false, to_classic: false }),
+];
+
 impl GroupConfig {
-    /// What a coordinator goes by.
+    /// The settings of the group role.
     pub fn settings(&self, planted: Planted) -> Settings {
         Settings {
             session_timeout: self.session_timeout_min..=self.session_timeout_max,

@@ -1,10 +1,34 @@
-//! The configuration of a node: its keys, how they are read, and the rules between them.
+//! The configuration of a node, for the binary and for the simulator: one table of keys, one parser, one set of rules.
+//!
+//! ```text
+//!  file, KAFKA_* variables, flags ── sources ──┐
+//!                                              ├─▶ entries ─▶ kafka ─▶ values ─▶ rules ─▶ Config
+//!  the keys of a scenario ─────────── apply ───┘
+//! ```
+//! `kafka` handles Kafka's keys that are not in the table. The table itself is in `node`, [`groups`] and
+//! [`transactions`]: one row defines a key, its field, its default, its range and its description.
+//!
+//! This crate reads no file, variable or name server itself. Its caller passes them in as [`Sources`].
 
-pub mod file;
+#[macro_use]
+mod table;
+
+mod entries;
 pub mod groups;
+mod kafka;
 pub mod keys;
 pub mod listeners;
 mod node;
+mod problem;
+pub mod reference;
+mod rules;
+mod sources;
+mod text;
 pub mod transactions;
+mod values;
 
+pub use entries::Value;
+pub use kafka::canonical_name;
 pub use node::{Config, FlushPolicy, LogFormat, LogLevel, ReplicaSelector, VOID, Voter};
+pub use problem::{ConfigError, Problem, Severity};
+pub use sources::{ENVIRONMENT_PREFIX, FILE_BYTES_MAX, Loaded, Sources, apply};

@@ -1,29 +1,29 @@
-//! The listeners of a node, as Kafka configures them: each has a name, and whoever came by one is told of the places of that name.
+//! The listeners of a node, as in Kafka: each has a name, and a client is sent the addresses of the listener it used.
 //!
 //! ```text
 //!  listeners            INTERNAL://0.0.0.0:9092,HOST://0.0.0.0:29092
 //!  advertised.listeners INTERNAL://broker-1:9092,HOST://localhost:29092
 //!  inter.broker.listener.name  INTERNAL
 //! ```
-//! Nodes find each other by the listener of `inter.broker.listener.name`. Those of `controller.listener.names` are for the metadata quorum, and no
-//! client is told of them.
+//! Nodes connect to each other on `inter.broker.listener.name`. The listeners in `controller.listener.names` are for
+//! the metadata quorum, and are not advertised to clients.
 
 use std::collections::BTreeMap;
 
 use model::Endpoint;
 
-use super::Config;
+use crate::Config;
 
 /// The name of a listener that has none.
 pub(crate) const UNNAMED: &str = "PLAINTEXT";
 const PROTOCOLS: [&str; 4] = [UNNAMED, "SSL", "SASL_PLAINTEXT", "SASL_SSL"];
 
-/// One place where a node listens.
+/// One address on which a node listens.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Listener {
     pub name: String,
     pub endpoint: Endpoint,
-    /// Where clients are told to connect to, if that is another place.
+    /// The address that is advertised to clients, if it differs.
     pub advertised: Option<Endpoint>,
 }
 
@@ -33,16 +33,25 @@ impl Listener {
     }
 }
 
-/// What the keys say of listeners, until all of them are read.
+/// The values of the listener keys, kept until all keys are read.
 #[derive(Clone, Debug, Default)]
 pub struct ListenerKeys {
-    listeners: Vec<(Option<String>, Endpoint)>,
-    advertised: Vec<(Option<String>, Endpoint)>,
+    listeners: Vec<Address>,
+    advertised: Vec<Address>,
     between_brokers: Option<String>,
     protocols: BTreeMap<String, String>,
 }
 
-/// Two of these keys contradict each other.
+/// One item of `listeners` or `advertised.listeners`.
+#[derive(Clone, Debug)]
+struct Address {
+    name: Option<String>,
+    endpoint: Endpoint,
+    /// Written as `NAME://:9092`. The endpoint's host is then `0.0.0.0`.
+    omits_host: bool,
+}
+
+/// A conflict between listener keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListenerProblem {
     pub key: &'static str,
@@ -55,44 +64,58 @@ fn problem(key: &'static str, message: String, remedy: impl Into<String>) -> Lis
 }
 
 impl ListenerKeys {
-    pub(super) fn set_listeners(&mut self, text: &str) -> Result<(), String> {
-        self.listeners = places(text)?;
+    pub(crate) fn set_listeners(&mut self, text: &str) -> Result<(), String> {
+        self.listeners = addresses(text)?;
         Ok(())
     }
 
-    pub(super) fn set_advertised(&mut self, text: &str) -> Result<(), String> {
-        self.advertised = places(text)?;
+    pub(crate) fn set_advertised(&mut self, text: &str) -> Result<(), String> {
+        self.advertised = addresses(text)?;
         Ok(())
     }
 
-    pub(super) fn set_between_brokers(&mut self, text: &str) -> Result<(), String> {
+    pub(crate) fn set_between_brokers(&mut self, text: &str) -> Result<(), String> {
         self.between_brokers = Some(name(text)?);
         Ok(())
     }
 
-    pub(super) fn set_protocols(&mut self, text: &str) -> Result<(), String> {
+    pub(crate) fn set_protocols(&mut self, text: &str) -> Result<(), String> {
         let protocol_of = |part: &str| {
             let (listener, protocol) =
-                part.split_once(':').ok_or_else(|| format!("has \"{part}\", which names no protocol"))?;
+                part.split_once(':').ok_or_else(|| format!("has \"{part}\", which has no security protocol"))?;
             let (listener, protocol) = (name(listener)?, name(protocol)?);
             let is_known = PROTOCOLS.contains(&protocol.as_str());
-            if is_known { Ok((listener, protocol)) } else { Err(format!("has \"{protocol}\", which is no protocol")) }
+            if is_known {
+                Ok((listener, protocol))
+            } else {
+                Err(format!("has \"{protocol}\", which is not a security protocol"))
+            }
         };
         self.protocols = text.split(',').map(|part| protocol_of(part.trim())).collect::<Result<_, String>>()?;
         Ok(())
     }
 
-    /// Puts all of it together in `config`. A node that is no broker needs no listener for brokers.
+    /// True if the address to advertise for this listener was written without a host.
+    pub(crate) fn omits_host(&self, listener: &Listener) -> bool {
+        let written = if listener.advertised.is_some() { &self.advertised } else { &self.listeners };
+        written.iter().any(|address| address.omits_host && address.endpoint == *listener.advertised())
+    }
+
+    /// Sets the listener fields of `config`. A node that is not a broker needs no inter-broker listener.
     ///
     /// # Errors
-    /// What contradicts.
+    /// The first conflict between the keys.
     pub fn settle(&self, config: &mut Config, is_broker: bool) -> Result<(), ListenerProblem> {
         let mut listeners = self.named_listeners(config)?;
+        // A broker has no controller listener of its own, and still connects to controllers with its protocol.
+        for name in &config.controller_listener_names {
+            self.require_plaintext(name, "controller.listener.names")?;
+        }
         let names = listeners.iter().map(|listener| listener.name.as_str()).collect::<Vec<_>>().join(", ");
         let is_only_one = listeners.len() == 1;
-        for (named, endpoint) in &self.advertised {
+        for Address { name: named, endpoint, .. } in &self.advertised {
             let told = named.as_deref().unwrap_or(UNNAMED);
-            // Where there is one, and no name is given, there is no doubt which is meant.
+            // An address without a name belongs to the only listener, whatever its name.
             let is_meant = |listener: &&mut Listener| listener.name == told || is_only_one && named.is_none();
             let Some(listener) = listeners.iter_mut().find(is_meant) else {
                 let message = format!("advertised.listeners names {told}, and no listener has that name");
@@ -115,10 +138,20 @@ impl ListenerKeys {
             Some(first) => first,
             None if !is_broker => 0,
             None => {
-                let wanted = self.between_brokers.as_deref().unwrap_or("a listener that is not for controllers alone");
-                let message = format!("brokers find each other by {wanted}, and no listener is that");
-                let key = if self.between_brokers.is_some() { "inter.broker.listener.name" } else { "listeners" };
-                return Err(problem(key, message, format!("use the name of one of the listeners: {names}")));
+                return Err(match &self.between_brokers {
+                    Some(name) => problem(
+                        "inter.broker.listener.name",
+                        format!("inter.broker.listener.name is {name}, and no listener has that name"),
+                        format!("use the name of one of the listeners: {names}"),
+                    ),
+                    None => problem(
+                        "listeners",
+                        format!(
+                            "a broker needs a listener that is not in controller.listener.names, and has only {names}"
+                        ),
+                        "add one for clients and other brokers, such as PLAINTEXT://host:9092",
+                    ),
+                });
             }
         };
         let Listener { name, endpoint, advertised } = listeners.remove(first);
@@ -127,24 +160,31 @@ impl ListenerKeys {
         Ok(())
     }
 
+    /// `named_by` is the key that uses the listener.
+    fn require_plaintext(&self, name: &str, named_by: &'static str) -> Result<(), ListenerProblem> {
+        let (protocol, key) = match self.protocols.get(name) {
+            Some(protocol) => (protocol.as_str(), "listener.security.protocol.map"),
+            None => (name, named_by),
+        };
+        if protocol == UNNAMED || !PROTOCOLS.contains(&protocol) {
+            return Ok(());
+        }
+        let message = format!("the listener {name} asks for {protocol}; only PLAINTEXT is supported");
+        Err(problem(key, message, "use PLAINTEXT, and run this node in a trusted network"))
+    }
+
     fn named_listeners(&self, config: &Config) -> Result<Vec<Listener>, ListenerProblem> {
         let mut listeners: Vec<Listener> = Vec::new();
-        let given = self.listeners.clone();
+        let given: Vec<_> = self.listeners.iter().map(|one| (one.name.clone(), one.endpoint.clone())).collect();
         let given = if given.is_empty() { vec![(None, config.listener.clone())] } else { given };
         for (name, endpoint) in given {
             let name = name.unwrap_or_else(|| UNNAMED.into());
-            let itself = PROTOCOLS.contains(&name.as_str()).then_some(&name);
-            if let Some(protocol) = self.protocols.get(&name).or(itself).filter(|protocol| *protocol != UNNAMED) {
-                let message = format!("the listener {name} asks for {protocol}; only PLAINTEXT is offered");
-                let key =
-                    if self.protocols.contains_key(&name) { "listener.security.protocol.map" } else { "listeners" };
-                return Err(problem(key, message, "say PLAINTEXT, and keep this node in a network that you trust"));
-            }
+            self.require_plaintext(&name, "listeners")?;
             let is_taken = |other: &Listener| other.endpoint == endpoint && endpoint.port != 0;
             let twice = if listeners.iter().any(|other| other.name == name) {
-                Some(format!("two of several listeners have the name {name}"))
+                Some(format!("two listeners have the name {name}"))
             } else if listeners.iter().any(is_taken) {
-                Some(format!("two listeners are at {endpoint}"))
+                Some(format!("two listeners have the address {endpoint}"))
             } else {
                 None
             };
@@ -162,7 +202,7 @@ impl ListenerKeys {
 }
 
 impl Config {
-    /// All listeners, that of brokers first.
+    /// All listeners, the inter-broker listener first.
     pub fn listeners(&self) -> impl Iterator<Item = Listener> {
         let first = Listener {
             name: self.listener_name.clone(),
@@ -172,7 +212,7 @@ impl Config {
         std::iter::once(first).chain(self.more_listeners.iter().cloned())
     }
 
-    /// Those that clients are told of.
+    /// The listeners that are advertised to clients.
     pub fn listeners_of_clients(&self) -> impl Iterator<Item = Listener> {
         let is_only_of_controllers = |listener: &Listener| {
             self.controller_listener_names.contains(&listener.name) && listener.name != self.listener_name
@@ -181,8 +221,27 @@ impl Config {
     }
 }
 
-/// As `listeners` and `advertised.listeners` are written. One by itself needs no name.
-pub(super) fn to_text<'a>(places: impl IntoIterator<Item = (&'a str, &'a Endpoint)>) -> String {
+pub(crate) fn get_listeners(config: &Config) -> Option<String> {
+    let listeners: Vec<_> = config.listeners().collect();
+    Some(to_text(listeners.iter().map(|listener| (listener.name.as_str(), &listener.endpoint))))
+}
+
+pub(crate) fn get_advertised(config: &Config) -> Option<String> {
+    // A controller listener is listed only if it has an advertised address of its own.
+    let is_listed =
+        |one: &Listener| one.advertised.is_some() || config.listeners_of_clients().any(|other| other == *one);
+    let listeners: Vec<_> = config.listeners().filter(is_listed).collect();
+    let is_set = listeners.iter().any(|listener| listener.advertised.is_some());
+    is_set.then(|| to_text(listeners.iter().map(|listener| (listener.name.as_str(), listener.advertised()))))
+}
+
+pub(crate) fn get_protocols(config: &Config) -> Option<String> {
+    let names: Vec<_> = config.listeners().map(|listener| format!("{}:PLAINTEXT", listener.name)).collect();
+    (1 < names.len()).then(|| names.join(","))
+}
+
+/// The syntax of `listeners` and `advertised.listeners`. A single listener needs no name.
+fn to_text<'a>(places: impl IntoIterator<Item = (&'a str, &'a Endpoint)>) -> String {
     let places: Vec<_> = places.into_iter().collect();
     match places[..] {
         [(UNNAMED, endpoint)] => endpoint.to_string(),
@@ -190,27 +249,31 @@ pub(super) fn to_text<'a>(places: impl IntoIterator<Item = (&'a str, &'a Endpoin
     }
 }
 
-fn places(text: &str) -> Result<Vec<(Option<String>, Endpoint)>, String> {
-    text.split(',').map(|part| place(part.trim())).collect()
+fn addresses(text: &str) -> Result<Vec<Address>, String> {
+    text.split(',').map(|part| address(part.trim())).collect()
 }
 
-fn place(text: &str) -> Result<(Option<String>, Endpoint), String> {
+fn address(text: &str) -> Result<Address, String> {
     let (named, place) = match text.split_once("://") {
         Some((named, place)) => (Some(name(named)?), place),
         None => (None, text),
     };
-    // Kafka's way to say every interface.
+    // An empty host means every interface, as in Kafka.
     let everywhere = place.starts_with(':').then(|| format!("0.0.0.0{place}"));
-    let endpoint = everywhere.as_deref().unwrap_or(place).parse().map_err(|why| format!("cannot be read: {why}"))?;
-    Ok((named, endpoint))
+    let endpoint = everywhere.as_deref().unwrap_or(place).parse().map_err(|why| format!("is invalid: {why}"))?;
+    Ok(Address { name: named, endpoint, omits_host: everywhere.is_some() })
 }
 
-/// The name of a listener: Kafka does not tell capital letters from small ones.
-pub(super) fn name(text: &str) -> Result<String, String> {
+pub(crate) fn names(text: &str) -> Result<Vec<String>, String> {
+    text.split(',').map(name).collect()
+}
+
+/// Listener names are case-insensitive, as in Kafka.
+fn name(text: &str) -> Result<String, String> {
     let is_name = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
     let text = text.trim();
     if text.is_empty() || !text.chars().all(is_name) {
-        return Err(format!("has \"{text}\", which is no name for a listener"));
+        return Err(format!("has \"{text}\", which is not a valid listener name"));
     }
     Ok(text.to_ascii_uppercase())
 }

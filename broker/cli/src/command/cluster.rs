@@ -7,11 +7,13 @@
 //! ```
 
 use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 
 use clap::Args;
+use config::{ENVIRONMENT_PREFIX, Sources, reference};
 use host::Host;
 use host::real::RealHost;
 use model::{BrokerId, ClusterId, Endpoint};
@@ -22,7 +24,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
-use crate::config_file::{self, Overrides};
+use crate::config_file;
 use crate::failure::Failure;
 
 /// Three voters survive the loss of one; more make every change of metadata wait for more disks.
@@ -36,7 +38,8 @@ const STOP_WAIT: Duration = Duration::from_secs(8);
 ///
 /// Writes a configuration file for each broker to DIRECTORY/broker-N/broker.toml, and runs `broker serve` with it. The data is
 /// kept next to that file. Each line of output begins with the id of its broker. Kill a broker to see the others take over: the
-/// command that restarts it is printed. To restart the whole cluster, run the same command again.
+/// command that restarts it is printed. To restart the whole cluster, run the same command again. KAFKA_* environment
+/// variables are ignored.
 #[derive(Args)]
 pub(crate) struct Cluster {
     /// The number of brokers. The first three are also the controllers.
@@ -92,7 +95,7 @@ impl Cluster {
             let in_sync_min = if self.brokers < 3 { "1" } else { "2" };
             config.topic_defaults.set("min.insync.replicas", in_sync_min).map_err(Failure::failed)?;
             std::fs::create_dir_all(&home).map_err(cannot)?;
-            std::fs::write(&file, config_file::render(&config)).map_err(cannot)?;
+            std::fs::write(&file, reference::render(&config)).map_err(cannot)?;
             files.insert(voter.id, file);
         }
         Ok(files)
@@ -111,7 +114,7 @@ impl Cluster {
     ) -> Result<ClusterId, Failure> {
         let first = data.join("broker-1").join("broker.toml");
         if first.exists() {
-            let before = config_file::load(Some(&first), &Overrides::default())?;
+            let before = Sources { environment: Vec::new(), ..config_file::sources(Some(&first))? }.read()?.config;
             // A quorum that loses or gains voters by a mere edit can elect two leaders.
             if before.voters.len() != voters.len() {
                 let count = before.voters.len();
@@ -150,12 +153,23 @@ struct Running {
 impl Running {
     fn start(files: &BTreeMap<BrokerId, PathBuf>) -> Result<Running, Failure> {
         let program = std::env::current_exe()
-            .map_err(|error| Failure::failed(format!("cannot find this program to start it again: {error}")))?;
+            .map_err(|error| Failure::failed(format!("cannot find the path of this executable: {error}")))?;
         let (sender, news) = mpsc::unbounded_channel();
         let mut inputs = BTreeMap::new();
         let mut processes = JoinSet::new();
+        // They would give every broker the same id, port or directory.
+        let is_ignored = |name: &OsString| name.to_string_lossy().starts_with(ENVIRONMENT_PREFIX);
+        let ignored: Vec<OsString> = std::env::vars_os().map(|(name, _)| name).filter(is_ignored).collect();
+        if !ignored.is_empty() {
+            let names = ignored.join(std::ffi::OsStr::new(", "));
+            eprintln!("warning: `broker cluster` ignores these environment variables: {}", names.display());
+        }
         for (&id, file) in files {
-            let mut child = Command::new(&program)
+            let mut command = Command::new(&program);
+            for name in &ignored {
+                command.env_remove(name);
+            }
+            let mut child = command
                 .args(["serve", "--stop-with-stdin", "--config"])
                 .arg(file)
                 .stdin(Stdio::piped())
@@ -189,7 +203,7 @@ impl Running {
 
     /// Reports what happens until a signal comes; then stops the brokers in order.
     async fn watch(mut self) -> Result<(), Failure> {
-        let no_signals = |error| Failure::failed(format!("cannot listen for signals: {error}"));
+        let no_signals = |error| Failure::failed(format!("cannot install signal handlers: {error}"));
         let mut interrupt = signal(SignalKind::interrupt()).map_err(no_signals)?;
         let mut terminate = signal(SignalKind::terminate()).map_err(no_signals)?;
         let outcome = tokio::select! {
@@ -249,7 +263,7 @@ impl Running {
             drop(input);
             #[allow(clippy::disallowed_methods, reason = "processes end in the real world's time")]
             if tokio::time::timeout(STOP_WAIT, self.ended(id)).await.is_err() {
-                say(&format!("broker {id} does not stop: killing it"));
+                say(&format!("broker {id} did not shut down in time; killing it"));
             }
         }
     }

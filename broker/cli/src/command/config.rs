@@ -1,10 +1,11 @@
-//! `broker config`: what a configuration may say, and whether one is right.
+//! `broker config`: lists the configuration keys, and checks a configuration.
 
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueEnum};
+use config::{Sources, reference};
 
-use crate::config_file::{self, Overrides};
+use crate::config_file;
 use crate::failure::Failure;
 
 /// Describe the configuration keys, or check a configuration file.
@@ -18,17 +19,20 @@ pub(crate) struct Config {
 enum What {
     /// List every key with its type, default and meaning.
     Describe {
-        /// Plain text, the page of the documentation, or an example file.
+        /// Plain text, the documentation page, or a TOML file with every default.
         #[arg(long, value_enum, default_value_t = Format::Text)]
         format: Format,
     },
     /// Check a configuration file without starting a node.
     ///
-    /// Prints the settings that differ from the defaults. If the file is wrong, prints each mistake and how to correct it, and
-    /// exits with 2.
+    /// Reads the file, KAFKA_* variables and overrides as `broker serve` does, and prints the settings that differ from
+    /// the defaults, as TOML. If there are errors, prints each with its remedy and exits with 2.
     Check {
-        /// The configuration file.
+        /// The configuration file: TOML, or Kafka's server.properties.
         file: PathBuf,
+        /// Set a key, overriding the file and the environment. Can be repeated.
+        #[arg(long = "override", value_name = "KEY=VALUE")]
+        overrides: Vec<String>,
     },
 }
 
@@ -42,12 +46,13 @@ enum Format {
 impl Config {
     pub(crate) fn run(self) -> Result<(), Failure> {
         match self.what {
-            What::Describe { format: Format::Text } => super::print(&config_file::terminal()),
-            What::Describe { format: Format::Markdown } => super::print(&config_file::markdown()),
-            What::Describe { format: Format::Toml } => super::print(&config_file::example()),
-            What::Check { file } => {
-                let config = config_file::load(Some(&file), &Overrides::default())?;
-                super::print(&config_file::render(&config))
+            What::Describe { format: Format::Text } => super::print(&reference::terminal()),
+            What::Describe { format: Format::Markdown } => super::print(&reference::markdown()),
+            What::Describe { format: Format::Toml } => super::print(&reference::example()),
+            What::Check { file, overrides } => {
+                let loaded = Sources { overrides, ..config_file::sources(Some(&file))? }.read()?;
+                let config = config_file::print_warnings(loaded);
+                super::print(&reference::render(&config))
             }
         }
     }

@@ -1,11 +1,15 @@
 //! `broker serve`: one node, until it is told to stop.
 
+mod discovery;
+
 use std::future::Future;
 use std::path::PathBuf;
+use std::pin::pin;
 use std::thread::available_parallelism;
 use std::time::Duration;
 
 use clap::Args;
+use config::{Loaded, Sources};
 use host::real::RealHost;
 use host::{Disk, Host};
 use model::Endpoint;
@@ -14,7 +18,7 @@ use tokio::io::AsyncReadExt;
 use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::config_file::{self, Overrides};
+use crate::config_file;
 use crate::failure::Failure;
 use crate::logging;
 
@@ -28,11 +32,17 @@ const LAST_WORDS_MAX: Duration = Duration::from_secs(3);
 ///
 /// Without a configuration file it runs a cluster of one node on localhost:9092, with its data in ./data. Once clients can
 /// write to it, it prints one line that begins with "ready". It logs to standard error; `log.level` sets how much.
+///
+/// Keys are read from the file, then from KAFKA_* environment variables (KAFKA_NUM_PARTITIONS sets num.partitions),
+/// then from --override, --listen and --data. A later source overrides an earlier one.
 #[derive(Args)]
 pub(crate) struct Serve {
-    /// The configuration file; `broker config describe` lists its keys.
+    /// The configuration file: TOML, or Kafka's server.properties. `broker config describe` lists the keys.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
+    /// Set a key, overriding the file and the environment. Can be repeated.
+    #[arg(long = "override", value_name = "KEY=VALUE")]
+    overrides: Vec<String>,
     /// The address to listen on, as host:port. Overrides `listeners`.
     #[arg(long, value_name = "ADDRESS")]
     listen: Option<String>,
@@ -45,13 +55,17 @@ pub(crate) struct Serve {
 }
 
 impl Serve {
-    #[allow(clippy::disallowed_methods, reason = "whoever reads the output is of the process, not of the node")]
+    #[allow(clippy::disallowed_methods, reason = "standard output belongs to the process, not to the node")]
     pub(crate) fn run(self) -> Result<(), Failure> {
-        let overrides = Overrides { listen: self.listen, data: self.data };
-        let config = config_file::load(self.config.as_deref(), &overrides)?;
+        let Serve { config: file, overrides, listen, data, stop_with_stdin } = self;
+        let sources = Sources { overrides, listen, data, ..config_file::sources(file.as_deref())? };
+        let Loaded { mut config, warnings } = sources.read()?;
         let directories = config.directories();
         let data = directories.join(", ");
         logging::start(&config);
+        for warning in warnings {
+            tracing::warn!("{warning}");
+        }
         stop_the_node_on_panic();
 
         // As many as the machine, or what a container has of it, can run at once.
@@ -62,12 +76,17 @@ impl Serve {
             let host = RealHost::with_directories(&directories)
                 .map_err(|error| Failure::failed(format!("cannot use the data directory {error}")))?;
             let open_files_max = host.disk().open_files().limit;
-            tracing::info!(workers, open_files_max, "resources of this machine");
-            let stop = stop_requested(self.stop_with_stdin)?;
+            tracing::info!(workers, open_files_max, "resource limits");
+            let mut stop = pin!(stop_requested(stop_with_stdin)?);
+            tokio::select! {
+                biased;
+                found = discovery::find_voters(&mut config, &host) => found?,
+                () = &mut stop => return Ok(()),
+            }
             let node = config.node_id;
             let ready = |endpoint: &Endpoint| {
                 let line = format!("ready: node {node} serves {endpoint}, its data is in {data}\n");
-                // Nobody may be reading, or whoever does stands still, which is no reason not to serve.
+                // Standard output may be closed or blocked, which must not stop the node.
                 std::thread::spawn(move || super::print(&line));
             };
             server::run(config, host, stop, ready).await.map_err(Failure::failed)
@@ -115,7 +134,7 @@ fn ignores_hangup() -> bool {
 /// Resolves on the first ctrl-c, SIGTERM, SIGHUP or, if asked for, end of standard input. A second ctrl-c or SIGTERM ends the process at
 /// once; a second SIGHUP does not, since a terminal that closes may send two.
 fn stop_requested(stop_with_stdin: bool) -> Result<impl Future<Output = ()> + Send, Failure> {
-    let no_signals = |error| Failure::failed(format!("cannot listen for signals: {error}"));
+    let no_signals = |error| Failure::failed(format!("cannot install signal handlers: {error}"));
     let mut interrupt = signal(SignalKind::interrupt()).map_err(no_signals)?;
     let mut terminate = signal(SignalKind::terminate()).map_err(no_signals)?;
     let stops_on_hangup = !ignores_hangup();

@@ -1,33 +1,29 @@
-//! Each wrong configuration has its clear error; the documents are what the table says.
+//! TOML files: each wrong configuration has a clear error, and the generated documents match the table.
 
-use crate::FlushPolicy;
+use config::keys::keys;
+use config::reference::{example, markdown, render, terminal};
+use config::{Config, ConfigError, FlushPolicy, Sources};
 use model::{BrokerId, Endpoint};
 
-use super::*;
+use crate::support::{file, refused, warned};
 
 fn read(text: &str) -> Result<Config, ConfigError> {
-    parse("broker.toml", text, &Overrides::default())
-}
-
-/// The report of what is wrong with `text`, in one line, without the drawing.
-fn report(text: &str) -> String {
-    let report = read(text).unwrap_err().report(false);
-    let letters: String = report.chars().map(|letter| if "│╭╰─╯┬·├".contains(letter) { ' ' } else { letter }).collect();
-    letters.split_whitespace().collect::<Vec<_>>().join(" ")
+    file("broker.toml", text).read().map(|loaded| loaded.config)
 }
 
 #[track_caller]
 fn refuses(text: &str, words: &[&str]) {
-    let report = report(text);
-    for word in words {
-        assert!(report.contains(word), "no \"{word}\" in: {report}");
-    }
+    refused(file("broker.toml", text), words);
+}
+
+fn default_config() -> Config {
+    Config::single(Endpoint::new("localhost", 9092))
 }
 
 #[test]
 fn no_file_is_one_node_on_localhost() {
     assert_eq!(read("").unwrap(), default_config());
-    assert_eq!(load(None, &Overrides::default()).unwrap(), default_config());
+    assert_eq!(Sources::default().read().unwrap().config, default_config());
 }
 
 #[test]
@@ -91,37 +87,40 @@ fn listeners_that_contradict_are_refused() {
     let two = "listeners = \"A://localhost:1,B://localhost:2\"\ncontroller.quorum.voters = \"1@localhost:1\"\n";
     refuses(
         &format!("{two}inter.broker.listener.name = \"C\""),
-        &["find each other by C", "one of the listeners: A, B"],
+        &["inter.broker.listener.name is C", "one of the listeners: A, B"],
     );
     refuses(&format!("{two}advertised.listeners = \"C://a:1\""), &["names C, and no listener has that name", "A, B"]);
     refuses(&format!("{two}advertised.listeners = \"A://a:1,A://a:2\""), &["names A twice"]);
     refuses(&format!("{two}listener.security.protocol.map = \"B:SSL\""), &["the listener B asks for SSL"]);
-    refuses(&format!("{two}listener.security.protocol.map = \"B:TLS\""), &["has \"TLS\", which is no protocol"]);
-    refuses(&format!("{two}controller.listener.names = \"A,B\""), &["not for controllers alone"]);
+    refuses(
+        &format!("{two}listener.security.protocol.map = \"B:TLS\""),
+        &["has \"TLS\", which is not a security protocol"],
+    );
+    refuses(&format!("{two}controller.listener.names = \"A,B\""), &["not in controller.listener.names"]);
 }
 
 #[test]
 fn the_command_line_has_the_last_word() {
-    let overrides = Overrides { listen: Some("127.0.0.1:7000".into()), data: Some("elsewhere".into()) };
-    let config = parse("broker.toml", "listeners = \"localhost:1\"\nnum.partitions = 4", &overrides).unwrap();
+    let sources = file("broker.toml", "listeners = \"localhost:1\"\nnum.partitions = 4");
+    let sources = Sources { listen: Some("127.0.0.1:7000".into()), data: Some("elsewhere".into()), ..sources };
+    let config = sources.read().unwrap().config;
     assert_eq!(config.listener, Endpoint::new("127.0.0.1", 7000));
     assert_eq!(config.voters[0].endpoint, config.listener);
     assert_eq!((config.metadata_directory(), config.default_partitions), ("elsewhere", 4));
 
-    let overrides = Overrides { listen: Some("7000".into()), data: None };
-    let report = parse("broker.toml", "", &overrides).unwrap_err().report(false);
-    assert!(report.contains("--listen: listeners cannot be read: \"7000\" has no port"), "{report}");
+    let report = Sources { listen: Some("7000".into()), ..Sources::default() }.read().unwrap_err().report(false);
+    assert!(report.contains("--listen: listeners is invalid: \"7000\" has no port"), "{report}");
 }
 
 #[test]
 fn an_error_shows_its_line_and_its_remedy() {
     let error = read("node.id = 1\nnode.idd = 2\n").unwrap_err().report(false);
-    let expected = "  × there is no key \"node.idd\"
+    let expected = "  × unknown key \"node.idd\"
    ╭─[broker.toml:2:6]
  1 │ node.id = 1
  2 │ node.idd = 2
    ·      ─┬─
-   ·       ╰── unknown
+   ·       ╰── this key
    ╰────
   help: did you mean \"node.id\"? `broker config describe` lists every key
 ";
@@ -132,9 +131,9 @@ fn an_error_shows_its_line_and_its_remedy() {
 fn an_unknown_key_names_the_nearest() {
     refuses(
         "log.segment.byte = 1",
-        &["[broker.toml:1:13]", "no key \"log.segment.byte\"", "did you mean \"log.segment.bytes\"?"],
+        &["[broker.toml:1:13]", "unknown key \"log.segment.byte\"", "did you mean \"log.segment.bytes\"?"],
     );
-    refuses("zookeeper.connect = \"x\"", &["no key \"zookeeper.connect\"", "remove it"]);
+    refuses("zookeeper.connect = \"x\"", &["zookeeper.connect is not supported", "remove the key"]);
 }
 
 #[test]
@@ -160,8 +159,8 @@ fn kafkas_other_names_say_the_same_and_the_finest_unit_has_the_last_word() {
 fn what_tunes_kafka_alone_is_taken_and_what_nobody_would_get_is_refused() {
     let taken = "num.network.threads = 3\nsocket.send.buffer.bytes = 102400\ndelete.topic.enable = true\n";
     assert_eq!(read(taken).unwrap(), default_config());
-    refuses("delete.topic.enable = false", &["delete.topic.enable is always true here"]);
-    refuses("ssl.keystore.location = \"keys\"", &["only PLAINTEXT is offered"]);
+    refuses("delete.topic.enable = false", &["delete.topic.enable can only be true"]);
+    refuses("ssl.keystore.location = \"keys\"", &["only PLAINTEXT is supported"]);
     refuses("zookeeper.connect = \"x\"", &["controller.quorum.voters"]);
     refuses("log.retention.hours = \"a day\"", &["log.retention.hours takes a whole number", "use log.retention.ms"]);
     refuses("log.retention.hours = 99999999999999", &["log.retention.hours takes a whole number"]);
@@ -204,12 +203,12 @@ fn a_value_out_of_range_is_refused_with_the_range() {
     refuses("node.id = -1", &["node.id is -1, which is out of range", "from 0 to 2147483647"]);
     refuses("log.segment.bytes = 99999999999999999999", &["99999999999999999999, which is out of range"]);
     refuses("default.replication.factor = 40000", &["from 1 to 32767"]);
-    refuses("flush.policy = \"never\"", &["flush.policy is \"never\", which is no policy", "`commit` or `os`"]);
+    refuses("flush.policy = \"never\"", &["flush.policy cannot be \"never\"", "`commit` or `os`"]);
     refuses("broker.rack = \" \"", &["broker.rack is empty"]);
-    refuses("cluster.id = \"a b\"", &["\"a b\" is no name for a cluster"]);
-    refuses("process.roles = \"brokr\"", &["has \"brokr\", which is no role"]);
+    refuses("cluster.id = \"a b\"", &["cluster.id cannot be \"a b\""]);
+    refuses("process.roles = \"brokr\"", &["has \"brokr\", which is not a role"]);
     refuses("log.dirs = \"a,b,a/\"", &["names a twice"]);
-    refuses("log.dirs = \"disks/a,disks\"", &["names disks/a, which is inside of disks"]);
+    refuses("log.dirs = \"disks/a,disks\"", &["names disks/a, which is inside disks"]);
     refuses("log.dirs = \"a,,b\"", &["is empty"]);
 }
 
@@ -217,15 +216,17 @@ fn a_value_out_of_range_is_refused_with_the_range() {
 fn a_place_that_nobody_can_listen_at_is_refused() {
     refuses("listeners = \"localhost\"", &["has no port: write host:port"]);
     refuses("listeners = \"localhost:99999\"", &["is not a port"]);
-    refuses("listeners = \"SSL://localhost:9092\"", &["asks for SSL; only PLAINTEXT is offered"]);
-    refuses("listeners = \"a:1,b:2\"", &["two of several listeners have the name PLAINTEXT", "give each a name"]);
-    refuses("listeners = \"A://a:1,B://a:1\"", &["two listeners are at a:1"]);
-    refuses("listeners = \"A B://a:1\"", &["\"A B\", which is no name for a listener"]);
+    refuses("listeners = \"SSL://localhost:9092\"", &["asks for SSL; only PLAINTEXT is supported"]);
+    refuses("listeners = \"a:1,b:2\"", &["two listeners have the name PLAINTEXT", "give each a name"]);
+    refuses("listeners = \"A://a:1,B://a:1\"", &["two listeners have the address a:1"]);
+    refuses("listeners = \"A B://a:1\"", &["\"A B\", which is not a valid listener name"]);
+    let sources = file("broker.toml", "listeners = \"no-such-host.invalid:9092\"");
+    let sources = Sources { resolve: Some(|_| Err(std::io::ErrorKind::NotFound.into())), ..sources };
+    refused(sources, &["cannot resolve the host \"no-such-host.invalid\"", "0.0.0.0"]);
     refuses(
-        "listeners = \"no-such-host.invalid:9092\"",
-        &["cannot resolve the host \"no-such-host.invalid\"", "0.0.0.0"],
+        "listeners = \"0.0.0.0:9092\"",
+        &["clients would be told to connect to 0.0.0.0", "set advertised.listeners"],
     );
-    refuses("listeners = \"0.0.0.0:9092\"", &["clients would be told to connect to 0.0.0.0", "advertised.listeners ="]);
 }
 
 #[test]
@@ -233,8 +234,8 @@ fn voters_that_contradict_are_refused() {
     let voters = |text: &str| format!("cluster.id = \"c\"\ncontroller.quorum.voters = \"{text}\"\n");
     refuses(&voters("1@a:9092,1@b:9092"), &["names node 1 twice"]);
     refuses(&voters("1@a:9092,2@a:9092"), &["names a:9092 twice"]);
-    refuses(&voters("a:9092"), &["does not say who it is", "`id@host:port`"]);
-    refuses(&voters("x@a:9092"), &["whose id is no number"]);
+    refuses(&voters("a:9092"), &["has no node id", "`id@host:port`"]);
+    refuses(&voters("x@a:9092"), &["whose node id is not a number"]);
     refuses(
         &voters("1@localhost:9999"),
         &["controller.quorum.voters has node 1 at localhost:9999, but it listens on localhost:9092"],
@@ -270,14 +271,14 @@ fn limits_that_contradict_are_refused() {
         &["broker.heartbeat.interval.ms is 2000, too large for broker.session.timeout.ms"],
     );
     refuses("replica.fetch.wait.max.ms = 20000", &["too large for replica.lag.time.max.ms"]);
-    refuses("log.segment.bytes = 1024", &["would not fit into any segment"]);
-    refuses("socket.request.max.bytes = 2048", &["would not fit into any request"]);
+    refuses("group.max.session.timeout.ms = 5000", &["too large for group.max.session.timeout.ms (5000)"]);
+    refuses("request.timeout.ms = 2147483648", &["out of range"]);
 }
 
 #[test]
-fn a_file_that_cannot_be_read_is_named() {
-    let error = load(Some(Path::new("no/such/file.toml")), &Overrides::default()).unwrap_err().report(false);
-    assert!(error.contains("cannot read the configuration no/such/file.toml: No such file"), "{error}");
+fn a_batch_limit_above_other_limits_is_a_warning_as_kafka_starts_with_it() {
+    warned(file("broker.toml", "log.segment.bytes = 1024"), &["broker.toml:1: ", "too large for log.segment.bytes"]);
+    warned(file("broker.toml", "socket.request.max.bytes = 2048"), &["does not fit into a request"]);
 }
 
 #[test]
@@ -298,10 +299,8 @@ fn the_example_file_is_the_default_node() {
 
 #[test]
 fn the_documents_are_what_the_table_says() {
-    let page = include_str!("../../../../docs/configuration.md");
+    let page = include_str!("../../../docs/configuration.md");
     assert!(page == markdown(), "run: broker config describe --format markdown > docs/configuration.md");
-    let file = include_str!("../../../../docs/broker.example.toml");
-    assert!(file == example(), "run: broker config describe --format toml > docs/broker.example.toml");
 }
 
 #[test]

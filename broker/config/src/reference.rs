@@ -1,13 +1,12 @@
-//! The keys as people read them: a table in the terminal, a page of the docs, an example file, and the file of one node.
+//! The keys as text: the list in the terminal, docs/configuration.md, an example file, and the file of one node.
 
 use std::fmt::Write;
 
-use crate::Config;
-use crate::keys::{Key, Shape, keys};
-use roles::controller::{BROKER_SETTINGS, BrokerSetting, TOPIC_SETTINGS, TopicSetting, Unit};
+use roles::controller::{BROKER_SETTINGS, BrokerSetting, TOPIC_SETTINGS, TopicSetting};
 
-use super::default_config;
-use super::values::{Form, write};
+use crate::keys::{Key, Shape, Unit, keys};
+use crate::values::{Form, write};
+use crate::{Config, kafka};
 
 /// `broker config describe`.
 pub fn terminal() -> String {
@@ -27,20 +26,8 @@ pub fn terminal() -> String {
 
 /// docs/configuration.md.
 pub fn markdown() -> String {
-    let mut text = String::from(
-        "# Configuration of a node\n\n\
-         `broker serve --config FILE` reads a TOML file with these keys. `--listen` and `--data` override `listeners` and `log.dirs`. \
-         [broker.example.toml](broker.example.toml) has every key with its default.\n\n\
-         - Keys have Kafka's names where Kafka has the same setting. `node.id = 1` and `\"node.id\" = 1` mean the same.\n\
-         - Kafka's alternative keys, such as `log.retention.hours`, work as in Kafka: milliseconds override minutes, and minutes \
-         override hours.\n\
-         - Keys that only tune Kafka's internals, such as `num.network.threads`, are accepted. The node reports at startup that they \
-         have no effect.\n\
-         - Any other key is an error, and so is a value that is out of range or conflicts with another. The message names the line and \
-         the correction.\n\n\
-         `broker config describe --format markdown` generates this page from the table that reads the file.\n\n\
-         | Key | Type | Default | Meaning |\n|---|---|---|---|\n",
-    );
+    let mut text = String::from(include_str!("reference/introduction.md"));
+    text.push_str("\n## Keys\n\n| Key | Type | Default | Meaning |\n|---|---|---|---|\n");
     for key in keys() {
         if let Shape::Topics(_) = key.shape {
             continue;
@@ -79,13 +66,13 @@ pub fn markdown() -> String {
     for BrokerSetting { name, kind, default, means } in BROKER_SETTINGS {
         let _ = writeln!(text, "| `{name}` | {} | `{default}` | {means} |", takes(&Form::of_kind(*kind)));
     }
-    text
+    text + &kafka::markdown()
 }
 
-/// docs/broker.example.toml: every key with its default. One without a plain default stands as a comment.
+/// A TOML file with every key at its default. A key without a plain default is commented out.
 pub fn example() -> String {
     let mut text = String::from(
-        "# The configuration of one node: every key with its default.\n# Start the node with: broker serve --config broker.example.toml\n",
+        "# The configuration of one node: every key with its default.\n# Start the node with: broker serve --config FILE\n",
     );
     for key in &keys().collect::<Vec<_>>() {
         text.push('\n');
@@ -105,9 +92,9 @@ pub fn example() -> String {
     text
 }
 
-/// The file that makes a node of `config`: the keys that differ from the defaults, and those whose default follows from others.
+/// `config` as a TOML file: the keys that differ from their defaults, and those whose default depends on others.
 pub fn render(config: &Config) -> String {
-    let plain = default_config();
+    let plain = Config::default();
     let differs = |key: &Key| key.absent.is_some() || write(key, config) != write(key, &plain);
     let line = |key: Key| write(&key, config).map(|value| format!("{} = {value}\n", key.name));
     keys().filter(differs).filter_map(line).collect()
@@ -115,7 +102,7 @@ pub fn render(config: &Config) -> String {
 
 /// The keys of `config` that differ from the defaults, in one line for the log.
 pub fn settings(config: &Config) -> String {
-    let plain = default_config();
+    let plain = Config::default();
     let set = keys().filter_map(|key| {
         let value = write(&key, config).filter(|value| write(&key, &plain).as_ref() != Some(value))?;
         Some(format!("{} = {value}", key.name))
@@ -149,7 +136,7 @@ fn default(key: &Key) -> String {
     }
 }
 
-/// A value that may be written: the default, or where there is none something of the right form.
+/// The default, or an example for a key that has none.
 fn sample(key: &Key) -> String {
     let stands_for = match key.name {
         "cluster.id" => "\"orders-production\"",
@@ -158,15 +145,16 @@ fn sample(key: &Key) -> String {
         "controller.listener.names" => "\"CONTROLLER\"",
         "listener.security.protocol.map" => "\"PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT\"",
         "metrics.listener" => "\"localhost:9404\"",
+        "controller.quorum.bootstrap.servers" => "\"localhost:9092\"",
         "metadata.log.dir" => "\"/ssd/metadata\"",
         "broker.rack" => "\"room-a\"",
         "replica.selector.class" => "\"org.apache.kafka.common.replica.RackAwareReplicaSelector\"",
         _ => "\"\"",
     };
-    write(key, &default_config()).unwrap_or_else(|| stands_for.into())
+    write(key, &Config::default()).unwrap_or_else(|| stands_for.into())
 }
 
-/// `text` in lines of at most `width` letters.
+/// `text` in lines of at most `width` bytes.
 fn wrapped(text: &str, width: usize) -> Vec<String> {
     let mut lines = vec![String::new()];
     for word in text.split_whitespace() {
