@@ -1,7 +1,11 @@
-//! The world before anything happens: brokers, their configuration, topics.
+//! The cluster at the start of a scenario: brokers, their configuration, topics.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
+use config::keys::{self, Key, Kind, Shape};
+use config::{Config, Problem, Value};
+use model::MetadataVersion;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -39,7 +43,8 @@ pub struct Cluster {
     /// How long the workload and the faults last, instead of as long as the longest client.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub duration: Option<Span>,
-    /// Keys of every node's configuration, each name in quotes.
+    /// Configuration keys for every node, each name in quotes: those of docs/configuration.md, except ids, addresses and
+    /// directories.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub config: BTreeMap<String, ConfigValue>,
 }
@@ -68,6 +73,94 @@ impl Cluster {
             controllers => self.brokers + 1..=self.brokers + controllers,
         }
     }
+
+    /// The configuration that all nodes share: the simulator's defaults, overridden by `config`. The simulator adds
+    /// each node's id, addresses and directories.
+    pub fn node_config(&self) -> Config {
+        let mut config = self.default_config();
+        configure(&mut config, &self.config);
+        config
+    }
+
+    /// Timeouts that suit faults of a few seconds, and few, small logs.
+    pub(crate) fn default_config(&self) -> Config {
+        let replication_factor = Some(self.brokers.min(3) as i16);
+        Config {
+            // A topic that is created by a metadata request would hide a mistake in the scenario.
+            auto_create_topics: false,
+            flush_policy: match self.flush_policy {
+                FlushPolicy::Commit => config::FlushPolicy::Commit,
+                FlushPolicy::Os => config::FlushPolicy::Os,
+            },
+            replica_selector: match self.racks[..] {
+                [] => config::ReplicaSelector::Leader,
+                _ => config::ReplicaSelector::RackAware,
+            },
+            // Simulated disks are in memory. This is enough for the metadata of a run.
+            reserve_bytes_max: 64 << 10,
+            groups: config::groups::GroupConfig {
+                partitions: 2,
+                replication_factor,
+                segment_bytes: 1 << 20,
+                session_timeout_min: Duration::from_secs(1),
+                initial_rebalance_delay: Duration::from_millis(300),
+                consumer_session_timeout: Duration::from_secs(3),
+                consumer_heartbeat_interval: Duration::from_millis(500),
+                ..Default::default()
+            },
+            transactions: config::transactions::TransactionConfig {
+                partitions: 2,
+                replication_factor,
+                // The quiet phase keeps only enough brokers for the scenario's own topics.
+                in_sync_min: Some(1),
+                segment_bytes: 1 << 20,
+                ..Default::default()
+            },
+            ..Config::default()
+        }
+    }
+}
+
+/// Not a key of the broker: the node runs as this release, which supports `metadata.version` up to the same number.
+pub(crate) const RELEASE: &str = "release";
+
+/// Sets keys with the broker's own parser, and returns its errors and warnings.
+pub(crate) fn configure<'a>(
+    config: &mut Config,
+    settings: impl IntoIterator<Item = (&'a String, &'a ConfigValue)>,
+) -> Vec<Problem> {
+    let mut keys = Vec::new();
+    for (name, value) in settings {
+        match value {
+            ConfigValue::Number(release) if name == RELEASE => {
+                config.metadata_version_max = MetadataVersion(u16::try_from(*release).unwrap_or(u16::MAX));
+            }
+            ConfigValue::Bool(value) => keys.push((name.as_str(), Value::Boolean(*value))),
+            ConfigValue::Number(value) => keys.push((name.as_str(), Value::Integer(value.to_string()))),
+            ConfigValue::Text(value) => keys.push((name.as_str(), Value::Untyped(value.clone()))),
+        }
+    }
+    config::apply(config, keys)
+}
+
+/// For a key that the simulator sets itself: what it decides, and what a scenario can write instead.
+pub(crate) fn decided_by_simulator(name: &str) -> Option<(&'static str, &'static str)> {
+    Some(match config::canonical_name(name) {
+        "node.id" | "cluster.id" => ("ids", "remove it; the fault `misconfigure` starts a node with a wrong id"),
+        "process.roles" | "controller.quorum.voters" | "controller.quorum.bootstrap.servers" => {
+            ("roles and voters", "set `brokers`, `controllers` and `voters` under [cluster]")
+        }
+        "listeners"
+        | "advertised.listeners"
+        | "inter.broker.listener.name"
+        | "controller.listener.names"
+        | "listener.security.protocol.map"
+        | "metrics.listener" => ("addresses", "remove it"),
+        "log.dirs" | "metadata.log.dir" => ("directories", "set their number with `log_dirs` under [cluster]"),
+        // The invariants depend on it, so it must be the same on all nodes for the whole run.
+        "flush.policy" => ("flush policy", "set `flush_policy` under [cluster]"),
+        _ => return None,
+    })
 }
 
 /// When an append is safe enough to speak of (`flush.policy`).
@@ -92,8 +185,17 @@ impl FlushPolicy {
 #[serde(untagged)]
 pub enum ConfigValue {
     Bool(bool),
+    #[schemars(with = "f64")]
     Number(i64),
+    /// Read as in `server.properties`. A fraction is kept as text too.
     Text(String),
+}
+
+impl ConfigValue {
+    /// Sets the key `name` of `config` to this value. A scenario that was parsed has only keys and values that work.
+    pub fn set(&self, name: &str, config: &mut Config) {
+        configure(config, [(&name.to_owned(), self)]);
+    }
 }
 
 impl<'de> Deserialize<'de> for ConfigValue {
@@ -103,7 +205,7 @@ impl<'de> Deserialize<'de> for ConfigValue {
             type Value = ConfigValue;
 
             fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                f.write_str("a number, true or false, or a text")
+                f.write_str("a number, true or false, or a string")
             }
 
             fn visit_bool<E>(self, value: bool) -> Result<ConfigValue, E> {
@@ -112,6 +214,10 @@ impl<'de> Deserialize<'de> for ConfigValue {
 
             fn visit_i64<E>(self, value: i64) -> Result<ConfigValue, E> {
                 Ok(ConfigValue::Number(value))
+            }
+
+            fn visit_f64<E>(self, value: f64) -> Result<ConfigValue, E> {
+                Ok(ConfigValue::Text(value.to_string()))
             }
 
             fn visit_str<E>(self, value: &str) -> Result<ConfigValue, E> {
@@ -140,71 +246,46 @@ impl std::fmt::Display for ConfigValue {
     }
 }
 
-/// A key of a node's configuration that a scenario may set: its name, and the smallest number (none: true or false).
+/// A key that takes a whole number or a boolean: its name, and its minimum (none for a boolean).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ServerKey {
     pub name: &'static str,
     pub number_min: Option<i64>,
 }
 
-const fn number(name: &'static str, min: i64) -> ServerKey {
-    ServerKey { name, number_min: Some(min) }
-}
+/// The keys of the broker's table that a scenario can set to a whole number or a boolean, and `release`.
+pub const SERVER_KEYS: &[ServerKey] = {
+    const KEYS: &([ServerKey; 256], usize) = &{
+        let mut found = [ServerKey { name: RELEASE, number_min: Some(1) }; 256];
+        let (mut index, mut count) = (0, 0);
+        while let Some(key) = keys::nth(index) {
+            if let Some(key) = ServerKey::of(key) {
+                found[count] = key;
+                count += 1;
+            }
+            index += 1;
+        }
+        (found, count + 1)
+    };
+    KEYS.0.split_at(KEYS.1).0
+};
 
-/// What `[cluster.config]` takes. Identity, addresses and directories belong to the run; `flush.policy` has its own key.
-pub const SERVER_KEYS: &[ServerKey] = &[
-    number("log.segment.bytes", 1024),
-    number("log.retention.bytes", -1),
-    number("log.retention.ms", -1),
-    number("log.retention.check.interval.ms", 1),
-    number("log.segment.delete.delay.ms", 0),
-    number("log.cleaner.backoff.ms", 1),
-    number("log.cleaner.delete.retention.ms", 0),
-    number("log.cleaner.dedupe.buffer.size", 1024),
-    number("num.partitions", 1),
-    number("default.replication.factor", 1),
-    number("min.insync.replicas", 1),
-    ServerKey { name: "auto.create.topics.enable", number_min: None },
-    number("replica.lag.time.max.ms", 1),
-    number("replica.fetch.wait.max.ms", 1),
-    number("replica.fetch.max.bytes", 1024),
-    number("broker.heartbeat.interval.ms", 1),
-    number("broker.session.timeout.ms", 1),
-    number("controller.quorum.election.timeout.ms", 1),
-    number("controller.quorum.fetch.timeout.ms", 1),
-    number("metadata.log.segment.bytes", 1024),
-    number("metadata.log.max.record.bytes.between.snapshots", 1),
-    number("metadata.log.max.snapshot.interval.ms", 0),
-    number("metadata.max.retention.bytes", -1),
-    number("metadata.max.retention.ms", -1),
-    number("request.timeout.ms", 1),
-    number("socket.request.max.bytes", 1024),
-    number("memory.budget.bytes", 64 << 10),
-    number("message.max.bytes", 1024),
-    number("max.connections", 1),
-    number("connections.max.idle.ms", 1),
-    number("leader.imbalance.check.interval.seconds", 1),
-    number("max.incremental.fetch.session.cache.slots", 0),
-    number("controlled.shutdown.max.wait.ms", 0),
-    number("producer.id.expiration.ms", 1),
-    number("offsets.topic.num.partitions", 1),
-    number("offsets.topic.replication.factor", 0),
-    number("offsets.topic.segment.bytes", 1024),
-    number("offsets.retention.minutes", 1),
-    number("offsets.retention.check.interval.ms", 1),
-    number("group.initial.rebalance.delay.ms", 0),
-    number("group.min.session.timeout.ms", 1),
-    number("group.consumer.session.timeout.ms", 1),
-    number("group.consumer.heartbeat.interval.ms", 1),
-    number("transaction.state.log.num.partitions", 1),
-    number("transaction.state.log.replication.factor", 0),
-    number("transaction.state.log.min.isr", 0),
-    number("transaction.state.log.segment.bytes", 1024),
-    number("transaction.max.timeout.ms", 1),
-    number("transactional.id.expiration.ms", 1),
-    // Of the program, not of its configuration: a node runs as one of this release, which knows metadata up to this version.
-    number("release", 1),
-];
+impl ServerKey {
+    const fn of(Key { name, shape, .. }: Key) -> Option<ServerKey> {
+        let number_min = match shape {
+            _ if matches!(name.as_bytes(), b"node.id") => return None,
+            Shape::Integer { from, .. } => Some(from),
+            Shape::Boolean { .. } => None,
+            Shape::Text { .. } => return None,
+            Shape::Topics(setting) => match setting.kind {
+                Kind::Integer { from, .. } => Some(from),
+                Kind::Boolean => None,
+                Kind::Ratio | Kind::OneOf(_) | Kind::SomeOf(_) | Kind::Replicas => return None,
+            },
+        };
+        Some(ServerKey { name, number_min })
+    }
+}
 
 /// A topic, created before the workload begins.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -142,7 +142,7 @@ impl From<usize> for Step {
 }
 
 /// Where a path leads, or as far along it as the file goes.
-fn locate(root: &DeTable<'_>, path: &[Step]) -> Range<usize> {
+pub(crate) fn locate(root: &DeTable<'_>, path: &[Step]) -> Range<usize> {
     let mut span = 0..0;
     let mut steps = path.iter();
     let mut here = match steps.next() {

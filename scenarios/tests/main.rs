@@ -1,6 +1,7 @@
 //! The integration tests of `scenarios`, in one binary so that they are linked once and share the CPUs.
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking")]
 
+mod configuration;
 mod files;
 mod language;
 mod schema_check;

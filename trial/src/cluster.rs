@@ -5,12 +5,11 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::time::Duration;
 
-use model::{BrokerId, ClusterId, Endpoint, MetadataVersion};
-use scenarios::{Cluster, ConfigValue, FlushPolicy};
+use model::{BrokerId, ClusterId, Endpoint};
+use scenarios::{Cluster, ConfigValue};
 use server::keys::TopicSetting;
-use server::{Config, GroupConfig, Listener, ReplicaSelector, TransactionConfig, Voter};
+use server::{Config, Listener, Voter};
 
 /// The port of every node of a simulated cluster.
 const PORT: u16 = 9092;
@@ -20,9 +19,6 @@ const CLUSTER_ID: &str = "trial-AAAAAAAAAAAAAAAA";
 
 /// Where brokers listen for whoever comes from outside.
 const OUTSIDE_PORT: u16 = 9_192;
-
-/// What a node keeps free for when its disk is full: enough for the metadata of a run.
-const RESERVE_BYTES: u64 = 64 << 10;
 
 /// One node, before it starts.
 #[derive(Clone, Debug)]
@@ -43,66 +39,22 @@ pub(crate) fn plans(cluster: &Cluster) -> Vec<Plan> {
     let endpoint = |id: BrokerId| Endpoint::new(name(id), PORT);
     let voters: Vec<Voter> =
         nodes.iter().filter(|id| may_vote(**id)).take(voters).map(|&id| Voter { id, endpoint: endpoint(id) }).collect();
+    let shared = cluster.node_config();
     let plan = |id: BrokerId| {
-        let mut config = Config::single(endpoint(id));
+        let mut config = Config { listener: endpoint(id), ..shared.clone() };
         config.node_id = id;
         config.cluster_id = Some(ClusterId(CLUSTER_ID.into()));
         config.is_broker = id.0 <= brokers;
         config.voters = voters.clone();
         config.may_join_quorum = may_vote(id) && !config.is_controller();
-        // What a scenario does not declare is not there: a topic made by a look-up would hide a mistake.
-        config.auto_create_topics = false;
-        config.flush_policy = match cluster.flush_policy {
-            FlushPolicy::Commit => server::FlushPolicy::Commit,
-            FlushPolicy::Os => server::FlushPolicy::Os,
-        };
         config.log_directories = (1..=cluster.log_dirs).map(log_directory).collect();
-        config.groups = groups(brokers);
-        config.transactions = transactions(brokers);
-        // The disks of a trial are in memory.
-        config.reserve_bytes_max = RESERVE_BYTES;
-        if !cluster.racks.is_empty() {
+        if config.rack.is_none() && !cluster.racks.is_empty() {
             let place = usize::try_from(id.0 - 1).unwrap_or(0) % cluster.racks.len();
             config.rack = Some(cluster.racks[place].clone());
-            config.replica_selector = ReplicaSelector::RackAware;
-        }
-        for (key, value) in &cluster.config {
-            set(&mut config, key, value);
         }
         Plan { name: name(id), id, config }
     };
     nodes.into_iter().map(plan).collect()
-}
-
-/// Patience that fits faults of seconds, and few logs.
-fn groups(brokers: i32) -> GroupConfig {
-    GroupConfig {
-        partitions: 2,
-        replication_factor: Some(brokers.min(3) as i16),
-        segment_bytes: 1 << 20,
-        session_timeout_min: Duration::from_secs(1),
-        initial_rebalance_delay: Duration::from_millis(300),
-        consumer_session_timeout: Duration::from_secs(3),
-        consumer_heartbeat_interval: Duration::from_millis(500),
-        ..GroupConfig::default()
-    }
-}
-
-/// Few logs, as for groups.
-fn transactions(brokers: i32) -> TransactionConfig {
-    TransactionConfig {
-        partitions: 2,
-        replication_factor: Some(brokers.min(3) as i16),
-        // A quiet phase keeps enough brokers for the scenario's own topics only.
-        in_sync_min: Some(1),
-        segment_bytes: 1 << 20,
-        ..TransactionConfig::default()
-    }
-}
-
-/// Zero leaves a key of the internal topics to the controller.
-fn unless_automatic(number: i64) -> Option<i16> {
-    i16::try_from(number).ok().filter(|number| 0 < *number)
 }
 
 /// `data`, `data2`, `data3`, …
@@ -161,97 +113,13 @@ pub(crate) fn bootstrap(plans: &[Plan]) -> Vec<Endpoint> {
 }
 
 /// Sets a key by Kafka's name.
-///
-/// # Panics
-/// If the key or its value is none that [`scenarios::SERVER_KEYS`] allows: a scenario that was read has no other.
 pub(crate) fn set(config: &mut Config, key: &str, value: &ConfigValue) {
-    let number = || match value {
-        ConfigValue::Number(number) => *number,
-        ConfigValue::Bool(_) | ConfigValue::Text(_) => panic!("{key} = {value} is no number"),
-    };
-    let int = || i32::try_from(number()).unwrap_or(i32::MAX);
-    let size = || usize::try_from(number()).unwrap_or(0);
-    let millis = || Duration::from_millis(u64::try_from(number()).unwrap_or(0));
-    match key {
-        "log.retention.check.interval.ms" => config.retention_check_interval = millis(),
-        "log.cleaner.backoff.ms" => config.cleaner_backoff = millis(),
-        "log.cleaner.dedupe.buffer.size" => {
-            config.cleaner_key_bytes_max = number().try_into().unwrap_or(0);
-        }
-        "num.partitions" => config.default_partitions = int(),
-        "default.replication.factor" => config.default_replication_factor = i16::try_from(number()).unwrap_or(i16::MAX),
-        "auto.create.topics.enable" => config.auto_create_topics = *value == ConfigValue::Bool(true),
-        "replica.lag.time.max.ms" => config.replica_lag_time_max = millis(),
-        "replica.fetch.wait.max.ms" => config.replica_fetch_wait_max = millis(),
-        "replica.fetch.max.bytes" => config.replica_fetch_max_bytes = int(),
-        "broker.heartbeat.interval.ms" => config.broker_heartbeat_interval = millis(),
-        "broker.session.timeout.ms" => config.broker_session_timeout = millis(),
-        "controller.quorum.election.timeout.ms" => config.quorum_election_timeout = millis(),
-        "controller.quorum.fetch.timeout.ms" => config.quorum_fetch_timeout = millis(),
-        "metadata.log.segment.bytes" => config.metadata_segment_bytes = size() as u64,
-        "metadata.log.max.record.bytes.between.snapshots" => config.metadata_snapshot_bytes = size() as u64,
-        "metadata.log.max.snapshot.interval.ms" => config.metadata_snapshot_interval = millis(),
-        "metadata.max.retention.bytes" => config.metadata_retention_bytes = number(),
-        "metadata.max.retention.ms" => {
-            config.metadata_retention = u64::try_from(number()).map_or(Duration::MAX, Duration::from_millis);
-        }
-        "request.timeout.ms" => config.request_timeout = millis(),
-        "socket.request.max.bytes" => config.request_bytes_max = size(),
-        "memory.budget.bytes" => config.memory_bytes_max = size(),
-        "max.connections" => config.connections_max = size(),
-        "connections.max.idle.ms" => config.connection_idle_max = millis(),
-        "leader.imbalance.check.interval.seconds" => {
-            config.leader_imbalance_check_interval = Duration::from_secs(size() as u64);
-        }
-        "max.incremental.fetch.session.cache.slots" => config.fetch_session_slots_max = size(),
-        "controlled.shutdown.max.wait.ms" => config.controlled_shutdown_wait_max = millis(),
-        "release" => config.metadata_version_max = MetadataVersion(u16::try_from(number()).unwrap_or(u16::MAX)),
-        "producer.id.expiration.ms" => config.producer_silence_max = millis(),
-        "offsets.topic.num.partitions" => config.groups.partitions = int(),
-        "offsets.topic.replication.factor" => config.groups.replication_factor = unless_automatic(number()),
-        "offsets.topic.segment.bytes" => config.groups.segment_bytes = int(),
-        "offsets.retention.minutes" => config.groups.offsets_retention = Duration::from_secs(size() as u64 * 60),
-        "offsets.retention.check.interval.ms" => config.groups.offsets_check_interval = millis(),
-        "group.initial.rebalance.delay.ms" => config.groups.initial_rebalance_delay = millis(),
-        "group.min.session.timeout.ms" => config.groups.session_timeout_min = millis(),
-        "group.consumer.session.timeout.ms" => config.groups.consumer_session_timeout = millis(),
-        "group.consumer.heartbeat.interval.ms" => config.groups.consumer_heartbeat_interval = millis(),
-        "transaction.state.log.num.partitions" => config.transactions.partitions = int(),
-        "transaction.state.log.replication.factor" => {
-            config.transactions.replication_factor = unless_automatic(number())
-        }
-        "transaction.state.log.min.isr" => config.transactions.in_sync_min = unless_automatic(number()),
-        "transaction.state.log.segment.bytes" => config.transactions.segment_bytes = int(),
-        "transaction.max.timeout.ms" => config.transactions.timeout_max = millis(),
-        "transactional.id.expiration.ms" => config.transactions.id_expiration = millis(),
-        of_topics => {
-            if let Err(refused) = config.topic_defaults.set(of_topics, &value.to_string()) {
-                panic!("{refused}");
-            }
-        }
-    }
+    value.set(key, config);
 }
 
 #[cfg(test)]
 mod tests {
-    use scenarios::SERVER_KEYS;
-
     use super::*;
-
-    #[test]
-    fn every_key_that_a_scenario_may_set_changes_the_configuration() {
-        for key in SERVER_KEYS {
-            let values = match key.number_min {
-                Some(min) => [ConfigValue::Number(min + 4321), ConfigValue::Number(min + 1234)],
-                None => [ConfigValue::Bool(true), ConfigValue::Bool(false)],
-            };
-            let [one, other] = values.map(|value| {
-                let config = [(key.name.to_owned(), value)].into();
-                plans(&Cluster { config, ..Cluster::default() }).remove(0).config
-            });
-            assert_ne!(one, other, "{} changes nothing", key.name);
-        }
-    }
 
     #[test]
     fn separate_controllers_are_numbered_on_from_the_brokers_and_vote_alone() {

@@ -19,7 +19,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("broker/cli", &["model", "protocol", "host", "storage", "client", "config", "server", "figures"]),
     ("evidence", &["model"]),
     ("sim", &["model", "host", "evidence"]),
-    ("scenarios", &["model"]),
+    ("scenarios", &["model", "config"]),
     ("invariants", &["model", "evidence"]),
     ("reports", &["model", "evidence", "invariants", "scenarios"]),
     (
@@ -48,7 +48,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "roles",
             "host",
             "storage",
-            "cli",
+            "config",
             "evidence",
             "scenarios",
             "invariants",

@@ -1,8 +1,7 @@
 //! Sense in faults: whom they mean, and when.
 
 use super::{
-    Checked, between, config, in_time, known_partition, known_phase, never_nothing, no_topic, some_time, up_to, words,
-    wrong,
+    Checked, between, in_time, known_partition, known_phase, never_nothing, no_topic, some_time, up_to, words, wrong,
 };
 use crate::fault::{
     Clock, ClockFault, DiskFault, Fault, FaultKind, Moment, NetworkFault, NodeFault, Reconfigure, Sectors, When,
@@ -67,7 +66,7 @@ fn node(mut path: Vec<Step>, fault: &NodeFault) -> Checked {
             if with.is_empty() {
                 return wrong(path, "nothing is configured", "name a key and its value, or write `restart`");
             }
-            config(&path, with)
+            Ok(())
         }
         _ => Ok(()),
     }

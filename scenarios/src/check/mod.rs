@@ -1,11 +1,11 @@
 //! Sense: what the types allow and no run could do.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::change::{Change, ChangeKind};
 use crate::client::{Acks, Consumer, Producer, ReadFrom, Sleep};
-use crate::cluster::{ConfigValue, SERVER_KEYS, Topic};
+use crate::cluster::Topic;
 use crate::error::Mistake;
 use crate::expect::PROMISES;
 use crate::group::GroupProtocol;
@@ -40,6 +40,7 @@ macro_rules! path {
 }
 
 // After the macro, which it uses.
+mod configuration;
 mod fault;
 mod operator;
 mod pipeline;
@@ -56,6 +57,7 @@ fn check(scenario: &Scenario, needs_work: bool) -> Checked {
         return wrong(path!["teaches"], "the lesson is empty", "say in a sentence or two what the tale teaches");
     }
     cluster(scenario)?;
+    configuration::check(scenario)?;
     if needs_work {
         work(scenario)?;
     }
@@ -223,43 +225,6 @@ fn cluster(scenario: &Scenario) -> Checked {
     }
     if let Some(place) = cluster.racks.iter().position(|rack| rack.trim().is_empty()) {
         return wrong(path!["cluster", "racks", place], "the rack has no name", "give it one, such as \"north\"");
-    }
-    config(&["cluster".into(), "config".into()], &cluster.config)
-}
-
-/// Refuses keys that a scenario may not set, and values that they cannot have.
-fn config(path: &[Step], config: &BTreeMap<String, ConfigValue>) -> Checked {
-    for (name, value) in config {
-        let here = |step: Step| [path, &[step]].concat();
-        let Some(key) = SERVER_KEYS.iter().find(|key| key.name == name) else {
-            let help = match nearest(name, SERVER_KEYS.iter().map(|key| key.name)) {
-                Some(meant) => format!("did you mean \"{meant}\"?"),
-                None => format!("keys that a scenario may set: {}", words(SERVER_KEYS.iter().map(|key| key.name))),
-            };
-            return wrong(
-                here(Step::Name(name.clone())),
-                format!("no node has the configuration key \"{name}\""),
-                help,
-            );
-        };
-        match (key.number_min, value) {
-            (None, ConfigValue::Bool(_)) => {}
-            (Some(min), ConfigValue::Number(number)) if min <= *number => {}
-            (Some(min), _) => {
-                return wrong(
-                    here(name.as_str().into()),
-                    format!("\"{name}\" cannot be {value}"),
-                    format!("write a whole number from {min} up"),
-                );
-            }
-            (None, _) => {
-                return wrong(
-                    here(name.as_str().into()),
-                    format!("\"{name}\" cannot be {value}"),
-                    "write true or false",
-                );
-            }
-        }
     }
     Ok(())
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Checked, LOG_DIRS_MAX, between, config, is_broker, may_vote, wrong};
+use super::{Checked, LOG_DIRS_MAX, between, is_broker, may_vote, wrong};
 use crate::change::{Change, ChangeKind};
 use crate::fault::{Misconfigure, OperatorFault, Roll};
 use crate::parse::Step;
@@ -15,8 +15,7 @@ pub(super) fn operator(scenario: &Scenario, path: Vec<Step>, fault: &OperatorFau
         return wrong(path, format!("{} is no server", fault.of()), "name brokers, or the controller");
     }
     match fault {
-        OperatorFault::Roll(Roll { with, voters, log_dirs, .. }) => {
-            config(&here("with"), with)?;
+        OperatorFault::Roll(Roll { voters, log_dirs, .. }) => {
             lists(scenario, &path, voters.as_deref(), log_dirs.as_deref())
         }
         OperatorFault::Misconfigure(Misconfigure {
