@@ -195,6 +195,10 @@ table! {
         /// still sent, alone.
         "replica.fetch.max.bytes" => replica_fetch_max_bytes: i32 = 1 << 20, bytes(1024, INT_MAX);
 
+        /// The maximum number of bytes that a follower fetches from one leader in one request, over all partitions. A
+        /// larger first batch is still sent.
+        "replica.fetch.response.max.bytes" => replica_fetch_response_max_bytes: i32 = 10 << 20, bytes(1024, INT_MAX);
+
         /// How often a broker sends a heartbeat to the controller.
         "broker.heartbeat.interval.ms" => broker_heartbeat_interval: Duration = Duration::from_secs(2),
             milliseconds(1, INT_MAX);
@@ -337,7 +341,6 @@ pub(crate) const NO_EFFECT: &[&str] = &[
     "remote.",
     "replica.fetch.backoff.ms",
     "replica.fetch.min.bytes",
-    "replica.fetch.response.max.bytes",
     "replica.high.watermark.checkpoint.interval.ms",
     "replica.socket.receive.buffer.bytes",
     "replica.socket.timeout.ms",

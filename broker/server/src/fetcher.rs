@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use client::{Ask, CallError, Channel, FetchSession};
 use host::{Host, Task, buggify};
-use model::{BrokerId, Bug, LeaderEpoch, Offset, PartitionId, Time};
+use model::{BrokerEpoch, BrokerId, Bug, LeaderEpoch, Offset, PartitionId, Time};
 use protocol::ErrorCode;
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic, ReplicaState};
 use protocol::messages::fetch_response::PartitionData;
@@ -20,6 +20,7 @@ use roles::controller::Image;
 use roles::replica::{FetchPosition, Parting};
 use tokio::sync::watch;
 
+use crate::config::Config;
 use crate::errands;
 use crate::node::Node;
 use crate::partition::{Errand, Fetched, Partition, PartitionError, Syncing};
@@ -33,8 +34,6 @@ const STOPPED: Duration = Duration::from_secs(2);
 const NEVER: Duration = Duration::from_secs(3_600);
 /// How often all partitions are looked at, though nothing tells that any has moved.
 const LOOK_INTERVAL: Duration = Duration::from_millis(100);
-/// What one answer may hold, over all partitions.
-const RESPONSE_BYTES_MAX: i32 = 10 << 20;
 
 /// Starts and ends fetchers as leaders come and go.
 pub(crate) async fn run<H: Host>(node: Arc<Node<H>>) {
@@ -94,7 +93,8 @@ async fn follow<H: Host>(node: Arc<Node<H>>, leader: BrokerId) {
         // Who is left out is not to wait for the others.
         let wait_max =
             if delayed.is_empty() && held_back.is_empty() { node.config.replica_fetch_wait_max } else { BACKOFF };
-        let request = request(&node, session.ask(&positions), wait_max.min(node.config.replica_fetch_wait_max));
+        let wait_max = wait_max.min(node.config.replica_fetch_wait_max);
+        let request = request(&node.config, *node.broker_epoch.lock(), session.ask(&positions), wait_max);
         match fetch(&node, leader, &mut channel, &request).await {
             Ok(response) => {
                 if buggify!(node.host, "a fetcher gave up its connection", 0.05) {
@@ -222,7 +222,12 @@ async fn fetch<H: Host>(
     channel.call(FETCH_VERSION, request, node.config.replica_fetch_wait_max + timeout).await
 }
 
-fn request<H: Host>(node: &Node<H>, ask: Ask<PartitionId, FetchPosition>, wait_max: Duration) -> FetchRequest {
+fn request(
+    config: &Config,
+    broker_epoch: Option<BrokerEpoch>,
+    ask: Ask<PartitionId, FetchPosition>,
+    wait_max: Duration,
+) -> FetchRequest {
     let mut topics: Vec<FetchTopic> = Vec::new();
     for (id, position) in ask.named {
         let partition = FetchPartition::default()
@@ -231,7 +236,7 @@ fn request<H: Host>(node: &Node<H>, ask: Ask<PartitionId, FetchPosition>, wait_m
             .with_fetch_offset(position.offset.0)
             .with_last_fetched_epoch(position.last_epoch.0)
             .with_log_start_offset(position.log_start.0)
-            .with_partition_max_bytes(node.config.replica_fetch_max_bytes);
+            .with_partition_max_bytes(config.replica_fetch_max_bytes);
         match topics.last_mut().filter(|topic| topic.topic_id == uuid(id.topic)) {
             Some(topic) => topic.partitions.push(partition),
             None => topics.push(FetchTopic::default().with_topic_id(uuid(id.topic)).with_partitions(vec![partition])),
@@ -241,14 +246,14 @@ fn request<H: Host>(node: &Node<H>, ask: Ask<PartitionId, FetchPosition>, wait_m
         .forgotten
         .into_iter()
         .map(|id| ForgottenTopic::default().with_topic_id(uuid(id.topic)).with_partitions(vec![id.index]));
-    let broker_epoch = node.broker_epoch.lock().map_or(-1, |epoch| epoch.0);
+    let broker_epoch = broker_epoch.map_or(-1, |epoch| epoch.0);
     let replica =
-        ReplicaState::default().with_replica_id(WireBrokerId(node.config.node_id.0)).with_replica_epoch(broker_epoch);
+        ReplicaState::default().with_replica_id(WireBrokerId(config.node_id.0)).with_replica_epoch(broker_epoch);
     let mut request = FetchRequest::default();
     request.replica_state = replica;
     request.max_wait_ms = i32::try_from(wait_max.as_millis()).unwrap_or(i32::MAX);
     request.min_bytes = 1;
-    request.max_bytes = RESPONSE_BYTES_MAX;
+    request.max_bytes = config.replica_fetch_response_max_bytes;
     request.session_id = ask.id;
     request.session_epoch = ask.epoch;
     request.topics = topics;
@@ -350,4 +355,19 @@ fn take_one<H: Host>(
         leader_high_watermark: Offset(data.high_watermark),
         leader_start: Offset(data.log_start_offset),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_follower_asks_for_at_most_replica_fetch_response_max_bytes() {
+        let max_bytes = |overrides| {
+            let config = crate::config::Sources { overrides, ..Default::default() }.read().unwrap().config;
+            request(&config, None, FetchSession::default().ask(&BTreeMap::new()), BACKOFF).max_bytes
+        };
+        assert_eq!(max_bytes(vec![]), 10 << 20);
+        assert_eq!(max_bytes(vec!["replica.fetch.response.max.bytes=4096".into()]), 4096);
+    }
 }
