@@ -92,7 +92,7 @@ table! {
         /// The initial voters of the metadata quorum, the same list on every node. A majority of them must be up: use 3
         /// or 5. Once voters have been added or removed (`broker quorum add`, `broker quorum remove`), the metadata log
         /// says who votes, and a starting node only uses this list to find the quorum.
-        "controller.quorum.voters" => voters: Vec<Voter> = vec![Voter { id: BrokerId(1), endpoint: default_listener() }],
+        "controller.quorum.voters" => voters: Vec<Voter> = only_voter(default_listener()),
             text(
                 "one or more `id@host:port`, separated by commas",
                 |config| text::joined(&config.voters),
@@ -176,8 +176,8 @@ table! {
         "auto.leader.rebalance.enable" => auto_leader_rebalance: bool = true, boolean();
 
         /// How often the controller checks whether partitions are led by their preferred leaders, in seconds.
-        "leader.imbalance.check.interval.seconds" => leader_imbalance_check_interval: Duration = Duration::from_secs(300),
-            seconds(1);
+        "leader.imbalance.check.interval.seconds"
+            => leader_imbalance_check_interval: Duration = Duration::from_secs(300), seconds(1);
 
         /// The percentage of partitions with the same preferred leader that other brokers may lead. Above it, they are
         /// returned to their preferred leader.
@@ -365,10 +365,14 @@ fn default_listener() -> Endpoint {
     Endpoint::new("localhost", 9092)
 }
 
+fn only_voter(endpoint: Endpoint) -> Vec<Voter> {
+    vec![Voter { id: BrokerId(1), endpoint }]
+}
+
 impl Config {
     /// A cluster of one node, both broker and controller, that listens on `listener`.
     pub fn single(listener: Endpoint) -> Config {
-        Config { voters: vec![Voter { id: BrokerId(1), endpoint: listener.clone() }], listener, ..Config::default() }
+        Config { voters: only_voter(listener.clone()), listener, ..Config::default() }
     }
 
     /// This node's default for a numeric topic setting, by its broker key. None for any other key.
