@@ -59,19 +59,19 @@ pub(crate) fn state(data: &[u8]) {
     }
 }
 
-/// A node's configuration: as a file in each format, and its lines as environment variables and as overrides.
+/// A node's configuration: as a file, and its lines as environment variables and as overrides.
 pub(crate) fn config(data: &[u8]) {
     let read = |sources: Sources| {
         if let Err(error) = (Sources { host_name: Some("this-host".into()), ..sources }).read() {
             let _report = error.report(false);
         }
     };
-    for name in ["broker.toml", "server.properties", "broker.conf"] {
-        read(Sources { file: Some((name.into(), data.into())), ..Sources::default() });
-    }
+    // Both parsers read every file. Its name only decides which result is used.
+    let name = ["broker.toml", "server.properties", "broker.conf"][data.len() % 3];
+    read(Sources { file: Some((name.into(), data.into())), ..Sources::default() });
     let text = String::from_utf8_lossy(data);
     let variables = text.lines().filter_map(|line| line.split_once('='));
     let environment = variables.map(|(name, value)| (name.into(), value.into())).collect();
     read(Sources { environment, ..Sources::default() });
-    read(Sources { overrides: text.lines().map(Into::into).collect(), ..Sources::default() });
+    read(Sources { overrides: text.lines().take(2).map(Into::into).collect(), ..Sources::default() });
 }

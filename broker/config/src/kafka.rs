@@ -203,7 +203,7 @@ fn unknown(entry: &Entry) -> Problem {
     let distance_max = |known: &str| 2 + known.len() / 4;
     let nearest = known
         .filter(|known| !known.ends_with('.') && known.len().abs_diff(name.len()) <= distance_max(known))
-        .map(|known| (strsim::damerau_levenshtein(&lowercase, known), known))
+        .map(|known| (strsim::osa_distance(&lowercase, known), known))
         .filter(|(distance, known)| *distance <= distance_max(known))
         .min();
     let help = match (nearest, &entry.origin) {

@@ -1,6 +1,8 @@
 //! All keys as data: name, type, range and description. The parser, `broker config describe`, docs/configuration.md,
 //! DescribeConfigs and scenarios all use this list. Defaults are read from [`Config`] itself.
 
+use std::sync::LazyLock;
+
 pub use roles::controller::{Kind, Unit};
 use roles::controller::{TOPIC_SETTINGS, TopicSetting};
 
@@ -65,7 +67,8 @@ pub enum Shape {
 
 /// Every key: first the node's own, then its defaults for topics.
 pub fn keys() -> impl Iterator<Item = Key> {
-    (0..).map_while(nth)
+    static ALL: LazyLock<Vec<Key>> = LazyLock::new(|| (0..).map_while(nth).collect());
+    ALL.iter().copied()
 }
 
 /// The key at this position of [`keys`], for use in constants.
