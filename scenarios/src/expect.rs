@@ -1,4 +1,4 @@
-//! What must come of a run: what it must reach, how long it may be out of service, which promises must break.
+//! The expectations of a run: what it must reach, how long it may be unavailable, which invariants it must violate.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -7,7 +7,7 @@ use crate::client::Acks;
 use crate::cluster::FlushPolicy;
 use crate::words::{Span, WordError, nearest, word};
 
-/// What must come of the run, besides every promise kept.
+/// What is expected of the run, in addition to the invariants.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Expect {
@@ -35,16 +35,16 @@ pub struct Expect {
     /// So many records, at most, come to a consumer after one that the same producer sent later.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub out_of_order_at_most: Option<u64>,
-    /// Promises that this lesson must break (or see broken with leave, where the claims allow it), by their sentences.
-    #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "promises")]
+    /// The names of the invariants that the run must violate. A violation that the claims allow counts too.
+    #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "invariants")]
     pub broken: Vec<String>,
-    /// Promises that it may break, or keep.
-    #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "promises")]
+    /// The invariants that it may violate.
+    #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "invariants")]
     pub allowed: Vec<String>,
 }
 
 impl Expect {
-    /// Promises whose breach is no surprise.
+    /// The invariants whose violation is expected or allowed.
     pub fn tolerated(&self) -> impl Iterator<Item = &String> {
         self.broken.iter().chain(&self.allowed)
     }
@@ -248,8 +248,8 @@ impl std::str::FromStr for Goal {
     }
 }
 
-/// The sentences of the promises, for `broken`; `invariants` judges by the same.
-pub const PROMISES: &[&str] = &[
+/// The names of all invariants, as `[expect]` quotes them.
+pub const INVARIANTS: &[&str] = &[
     "acknowledged records survive",
     "acknowledged offsets are true",
     "order within a partition",
@@ -322,12 +322,12 @@ pub const PROMISES: &[&str] = &[
 /// People say it shorter.
 const SHORT: [(&str, &str); 1] = [("acked records survive", "acknowledged records survive")];
 
-fn promises<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Vec<String>, D::Error> {
-    let mut promises = Vec::<String>::deserialize(deserializer)?;
-    for promise in &mut promises {
-        if let Some((_, full)) = SHORT.iter().find(|(short, _)| short == promise) {
-            *promise = (*full).into();
+fn invariants<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Vec<String>, D::Error> {
+    let mut invariants = Vec::<String>::deserialize(deserializer)?;
+    for invariant in &mut invariants {
+        if let Some((_, full)) = SHORT.iter().find(|(short, _)| short == invariant) {
+            *invariant = (*full).into();
         }
     }
-    Ok(promises)
+    Ok(invariants)
 }

@@ -34,7 +34,7 @@ pub use client::{Acks, Codec, Consumer, Producer, ReadFrom, Sleep};
 pub use cluster::{Cluster, ConfigValue, FlushPolicy, SERVER_KEYS, ServerKey, Topic};
 pub use course::{Advice, Choice, Counted, Lesson, LineChange, Number, course};
 pub use error::ScenarioError;
-pub use expect::{Claims, Expect, Goal, Isolation, PROMISES, Reach};
+pub use expect::{Claims, Expect, Goal, INVARIANTS, Isolation, Reach};
 pub use fault::{
     Atlas, Backup, Bandwidth, Clients, Clock, ClockFault, Connections, Cut, DeadDisk, Direction, DiskError, DiskFault,
     Fault, FaultKind, Flap, Lies, Lossy, LostVoters, Misconfigure, Moment, NetworkFault, NodeFault, OldDisk, Operation,
@@ -51,5 +51,5 @@ pub use words::{
     Chance, ClockDrift, ClockOffset, LogDir, PartitionName, Range, Rate, Selector, Span, Throughput, WordError, nearest,
 };
 
-/// The names of all invariants, as `[expect]` quotes them. [`PROMISES`] is the earlier name of this list.
-pub const INVARIANTS: &[&str] = PROMISES;
+/// The earlier name of [`INVARIANTS`].
+pub const PROMISES: &[&str] = INVARIANTS;

@@ -1,85 +1,57 @@
-//! The configuration file: TOML with Kafka's keys, read strictly. Every mistake is named with its file, line and remedy.
-//!
-//! ```text
-//!  text ── entries ──► key by key ───────────► rules between keys ──► server::Config
-//!          (toml)      server::keys, values.rs   rules.rs
-//! ```
-//! `node.id = 1` is a nested table to TOML and `"node.id" = 1` is not: both are the key `node.id` here.
+//! Collects the sources of a node's configuration from this machine, for the `config` crate to read.
 
-mod entries;
-mod kafka;
-mod problem;
-mod reference;
-mod rules;
-mod values;
-
+use std::io::Read;
+use std::net::ToSocketAddrs;
 use std::path::Path;
 
+use config::{Config, FILE_BYTES_MAX, Loaded, Sources};
 use model::Endpoint;
-use server::Config;
-use server::keys::{Draft, keys};
 
-use entries::{Entries, Origin};
-pub(crate) use problem::ConfigError;
-use problem::Source;
-pub(crate) use reference::{example, markdown, render, settings, terminal};
+pub(crate) use config::ConfigError;
+pub(crate) use config::reference::settings;
 
-/// What the command line says in the place of the file.
+/// `--listen` and `--data`.
 #[derive(Debug, Default)]
 pub(crate) struct Overrides {
     pub(crate) listen: Option<String>,
     pub(crate) data: Option<String>,
 }
 
-/// The node that `broker serve` starts without a file.
-pub(crate) fn default_config() -> Config {
-    Config::single(Endpoint::new("localhost", 9092))
-}
-
-/// Reads the file at `path`, if there is one, and lets the command line have the last word. `log.dirs` is left as it was
-/// written, relative to the working directory.
-///
-/// # Errors
-/// All mistakes at once, each with its place and its remedy.
-#[allow(clippy::disallowed_methods, reason = "the file is the operator's, not the broker's")]
+/// Reads the file at `path`, if there is one, the environment and `overrides`. Prints warnings to standard error.
 pub(crate) fn load(path: Option<&Path>, overrides: &Overrides) -> Result<Config, ConfigError> {
-    let Some(path) = path else {
-        return parse("the command line", "", overrides);
-    };
-    let name = path.display().to_string();
-    let bytes = std::fs::read(path).map_err(|error| ConfigError::unreadable(&name, &error.to_string()))?;
-    let text = String::from_utf8(bytes).map_err(|_| ConfigError::unreadable(&name, "it is not UTF-8 text"))?;
-    parse(&name, &text, overrides)
+    let Overrides { listen, data } = overrides;
+    Sources { listen: listen.clone(), data: data.clone(), ..sources(path)? }.read().map(print_warnings)
 }
 
-/// Reads `text` as the content of a file called `name`.
-pub(crate) fn parse(name: &str, text: &str, overrides: &Overrides) -> Result<Config, ConfigError> {
-    let source = Source::new(name, text);
-    let mut entries = Entries::read(&source).map_err(ConfigError::from)?;
-    entries.replace("listeners", Origin::Flag("--listen"), overrides.listen.as_deref());
-    entries.replace("log.dirs", Origin::Flag("--data"), overrides.data.as_deref());
-    let idle = kafka::translate(&mut entries);
-    if !idle.is_empty() {
-        // The log does not run yet: how it does may be what the file says.
-        eprintln!("{name}: these keys have no effect and can be removed: {}", idle.join(", "));
-    }
-
-    let mut draft = Draft::new(default_config());
-    let mut problems = Vec::new();
-    for (name, entry) in entries.iter() {
-        match keys().find(|key| key.name == name) {
-            Some(key) => {
-                problems.extend(values::read(&key, &mut draft, entry).err().map(|wrong| wrong.at(&source, name, entry)))
-            }
-            None => problems.push(problem::unknown_key(&source, name, entry)),
-        }
-    }
-    // Rules between keys would only repeat what is wrong with one of them.
-    if problems.is_empty() {
-        problems = rules::check(&mut draft, &entries, &source);
-    }
-    if problems.is_empty() { Ok(draft.config) } else { Err(ConfigError::from(problems)) }
+/// The file at `path`, if there is one, and the environment of this process.
+pub(crate) fn sources(path: Option<&Path>) -> Result<Sources, ConfigError> {
+    let lossy = |text: std::ffi::OsString| text.to_string_lossy().into_owned();
+    let environment = std::env::vars_os().map(|(name, value)| (lossy(name), lossy(value))).collect();
+    Ok(Sources { file: path.map(read_file).transpose()?, environment, ..machine() })
 }
 
-#[cfg(test)]
-mod tests;
+/// This machine's name and name resolution, without any keys.
+#[allow(clippy::disallowed_methods, reason = "the configuration is read before the node has a Host")]
+pub(crate) fn machine() -> Sources {
+    let host_name = std::fs::read_to_string("/proc/sys/kernel/hostname").or_else(|_| std::env::var("HOSTNAME"));
+    let host_name = host_name.ok().map(|name| name.trim().to_owned()).filter(|name| !name.is_empty());
+    let resolve = |endpoint: &Endpoint| (endpoint.host.as_str(), endpoint.port).to_socket_addrs().map(drop);
+    Sources { host_name, resolve: Some(resolve), ..Sources::default() }
+}
+
+pub(crate) fn print_warnings(loaded: Loaded) -> Config {
+    for warning in &loaded.warnings {
+        eprintln!("warning: {warning}");
+    }
+    loaded.config
+}
+
+#[allow(clippy::disallowed_methods, reason = "the configuration is read before the node has a Host")]
+fn read_file(path: &Path) -> Result<(String, Vec<u8>), ConfigError> {
+    let (name, mut bytes) = (path.display().to_string(), Vec::new());
+    // One byte more than the limit is enough to refuse the file.
+    match std::fs::File::open(path).and_then(|file| file.take(FILE_BYTES_MAX as u64 + 1).read_to_end(&mut bytes)) {
+        Ok(_) => Ok((name, bytes)),
+        Err(error) => Err(ConfigError::unreadable(&name, &error.to_string())),
+    }
+}

@@ -7,7 +7,6 @@ use regex_lite::Regex;
 
 /// A module may name only those before it.
 const LAYERS: &[&str] = &[
-    "config",
     "topic_settings",
     "failure",
     "counters",

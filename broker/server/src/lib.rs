@@ -15,7 +15,6 @@
 
 mod api;
 mod cluster;
-mod config;
 mod coordinator;
 mod counters;
 mod disks;
@@ -42,7 +41,7 @@ pub use config::{Config, FlushPolicy, LogFormat, LogLevel, ReplicaSelector, Vote
 pub mod keys {
     pub use roles::controller::{BROKER_SETTINGS, BrokerSetting, Kind, TOPIC_SETTINGS, TopicSetting, Unit};
 
-    pub use crate::config::keys::{Draft, Key, Roles, Shape, keys};
+    pub use config::keys::{Draft, Key, Roles, Shape, keys};
 }
 pub use coordinator::{GROUPS_TOPIC, TRANSACTIONS_TOPIC, partition_of_group};
 pub use disks::data_directory::DataDirectoryError;

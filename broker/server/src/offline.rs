@@ -5,13 +5,13 @@
 
 use std::io;
 
+use config::Config;
 use host::{Disk, Host};
 use model::{Event, PartitionId};
 use storage::StorageError;
 use thiserror::Error;
 
 use crate::cluster::metadata::{CommitMark, LOG_NAME, repair};
-use crate::config::Config;
 use crate::disks::data_directory::{self, DataDirectoryError, Locked};
 pub use crate::disks::set_aside::SetAside;
 use crate::disks::{partition_directories, set_aside};

@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
+use config::Config;
+use config::listeners::Listener;
 use host::Host;
 use model::Time;
 use protocol::Listeners;
 use protocol::messages::StrBytes;
 
 use super::Services;
-use crate::config::Config;
-use crate::config::listeners::Listener;
 use crate::memory::Account;
 
 pub(crate) struct RequestContext<H: Host> {

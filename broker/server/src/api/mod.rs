@@ -14,6 +14,7 @@ mod transactions;
 
 use std::sync::Arc;
 
+use config::Config;
 use host::Host;
 use model::BrokerId;
 use protocol::messages;
@@ -27,7 +28,6 @@ pub(crate) use self::handler::{Outcome, Reply};
 use self::records::append_order::AppendOrder;
 use self::records::fetch_sessions::FetchSessions;
 use crate::cluster::Cluster;
-use crate::config::Config;
 use crate::coordinator::Coordinators;
 use crate::counters::Counters;
 use crate::memory::Memory;

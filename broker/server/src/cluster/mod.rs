@@ -11,6 +11,7 @@ mod producer_ids;
 
 use std::sync::Arc;
 
+use config::Config;
 use host::Host;
 use model::{BrokerEpoch, BrokerId, ClusterId, Endpoint, Offset};
 use parking_lot::Mutex;
@@ -23,7 +24,6 @@ use self::dialer::Dialer;
 use self::metadata::Metadata;
 use self::peers::Peers;
 use self::producer_ids::ProducerIds;
-use crate::config::Config;
 use crate::disks::data_directory::DataDirectories;
 use crate::failure::Failure;
 

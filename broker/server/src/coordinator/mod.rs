@@ -18,6 +18,7 @@ use std::any::Any;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use config::Config;
 use host::Host;
 use model::PartitionId;
 use parking_lot::Mutex;
@@ -32,7 +33,6 @@ use self::role::Role;
 pub(crate) use self::role::{InternalTopic, Kind};
 use self::shard::{Outcome, Shard};
 use crate::cluster::Cluster;
-use crate::config::Config;
 use crate::replication::ReplicaManager;
 
 macro_rules! register {

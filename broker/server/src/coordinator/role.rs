@@ -3,6 +3,7 @@
 use std::pin::Pin;
 use std::sync::Arc;
 
+use config::Config;
 use host::Host;
 use model::{BatchHeader, LeaderEpoch, Marker, Planted, ProducerId, Time, Timestamp};
 use protocol::records::Record;
@@ -11,7 +12,6 @@ use roles::group::Name;
 use roles::replica::Ticket;
 
 use super::Coordinators;
-use crate::config::Config;
 
 /// What the rest of the broker needs to know of a kind of coordinator.
 pub(crate) struct Kind {

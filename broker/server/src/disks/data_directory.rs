@@ -10,12 +10,12 @@
 
 use std::collections::BTreeMap;
 
+use config::Config;
 use host::{Disk, Host};
 use model::{BrokerEpoch, BrokerId, Bug, ClusterId, DirectoryId};
 use thiserror::Error;
 
 use super::partition_directories;
-use crate::config::Config;
 
 const FILE: &str = "meta.properties";
 

@@ -7,6 +7,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use config::Config;
 use host::{Host, Listener as _, Task, buggify, spawn, timeout};
 use model::{Bug, Endpoint, Event};
 use roles::controller::Image;
@@ -19,7 +20,6 @@ use crate::api::{ListenerScope, Services};
 use crate::cluster::dialer::Dialer;
 use crate::cluster::metadata::{self, Metadata};
 use crate::cluster::{Cluster, failure_detection, own_voter};
-use crate::config::Config;
 use crate::coordinator::{self, Coordinators};
 use crate::counters::Counters;
 use crate::disks::data_directory::{self, DataDirectories, DataDirectoryError};

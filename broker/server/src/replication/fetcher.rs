@@ -12,8 +12,9 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use client::{Ask, CallError, Channel, FetchSession};
+use config::Config;
 use host::{Host, Task, buggify};
-use model::{BrokerId, Bug, LeaderEpoch, Offset, PartitionId, Time};
+use model::{BrokerEpoch, BrokerId, Bug, LeaderEpoch, Offset, PartitionId, Time};
 use protocol::ErrorCode;
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic, ReplicaState};
 use protocol::messages::fetch_response::PartitionData;
@@ -35,8 +36,6 @@ const STOPPED: Duration = Duration::from_secs(2);
 const NEVER: Duration = Duration::from_secs(3_600);
 /// How often all fetch positions are refreshed even if the metadata has not changed.
 const REFRESH_INTERVAL: Duration = Duration::from_millis(100);
-/// The size limit of one response, over all partitions.
-const RESPONSE_BYTES_MAX: i32 = 10 << 20;
 
 /// Starts and ends fetchers as leaders come and go.
 pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>) {
@@ -98,7 +97,9 @@ async fn follow<H: Host>(replicas: Arc<ReplicaManager<H>>, leader: BrokerId) {
         // A short wait, so that the partitions left out of this fetch do not wait for the others.
         let wait_max =
             if delayed.is_empty() && throttled.is_empty() { replicas.config.replica_fetch_wait_max } else { BACKOFF };
-        let request = request(&replicas, session.ask(&positions), wait_max.min(replicas.config.replica_fetch_wait_max));
+        let wait_max = wait_max.min(replicas.config.replica_fetch_wait_max);
+        let request =
+            request(&replicas.config, *replicas.cluster.broker_epoch.lock(), session.ask(&positions), wait_max);
         match fetch(&replicas, leader, &mut channel, &request).await {
             Ok(response) => {
                 if buggify!(replicas.host, "a fetcher gave up its connection", 0.05) {
@@ -230,8 +231,9 @@ async fn fetch<H: Host>(
     channel.call(FETCH_VERSION, request, replicas.config.replica_fetch_wait_max + timeout).await
 }
 
-fn request<H: Host>(
-    replicas: &ReplicaManager<H>,
+fn request(
+    config: &Config,
+    broker_epoch: Option<BrokerEpoch>,
     session_request: Ask<PartitionId, FetchPosition>,
     wait_max: Duration,
 ) -> FetchRequest {
@@ -243,7 +245,7 @@ fn request<H: Host>(
             .with_fetch_offset(position.offset.0)
             .with_last_fetched_epoch(position.last_epoch.0)
             .with_log_start_offset(position.log_start.0)
-            .with_partition_max_bytes(replicas.config.replica_fetch_max_bytes);
+            .with_partition_max_bytes(config.replica_fetch_max_bytes);
         match topics.last_mut().filter(|topic| topic.topic_id == uuid(id.topic)) {
             Some(topic) => topic.partitions.push(partition),
             None => topics.push(FetchTopic::default().with_topic_id(uuid(id.topic)).with_partitions(vec![partition])),
@@ -253,15 +255,14 @@ fn request<H: Host>(
         .forgotten
         .into_iter()
         .map(|id| ForgottenTopic::default().with_topic_id(uuid(id.topic)).with_partitions(vec![id.index]));
-    let broker_epoch = replicas.cluster.broker_epoch.lock().map_or(-1, |epoch| epoch.0);
-    let replica = ReplicaState::default()
-        .with_replica_id(WireBrokerId(replicas.config.node_id.0))
-        .with_replica_epoch(broker_epoch);
+    let broker_epoch = broker_epoch.map_or(-1, |epoch| epoch.0);
+    let replica =
+        ReplicaState::default().with_replica_id(WireBrokerId(config.node_id.0)).with_replica_epoch(broker_epoch);
     let mut request = FetchRequest::default();
     request.replica_state = replica;
     request.max_wait_ms = i32::try_from(wait_max.as_millis()).unwrap_or(i32::MAX);
     request.min_bytes = 1;
-    request.max_bytes = RESPONSE_BYTES_MAX;
+    request.max_bytes = config.replica_fetch_response_max_bytes;
     request.session_id = session_request.id;
     request.session_epoch = session_request.epoch;
     request.topics = topics;
@@ -364,4 +365,19 @@ fn process_partition<H: Host>(
         leader_high_watermark: Offset(data.high_watermark),
         leader_start: Offset(data.log_start_offset),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_follower_asks_for_at_most_replica_fetch_response_max_bytes() {
+        let max_bytes = |overrides| {
+            let config = config::Sources { overrides, ..Default::default() }.read().unwrap().config;
+            request(&config, None, FetchSession::default().ask(&BTreeMap::new()), BACKOFF).max_bytes
+        };
+        assert_eq!(max_bytes(vec![]), 10 << 20);
+        assert_eq!(max_bytes(vec!["replica.fetch.response.max.bytes=4096".into()]), 4096);
+    }
 }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use config::Config;
 use host::Host;
 use model::{BrokerId, Bug, Event, PartitionId, Time};
 use parking_lot::{Mutex, RwLock};
@@ -17,7 +18,6 @@ use super::partition::{BackgroundTask, Partition};
 use super::removing::Leftover;
 use super::throttle::Throttles;
 use crate::cluster::Cluster;
-use crate::config::Config;
 use crate::counters::Counters;
 use crate::disks::data_directory::DataDirectories;
 use crate::disks::free_space::FreeSpace;

@@ -1,5 +1,7 @@
 //! DescribeConfigs: the effective configuration of a topic or broker, with its sources (KIP-133, KIP-226, KIP-569).
 
+use config::keys::{Key, Shape, keys};
+use config::{Config, VOID};
 use host::Host;
 use model::BrokerId;
 use protocol::messages::describe_configs_request::DescribeConfigsResource;
@@ -15,8 +17,6 @@ use roles::controller::{
 
 use super::config_resource::{name_in, resource, source_code};
 use crate::api::{Handler, RequestContext};
-use crate::config::keys::{Key, Shape, keys};
-use crate::config::{Config, VOID};
 
 /// Types of values (KIP-569).
 mod types {

@@ -4,6 +4,7 @@
 use std::io;
 use std::time::Duration;
 
+use config::Config;
 use host::{Disk, Host};
 use minicbor::{Decode, Encode};
 use model::{LeaderEpoch, Offset, ProducerId, Time};
@@ -14,7 +15,6 @@ use tokio::sync::watch;
 use super::log::{CommittedBatch, MetadataLog};
 use super::mark::CommitMark;
 use super::state_file;
-use crate::config::Config;
 
 const FILE: &str = "quorum-checkpoint";
 

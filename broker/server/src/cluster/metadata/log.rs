@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
+use config::Config;
 use host::Host;
 use model::{
     BatchHeader, Bug, Event, LeaderEpoch, LogStartReason, MetadataVersion, Offset, PartitionId, SnapshotId, Timestamp,
@@ -16,7 +17,6 @@ use thiserror::Error;
 
 use super::mark::CommitMark;
 use super::wire::{self, VotersError};
-use crate::config::Config;
 use crate::disks::free_space::FreeSpace;
 
 /// The name of the log's directory.

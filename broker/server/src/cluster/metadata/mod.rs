@@ -25,6 +25,7 @@ mod wire;
 use std::sync::Arc;
 use std::time::Duration;
 
+use config::{Config, FlushPolicy};
 use host::{Host, Task, spawn, timeout};
 use model::{BrokerId, Endpoint, Event, LeaderEpoch, Offset};
 use protocol::messages::{DescribeQuorumRequest, DescribeQuorumResponse, StrBytes, string};
@@ -42,7 +43,6 @@ use self::recovery::{Found, Stored};
 use self::task::{MetadataTask, Parts};
 pub(crate) use self::wire::LISTENER;
 use super::dialer::Dialer;
-use crate::config::{Config, FlushPolicy};
 use crate::disks::data_directory::DataDirectories;
 use crate::disks::free_space::FreeSpace;
 use crate::failure::Failure;

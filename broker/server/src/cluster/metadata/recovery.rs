@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use config::Config;
 use host::{Disk, Host};
 use model::{Bug, Event, Offset, PartitionId};
 use roles::quorum::{self, QuorumState, VoterHistory, VoterSet};
@@ -14,7 +15,6 @@ use super::mark::CommitMark;
 use super::snapshot::Content;
 use super::snapshots::Snapshots;
 use super::state_file;
-use crate::config::Config;
 use crate::disks::free_space::FreeSpace;
 use crate::disks::{partition_directories, set_aside};
 

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use config::Config;
 use host::{Disk, Host};
 use model::{DirectoryId, LeaderEpoch, MetadataVersion};
 use roles::controller::{FeatureLevel, Record};
@@ -12,7 +13,6 @@ use super::history::Checkpoint;
 use super::mark::CommitMark;
 use super::recovery::{self, OpenError, Stored};
 use super::state_file;
-use crate::config::Config;
 use crate::disks::free_space::FreeSpace;
 
 /// A recovered quorum continues this many epochs later, so that a lost voter that returns cannot win an election against it.

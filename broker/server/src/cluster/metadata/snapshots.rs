@@ -10,6 +10,7 @@
 use std::io;
 
 use bytes::{Bytes, BytesMut};
+use config::Config;
 use host::{Host, buggify};
 use model::{Bug, Event, LogStartReason, MetadataVersion, Offset, PartitionId, SnapshotId, Timestamp};
 use roles::controller::Image;
@@ -20,7 +21,6 @@ use super::OpenError;
 use super::log::MetadataLog;
 use super::snapshot::{self, Content};
 use super::task::Work;
-use crate::config::Config;
 
 /// Bytes of a snapshot that are given at once.
 const PIECE_BYTES_MAX: usize = 1 << 20;

@@ -7,6 +7,8 @@ use std::convert::Infallible;
 use std::pin::Pin;
 use std::sync::Arc;
 
+use config::Config;
+use config::groups::GroupConfig;
 use host::Host;
 use model::{BatchHeader, LeaderEpoch, Marker, Planted, ProducerId, Time};
 use protocol::records::Record;
@@ -15,8 +17,6 @@ use roles::replica::Ticket;
 
 use super::role::{Decision, InternalTopic, Kind, Moment, Role};
 use super::{Coordinators, GROUPS_TOPIC};
-use crate::config::Config;
-use crate::config::groups::GroupConfig;
 
 impl Role for Groups {
     const KIND: Kind = Kind {

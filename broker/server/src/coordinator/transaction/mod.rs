@@ -6,6 +6,8 @@ mod records;
 use std::pin::Pin;
 use std::sync::Arc;
 
+use config::Config;
+use config::transactions::TransactionConfig;
 use host::Host;
 use model::{BatchHeader, Event, LeaderEpoch, Marker, Planted, Time};
 use protocol::records::Record;
@@ -15,8 +17,6 @@ use roles::transaction::{self, Answer, Ask, Input, Markers, Output, Refusal, Set
 
 use super::role::{Decision, InternalTopic, Kind, Moment, Role};
 use super::{Coordinators, TRANSACTIONS_TOPIC};
-use crate::config::Config;
-use crate::config::transactions::TransactionConfig;
 
 impl Role for Transactions {
     const KIND: Kind = Kind {

@@ -22,6 +22,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use config::FlushPolicy;
 use host::{Disk, Host, buggify};
 use model::{
     Admission, BATCH_HEADER_LENGTH, BatchError, BatchHeader, Bug, Event, KeySent, LeaderEpoch, LogStartReason, Offset,
@@ -45,7 +46,6 @@ pub(crate) use self::transactions::Transaction;
 use self::watchers::{Change, Fetches};
 pub(crate) use self::watchers::{Changes, Watcher};
 use super::throttle::Throttled;
-use crate::config::FlushPolicy;
 use crate::counters::{Counters, Traffic};
 use crate::disks::free_space::FreeSpace;
 use crate::topic_settings::TopicSettings;

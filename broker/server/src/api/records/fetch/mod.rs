@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use config::{Config, ReplicaSelector};
 use host::{FileRange, Host, buggify, timeout};
 use model::{BrokerEpoch, BrokerId, Offset, PartitionId, Time};
 use protocol::messages::fetch_response::FetchableTopicResponse;
@@ -21,7 +22,6 @@ pub(crate) use self::partition_response::PartitionResponse;
 use super::fetch_sessions::{FetchParams, Key, PartitionRequest, PartitionResult, SessionContext, SessionFetch, Topic};
 use crate::api::older_codes::code_for_version;
 use crate::api::{EagerHandler, Handled, Reply, RequestContext, Services};
-use crate::config::{Config, ReplicaSelector};
 use crate::counters::Traffic;
 use crate::memory::Charge;
 use crate::replication::errors::error_code;
