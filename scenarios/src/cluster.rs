@@ -19,25 +19,25 @@ pub struct Cluster {
     #[serde(default = "three")]
     #[schemars(range(min = 1, max = 15))]
     pub brokers: u32,
-    /// How many controllers on nodes of their own, numbered on from the brokers. 0: every broker is a controller too.
+    /// How many dedicated controllers, numbered after the brokers. 0: every broker is a controller too.
     #[serde(default, skip_serializing_if = "is_zero")]
     #[schemars(range(max = 9))]
     pub controllers: u32,
-    /// How many of the controllers vote on the metadata from the beginning, by rising number; without it, all. The others may be added.
+    /// How many controllers are voters at the start, lowest ids first; by default all. The others can be added later.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 15))]
     pub voters: Option<u32>,
-    /// When an append is safe enough to speak of.
+    /// When an append counts as durable.
     #[serde(default, skip_serializing_if = "FlushPolicy::is_commit")]
     pub flush_policy: FlushPolicy,
-    /// How many log directories each broker has, as on so many disks. The metadata is in the first.
+    /// How many log directories each broker has, each on its own disk. The metadata is in the first.
     #[serde(default = "one", skip_serializing_if = "is_one")]
     #[schemars(range(min = 1, max = 8))]
     pub log_dirs: u32,
-    /// Whether brokers do, now and then, what they may do at any time and hardly ever do: short answers, late errands, early rolls.
+    /// Whether brokers take rare but legal paths often: short responses, late background tasks, early segment rolls.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub buggify: bool,
-    /// The racks that brokers stand in, in turn. A consumer that names one is sent to a follower there (KIP-392).
+    /// The racks, assigned to the brokers in turn. A consumer that names one is sent to a follower there (KIP-392).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub racks: Vec<String>,
     /// How long the workload and the faults last, instead of as long as the longest client.
@@ -163,14 +163,14 @@ pub(crate) fn decided_by_simulator(name: &str) -> Option<(&'static str, &'static
     })
 }
 
-/// When an append is safe enough to speak of (`flush.policy`).
+/// When an append counts as durable (`flush.policy`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum FlushPolicy {
     /// Every replica syncs before it counts: survives a loss of power everywhere.
     #[default]
     Commit,
-    /// The operating system syncs when it likes: survives crashes of processes.
+    /// The operating system decides when to sync: survives crashes of processes.
     Os,
 }
 
@@ -299,7 +299,7 @@ pub struct Topic {
     #[serde(default = "three")]
     #[schemars(range(min = 1))]
     pub replicas: u32,
-    /// How many of them must be in sync for acks=all to be taken.
+    /// How many of them must be in sync for a write with acks=all.
     #[serde(default = "two")]
     #[schemars(range(min = 1))]
     pub min_insync_replicas: u32,

@@ -11,28 +11,28 @@ use crate::words::{Span, WordError, nearest, word};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Expect {
-    /// What must have happened at least once; a run that misses one proves nothing.
+    /// What must happen at least once. A run that misses one of these fails.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub reach: Vec<Goal>,
-    /// With no fault going on, every partition takes records again within this time.
+    /// While no fault is active, every partition accepts writes again within this time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unavailable_at_most: Option<Span>,
-    /// No partition is without a living leader for longer.
+    /// The longest time that a partition may be without a live leader.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failover_at_most: Option<Span>,
-    /// So many times a partition gets a leader anew, in all partitions together.
+    /// The number of leader elections, over all partitions.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub elections_at_most: Option<u32>,
-    /// So many records are acknowledged.
+    /// The number of acknowledged records.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub acknowledged_at_least: Option<u64>,
-    /// So many acknowledged records, at most, reach no consumer.
+    /// The maximum number of acknowledged records that no consumer receives.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unread_at_most: Option<u64>,
-    /// So many times, at most, a consumer or its group gets a record that it had already.
+    /// The maximum number of duplicates that a consumer or its group receives.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub read_again_at_most: Option<u64>,
-    /// So many records, at most, come to a consumer after one that the same producer sent later.
+    /// The maximum number of records that a consumer receives out of their producer's order.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub out_of_order_at_most: Option<u64>,
     /// The names of the invariants that the run must violate. A violation that the claims allow counts too.
@@ -50,7 +50,7 @@ impl Expect {
     }
 }
 
-/// What the cluster claims, where it is not what follows from clients, topics and flush policy.
+/// The guarantees to check, if they differ from those that follow from clients, topics and flush policy.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Claims {
@@ -63,15 +63,15 @@ pub struct Claims {
     /// Which records of transactions a consumer sees.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub isolation: Option<Isolation>,
-    /// A replica that is not in sync may be elected, and what it lacks is lost.
+    /// A replica that is not in sync may be elected, and the records that it lacks are lost.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unclean_election: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub min_insync_replicas: Option<u32>,
-    /// When an append counts as kept.
+    /// When an append counts as durable.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub flush_policy: Option<FlushPolicy>,
-    /// How many losses of power acknowledged records outlive.
+    /// How many power losses acknowledged records survive.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub crash_budget: Option<u32>,
 }
@@ -108,9 +108,9 @@ macro_rules! reaches {
 }
 
 reaches! {
-    /// A partition got another leader than it had.
+    /// A partition's leader changed.
     LeaderChanged = "leader changed",
-    /// The metadata quorum got another leader than it had.
+    /// The leader of the metadata quorum changed.
     ControllerChanged = "controller changed",
     /// A replica left the in-sync set of a partition.
     InSyncSetShrank = "in-sync set shrank",
@@ -122,7 +122,7 @@ reaches! {
     BrokerFenced = "broker fenced",
     /// A broker's memory budget was used up, and a request or response had to wait.
     WaitedForMemory = "waited for memory",
-    /// A replica threw away the tail of its log to agree with its leader.
+    /// A replica truncated its log to match its leader's.
     LogTruncated = "log truncated",
     /// Recovery cut a torn tail.
     TornTailCut = "torn tail cut",
@@ -130,22 +130,22 @@ reaches! {
     LogRecovered = "log recovered",
     /// Records at a log's start were deleted: by retention, or because a client asked.
     RecordsDeleted = "records deleted",
-    /// Compaction put a file in the place of others.
+    /// Compaction replaced some segments.
     LogCompacted = "log compacted",
-    /// All that a follower had lay below its leader's log start: its log began anew there.
+    /// A follower's whole log was below its leader's log start offset, so it was reset to that offset.
     LogBegunAnew = "log begun anew",
-    /// A follower gave up all that it had, since its log was damaged, or its leader had nothing of it after an unclean election: its log began
-    /// anew.
+    /// A follower's log was reset because it was damaged, or because its leader had none of it after an unclean
+    /// election.
     LogGivenUp = "log given up",
     /// A node took a snapshot of the metadata.
     SnapshotTaken = "snapshot taken",
     /// A node got a snapshot of the metadata from its leader.
     SnapshotInstalled = "snapshot installed",
-    /// The metadata log let go of what a snapshot stands for.
+    /// Metadata records that a snapshot covers were deleted.
     MetadataLogCut = "metadata log cut",
     /// A producer sent a record again.
     ProducerRetried = "producer retried",
-    /// A producer was refused or never answered, and gave a record up.
+    /// A producer gave up on a record after an error or a timeout.
     SendFailed = "send failed",
     /// A client that was paused or dead came back.
     ClientReturned = "client returned",
@@ -159,19 +159,19 @@ reaches! {
     SectorUnreadable = "sector unreadable",
     /// A disk lied about a write.
     WriteLost = "write lost",
-    /// A disk put a write in the place of something else.
+    /// A disk misdirected a write.
     WriteMisdirected = "write misdirected",
-    /// An operator moved a damaged log away, and had it made anew.
+    /// An operator moved a damaged log away, so that it was replicated again.
     LogMovedAway = "log moved away",
     /// A node got an empty disk.
     DiskWiped = "disk wiped",
     /// A broker noticed that a log cannot be written, read or trusted.
     DiskFailureNoticed = "disk failure noticed",
-    /// A broker gave up a log directory, and went on with the others.
+    /// A broker took a log directory offline and continued with the others.
     LogDirectoryFailed = "log directory failed",
-    /// A node ended by itself, with an error.
+    /// A node stopped with an error.
     NodeGaveUp = "node gave up",
-    /// The atlas undid harm: it had come to the last good copy.
+    /// The simulator undid corruption that had hit the last good copy.
     HarmUndone = "harm undone",
     /// The operator put an earlier state of a node's disk back.
     DiskPutBack = "disk put back",
@@ -191,7 +191,7 @@ impl std::fmt::Display for Reach {
     }
 }
 
-/// What a run is to reach: something that a bystander sees, or a point in the code, by its sentence (`model::reached!`).
+/// What a run must reach: an observable event, or a coverage point by its sentence (`model::reached!`).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Goal {
     Seen(Reach),
@@ -240,11 +240,11 @@ impl std::str::FromStr for Goal {
         let meant = [nearest(text, words.iter().copied()), nearest(text, points)];
         let meant: Vec<String> = meant.into_iter().flatten().map(|word| format!("\"{word}\"")).collect();
         let help = if meant.is_empty() {
-            format!("write one of {}, or the sentence of a point in the code", words.join(", "))
+            format!("write one of {}, or the sentence of a coverage point", words.join(", "))
         } else {
             format!("did you mean {}?", meant.join(" or "))
         };
-        Err(WordError::new(format!("nothing is called \"{text}\""), help))
+        Err(WordError::new(format!("there is no event or coverage point \"{text}\""), help))
     }
 }
 

@@ -7,7 +7,7 @@ use crate::change::{Change, ChangeKind};
 use crate::client::{Acks, Consumer, Producer, ReadFrom, Sleep};
 use crate::cluster::Topic;
 use crate::error::Mistake;
-use crate::expect::PROMISES;
+use crate::expect::INVARIANTS;
 use crate::group::GroupProtocol;
 use crate::parse::Step;
 use crate::scenario::{Phase, Scenario};
@@ -54,7 +54,7 @@ fn check(scenario: &Scenario, needs_work: bool) -> Checked {
         return wrong(path!["title"], "the title is empty", "say in one sentence what happens");
     }
     if scenario.teaches.trim().is_empty() {
-        return wrong(path!["teaches"], "the lesson is empty", "say in a sentence or two what the tale teaches");
+        return wrong(path!["teaches"], "`teaches` is empty", "say in a sentence or two what the scenario shows");
     }
     cluster(scenario)?;
     configuration::check(scenario)?;
@@ -78,7 +78,7 @@ fn check(scenario: &Scenario, needs_work: bool) -> Checked {
     for (place, group) in scenario.groups.iter().enumerate() {
         if !names.contains(group.name.as_str()) {
             let help = format!("write group = \"{}\" under a [[consumers]]", group.name);
-            return wrong(path!["groups", place, "name"], format!("nobody is in group \"{}\"", group.name), help);
+            return wrong(path!["groups", place, "name"], format!("group \"{}\" has no consumer", group.name), help);
         }
     }
     for (place, one) in scenario.faults.iter().enumerate() {
@@ -94,10 +94,10 @@ fn check(scenario: &Scenario, needs_work: bool) -> Checked {
 /// A run of its own needs somebody who does something.
 fn work(scenario: &Scenario) -> Checked {
     if scenario.topics.is_empty() {
-        return wrong(path![], "there is nothing to do: no topic", "add a [[topics]] with a name");
+        return wrong(path![], "the scenario has no topic", "add a [[topics]] with a name");
     }
     if scenario.producers.is_empty() && scenario.consumers.is_empty() && scenario.pipelines.is_empty() {
-        return wrong(path![], "there is nothing to do: no client", "add a [[producers]] or a [[consumers]]");
+        return wrong(path![], "the scenario has no client", "add a [[producers]] or a [[consumers]]");
     }
     Ok(())
 }
@@ -121,7 +121,7 @@ fn change(scenario: &Scenario, place: usize, change: &Change) -> Checked {
         ChangeKind::AddVoter(node) => return may_vote(scenario, here("add_voter"), *node),
         ChangeKind::RemoveVoter(node) => return may_vote(scenario, here("remove_voter"), *node),
         ChangeKind::UpdateFeatures(0) => {
-            return wrong(here("update_features"), "there is no level 0 of the metadata", "levels begin at 1");
+            return wrong(here("update_features"), "metadata.version cannot be 0", "levels start at 1");
         }
         ChangeKind::UpdateFeatures(_) => return Ok(()),
         ChangeKind::UnregisterBroker(broker) => return is_broker(scenario, here("unregister_broker"), *broker),
@@ -134,7 +134,7 @@ fn change(scenario: &Scenario, place: usize, change: &Change) -> Checked {
     let others = scenario.changes.iter().enumerate().filter(|(other, _)| *other != place).map(|(_, other)| other);
     if change.loses_topic() && others.filter(|other| other.topic() == Some(topic)).count() > 0 {
         let help = "keep this one, or give the others a topic of their own";
-        return wrong(here(key), format!("topic \"{topic}\" is deleted, and changed besides"), help);
+        return wrong(here(key), format!("topic \"{topic}\" is deleted, and also has other changes"), help);
     }
     if matches!(change.kind, ChangeKind::ElectUnclean(_)) && scenario.claims.unclean_election != Some(true) {
         let message = format!("records of \"{topic}\" may be lost, and the claims do not allow it");
@@ -153,8 +153,8 @@ fn change(scenario: &Scenario, place: usize, change: &Change) -> Checked {
     if let ChangeKind::AddPartitions(more) = &change.kind {
         between(here(key), "to", more.to, declared.partitions + 1, PARTITIONS_MAX)?;
         if scenario.producers.iter().any(|producer| producer.topic == topic && producer.keys.is_some()) {
-            let message = format!("keys of \"{topic}\" would go to other partitions from then on");
-            return wrong(here(key), message, "let its producers do without keys");
+            let message = format!("adding partitions to \"{topic}\" would move its keys to other partitions");
+            return wrong(here(key), message, "remove `keys` from its producers");
         }
     }
     Ok(())
@@ -191,7 +191,7 @@ fn may_vote(scenario: &Scenario, here: Vec<Step>, node: u32) -> Checked {
         return Ok(());
     }
     let help = format!("the nodes that may vote are {} to {}", nodes.start(), nodes.end());
-    wrong(here, format!("node {node} is no controller"), help)
+    wrong(here, format!("node {node} is not a controller"), help)
 }
 
 fn quiet(scenario: &Scenario) -> Checked {
@@ -200,14 +200,14 @@ fn quiet(scenario: &Scenario) -> Checked {
         if one.means_clients() {
             return wrong(
                 here,
-                format!("{one} is no server"),
+                format!("{one} is not a broker or controller"),
                 "name brokers or the controller, or \"random minority\"",
             );
         }
         fault::selector(scenario, here, one)?;
     }
     if scenario.quiet.within == Some(Span(Duration::ZERO)) {
-        return wrong(path!["quiet", "within"], "nothing is found in no time", "write a span such as \"60s\"");
+        return wrong(path!["quiet", "within"], "`within` must be longer than zero", "write a span such as \"60s\"");
     }
     Ok(())
 }
@@ -221,7 +221,11 @@ fn cluster(scenario: &Scenario) -> Checked {
     }
     between(path!["cluster", "log_dirs"], "log_dirs", cluster.log_dirs, 1, LOG_DIRS_MAX)?;
     if cluster.duration == Some(Span(Duration::ZERO)) {
-        return wrong(path!["cluster", "duration"], "a run of no time shows nothing", "write a span such as \"30s\"");
+        return wrong(
+            path!["cluster", "duration"],
+            "`duration` must be longer than zero",
+            "write a span such as \"30s\"",
+        );
     }
     if let Some(place) = cluster.racks.iter().position(|rack| rack.trim().is_empty()) {
         return wrong(path!["cluster", "racks", place], "the rack has no name", "give it one, such as \"north\"");
@@ -235,7 +239,7 @@ fn topic(scenario: &Scenario, place: usize, topic: &Topic) -> Checked {
     let legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
     if name.is_empty() || TOPIC_NAME_MAX < name.len() || !name.chars().all(legal) || name == "." || name == ".." {
         let help = format!("use 1 to {TOPIC_NAME_MAX} letters, digits, dots, underscores and dashes");
-        return wrong(here("name"), format!("\"{name}\" cannot be a topic's name"), help);
+        return wrong(here("name"), format!("\"{name}\" is not a valid topic name"), help);
     }
     if scenario.topics[..place].iter().any(|earlier| earlier.name == name) {
         return wrong(here("name"), format!("there are two topics \"{name}\""), "give each topic its own name");
@@ -243,17 +247,13 @@ fn topic(scenario: &Scenario, place: usize, topic: &Topic) -> Checked {
     between(here("partitions"), "partitions", topic.partitions, 1, PARTITIONS_MAX)?;
     let brokers = scenario.cluster.brokers;
     if topic.replicas == 0 || brokers < topic.replicas {
-        let message = format!("topic \"{name}\" wants {} replicas on {brokers} brokers", topic.replicas);
-        return wrong(
-            here("replicas"),
-            message,
-            format!("write replicas = {} (it is 3 unless said otherwise)", up_to(brokers)),
-        );
+        let message = format!("topic \"{name}\" has {} replicas, but there are only {brokers} brokers", topic.replicas);
+        return wrong(here("replicas"), message, format!("write replicas = {} (the default is 3)", up_to(brokers)));
     }
     if topic.min_insync_replicas == 0 || topic.replicas < topic.min_insync_replicas {
         let (minimum, replicas) = (topic.min_insync_replicas, topic.replicas);
-        let message = format!("topic \"{name}\" wants {minimum} replicas in sync and has {replicas}");
-        let help = format!("write min_insync_replicas = {} (it is 2 unless said otherwise)", up_to(replicas));
+        let message = format!("topic \"{name}\" needs {minimum} in-sync replicas, but has only {replicas} replicas");
+        let help = format!("write min_insync_replicas = {} (the default is 2)", up_to(replicas));
         return wrong(here("min_insync_replicas"), message, help);
     }
     Ok(())
@@ -271,25 +271,21 @@ fn producer(scenario: &Scenario, place: usize, producer: &Producer) -> Checked {
     }
     if producer.tombstones.is_some() && producer.keys.is_none() {
         let help = "write `keys`, or leave `tombstones` out";
-        return wrong(here("tombstones"), "a record without a key has none to delete", help);
+        return wrong(here("tombstones"), "tombstones need keys", help);
     }
     if producer.tombstones == Some(0) {
-        return wrong(
-            here("tombstones"),
-            "no record can be one in none",
-            "write tombstones = 1 or more, or leave it out",
-        );
+        return wrong(here("tombstones"), "`tombstones` cannot be 0", "write tombstones = 1 or more, or leave it out");
     }
     if producer.keys == Some(0) {
-        return wrong(here("keys"), "no key can be chosen from none", "write keys = 1 or more, or leave it out");
+        return wrong(here("keys"), "`keys` cannot be 0", "write keys = 1 or more, or leave it out");
     }
     if producer.idempotent && producer.acks != Acks::All {
         let message = format!("an idempotent producer cannot have acks = \"{}\"", producer.acks);
         return wrong(here("acks"), message, "write acks = \"all\", or leave idempotent out");
     }
     if producer.idempotent && producer.retries == Some(0) {
-        let message = "an idempotent producer sends again what failed: that is what it is for";
-        return wrong(here("retries"), message, "leave retries out, or idempotent");
+        let message = "an idempotent producer needs retries";
+        return wrong(here("retries"), message, "remove `retries` or `idempotent`");
     }
     between(here("count"), "count", producer.count, 1, CLIENTS_MAX)?;
     let phase = known_phase(scenario, here("during"), producer.during.as_deref())?;
@@ -300,7 +296,7 @@ fn producer(scenario: &Scenario, place: usize, producer: &Producer) -> Checked {
 fn consumer(scenario: &Scenario, place: usize, consumer: &Consumer) -> Checked {
     let here = |key: &str| path!["consumers", place, key];
     if consumer.topics.is_empty() {
-        return wrong(here("topics"), "a consumer of no topic has nothing to do", "write topics = [\"orders\"]");
+        return wrong(here("topics"), "the consumer has no topic", "write topics = [\"orders\"]");
     }
     for (item, topic) in consumer.topics.iter().enumerate() {
         known_topic(scenario, path!["consumers", place, "topics", item], topic)?;
@@ -314,33 +310,21 @@ fn consumer(scenario: &Scenario, place: usize, consumer: &Consumer) -> Checked {
         ("looks", consumer.looks.is_some()),
     ];
     if let Some((key, _)) = habits.iter().find(|(_, is_there)| *is_there && consumer.group.is_some()) {
-        let help = format!("leave `{key}` out, or `group`");
-        return wrong(here(key), "members of groups cannot do that here", help);
+        let help = format!("remove `{key}` or `group`");
+        return wrong(here(key), "this key is not supported for members of a group", help);
     }
     if consumer.works.is_some() && consumer.group.is_none() {
-        return wrong(
-            here("works"),
-            "only members of groups work on what they read",
-            "name its `group`, or leave `works` out",
-        );
+        return wrong(here("works"), "`works` needs a group", "name its `group`, or leave `works` out");
     }
     if let Some(own) = consumer.protocol {
         let of_group = scenario.groups.iter().find(|group| Some(&group.name) == consumer.group.as_ref());
         let of_group = of_group.map_or(GroupProtocol::default(), |group| group.protocol);
         if consumer.group.is_none() {
-            return wrong(
-                here("protocol"),
-                "a consumer without a group speaks none",
-                "name its `group`, or leave `protocol` out",
-            );
+            return wrong(here("protocol"), "`protocol` needs a group", "name its `group`, or leave `protocol` out");
         }
         if own != of_group && ![own, of_group].contains(&GroupProtocol::Consumer) {
-            let help = "only `consumer` gets on with either";
-            return wrong(
-                here("protocol"),
-                "`classic` and `cooperative` members have no common way to share partitions",
-                help,
-            );
+            let help = "use one of the two for the whole group; `consumer` can be mixed with either";
+            return wrong(here("protocol"), "`classic` and `cooperative` members have no assignor in common", help);
         }
     }
     let racks = &scenario.cluster.racks;
@@ -350,7 +334,7 @@ fn consumer(scenario: &Scenario, place: usize, consumer: &Consumer) -> Checked {
             None if racks.is_empty() => format!("write racks = [\"{rack}\", …] under [cluster]"),
             None => format!("the racks are: {}", words(racks.iter().map(String::as_str))),
         };
-        return wrong(here("rack"), format!("no broker stands in rack \"{rack}\""), help);
+        return wrong(here("rack"), format!("no broker is in rack \"{rack}\""), help);
     }
     between(here("count"), "count", consumer.count, 1, CLIENTS_MAX)?;
     let phase = known_phase(scenario, here("during"), consumer.during.as_deref())?;
@@ -368,28 +352,29 @@ fn consumer(scenario: &Scenario, place: usize, consumer: &Consumer) -> Checked {
 fn expect(scenario: &Scenario) -> Checked {
     if scenario.expect.unavailable_at_most == Some(Span(Duration::ZERO)) {
         let help = "write a span such as \"12s\", or leave it out";
-        return wrong(path!["expect", "unavailable_at_most"], "no cluster fails over in no time", help);
+        return wrong(path!["expect", "unavailable_at_most"], "the limit must be longer than zero", help);
     }
     if scenario.expect.failover_at_most == Some(Span(Duration::ZERO)) {
         let help = "write a span such as \"12s\", or leave it out";
-        return wrong(path!["expect", "failover_at_most"], "no cluster fails over in no time", help);
+        return wrong(path!["expect", "failover_at_most"], "the limit must be longer than zero", help);
     }
-    if let Some(promise) = scenario.expect.broken.iter().find(|promise| scenario.expect.allowed.contains(promise)) {
-        let message = format!("\"{promise}\" both must break and may be kept");
+    if let Some(invariant) = scenario.expect.broken.iter().find(|invariant| scenario.expect.allowed.contains(invariant))
+    {
+        let message = format!("\"{invariant}\" is in both `broken` and `allowed`");
         return wrong(path!["expect", "allowed"], message, "keep it in `broken` or in `allowed`");
     }
-    promises("broken", &scenario.expect.broken)?;
-    promises("allowed", &scenario.expect.allowed)
+    invariants("broken", &scenario.expect.broken)?;
+    invariants("allowed", &scenario.expect.allowed)
 }
 
-fn promises(key: &str, promises: &[String]) -> Checked {
-    for (item, promise) in promises.iter().enumerate() {
-        if !PROMISES.contains(&promise.as_str()) {
-            let help = match nearest(promise, PROMISES.iter().copied()) {
+fn invariants(key: &str, invariants: &[String]) -> Checked {
+    for (item, invariant) in invariants.iter().enumerate() {
+        if !INVARIANTS.contains(&invariant.as_str()) {
+            let help = match nearest(invariant, INVARIANTS.iter().copied()) {
                 Some(meant) => format!("did you mean \"{meant}\"?"),
-                None => format!("the promises are: {}", words(PROMISES.iter().copied())),
+                None => format!("the invariants are: {}", words(INVARIANTS.iter().copied())),
             };
-            return wrong(path!["expect", key, item], format!("nobody promises \"{promise}\""), help);
+            return wrong(path!["expect", key, item], format!("there is no invariant \"{invariant}\""), help);
         }
     }
     Ok(())
@@ -439,14 +424,14 @@ fn phases(scenario: &Scenario) -> Checked {
         }
         if scenario.phases[..place].iter().any(|other| other.name == phase.name) {
             let message = format!("there are two phases \"{}\"", phase.name);
-            return wrong(here("name"), message, "give each a name of its own");
+            return wrong(here("name"), message, "give each phase its own name");
         }
         some_time(here("for"), Some(phase.lasts))?;
     }
     let all: Duration = scenario.phases.iter().map(|phase| phase.lasts.to).sum();
     match scenario.cluster.duration {
         Some(Span(duration)) if duration < all => {
-            let message = format!("the phases take up to {}, and the run {}", Span(all), Span(duration));
+            let message = format!("the phases take up to {}, but the run lasts {}", Span(all), Span(duration));
             wrong(path!["cluster", "duration"], message, "leave `duration` out, or make the phases shorter")
         }
         _ => Ok(()),
@@ -494,7 +479,7 @@ fn in_time(scenario: &Scenario, path: Vec<Step>, phase: Option<&Phase>, what: &s
 fn some_time(path: Vec<Step>, lasts: Option<Range>) -> Checked {
     match lasts {
         Some(lasts) if lasts.to.is_zero() => {
-            wrong(path, "no time passes", "write a span such as \"3s\", or leave `for` out")
+            wrong(path, "`for` must be longer than zero", "write a span such as \"3s\", or leave `for` out")
         }
         _ => Ok(()),
     }
@@ -503,7 +488,7 @@ fn some_time(path: Vec<Step>, lasts: Option<Range>) -> Checked {
 fn never_nothing(path: Vec<Step>, every: Range) -> Checked {
     if every.from < EVERY_MIN {
         let help = format!("write a span of at least {}, such as \"5s..9s\"", Span(EVERY_MIN));
-        return wrong(path, format!("every {every} leaves no time in between"), help);
+        return wrong(path, format!("every {every} is too short an interval"), help);
     }
     Ok(())
 }
