@@ -10,6 +10,7 @@
 //! ```
 //! Pure: the same run gives the same text. Absent from here: judging, running, files.
 
+mod describe;
 mod file;
 mod findings;
 mod json;
@@ -17,7 +18,6 @@ mod names;
 mod page;
 mod perfetto;
 mod run;
-mod telling;
 mod terminal;
 mod world;
 

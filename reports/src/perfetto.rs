@@ -7,9 +7,9 @@ use evidence::{Entry, What};
 use model::Time;
 use serde_json::{Value, json};
 
+use crate::describe::tell;
 use crate::names::Names;
 use crate::run::Run;
-use crate::telling::tell;
 
 /// The faults have a track of their own, above all nodes.
 const FAULTS: usize = 0;

@@ -10,9 +10,9 @@ use evidence::Entry;
 use invariants::{Outcome, Verdict, compare};
 use model::{PartitionId, Time};
 
+use crate::describe::Weight;
 use crate::names::Names;
 use crate::run::Run;
-use crate::telling::Weight;
 use crate::world::{Life, Role, World};
 
 const LEGEND: &str = "/ leads  \\ follows  . neither  ~ paused  # down";

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use evidence::{Entry, What};
 use model::{Event, Offset, PartitionEpoch, PartitionId};
 
+use crate::describe::{Telling, Weight, tell};
 use crate::names::Names;
-use crate::telling::{Telling, Weight, tell};
 
 /// A node's life.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,29 +1,21 @@
-//! What the commands share: exit codes, reading files, printing, writing reports.
+//! The commands of `trial`, and what they share: exit codes, reading files, printing, writing reports.
+//!
+//! ```text
+//! run/        run a scenario and show the result: run, report, compare, check
+//! campaign/   search many runs for failures, in worker processes: fuzz, hunt, shrink
+//! serve/      a simulated cluster for external clients: serve, replay, fault, heal, status
+//! course/     the lessons: lesson, site
+//! bench/      the speed of the simulator
+//! ```
 
 pub(crate) mod bench;
-mod browser;
-pub(crate) mod by_hand;
-pub(crate) mod check;
-pub(crate) mod compare;
-mod control;
-mod course;
-pub(crate) mod first;
-pub(crate) mod fuzz;
-pub(crate) mod guide;
-pub(crate) mod hunt;
-mod interrupt;
-pub(crate) mod lesson;
-pub(crate) mod listing;
+pub(crate) mod campaign;
+pub(crate) mod catalogue;
+pub(crate) mod course;
+mod coverage;
 pub(crate) mod new;
-pub(crate) mod points;
-pub(crate) mod report;
 pub(crate) mod run;
 pub(crate) mod serve;
-pub(crate) mod shrink;
-pub(crate) mod site;
-pub(crate) mod summary;
-pub(crate) mod twice;
-pub(crate) mod worker;
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -34,7 +26,7 @@ use evidence::History;
 use miette::{IntoDiagnostic, WrapErr, miette};
 use model::Bug;
 use reports::{Finding, Run};
-use scenarios::{Scenario, ScenarioError, Setting, Span, Tale, catalogue};
+use scenarios::{Scenario, ScenarioError, Setting, Span, Tale};
 
 /// How a command ends. A later one outweighs an earlier one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -135,7 +127,7 @@ fn read_by(
     let mut text = if path.exists() {
         read_text(path)?
     } else {
-        let tale = catalogue().iter().find(|tale| tale.name() == name || tale.path == name);
+        let tale = scenarios::catalogue().iter().find(|tale| tale.name() == name || tale.path == name);
         tale.ok_or_else(|| no_such_scenario(name))?.text.to_owned()
     };
     let mut shown = name.to_owned();
@@ -149,12 +141,18 @@ fn read_by(
 /// Offers the nearest name, and the others of its theme.
 fn no_such_scenario(text: &str) -> miette::Report {
     let likeness = |name: &str| strsim::normalized_damerau_levenshtein(text, name);
-    let nearest = catalogue().iter().max_by(|a, b| likeness(a.name()).total_cmp(&likeness(b.name())));
+    let nearest = scenarios::catalogue().iter().max_by(|a, b| likeness(a.name()).total_cmp(&likeness(b.name())));
     // Whoever names a theme means one of its scenarios.
     let theme = |tale: &Tale| tale.path.split('/').next().unwrap_or_default();
     let named = text.split('/').next().unwrap_or_default();
-    let of = catalogue().iter().map(theme).find(|theme| *theme == named).or(nearest.map(theme)).unwrap_or_default();
-    let names: Vec<&str> = catalogue().iter().filter(|tale| theme(tale) == of).map(|tale| tale.name()).collect();
+    let of = scenarios::catalogue()
+        .iter()
+        .map(theme)
+        .find(|theme| *theme == named)
+        .or(nearest.map(theme))
+        .unwrap_or_default();
+    let names: Vec<&str> =
+        scenarios::catalogue().iter().filter(|tale| theme(tale) == of).map(|tale| tale.name()).collect();
     let meant = nearest.map_or(String::new(), |tale| format!("did you mean {}?", tale.name()));
     miette!(
         help = format!("{meant}\nScenarios of {of}:\n  {}\n`trial scenarios` lists all", names.join("\n  ")),

@@ -7,10 +7,10 @@ use model::PartitionId;
 
 use super::view::View;
 use super::{article, document, escape};
+use crate::describe::Weight;
 use crate::findings::{Finding, FindingKind, findings};
 use crate::names::Names;
 use crate::run::Run;
-use crate::telling::Weight;
 use crate::world::World;
 
 /// The page of two runs.

@@ -14,10 +14,10 @@ use super::logs::logs;
 use super::micros;
 use super::rates::Rates;
 use super::readers::{Positions, positions};
+use crate::describe::{Telling, Weight};
 use crate::findings::{Finding, FindingKind, Loss, losses};
 use crate::names::Names;
 use crate::run::Run;
-use crate::telling::{Telling, Weight};
 use crate::world::World;
 
 /// A page with more events takes seconds to open; what is left out is said on the page.

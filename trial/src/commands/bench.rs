@@ -8,10 +8,10 @@
 //! ```
 //! What a thing costs is told in time of a core; how much faster than real time the world runs, in time of the clock on the wall.
 
-mod calm;
-mod machine;
+mod fault_free;
+mod random_runs;
 mod report;
-mod swarm;
+mod usage;
 
 use std::time::Duration;
 
@@ -22,9 +22,9 @@ use sim::Tally;
 use sim::bench::{bare_echo, our_echo};
 use trial::Finished;
 
-use self::calm::Calm;
-use self::machine::{Spent, measured};
-use self::swarm::Swarm;
+use self::fault_free::Calm;
+use self::random_runs::Swarm;
+use self::usage::{Spent, measured};
 use super::{Exit, print};
 
 /// Round trips of each echo.
@@ -80,7 +80,7 @@ impl Part {
 
 pub(crate) fn bench(arguments: &Arguments) -> miette::Result<Exit> {
     if let Some(seed) = arguments.peak_of {
-        let peak = machine::peak_of(|| swarm::run(seed, false));
+        let peak = usage::peak_of(|| random_runs::run(seed, false));
         print(&format!("{}\n", peak.map_or_else(|| "unknown".to_owned(), |bytes| bytes.to_string())));
         return Ok(Exit::AsExpected);
     }
@@ -95,7 +95,7 @@ pub(crate) fn bench(arguments: &Arguments) -> miette::Result<Exit> {
     // It hardly varies: only a comparison needs it more than once.
     let peaks = if report.is_some() { rounds.len() } else { 1 };
     for round in rounds.iter_mut().take(peaks) {
-        round.peak = machine::peak_of_children(swarm::SEEDS)?;
+        round.peak = usage::peak_of_children(random_runs::SEEDS)?;
     }
     let compared = report.map(|report| report.write(&rounds)).transpose()?;
     let Some(figures) = rounds.into_iter().reduce(Figures::best) else { return Ok(Exit::BadInput) };
@@ -173,7 +173,7 @@ impl Figures {
                 "a_request_is_made_of": made_of(&calm.tally, calm.requests),
             },
             "fuzz": {
-                "profile": swarm::PROFILE.to_string(),
+                "profile": random_runs::PROFILE.to_string(),
                 "seeds": one.runs,
                 "not_as_expected": one.disappointed,
                 "requests": one.requests,

@@ -1,5 +1,9 @@
 //! What `trial lesson` and `trial site` share: a lesson's scenario is run, as it is or with its line changed, and told in numbers.
 
+mod browser;
+pub(crate) mod lesson;
+pub(crate) mod site;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 

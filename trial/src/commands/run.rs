@@ -1,5 +1,12 @@
 //! `trial run`: scenario files, seeds, verdicts.
 
+pub(crate) mod check;
+pub(crate) mod compare;
+pub(crate) mod determinism;
+pub(crate) mod first;
+pub(crate) mod report;
+mod summary;
+
 use std::collections::{BTreeSet, VecDeque};
 use std::path::PathBuf;
 
@@ -10,9 +17,9 @@ use reports::{Finding, FindingKind, View, findings};
 use scenarios::{Setting, WordError};
 use trial::{Finished, Options};
 
-use super::summary::Summary;
+use self::summary::Summary;
 use super::{
-    Exit, Named, parse_bug, points, print, read_scenario_with, report_folder, tell, twice, write_file, write_report,
+    Exit, Named, coverage, parse_bug, print, read_scenario_with, report_folder, tell, write_file, write_report,
 };
 
 /// The seed of a run whose scenario pins none and whose caller names none.
@@ -75,7 +82,7 @@ pub(crate) fn run(arguments: &Arguments) -> miette::Result<Exit> {
         print(&summary.text());
     }
     if let Some(path) = &arguments.points {
-        points::add(path, reached)?;
+        coverage::add(path, reached)?;
     }
     Ok(exit)
 }
@@ -117,7 +124,7 @@ fn one(
     }
     let mut exit = if finished.is_as_expected() { Exit::AsExpected } else { Exit::Disappointed };
     if arguments.twice {
-        match twice::compare(named, seed, arguments.plant, &finished)? {
+        match determinism::compare(named, seed, arguments.plant, &finished)? {
             None if arguments.json => {}
             None => print("twice     the same digest in another process\n"),
             Some(difference) => {

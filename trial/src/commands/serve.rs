@@ -1,5 +1,8 @@
 //! `trial serve`: a simulated cluster for real clients; `trial replay`: the same run again, without them.
 
+pub(crate) mod client;
+mod control;
+
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -17,7 +20,7 @@ use signal_hook::flag;
 use trial::serve::{Command, Folder, Gate, Hand, Header, Kept, Live, Outside, Pace, Replay, ServeError, listen, now};
 use trial::{Finished, Options, quoted};
 
-use super::control::{self, Control};
+use self::control::Control;
 use super::run::{SEED_DEFAULT, in_full, parse_setting};
 use super::{Exit, Named, folder, parse_bug, parse_span, print, program, read_ground, tell, write_file, write_report};
 

@@ -6,7 +6,7 @@ use clap::Args;
 use figures::{Better, Figure, Measurements, ROUNDS_MAX, System};
 use miette::{IntoDiagnostic, miette};
 
-use super::{Figures, machine};
+use super::{Figures, usage};
 use crate::commands::tell;
 
 /// Rounds of a report: the fewest with which one outlier does not hide a difference.
@@ -71,7 +71,7 @@ impl Report {
         }
         let system = System {
             name,
-            date: figures::date(machine::today()),
+            date: figures::date(usage::today()),
             machine: figures::machine(),
             versions: [("trial".to_owned(), env!("CARGO_PKG_VERSION").to_owned())].into(),
             command: format!("trial bench --rounds {} --report DIR", rounds.len()),

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use miette::miette;
 
-use super::place::Url;
+use super::location::Url;
 
 pub(super) enum Bucket {}
 

@@ -11,8 +11,8 @@ use reports::{Run, View};
 use scenarios::Setting;
 use trial::Options;
 
-use super::run::SEED_DEFAULT;
-use super::{Exit, RUN_FILE, print, read_scenario_with, report_folder, write_file, write_report};
+use super::SEED_DEFAULT;
+use crate::commands::{Exit, RUN_FILE, print, read_scenario_with, report_folder, write_file, write_report};
 
 #[derive(Args)]
 pub(crate) struct Arguments {

@@ -9,7 +9,7 @@ use scenarios::{Profile, random};
 use sim::Tally;
 use trial::{Finished, Options};
 
-use super::machine::{Spent, measured};
+use super::usage::{Spent, measured};
 use super::{add, requests};
 
 pub(super) const PROFILE: Profile = Profile::Standard;

@@ -8,7 +8,7 @@ use evidence::{HistoryError, Table};
 use invariants::{Finding, Gravity, Outcome, Report};
 use miette::{IntoDiagnostic, WrapErr};
 
-use super::{Exit, print};
+use crate::commands::{Exit, print};
 
 /// Findings of one name that the terminal shows; `--json` lists more.
 const SHOWN_MAX: usize = 5;

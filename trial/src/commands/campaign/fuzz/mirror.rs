@@ -11,7 +11,7 @@ use std::time::{Duration, Instant, SystemTime};
 use miette::{IntoDiagnostic, WrapErr, miette};
 
 use super::bucket::Bucket;
-use super::place::{Place, Url};
+use super::location::{Place, Url};
 use super::state;
 use crate::commands::{read_file, tell, write_file};
 

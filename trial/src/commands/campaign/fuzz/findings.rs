@@ -10,8 +10,8 @@ use trial::Reason;
 
 use super::plan::Left;
 use crate::commands::Exit;
-use crate::commands::points;
-use crate::commands::worker::Reply;
+use crate::commands::campaign::worker::Reply;
+use crate::commands::coverage;
 
 /// The reduced scenario, in the folder of its failure.
 const FILE: &str = "/scenario.toml";
@@ -171,7 +171,7 @@ impl Findings {
     }
 
     fn unreached(&self) -> Vec<String> {
-        points::all()
+        coverage::all()
             .into_iter()
             .filter(|point| !self.reached.contains(point) && !self.reached_elsewhere.contains(point))
             .collect()
@@ -201,7 +201,7 @@ impl Findings {
         for (seed, difference) in &self.different {
             text.push_str(&format!("nondeterminism: seed {seed} differs in another process: {difference}\n"));
         }
-        let (all, unreached) = (points::all().len(), self.unreached());
+        let (all, unreached) = (coverage::all().len(), self.unreached());
         text.push_str(&format!(
             "reached   {} of {all} coverage points: places in the code that some run should pass\n",
             all - unreached.len()

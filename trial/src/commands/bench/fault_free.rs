@@ -7,8 +7,8 @@ use scenarios::Scenario;
 use sim::Tally;
 use trial::Options;
 
-use super::machine::{Spent, measured};
 use super::requests;
+use super::usage::{Spent, measured};
 
 /// Now and then several records go at once, each to a broker of its own.
 const SCENARIO: &str = r#"

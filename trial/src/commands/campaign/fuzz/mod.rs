@@ -13,9 +13,9 @@
 #[cfg_attr(not(feature = "object-store"), path = "no_bucket.rs")]
 mod bucket;
 mod findings;
+mod location;
 mod merge;
 mod mirror;
-mod place;
 mod plan;
 mod progress;
 mod seeds;
@@ -34,16 +34,18 @@ use scenarios::{Profile, Scenario, random};
 use trial::{Options, Reason, ShrinkLimits};
 
 use self::findings::{Failing, Findings, News};
+use self::location::Place;
 use self::mirror::Mirror;
-use self::place::Place;
 use self::plan::{End, Left, Plan};
 use self::progress::Progress;
 use self::seeds::{Seeds, Shard};
 use self::state::{Header, Saved, State};
-use super::guide::Guide;
+use super::guided_search::Guide;
+use super::interrupt;
 use super::shrink::Shrinker;
 use super::worker::{Answer, Job, Reply, Told, Worker};
-use super::{Exit, Named, interrupt, parse_bug, parse_span, points, print, tell, twice, write_file};
+use crate::commands::run::determinism;
+use crate::commands::{Exit, Named, cores, coverage, parse_bug, parse_span, print, tell, write_file};
 
 /// Seeds of a fuzz that is told neither how many nor for how long.
 const SEEDS_DEFAULT: u64 = 100;
@@ -139,7 +141,7 @@ fn parse_profile(text: &str) -> Result<Profile, String> {
 }
 
 fn parse_point(text: &str) -> Result<String, String> {
-    let all = points::all();
+    let all = coverage::all();
     if all.iter().any(|point| point == text) {
         return Ok(text.to_owned());
     }
@@ -193,7 +195,7 @@ pub(crate) fn fuzz(arguments: &Arguments) -> miette::Result<Exit> {
     }
     let began = Instant::now();
     let bounded = arguments.seeds.or(arguments.time.is_none().then_some(SEEDS_DEFAULT));
-    let reached_elsewhere = arguments.points.as_deref().map(points::read).transpose()?.unwrap_or_default();
+    let reached_elsewhere = arguments.points.as_deref().map(coverage::read).transpose()?.unwrap_or_default();
     let corpus = arguments.corpus.as_deref().map(corpus).transpose()?.unwrap_or_default();
     let guide = || Guide::new(arguments.profile, corpus, arguments.from);
     let guide = arguments.guided.then(guide).map(Mutex::new);
@@ -226,7 +228,7 @@ pub(crate) fn fuzz(arguments: &Arguments) -> miette::Result<Exit> {
             tell(&format!("{error:?}"))
         }
     };
-    interrupt::work(arguments.jobs.unwrap_or_else(super::cores), || fuzz.work(), interrupted)?;
+    interrupt::work(arguments.jobs.unwrap_or_else(cores), || fuzz.work(), interrupted)?;
     end(false)?;
     match fuzz.error.into_inner() {
         Some(error) => Err(error),
@@ -369,7 +371,7 @@ impl Fuzz<'_> {
         let options = Options { source: "twice".into(), plant, record: true, ..Options::default() };
         let finished = trial::run(&scenario, first.seed, &options);
         let named = Named { source: "twice".into(), scenario };
-        let event = twice::compare(&named, first.seed, plant, &finished)?;
+        let event = determinism::compare(&named, first.seed, plant, &finished)?;
         Ok(Some(event.map_or(second.clone(), |event| format!("{second}\n{event}"))))
     }
 

@@ -43,6 +43,11 @@ pub(crate) fn scenarios(arguments: &Arguments) -> miette::Result<Exit> {
     Ok(Exit::AsExpected)
 }
 
+pub(crate) fn schema() -> miette::Result<Exit> {
+    print(&format!("{:#}\n", scenarios::schema()));
+    Ok(Exit::AsExpected)
+}
+
 /// Without case and hyphens: "In-sync" is found as "in sync", too.
 fn plain(text: &str) -> String {
     text.to_lowercase().replace(['-', '_'], " ")

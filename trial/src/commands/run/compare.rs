@@ -7,9 +7,9 @@ use miette::miette;
 use model::Bug;
 use scenarios::Setting;
 
+use super::parse_setting;
 use super::report::{Changes, read_or_run};
-use super::run::parse_setting;
-use super::{Exit, parse_bug, print, write_file};
+use crate::commands::{Exit, parse_bug, print, write_file};
 
 #[derive(Args)]
 pub(crate) struct Arguments {

@@ -16,9 +16,10 @@ use scenarios::Profile;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::guide::Guide;
+use super::guided_search::Guide;
 use super::worker::{Job, Reply, Told, Worker};
-use super::{Exit, cores, fuzz, interrupt, parse_bug, print, read_text, tell, write_file};
+use super::{fuzz, interrupt};
+use crate::commands::{Exit, cores, parse_bug, print, read_text, tell, write_file};
 
 /// Give up on a bug after this number of seeds.
 const SEEDS_DEFAULT: u64 = 500;

@@ -7,7 +7,7 @@ use model::Bug;
 use sim::Recording;
 use trial::Finished;
 
-use super::Named;
+use crate::commands::{Named, write_file};
 
 /// Runs a seed again in a process of its own. None if every event is the same, else the first that differs.
 pub(crate) fn compare(
@@ -28,7 +28,7 @@ pub(crate) fn compare(
 fn run_again(named: &Named, seed: u64, plant: Option<Bug>, folder: &std::path::Path) -> miette::Result<Recording> {
     let events = folder.join("events");
     let scenario = folder.join("scenario.toml");
-    super::write_file(&scenario, named.scenario.to_toml().as_bytes())?;
+    write_file(&scenario, named.scenario.to_toml().as_bytes())?;
     let mut command = Command::new(std::env::current_exe().into_diagnostic()?);
     command.arg("run").arg(&scenario).args(["--json", "--seed", &seed.to_string()]).arg("--record").arg(&events);
     if let Some(bug) = plant {

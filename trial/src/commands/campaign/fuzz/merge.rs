@@ -6,12 +6,12 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use miette::miette;
 
+use super::location::Place;
 use super::mirror::{self, Mirror};
-use super::place::Place;
 use super::plan::{Left, Plan};
 use super::seeds::Shard;
 use super::state::{self, Saved};
-use crate::commands::{Exit, points, print, read_file, write_file};
+use crate::commands::{Exit, coverage, print, read_file, write_file};
 
 /// More missing shards than this are not named one by one.
 const MISSING_MAX: usize = 100;
@@ -40,7 +40,7 @@ struct Part {
 }
 
 pub(crate) fn merge(arguments: &Arguments) -> miette::Result<Exit> {
-    let reached_elsewhere = arguments.points.as_deref().map(points::read).transpose()?.unwrap_or_default();
+    let reached_elsewhere = arguments.points.as_deref().map(coverage::read).transpose()?.unwrap_or_default();
     let folders = mirror::gather(&arguments.places)?;
     let mut mirror = arguments.out.as_ref().map_or(Ok(None), Mirror::open)?;
     let out = arguments.out.as_ref().map(|out| out.folder.as_path());

@@ -8,8 +8,8 @@ use clap::Args;
 use miette::miette;
 use scenarios::{Counted, Lesson, LineChange, course};
 
-use super::course::{Played, clock, comparison, letters, play};
-use super::{Exit, browser, print, program, write_file, write_report};
+use super::{Played, browser, clock, comparison, letters, play};
+use crate::commands::{Exit, print, program, write_file, write_report};
 
 /// Lines of running text are no longer than this.
 const WIDTH: usize = 92;
@@ -74,7 +74,7 @@ fn teach(
     next: Option<(usize, &Lesson)>,
     arguments: &Arguments,
 ) -> miette::Result<Exit> {
-    let seed = arguments.seed.or(lesson.seeds.first().copied()).unwrap_or(super::run::SEED_DEFAULT);
+    let seed = arguments.seed.or(lesson.seeds.first().copied()).unwrap_or(crate::commands::run::SEED_DEFAULT);
     let folder = arguments.out.join(format!("lesson-{number}"));
     print(&format!("Lesson {number} of {count}: {}\n\n{}\n", lesson.title, wrapped(&lesson.question, "")));
     print("\n");
@@ -247,7 +247,7 @@ fn side_by_side(before: &Played, after: &Played, lesson: &Lesson) -> String {
 /// A run as a line of signs, one for each part of its time.
 fn strip(played: &Played, lesson: &Lesson) -> String {
     let slots = played.slots(lesson.number.count, SLOTS);
-    let sign = |slot: super::course::Slot| match (slot.acknowledged, slot.counted) {
+    let sign = |slot: super::Slot| match (slot.acknowledged, slot.counted) {
         (0, _) => '.',
         (_, 0) => '=',
         _ => 'x',

@@ -7,8 +7,8 @@ use reports::View;
 use scenarios::catalogue;
 use trial::Options;
 
-use super::run::SEED_DEFAULT;
-use super::{Exit, Named, print, program, read_scenario, report_folder, write_report};
+use super::SEED_DEFAULT;
+use crate::commands::{Exit, Named, print, program, read_scenario, report_folder, write_report};
 
 /// Where reports go by themselves.
 const REPORTS: &str = "runs";
@@ -36,9 +36,4 @@ pub(crate) fn first() -> miette::Result<Exit> {
         print(&format!("  {program} {command}\n      {what}\n"));
     }
     Ok(if finished.is_as_expected() { Exit::AsExpected } else { Exit::Disappointed })
-}
-
-pub(crate) fn schema() -> miette::Result<Exit> {
-    print(&format!("{:#}\n", scenarios::schema()));
-    Ok(Exit::AsExpected)
 }

@@ -8,11 +8,11 @@ use miette::{IntoDiagnostic, miette};
 use scenarios::{SERVER_KEYS, Scenario, catalogue, random};
 use server::keys::TOPIC_SETTINGS;
 
+use super::location::Place;
 use super::mirror;
 use super::parse_profile;
-use super::place::Place;
 use super::state::{self, Saved};
-use crate::commands::{Exit, points, print};
+use crate::commands::{Exit, coverage, print};
 
 /// Where a scenario has the configuration of its nodes, and where it tells a topic its settings.
 const CONFIG: &str = "cluster.config";
@@ -38,7 +38,7 @@ pub(crate) struct Arguments {
 type Words = BTreeMap<String, (usize, usize)>;
 
 pub(crate) fn table(arguments: &Arguments) -> miette::Result<Exit> {
-    let by_files = arguments.points.as_deref().map(points::read).transpose()?;
+    let by_files = arguments.points.as_deref().map(coverage::read).transpose()?;
     let (mut words, mut runs, mut first) = (possible(), 0, BTreeMap::new());
     for folder in &mirror::gather(&arguments.places)? {
         let saved = Saved::read(&state::file(folder))?;
@@ -57,7 +57,7 @@ pub(crate) fn table(arguments: &Arguments) -> miette::Result<Exit> {
     }
     let is_listed = |is_drawn: bool| !arguments.missing || !is_drawn;
     let (requests, places): (Vec<String>, Vec<String>) =
-        points::all().into_iter().partition(|point| point.starts_with(ASKED));
+        coverage::all().into_iter().partition(|point| point.starts_with(ASKED));
     for (title, points) in [("Requests", requests), ("Coverage points", places)] {
         print(&format!("## {title}\n\n| | first random run | scenario files |\n|---|---:|---|\n"));
         for point in points.iter().filter(|point| is_listed(first.contains_key(*point))) {

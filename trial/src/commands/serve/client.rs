@@ -9,7 +9,7 @@ use miette::{IntoDiagnostic, WrapErr, miette};
 use scenarios::Span;
 
 use super::control::{ADDRESS, Asked};
-use super::{Exit, print};
+use crate::commands::{Exit, print};
 
 #[derive(Args)]
 pub(crate) struct Fault {

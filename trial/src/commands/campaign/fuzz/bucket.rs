@@ -11,7 +11,7 @@ use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt, RetryConfig};
 use tokio::runtime::{Builder, Runtime};
 
-use super::place::{Cloud, Url};
+use super::location::{Cloud, Url};
 
 /// Kubernetes kills a pod 30 s after it has asked it to end, and a wrong address is to be told soon.
 const RETRYING_MAX: Duration = Duration::from_secs(10);

@@ -15,8 +15,8 @@ use clap::Args;
 use miette::miette;
 use scenarios::{Lesson, course};
 
-use super::course::{Played, comparison, play};
-use super::{Exit, print, tell, write_file};
+use super::{Played, comparison, play};
+use crate::commands::{Exit, print, tell, write_file};
 
 const STYLE: &str = include_str!("site/style.css");
 const SCRIPT: &str = include_str!("site/script.js");

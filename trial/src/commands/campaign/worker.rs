@@ -20,7 +20,8 @@ use scenarios::{Happened, Profile, Scenario, random};
 use serde::{Deserialize, Serialize};
 use trial::{Finished, Options, Reason};
 
-use super::{Exit, interrupt, print, write_report};
+use super::interrupt;
+use crate::commands::{Exit, print, write_report};
 
 /// One run.
 #[derive(Clone, Debug, Serialize, Deserialize)]

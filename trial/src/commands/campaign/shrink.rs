@@ -10,7 +10,7 @@ use scenarios::Scenario;
 use trial::{Failure, Seen, ShrinkLimits, Small};
 
 use super::worker::{Answer, Job, Reply, Told, Worker};
-use super::{Exit, parse_bug, parse_span, print, read_scenario, write_file};
+use crate::commands::{Exit, parse_bug, parse_span, print, read_scenario, write_file};
 
 /// Runs that a shrink makes at most.
 const RUNS_MAX: u32 = 600;
@@ -39,7 +39,7 @@ pub(crate) struct Arguments {
 
 pub(crate) fn shrink(arguments: &Arguments) -> miette::Result<Exit> {
     let named = read_scenario(&arguments.file)?;
-    let seed = arguments.seed.or(named.scenario.seed).unwrap_or(super::run::SEED_DEFAULT);
+    let seed = arguments.seed.or(named.scenario.seed).unwrap_or(crate::commands::run::SEED_DEFAULT);
     let mut scenario = named.scenario;
     // What a file says must break is what is looked for.
     scenario.expect = scenarios::Expect::default();
