@@ -91,7 +91,7 @@ pub fn headline(run: &Run, findings: &[Finding]) -> String {
 pub fn findings(run: &Run, history: &History) -> Vec<Finding> {
     // A history that cannot be judged is told by the run itself, as something that was missed.
     let impact = Table::of(history).map(|table| impact(&table)).unwrap_or_default();
-    let told = Told { run };
+    let told = Analysis { run };
     let mut findings = told.losses(&impact);
     findings.extend(told.duplicates(&impact));
     findings.extend(told.violations(!findings.is_empty()));
@@ -187,7 +187,7 @@ fn end(entries: &[Entry], node: &str, from: Time, to: Time) -> Option<End> {
     entries[first..last].iter().rev().filter(|entry| &*entry.node.0 == node).find_map(ended)
 }
 
-struct Told<'a> {
+struct Analysis<'a> {
     run: &'a Run,
 }
 
@@ -199,7 +199,7 @@ struct Lost {
     event: Option<u64>,
 }
 
-impl Told<'_> {
+impl Analysis<'_> {
     fn losses(&self, impact: &Impact) -> Vec<Finding> {
         let names = Names { nodes: Vec::new(), topics: self.run.topics.clone() };
         let mut lost: BTreeMap<Option<u64>, Lost> = BTreeMap::new();
@@ -308,7 +308,7 @@ impl Told<'_> {
     fn wait(&self, impact: &Impact) -> Option<Finding> {
         let (key, (from, to)) = impact.unwritable.iter().max_by_key(|(_, (from, to))| *to - *from)?;
         let amount = u64::try_from((*to - *from).as_millis()).unwrap_or(u64::MAX);
-        let cause = self.partition(key).and_then(|partition| self.befell(partition, *from));
+        let cause = self.partition(key).and_then(|partition| self.outage_cause(partition, *from));
         let (event, cause) =
             cause.map_or((None, String::new()), |(event, text)| (Some(event), format!(" after {text}")));
         (WAIT_MIN_MS <= amount).then(|| Finding {
@@ -321,7 +321,7 @@ impl Told<'_> {
     }
 
     /// Why nobody could write from a moment on: what befell its leader then, or else those that were in sync with it.
-    fn befell(&self, partition: PartitionId, from: Time) -> Option<End> {
+    fn outage_cause(&self, partition: PartitionId, from: Time) -> Option<End> {
         let entries = &self.run.entries;
         let state = entries.iter().take_while(|entry| entry.time <= from).filter_map(|entry| match &entry.what {
             What::Witnessed(Event::PartitionChanged { partition: of, leader, in_sync, .. }) if *of == partition => {
@@ -333,11 +333,11 @@ impl Told<'_> {
         let names = Names::of(entries, BTreeMap::new());
         // What is asked in the moment of a crash was asked just before.
         let (first, last) = (from.0.saturating_sub(WAIT_MIN_MS * 1_000_000), from.0 + WAIT_MIN_MS * 1_000_000);
-        let befell = |id: BrokerId| end(entries, &names.node(id), Time(first), Time(last));
-        if let Some(end) = leader.and_then(befell) {
+        let outage_cause = |id: BrokerId| end(entries, &names.node(id), Time(first), Time(last));
+        if let Some(end) = leader.and_then(outage_cause) {
             return Some(end);
         }
-        let ends: Vec<End> = in_sync.iter().filter_map(|id| befell(*id)).collect();
+        let ends: Vec<End> = in_sync.iter().filter_map(|id| outage_cause(*id)).collect();
         let event = ends.iter().map(|(event, _)| *event).min()?;
         Some((event, ends.into_iter().map(|(_, text)| text).collect::<Vec<_>>().join(" and ")))
     }

@@ -7,7 +7,7 @@ use evidence::{Entry, What};
 use model::Time;
 use serde_json::{Value, json};
 
-use crate::describe::tell;
+use crate::describe::describe;
 use crate::names::Names;
 use crate::run::Run;
 
@@ -46,16 +46,16 @@ fn name_of(track: usize, name: &str) -> Value {
 }
 
 fn mark(entry: &Entry, track: usize, names: &Names) -> Value {
-    let telling = tell(entry, names);
-    let partition = telling.partition.map(|partition| names.partition(partition));
+    let description = describe(entry, names);
+    let partition = description.partition.map(|partition| names.partition(partition));
     let args = json!({
         "entry": entry.index,
         "partition": partition,
-        "epoch": telling.epoch,
-        "log_end": telling.log_end,
-        "high_watermark": telling.high_watermark,
+        "epoch": description.epoch,
+        "log_end": description.log_end,
+        "high_watermark": description.high_watermark,
     });
-    json!({ "ph": "i", "s": "t", "name": telling.what, "pid": 1, "tid": track, "ts": microseconds(entry.time), "args": args })
+    json!({ "ph": "i", "s": "t", "name": description.what, "pid": 1, "tid": track, "ts": microseconds(entry.time), "args": args })
 }
 
 /// A track, and what goes on there.

@@ -10,7 +10,7 @@ use evidence::Entry;
 use invariants::{Outcome, Verdict, compare};
 use model::{PartitionId, Time};
 
-use crate::describe::Weight;
+use crate::describe::Importance;
 use crate::names::Names;
 use crate::run::Run;
 use crate::world::{Life, Role, World};
@@ -59,26 +59,26 @@ impl Terminal {
 
     /// The line of the next entry, if the view shows it.
     pub fn line(&mut self, entry: &Entry) -> Option<String> {
-        let telling = self.world.tell(entry, &self.names);
-        if self.view == View::Transitions && telling.weight == Weight::Flow {
+        let description = self.world.describe(entry, &self.names);
+        if self.view == View::Transitions && description.weight == Importance::Flow {
             return None;
         }
-        let subject = telling.partition.unwrap_or(PartitionId::METADATA);
+        let subject = description.partition.unwrap_or(PartitionId::METADATA);
         let strip: String = self.names.servers().map(|node| self.glyph(node, subject)).collect();
-        let now = telling.partition.and_then(|partition| self.world.replica(&entry.node.0, partition));
+        let now = description.partition.and_then(|partition| self.world.replica(&entry.node.0, partition));
         let number = |number: Option<String>| number.unwrap_or_default();
-        let epoch = telling.epoch.or(now.map(|replica| replica.epoch).filter(|epoch| 0 <= *epoch));
+        let epoch = description.epoch.or(now.map(|replica| replica.epoch).filter(|epoch| 0 <= *epoch));
         Some(row(&Cells {
             event: &entry.index.to_string(),
             time: &seconds(entry.time),
-            mark: telling.mark,
+            mark: description.mark,
             strip: &strip,
             node: &entry.node.0,
-            partition: &number(telling.partition.map(|partition| self.names.partition(partition))),
+            partition: &number(description.partition.map(|partition| self.names.partition(partition))),
             epoch: &number(epoch.map(|epoch| epoch.to_string())),
             log_end: &number(now.and_then(|replica| replica.log_end).map(|end| end.to_string())),
             high_watermark: &number(now.and_then(|replica| replica.high_watermark).map(|high| high.to_string())),
-            what: &telling.what,
+            what: &description.what,
         }))
     }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use evidence::{Entry, What};
 use model::{Event, Offset, PartitionEpoch, PartitionId};
 
-use crate::describe::{Telling, Weight, tell};
+use crate::describe::{Description, Importance, describe};
 use crate::names::Names;
 
 /// A node's life.
@@ -44,17 +44,17 @@ pub(crate) struct World {
 
 impl World {
     /// Takes an entry, and tells it. What every broker learns is news only once.
-    pub(crate) fn tell(&mut self, entry: &Entry, names: &Names) -> Telling {
-        let mut telling = tell(entry, names);
-        self.apply(entry, &telling);
+    pub(crate) fn describe(&mut self, entry: &Entry, names: &Names) -> Description {
+        let mut description = describe(entry, names);
+        self.apply(entry, &description);
         if let What::Witnessed(Event::PartitionChanged { partition, partition_epoch, .. }) = &entry.what {
             if self.learned.get(partition).is_some_and(|newest| partition_epoch <= newest) {
-                telling.weight = Weight::Flow;
+                description.weight = Importance::Flow;
             } else {
                 self.learned.insert(*partition, *partition_epoch);
             }
         }
-        telling
+        description
     }
 
     pub(crate) fn life(&self, node: &str) -> Life {
@@ -65,7 +65,7 @@ impl World {
         self.replicas.get(&(node.to_string(), partition))
     }
 
-    fn apply(&mut self, entry: &Entry, telling: &Telling) {
+    fn apply(&mut self, entry: &Entry, description: &Description) {
         let node = &entry.node.0;
         match &entry.what {
             What::NodeStarted | What::NodeResumed => self.live(node, Life::Up),
@@ -74,7 +74,7 @@ impl World {
                 self.live(node, Life::Down);
                 self.replicas.retain(|(owner, _), _| **owner != **node);
             }
-            What::Witnessed(event) => self.witness(node, event, telling),
+            What::Witnessed(event) => self.witness(node, event, description),
             What::DiskHurt { .. }
             | What::DiskMended
             | What::Operator(_)
@@ -96,7 +96,7 @@ impl World {
         self.lives.insert(node.to_string(), life);
     }
 
-    fn witness(&mut self, node: &str, event: &Event, telling: &Telling) {
+    fn witness(&mut self, node: &str, event: &Event, description: &Description) {
         let role = match event {
             Event::QuorumLeader { .. } | Event::BecameLeader { .. } => Some(Role::Leader),
             Event::QuorumFollower { .. } | Event::BecameFollower { .. } => Some(Role::Follower),
@@ -105,12 +105,12 @@ impl World {
             Event::PartitionChanged { .. } | Event::VoteCast { .. } => return,
             _ => None,
         };
-        let Some(partition) = telling.partition else { return };
+        let Some(partition) = description.partition else { return };
         let unknown = Replica { role: Role::Nobody, epoch: -1, log_end: None, high_watermark: None };
         let replica = self.replicas.entry((node.to_string(), partition)).or_insert(unknown);
         replica.role = role.unwrap_or(replica.role);
-        replica.epoch = telling.epoch.unwrap_or(replica.epoch);
-        replica.log_end = telling.log_end.or(replica.log_end);
-        replica.high_watermark = telling.high_watermark.or(replica.high_watermark);
+        replica.epoch = description.epoch.unwrap_or(replica.epoch);
+        replica.log_end = description.log_end.or(replica.log_end);
+        replica.high_watermark = description.high_watermark.or(replica.high_watermark);
     }
 }

@@ -33,7 +33,7 @@ use scenarios::{Scenario, ScenarioError, Setting, Span, Tale};
 pub(crate) enum Exit {
     AsExpected = 0,
     /// An invariant is violated, or an expectation missed.
-    Disappointed = 1,
+    NotAsExpected = 1,
     BadInput = 2,
     Nondeterministic = 3,
     /// A task never waits.
@@ -63,7 +63,7 @@ pub(crate) fn program() -> String {
 }
 
 /// Tells beside the output, on standard error; that nobody listens is no error either.
-pub(crate) fn tell(text: &str) {
+pub(crate) fn print_stderr(text: &str) {
     let _gone = writeln!(std::io::stderr(), "{text}");
 }
 
@@ -98,44 +98,44 @@ pub(crate) fn write_file(path: &Path, content: &[u8]) -> miette::Result<()> {
 }
 
 /// A scenario, and what to call it: a file's path, or the name of a tale of the catalogue.
-pub(crate) struct Named {
+pub(crate) struct NamedScenario {
     pub(crate) source: String,
     pub(crate) scenario: Scenario,
 }
 
 /// Reads the scenario of a path, or of a name in the catalogue.
-pub(crate) fn read_scenario(name: &str) -> miette::Result<Named> {
+pub(crate) fn read_scenario(name: &str) -> miette::Result<NamedScenario> {
     read_scenario_with(name, &[])
 }
 
 /// Reads a scenario with other values in it. Mistakes are shown in the text that came of them.
-pub(crate) fn read_scenario_with(name: &str, settings: &[Setting]) -> miette::Result<Named> {
-    read_by(Scenario::parse, name, settings)
+pub(crate) fn read_scenario_with(name: &str, settings: &[Setting]) -> miette::Result<NamedScenario> {
+    read_with_parser(Scenario::parse, name, settings)
 }
 
 /// The same for clients from outside.
-pub(crate) fn read_ground(name: &str, settings: &[Setting]) -> miette::Result<Named> {
-    read_by(Scenario::parse_ground, name, settings)
+pub(crate) fn read_served_scenario(name: &str, settings: &[Setting]) -> miette::Result<NamedScenario> {
+    read_with_parser(Scenario::parse_ground, name, settings)
 }
 
-fn read_by(
+fn read_with_parser(
     parse: fn(&str, &str) -> Result<Scenario, ScenarioError>,
     name: &str,
     settings: &[Setting],
-) -> miette::Result<Named> {
+) -> miette::Result<NamedScenario> {
     let path = Path::new(name);
     let mut text = if path.exists() {
         read_text(path)?
     } else {
-        let tale = scenarios::catalogue().iter().find(|tale| tale.name() == name || tale.path == name);
-        tale.ok_or_else(|| no_such_scenario(name))?.text.to_owned()
+        let entry = scenarios::catalogue().iter().find(|entry| entry.name() == name || entry.path == name);
+        entry.ok_or_else(|| no_such_scenario(name))?.text.to_owned()
     };
     let mut shown = name.to_owned();
     for setting in settings {
         text = setting.apply(&shown, &text)?;
         shown = format!("{name} with --set");
     }
-    Ok(Named { source: name.to_owned(), scenario: parse(&shown, &text)? })
+    Ok(NamedScenario { source: name.to_owned(), scenario: parse(&shown, &text)? })
 }
 
 /// Offers the nearest name, and the others of its theme.
@@ -143,7 +143,7 @@ fn no_such_scenario(text: &str) -> miette::Report {
     let likeness = |name: &str| strsim::normalized_damerau_levenshtein(text, name);
     let nearest = scenarios::catalogue().iter().max_by(|a, b| likeness(a.name()).total_cmp(&likeness(b.name())));
     // Whoever names a theme means one of its scenarios.
-    let theme = |tale: &Tale| tale.path.split('/').next().unwrap_or_default();
+    let theme = |entry: &Tale| entry.path.split('/').next().unwrap_or_default();
     let named = text.split('/').next().unwrap_or_default();
     let of = scenarios::catalogue()
         .iter()
@@ -152,8 +152,8 @@ fn no_such_scenario(text: &str) -> miette::Report {
         .or(nearest.map(theme))
         .unwrap_or_default();
     let names: Vec<&str> =
-        scenarios::catalogue().iter().filter(|tale| theme(tale) == of).map(|tale| tale.name()).collect();
-    let meant = nearest.map_or(String::new(), |tale| format!("did you mean {}?", tale.name()));
+        scenarios::catalogue().iter().filter(|entry| theme(entry) == of).map(|entry| entry.name()).collect();
+    let meant = nearest.map_or(String::new(), |entry| format!("did you mean {}?", entry.name()));
     miette!(
         help = format!("{meant}\nScenarios of {of}:\n  {}\n`trial scenarios` lists all", names.join("\n  ")),
         "cannot read {text}: there is no such file, and no scenario of this name"

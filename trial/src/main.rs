@@ -35,13 +35,13 @@ enum Command {
     /// Serve a simulated cluster to real clients, with the faults of a scenario
     Serve(serve::Serve),
     /// Run a served cluster again from its recording, without the clients
-    Replay(serve::Again),
+    Replay(serve::ReplayArguments),
     /// Begin a fault in a served cluster, such as: trial fault crash leader of orders/0 for 5s
     Fault(serve::client::Fault),
     /// End every fault in a served cluster
-    Heal(serve::client::At),
+    Heal(serve::client::ControlArguments),
     /// Print the state of a served cluster as JSON
-    Status(serve::client::At),
+    Status(serve::client::ControlArguments),
     /// Show a saved run again, or run a scenario and write its report
     Report(run::report::Arguments),
     /// Show two runs side by side, from the first event at which they part
@@ -111,7 +111,7 @@ fn main() -> ExitCode {
     match result {
         Ok(exit) => exit.into(),
         Err(error) => {
-            commands::tell(&format!("{error:?}"));
+            commands::print_stderr(&format!("{error:?}"));
             Exit::BadInput.into()
         }
     }

@@ -7,7 +7,7 @@ use model::PartitionId;
 
 use super::view::View;
 use super::{article, document, escape};
-use crate::describe::Weight;
+use crate::describe::Importance;
 use crate::findings::{Finding, FindingKind, findings};
 use crate::names::Names;
 use crate::run::Run;
@@ -18,7 +18,7 @@ pub fn comparison(one: (&Run, &History), other: (&Run, &History)) -> String {
     let found = [one, other].map(|(run, history)| findings(run, history));
     let views = [View::of(one.0, one.1, &found[0]), View::of(other.0, other.1, &found[1])];
     let mut body = String::from("<main class=\"pair\"><header>");
-    let _ = write!(body, "<h1>{}</h1><p>{}</p>", escape(&headline(&found)), escape(&parted(one.0, other.0)));
+    let _ = write!(body, "<h1>{}</h1><p>{}</p>", escape(&headline(&found)), escape(&first_difference(one.0, other.0)));
     changes(&mut body, one.0, other.0);
     body.push_str("</header><div class=\"runs\">");
     for (place, (run, _)) in [one, other].into_iter().enumerate() {
@@ -59,8 +59,8 @@ fn headline([one, other]: &[Vec<Finding>; 2]) -> String {
 }
 
 /// Where two runs part: the first event that changes something and is not the same in both, whenever it comes.
-fn parted(one: &Run, other: &Run) -> String {
-    let (mut first, mut second) = (Told::new(one), Told::new(other));
+fn first_difference(one: &Run, other: &Run) -> String {
+    let (mut first, mut second) = (Transitions::new(one), Transitions::new(other));
     loop {
         match (first.next(), second.next()) {
             (None, None) => return "The same happens in both.".into(),
@@ -80,30 +80,30 @@ fn parted(one: &Run, other: &Run) -> String {
 }
 
 /// The events of a run that change something for clients, one after the other, with their times.
-struct Told<'a> {
+struct Transitions<'a> {
     entries: std::slice::Iter<'a, Entry>,
     names: Names,
     world: World,
 }
 
-impl<'a> Told<'a> {
-    fn new(run: &'a Run) -> Told<'a> {
+impl<'a> Transitions<'a> {
+    fn new(run: &'a Run) -> Transitions<'a> {
         let names = Names::of(&run.entries, run.topics.clone());
-        Told { entries: run.entries.iter(), names, world: World::default() }
+        Transitions { entries: run.entries.iter(), names, world: World::default() }
     }
 }
 
-impl Iterator for Told<'_> {
+impl Iterator for Transitions<'_> {
     type Item = (u64, String);
 
     fn next(&mut self) -> Option<(u64, String)> {
         loop {
             let entry = self.entries.next()?;
-            let telling = self.world.tell(entry, &self.names);
+            let description = self.world.describe(entry, &self.names);
             // What brokers tell each other of the metadata is no news to whoever reads or writes.
-            if telling.weight != Weight::Flow && telling.partition != Some(PartitionId::METADATA) {
-                let of = telling.partition.map_or(String::new(), |id| format!(" ({})", self.names.partition(id)));
-                return Some((entry.time.0, format!("{} {}{of}", entry.node, telling.what)));
+            if description.weight != Importance::Flow && description.partition != Some(PartitionId::METADATA) {
+                let of = description.partition.map_or(String::new(), |id| format!(" ({})", self.names.partition(id)));
+                return Some((entry.time.0, format!("{} {}{of}", entry.node, description.what)));
             }
         }
     }

@@ -14,7 +14,7 @@ use super::logs::logs;
 use super::micros;
 use super::rates::Rates;
 use super::readers::{Positions, positions};
-use crate::describe::{Telling, Weight};
+use crate::describe::{Description, Importance};
 use crate::findings::{Finding, FindingKind, Loss, losses};
 use crate::names::Names;
 use crate::run::Run;
@@ -196,12 +196,13 @@ fn events(run: &Run, names: &Names, ids: &[PartitionId], center: Option<u64>, om
     let mut events = Events::default();
     let (mut last, mut cut) = ((0, 0), 0_u64);
     for entry in &run.entries {
-        let telling = world.tell(entry, names);
+        let description = world.describe(entry, names);
         let cause = causes.of(entry);
         if matches!(entry.what, What::FaultBegan { .. }) {
             events.blame(entry, micros(entry.time) - last.1);
         }
-        if telling.weight == Weight::Flow && !flow.contains(&entry.index) || 2 * EVENTS_MAX <= events.what.len() {
+        if description.weight == Importance::Flow && !flow.contains(&entry.index) || 2 * EVENTS_MAX <= events.what.len()
+        {
             cut += 1;
             continue;
         }
@@ -210,15 +211,15 @@ fn events(run: &Run, names: &Names, ids: &[PartitionId], center: Option<u64>, om
         events.time.push(now.1 - last.1);
         last = now;
         events.node.push(names.number(&entry.node.0));
-        let place = telling.partition.and_then(|partition| places.get(&partition));
+        let place = description.partition.and_then(|partition| places.get(&partition));
         events.partition.push(place.copied().unwrap_or(ids.len()));
-        events.weight.push(match telling.weight {
-            Weight::Transition => '0',
-            Weight::Story => '1',
-            Weight::Flow => '2',
+        events.weight.push(match description.weight {
+            Importance::Transition => '0',
+            Importance::Narration => '1',
+            Importance::Flow => '2',
         });
         events.cause.push(cause.map_or(0, |cause| entry.index as i64 - cause as i64));
-        events.what.push(sentence(&telling, names, place.is_some()));
+        events.what.push(sentence(&description, names, place.is_some()));
     }
     if 0 < cut {
         omitted.push(format!(
@@ -239,7 +240,7 @@ fn flow_that_fits(run: &Run, names: &Names, center: Option<u64>) -> RangeInclusi
     let flow: Vec<u64> = run
         .entries
         .iter()
-        .filter(|entry| world.tell(entry, names).weight == Weight::Flow)
+        .filter(|entry| world.describe(entry, names).weight == Importance::Flow)
         .map(|entry| entry.index)
         .collect();
     let room = EVENTS_MAX.saturating_sub(run.entries.len() - flow.len()).max(1);
@@ -273,20 +274,20 @@ impl Events {
 }
 
 /// What happened, with the numbers that the terminal has in columns.
-fn sentence(telling: &Telling, names: &Names, is_shown: bool) -> String {
-    let mut text = telling.what.clone();
-    if let Some(partition) = telling.partition.filter(|_| !is_shown) {
+fn sentence(description: &Description, names: &Names, is_shown: bool) -> String {
+    let mut text = description.what.clone();
+    if let Some(partition) = description.partition.filter(|_| !is_shown) {
         text = format!("{}: {text}", names.partition(partition));
     }
-    if telling.weight == Weight::Transition {
-        if let Some(epoch) = telling.epoch {
+    if description.weight == Importance::Transition {
+        if let Some(epoch) = description.epoch {
             text.push_str(&format!(", epoch {epoch}"));
         }
-        if let Some(end) = telling.log_end {
+        if let Some(end) = description.log_end {
             text.push_str(&format!(", log end {end}"));
         }
     }
-    if let Some(high_watermark) = telling.high_watermark {
+    if let Some(high_watermark) = description.high_watermark {
         text.push_str(&format!(", high watermark {high_watermark}"));
     }
     text

@@ -22,9 +22,9 @@ use sim::Tally;
 use sim::bench::{bare_echo, our_echo};
 use trial::Finished;
 
-use self::fault_free::Calm;
-use self::random_runs::Swarm;
-use self::usage::{Spent, measured};
+use self::fault_free::FaultFree;
+use self::random_runs::RandomRuns;
+use self::usage::{Usage, measured};
 use super::{Exit, print};
 
 /// Round trips of each echo.
@@ -64,16 +64,18 @@ pub(crate) struct Arguments {
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
 enum Part {
     Echo,
-    Calm,
-    Swarm,
+    #[value(name = "calm")]
+    FaultFree,
+    #[value(name = "swarm")]
+    RandomRuns,
 }
 
 impl Part {
-    fn cores(self) -> miette::Result<Duration> {
+    fn cpu(self) -> miette::Result<Duration> {
         match self {
             Part::Echo => Ok(echo(our_echo)? * ROUND_TRIPS),
-            Part::Calm => Ok(Calm::measure(false)?.spent.cores),
-            Part::Swarm => Ok(Swarm::measure(1).spent.cores),
+            Part::FaultFree => Ok(FaultFree::measure(false)?.usage.cpu),
+            Part::RandomRuns => Ok(RandomRuns::measure(1).usage.cpu),
         }
     }
 }
@@ -85,7 +87,7 @@ pub(crate) fn bench(arguments: &Arguments) -> miette::Result<Exit> {
         return Ok(Exit::AsExpected);
     }
     if let Some(part) = arguments.only {
-        let all: Vec<Duration> = (0..arguments.times).map(|_| part.cores()).collect::<miette::Result<_>>()?;
+        let all: Vec<Duration> = (0..arguments.times).map(|_| part.cpu()).collect::<miette::Result<_>>()?;
         print(&format!("{}\n", all.into_iter().min().map_or(0, millis)));
         return Ok(Exit::AsExpected);
     }
@@ -112,11 +114,11 @@ pub(crate) fn bench(arguments: &Arguments) -> miette::Result<Exit> {
 struct Figures {
     bare: Duration,
     ours: Duration,
-    calm: Calm,
+    calm: FaultFree,
     /// The same with its trace.
-    traced: Calm,
-    one: Swarm,
-    two: Swarm,
+    traced: FaultFree,
+    one: RandomRuns,
+    two: RandomRuns,
     /// Bytes, of the hungriest of the seeds; none where the machine does not say.
     peak: Option<u64>,
 }
@@ -126,10 +128,10 @@ impl Figures {
         Ok(Figures {
             bare: echo(bare_echo)?,
             ours: echo(our_echo)?,
-            calm: Calm::measure(false)?,
-            traced: Calm::measure(true)?,
-            one: Swarm::measure(1),
-            two: Swarm::measure(2),
+            calm: FaultFree::measure(false)?,
+            traced: FaultFree::measure(true)?,
+            one: RandomRuns::measure(1),
+            two: RandomRuns::measure(2),
             peak: None,
         })
     }
@@ -152,11 +154,11 @@ impl Figures {
     }
 
     fn trace_cost(&self) -> f64 {
-        self.traced.spent.cores.as_secs_f64() / self.calm.spent.cores.as_secs_f64() - 1.0
+        self.traced.usage.cpu.as_secs_f64() / self.calm.usage.cpu.as_secs_f64() - 1.0
     }
 
     fn two_cores_over_one(&self) -> f64 {
-        self.one.spent.wall.as_secs_f64() / self.two.spent.wall.as_secs_f64()
+        self.one.usage.wall.as_secs_f64() / self.two.usage.wall.as_secs_f64()
     }
 
     fn to_json(&self) -> Value {
@@ -175,7 +177,7 @@ impl Figures {
             "fuzz": {
                 "profile": random_runs::PROFILE.to_string(),
                 "seeds": one.runs,
-                "not_as_expected": one.disappointed,
+                "not_as_expected": one.not_as_expected,
                 "requests": one.requests,
                 "requests_per_simulated_second": one.requests_per_second(),
                 "simulated_ms": millis(one.simulated),
@@ -187,8 +189,8 @@ impl Figures {
                 "two_cores_over_one": self.two_cores_over_one(),
             },
             "unasked_trace": {
-                "core_ms_without": millis(self.calm.spent.cores),
-                "core_ms_with": millis(self.traced.spent.cores),
+                "core_ms_without": millis(self.calm.usage.cpu),
+                "core_ms_with": millis(self.traced.usage.cpu),
                 "cost_of_keeping": self.trace_cost(),
             },
             "peak_memory_bytes": self.peak,
@@ -233,8 +235,8 @@ impl Figures {
 
 /// What a round trip takes of a core.
 fn echo(run: fn(u32) -> Result<Duration, String>) -> miette::Result<Duration> {
-    let (result, spent) = measured(|| run(ROUND_TRIPS));
-    result.map(|_wall| spent.cores / ROUND_TRIPS).map_err(|error| miette!("{error}"))
+    let (result, usage) = measured(|| run(ROUND_TRIPS));
+    result.map(|_wall| usage.cpu / ROUND_TRIPS).map_err(|error| miette!("{error}"))
 }
 
 /// Requests of clients: each is one write to a connection.
@@ -280,11 +282,11 @@ fn parts(tally: &Tally, requests: u64) -> String {
     words.join(", ")
 }
 
-fn timed(swarm: &Swarm) -> Value {
-    let Spent { wall, cores } = swarm.spent;
+fn timed(swarm: &RandomRuns) -> Value {
+    let Usage { wall, cpu } = swarm.usage;
     json!({
         "wall_ms": millis(wall),
-        "core_ms": millis(cores),
+        "core_ms": millis(cpu),
         "simulated_per_real": swarm.simulated_per_real(),
         "simulated_per_core_time": swarm.simulated_per_core(),
     })

@@ -16,14 +16,14 @@ pub(crate) struct Arguments {
 pub(crate) fn scenarios(arguments: &Arguments) -> miette::Result<Exit> {
     let words: Vec<String> = arguments.words.iter().flat_map(|words| words.split_whitespace()).map(plain).collect();
     let mut found: Vec<(&str, Vec<(&str, String)>)> = Vec::new();
-    for tale in catalogue() {
-        let scenario = tale.scenario()?;
-        let about = plain(&format!("{} {} {}", tale.path, scenario.title, scenario.teaches));
+    for entry in catalogue() {
+        let scenario = entry.scenario()?;
+        let about = plain(&format!("{} {} {}", entry.path, scenario.title, scenario.teaches));
         if !words.iter().all(|word| about.contains(word)) {
             continue;
         }
-        let theme = tale.path.split('/').next().unwrap_or_default();
-        let line = (tale.name(), scenario.title);
+        let theme = entry.path.split('/').next().unwrap_or_default();
+        let line = (entry.name(), scenario.title);
         match found.iter_mut().find(|(known, _)| *known == theme) {
             Some((_, lines)) => lines.push(line),
             None => found.push((theme, vec![line])),

@@ -15,7 +15,7 @@ use scenarios::{Counted, Lesson, LineChange, Scenario};
 use trial::{Finished, Options, Records};
 
 /// A run of a lesson.
-pub(crate) struct Played {
+pub(crate) struct LessonRun {
     /// The line that is looked at, as this run has it.
     pub(crate) line: String,
     /// The scenario's text.
@@ -32,7 +32,7 @@ pub(crate) struct Slot {
 }
 
 /// Something that happened, in the time of the workload.
-pub(crate) struct Moment {
+pub(crate) struct TimelineEvent {
     pub(crate) at: Duration,
     /// When it was over, if it went on for a while.
     pub(crate) until: Option<Duration>,
@@ -40,7 +40,7 @@ pub(crate) struct Moment {
 }
 
 /// Runs a lesson's scenario as it is, or with a line changed. `source` is what the replay command names.
-pub(crate) fn play(lesson: &Lesson, change: Option<&LineChange>, seed: u64, source: &str) -> miette::Result<Played> {
+pub(crate) fn play(lesson: &Lesson, change: Option<&LineChange>, seed: u64, source: &str) -> miette::Result<LessonRun> {
     let (line, text, scenario) = match change {
         None => {
             let line = lesson.changes.first().map_or_else(String::new, |change| change.line.clone());
@@ -54,10 +54,10 @@ pub(crate) fn play(lesson: &Lesson, change: Option<&LineChange>, seed: u64, sour
     let finished =
         trial::run(&scenario, seed, &Options { source: source.into(), to_the_end: true, ..Options::default() });
     let records = finished.records();
-    Ok(Played { line, text, finished, records })
+    Ok(LessonRun { line, text, finished, records })
 }
 
-impl Played {
+impl LessonRun {
     pub(crate) fn run(&self) -> &Run {
         &self.finished.run
     }
@@ -117,16 +117,20 @@ impl Played {
     }
 
     /// Faults and new leaders, in order.
-    pub(crate) fn moments(&self) -> Vec<Moment> {
+    pub(crate) fn timeline(&self) -> Vec<TimelineEvent> {
         let run = self.run();
         let (zero, length) = (self.finished.zero(), run.scenario.length());
-        let mut moments: Vec<Moment> = Vec::new();
+        let mut timeline: Vec<TimelineEvent> = Vec::new();
         let mut faults: BTreeMap<u32, usize> = BTreeMap::new();
         let mut leaders = BTreeMap::new();
         for (number, starts) in (1..).zip(run.scenario.consumers.iter().map(|consumer| consumer.starts)) {
             // One that is drawn from a range is not told by the trace.
             if let Some(starts) = starts.filter(|starts| starts.from == starts.to) {
-                moments.push(Moment { at: starts.from, until: None, what: format!("consumer {number} starts") });
+                timeline.push(TimelineEvent {
+                    at: starts.from,
+                    until: None,
+                    what: format!("consumer {number} starts"),
+                });
             }
         }
         for entry in run.entries.iter().take_while(|entry| entry.time.since(zero) <= length) {
@@ -134,20 +138,20 @@ impl Played {
             let at = entry.time.since(zero);
             match &entry.what {
                 What::FaultBegan { id, text } => {
-                    faults.insert(*id, moments.len());
-                    moments.push(Moment { at, until: None, what: text.clone() });
+                    faults.insert(*id, timeline.len());
+                    timeline.push(TimelineEvent { at, until: None, what: text.clone() });
                 }
                 What::FaultEnded { id } => {
-                    if let Some(moment) = faults.get(id).and_then(|place| moments.get_mut(*place)) {
+                    if let Some(moment) = faults.get(id).and_then(|place| timeline.get_mut(*place)) {
                         moment.until = Some(at);
                     }
                 }
                 What::NodePaused if entry.node.0.starts_with("consumer") => {
-                    moments.push(Moment { at, until: None, what: format!("{} sleeps", entry.node) });
+                    timeline.push(TimelineEvent { at, until: None, what: format!("{} sleeps", entry.node) });
                 }
                 What::NodeResumed => {
                     let sleeps = format!("{} sleeps", entry.node);
-                    if let Some(moment) = moments.iter_mut().rfind(|moment| moment.what == sleeps) {
+                    if let Some(moment) = timeline.iter_mut().rfind(|moment| moment.what == sleeps) {
                         moment.until = Some(at);
                     }
                 }
@@ -160,14 +164,14 @@ impl Played {
                     leaders.insert(*partition, (*leader_epoch, *leader));
                     if is_workload && known.is_some_and(|(_, before)| before != *leader) {
                         let what = format!("broker {leader} leads {topic}/{}", partition.index);
-                        moments.push(Moment { at, until: None, what });
+                        timeline.push(TimelineEvent { at, until: None, what });
                     }
                 }
                 _ => {}
             }
         }
-        moments.sort_by_key(|moment| moment.at);
-        moments
+        timeline.sort_by_key(|moment| moment.at);
+        timeline
     }
 }
 
@@ -176,7 +180,7 @@ fn first_sentence(text: &str) -> &str {
 }
 
 /// The page that shows two runs, event by event.
-pub(crate) fn comparison(before: &Played, after: &Played) -> String {
+pub(crate) fn comparison(before: &LessonRun, after: &LessonRun) -> String {
     let [before, after] = [&before.finished, &after.finished];
     reports::comparison((&before.run, &before.history), (&after.run, &after.history))
 }

@@ -23,9 +23,9 @@ pub(crate) fn read(path: &Path) -> miette::Result<BTreeSet<String>> {
     let passed: BTreeSet<String> = read_text(path)?.lines().map(str::to_owned).collect();
     match passed.iter().find(|point| !known.contains(*point)) {
         None => Ok(passed),
-        Some(stranger) => Err(miette!(
+        Some(unknown) => Err(miette!(
             help = "remove it, and write it anew with `trial run --points`",
-            "{}: this program has no point \"{stranger}\"",
+            "{}: this program has no point \"{unknown}\"",
             path.display()
         )),
     }

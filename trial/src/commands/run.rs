@@ -19,7 +19,8 @@ use trial::{Finished, Options};
 
 use self::summary::Summary;
 use super::{
-    Exit, Named, coverage, parse_bug, print, read_scenario_with, report_folder, tell, write_file, write_report,
+    Exit, NamedScenario, coverage, parse_bug, print, print_stderr, read_scenario_with, report_folder, write_file,
+    write_report,
 };
 
 /// The seed of a run whose scenario pins none and whose caller names none.
@@ -63,7 +64,7 @@ pub(crate) struct Arguments {
 }
 
 pub(crate) fn run(arguments: &Arguments) -> miette::Result<Exit> {
-    let scenarios: Vec<Named> = expand(&arguments.files)?
+    let scenarios: Vec<NamedScenario> = expand(&arguments.files)?
         .iter()
         .map(|file| read_scenario_with(file, &arguments.settings))
         .collect::<miette::Result<_>>()?;
@@ -93,7 +94,7 @@ pub(crate) fn parse_setting(text: &str) -> Result<Setting, String> {
 
 /// How a run ended, and the points that it reached.
 fn one(
-    named: &Named,
+    named: &NamedScenario,
     seed: u64,
     arguments: &Arguments,
     many: bool,
@@ -122,13 +123,13 @@ fn one(
             print(&format!("report    {}\n", page.display()));
         }
     }
-    let mut exit = if finished.is_as_expected() { Exit::AsExpected } else { Exit::Disappointed };
+    let mut exit = if finished.is_as_expected() { Exit::AsExpected } else { Exit::NotAsExpected };
     if arguments.twice {
         match determinism::compare(named, seed, arguments.plant, &finished)? {
             None if arguments.json => {}
             None => print("twice     the same digest in another process\n"),
             Some(difference) => {
-                tell(&format!(
+                print_stderr(&format!(
                     "nondeterminism: seed {seed} of {} differs in another process\n{difference}",
                     named.source
                 ));

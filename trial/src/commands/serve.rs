@@ -22,7 +22,10 @@ use trial::{Finished, Options, quoted};
 
 use self::control::Control;
 use super::run::{SEED_DEFAULT, in_full, parse_setting};
-use super::{Exit, Named, folder, parse_bug, parse_span, print, program, read_ground, tell, write_file, write_report};
+use super::{
+    Exit, NamedScenario, folder, parse_bug, parse_span, print, print_stderr, program, read_served_scenario, write_file,
+    write_report,
+};
 
 /// Where clients connect, unless told otherwise.
 const ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 9092);
@@ -69,7 +72,7 @@ pub(crate) struct Serve {
 }
 
 #[derive(Args)]
-pub(crate) struct Again {
+pub(crate) struct ReplayArguments {
     /// The folder that `trial serve --record` or `--data` wrote
     #[arg(value_name = "DIR", value_parser = PathBufValueParser::new().try_map(folder))]
     recording: PathBuf,
@@ -86,16 +89,16 @@ pub(crate) struct Again {
 
 pub(crate) fn serve(arguments: &Serve) -> miette::Result<Exit> {
     let data = arguments.data.as_deref().map(Folder::open).transpose().map_err(|error| miette!("{error}"))?;
-    let mut header = asked(arguments, data.as_ref().and_then(Folder::header))?;
+    let mut header = requested_cluster(arguments, data.as_ref().and_then(Folder::header))?;
     let scenario = Scenario::parse_ground(&header.source, &header.scenario)?;
-    let first = before(&header.brokers).unwrap_or(ADDRESS);
-    let doors: Vec<SocketAddr> = std::iter::once(first).chain(header.brokers.iter().copied()).collect();
-    let listeners = listen(&doors).map_err(in_use)?;
+    let first = bootstrap_address(&header.brokers).unwrap_or(ADDRESS);
+    let addresses: Vec<SocketAddr> = std::iter::once(first).chain(header.brokers.iter().copied()).collect();
+    let listeners = listen(&addresses).map_err(in_use)?;
     let control = Control::listen(arguments.control)?;
     arguments.ready_file.as_deref().map_or(Ok(()), remove_stale)?;
     let (outside, hand, pace): (Box<dyn Outside>, _, _) = match data {
         Some(mut data) => {
-            data.migrate(tell).map_err(|error| miette!("{error}"))?;
+            data.migrate(print_stderr).map_err(|error| miette!("{error}"))?;
             let (kept, hand, pace) =
                 Kept::open(listeners, data, &header, arguments.record.as_deref()).map_err(in_use)?;
             header = kept.session().clone();
@@ -108,11 +111,11 @@ pub(crate) fn serve(arguments: &Serve) -> miette::Result<Exit> {
         }
     };
     if let Some(folder) = arguments.data.as_ref().filter(|_| outside.is_resumed()) {
-        tell(&format!("goes on   with the cluster in {}", folder.display()));
+        print_stderr(&format!("goes on   with the cluster in {}", folder.display()));
     }
     let Header { source, seed, brokers, epoch, .. } = header;
-    control.answer(hand.clone(), pace.clone());
-    attend(arguments, first, &hand, &pace)?;
+    control.start(hand.clone(), pace.clone());
+    supervise(arguments, first, &hand, &pace)?;
     // Whoever tests an application is served on, whatever the cluster has done.
     let options = Options { source, without_trace: true, to_the_end: true, ..Options::default() };
     let gate = Gate { brokers, outside, is_checked: arguments.check, epoch };
@@ -127,34 +130,35 @@ pub(crate) fn serve(arguments: &Serve) -> miette::Result<Exit> {
         None => "not possible without --record DIR".into(),
     };
     if folder.is_some() {
-        tell(&format!("replay    {}", finished.run.replay));
+        print_stderr(&format!("replay    {}", finished.run.replay));
     }
     if arguments.check {
         return Ok(told(&finished, false));
     }
     for reason in finished.run.disappointments() {
-        tell(&format!("the cluster itself did not do as it should: {reason}"));
+        print_stderr(&format!("the cluster itself did not do as it should: {reason}"));
     }
     Ok(Exit::AsExpected)
 }
 
 /// The world that is asked for. What nobody says is as in the one that was kept, if there is one; what somebody says must be.
-fn asked(arguments: &Serve, kept: Option<&Header>) -> miette::Result<Header> {
+fn requested_cluster(arguments: &Serve, kept: Option<&Header>) -> miette::Result<Header> {
     let named = match (&arguments.scenario, kept) {
-        (Some(name), _) => read_ground(name, &arguments.settings)?,
-        (None, Some(kept)) if arguments.settings.is_empty() => {
-            Named { source: kept.source.clone(), scenario: Scenario::parse_ground(&kept.source, &kept.scenario)? }
-        }
+        (Some(name), _) => read_served_scenario(name, &arguments.settings)?,
+        (None, Some(kept)) if arguments.settings.is_empty() => NamedScenario {
+            source: kept.source.clone(),
+            scenario: Scenario::parse_ground(&kept.source, &kept.scenario)?,
+        },
         (None, _) => {
             let mut settings = arguments.settings.iter();
             let text = settings.try_fold(PLAIN.to_owned(), |text, setting| setting.apply("the cluster", &text))?;
-            Named { source: "the cluster".into(), scenario: Scenario::parse_ground("the cluster", &text)? }
+            NamedScenario { source: "the cluster".into(), scenario: Scenario::parse_ground("the cluster", &text)? }
         }
     };
-    let Named { source, scenario } = named;
+    let NamedScenario { source, scenario } = named;
     let seed = arguments.seed.or(kept.map(|kept| kept.seed)).or(scenario.seed).unwrap_or(SEED_DEFAULT);
-    let first = arguments.listen.or_else(|| before(&kept?.brokers)).unwrap_or(ADDRESS);
-    let brokers = behind(first, scenario.cluster.brokers)?;
+    let first = arguments.listen.or_else(|| bootstrap_address(&kept?.brokers)).unwrap_or(ADDRESS);
+    let brokers = broker_addresses(first, scenario.cluster.brokers)?;
     let Some(kept) = kept else {
         return Ok(Header::new(scenario.to_toml(), source, seed, brokers, arguments.check, now()));
     };
@@ -169,11 +173,11 @@ fn asked(arguments: &Serve, kept: Option<&Header>) -> miette::Result<Header> {
 }
 
 /// The address that leads to any broker has the port before those that lead to one each.
-fn before(brokers: &[SocketAddr]) -> Option<SocketAddr> {
+fn bootstrap_address(brokers: &[SocketAddr]) -> Option<SocketAddr> {
     brokers.first().and_then(|broker| Some(SocketAddr::new(broker.ip(), broker.port().checked_sub(1)?)))
 }
 
-fn behind(first: SocketAddr, brokers: u32) -> miette::Result<Vec<SocketAddr>> {
+fn broker_addresses(first: SocketAddr, brokers: u32) -> miette::Result<Vec<SocketAddr>> {
     let ports = (1..=brokers).map(|number| u16::try_from(number).ok()?.checked_add(first.port()));
     let ports: Option<Vec<u16>> = ports.collect();
     let ports = ports.filter(|_| first.port() != 0).ok_or_else(|| {
@@ -202,7 +206,7 @@ fn remove_stale(file: &Path) -> miette::Result<()> {
 
 /// Says when the cluster is ready and when it is late, and ends it.
 #[allow(clippy::disallowed_methods, reason = "a served world lasts in the real one")]
-fn attend(arguments: &Serve, listen: SocketAddr, hand: &Hand, pace: &Pace) -> miette::Result<()> {
+fn supervise(arguments: &Serve, listen: SocketAddr, hand: &Hand, pace: &Pace) -> miette::Result<()> {
     // Until the cluster is ready it hears nobody, and has nothing to lose: a signal ends the process. So does a second one.
     let (ends_at_once, is_signalled) = (Arc::new(AtomicBool::new(true)), Arc::new(AtomicBool::new(false)));
     for signal in [SIGINT, SIGTERM] {
@@ -215,11 +219,11 @@ fn attend(arguments: &Serve, listen: SocketAddr, hand: &Hand, pace: &Pace) -> mi
         // The first answer comes when the cluster has formed.
         while hand.ask(Command::Status).is_err() {}
         ends_at_once.store(false, Ordering::SeqCst);
-        tell(&format!("ready     clients connect to {listen}"));
+        print_stderr(&format!("ready     clients connect to {listen}"));
         if let Some(file) = ready
             && let Err(error) = write_file(&file, format!("{listen}\n").as_bytes())
         {
-            tell(&format!("{error:?}"));
+            print_stderr(&format!("{error:?}"));
         }
         let began = std::time::Instant::now();
         let mut is_late = false;
@@ -228,7 +232,7 @@ fn attend(arguments: &Serve, listen: SocketAddr, hand: &Hand, pace: &Pace) -> mi
             let complaint = pace.complaint();
             if complaint.is_some() != is_late {
                 is_late = complaint.is_some();
-                tell(&complaint.unwrap_or_else(|| "the world keeps pace again".into()));
+                print_stderr(&complaint.unwrap_or_else(|| "the world keeps pace again".into()));
             }
         }
         ends_at_once.store(is_signalled.load(Ordering::SeqCst), Ordering::SeqCst);
@@ -237,7 +241,7 @@ fn attend(arguments: &Serve, listen: SocketAddr, hand: &Hand, pace: &Pace) -> mi
     Ok(())
 }
 
-pub(crate) fn replay(arguments: &Again) -> miette::Result<Exit> {
+pub(crate) fn replay(arguments: &ReplayArguments) -> miette::Result<Exit> {
     let (outside, header, then) = Replay::read(&arguments.recording).map_err(|error| miette!("{error}"))?;
     let Header { scenario, source, seed, brokers, is_checked, epoch, .. } = header;
     let scenario = Scenario::parse_ground(&source, &scenario)?;
@@ -269,5 +273,5 @@ fn replay_line(folder: &Path, plant: Option<Bug>) -> String {
 
 fn told(finished: &Finished, with_trace: bool) -> Exit {
     print(&in_full(finished, &findings(&finished.run, &finished.history), with_trace));
-    if finished.is_as_expected() { Exit::AsExpected } else { Exit::Disappointed }
+    if finished.is_as_expected() { Exit::AsExpected } else { Exit::NotAsExpected }
 }

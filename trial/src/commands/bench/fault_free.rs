@@ -8,7 +8,7 @@ use sim::Tally;
 use trial::Options;
 
 use super::requests;
-use super::usage::{Spent, measured};
+use super::usage::{Usage, measured};
 
 /// Now and then several records go at once, each to a broker of its own.
 const SCENARIO: &str = r#"
@@ -33,36 +33,36 @@ rate = "200/s"
 for = "60s"
 "#;
 
-pub(super) struct Calm {
+pub(super) struct FaultFree {
     pub(super) requests: u64,
-    pub(super) spent: Spent,
+    pub(super) usage: Usage,
     simulated: Duration,
     pub(super) tally: Tally,
 }
 
-impl Calm {
-    pub(super) fn measure(with_trace: bool) -> miette::Result<Calm> {
+impl FaultFree {
+    pub(super) fn measure(with_trace: bool) -> miette::Result<FaultFree> {
         let scenario = Scenario::parse("bench", SCENARIO)?;
         let options = Options { source: "bench".into(), without_trace: !with_trace, ..Options::default() };
-        let (finished, spent) = measured(|| trial::run(&scenario, 1, &options));
+        let (finished, usage) = measured(|| trial::run(&scenario, 1, &options));
         if !finished.is_as_expected() {
             let why = finished.run.disappointments().join("; ");
             return Err(miette!("the fault-free run is not as expected: {why}"));
         }
         let simulated = finished.run.stats.simulated;
-        Ok(Calm { requests: requests(&finished.tally), spent, simulated, tally: finished.tally })
+        Ok(FaultFree { requests: requests(&finished.tally), usage, simulated, tally: finished.tally })
     }
 
-    pub(super) fn faster(self, other: Calm) -> Calm {
-        if other.spent.cores < self.spent.cores { other } else { self }
+    pub(super) fn faster(self, other: FaultFree) -> FaultFree {
+        if other.usage.cpu < self.usage.cpu { other } else { self }
     }
 
     /// What one request takes of a core.
     pub(super) fn each(&self) -> Duration {
-        self.spent.cores.div_f64(self.requests.max(1) as f64)
+        self.usage.cpu.div_f64(self.requests.max(1) as f64)
     }
 
     pub(super) fn simulated_per_real(&self) -> f64 {
-        self.simulated.as_secs_f64() / self.spent.wall.as_secs_f64()
+        self.simulated.as_secs_f64() / self.usage.wall.as_secs_f64()
     }
 }

@@ -7,7 +7,7 @@ use figures::{Better, Figure, Measurements, ROUNDS_MAX, System};
 use miette::{IntoDiagnostic, miette};
 
 use super::{Figures, usage};
-use crate::commands::tell;
+use crate::commands::print_stderr;
 
 /// Rounds of a report: the fewest with which one outlier does not hide a difference.
 pub(super) const ROUNDS: usize = 5;
@@ -84,7 +84,7 @@ impl Report {
             measurements = measurements.beside(earlier);
         }
         let page = measurements.write(&folder).map_err(|error| miette!("{error}"))?;
-        tell(&format!("report: {}", page.display()));
+        print_stderr(&format!("report: {}", page.display()));
         Ok(if is_compared { format!("\n{}", figures::text(&measurements)) } else { String::new() })
     }
 }

@@ -9,18 +9,18 @@ use rustix::time::{ClockId, clock_gettime};
 
 /// What some work took. On an idle machine both are the same for one worker; on a busy one only the second tells of the work.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Spent {
+pub(super) struct Usage {
     pub(super) wall: Duration,
     /// Time of cores.
-    pub(super) cores: Duration,
+    pub(super) cpu: Duration,
 }
 
 /// Does `work` and says what it took. Nothing else may happen in the process meanwhile.
 #[allow(clippy::disallowed_methods, reason = "it measures the real machine, outside every world")]
-pub(super) fn measured<T>(work: impl FnOnce() -> T) -> (T, Spent) {
-    let (began, cores) = (Instant::now(), cores());
+pub(super) fn measured<T>(work: impl FnOnce() -> T) -> (T, Usage) {
+    let (began, cpu) = (Instant::now(), cpu());
     let value = work();
-    (value, Spent { wall: began.elapsed(), cores: self::cores().saturating_sub(cores) })
+    (value, Usage { wall: began.elapsed(), cpu: self::cpu().saturating_sub(cpu) })
 }
 
 /// Seconds since 1970.
@@ -29,7 +29,7 @@ pub(super) fn today() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs())
 }
 
-fn cores() -> Duration {
+fn cpu() -> Duration {
     let time = clock_gettime(ClockId::ProcessCPUTime);
     Duration::new(u64::try_from(time.tv_sec).unwrap_or(0), u32::try_from(time.tv_nsec).unwrap_or(0))
 }

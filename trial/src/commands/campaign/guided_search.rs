@@ -23,14 +23,14 @@ const PAIRED_MAX: usize = 24;
 /// Something that a run did.
 type Feature = (u32, u32);
 
-pub(crate) struct Guide {
+pub(crate) struct GuidedSearch {
     profile: Profile,
     stream: Stream,
     /// Seeds that an earlier fuzz commends.
     first: Vec<u64>,
     /// The seed of the next fresh scenario.
     fresh: u64,
-    kept: Vec<Kept>,
+    kept: Vec<CorpusEntry>,
     /// The number of each point, and how many runs passed it.
     points: BTreeMap<String, (u32, u64)>,
     /// How many runs had each feature.
@@ -39,19 +39,19 @@ pub(crate) struct Guide {
 }
 
 /// A scenario that reached something new.
-struct Kept {
+struct CorpusEntry {
     scenario: Scenario,
     seed: u64,
     features: Vec<Feature>,
     changed: u64,
 }
 
-impl Guide {
+impl GuidedSearch {
     /// `first` are seeds that reached something new, in their order; `part` is which of several searches this is.
-    pub(crate) fn new(profile: Profile, first: Vec<u64>, part: u64) -> Guide {
+    pub(crate) fn new(profile: Profile, first: Vec<u64>, part: u64) -> GuidedSearch {
         let stream = Streams::new(part).stream("guide");
         let (kept, points, features) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
-        Guide { profile, stream, first, fresh: 0, kept, points, features, runs: 0 }
+        GuidedSearch { profile, stream, first, fresh: 0, kept, points, features, runs: 0 }
     }
 
     /// What to run next, and with which seed.
@@ -60,14 +60,14 @@ impl Guide {
             return (random(seed, self.profile), seed);
         }
         if self.kept.is_empty() || self.stream.chance(1.0 / 3.0) {
-            let fresh = self.draw();
+            let fresh = self.generate();
             return (fresh, self.fresh);
         }
         let best = self.best();
         let (mut scenario, mut seed) = (self.kept[best].scenario.clone(), self.kept[best].seed);
         self.kept[best].changed += 1;
         for _ in 0..8 {
-            let donor = self.draw();
+            let donor = self.generate();
             let mut changed = scenario.clone();
             match self.stream.below(6) {
                 0 | 1 => seed = self.stream.bits() >> 1,
@@ -88,14 +88,14 @@ impl Guide {
         (scenario, seed)
     }
 
-    fn draw(&mut self) -> Scenario {
+    fn generate(&mut self) -> Scenario {
         self.fresh += 1;
         random(self.fresh, self.profile)
     }
 
     /// The one with the rarest feature, unless it was changed often.
     fn best(&self) -> usize {
-        let rarity = |kept: &Kept| {
+        let rarity = |kept: &CorpusEntry| {
             let runs = kept.features.iter().filter_map(|feature| self.features.get(feature)).min();
             runs.copied().unwrap_or(u64::MAX).saturating_mul(1 + kept.changed)
         };
@@ -127,7 +127,7 @@ impl Guide {
             is_new |= *runs == 1;
         }
         if is_new {
-            self.kept.push(Kept { scenario, seed, features, changed: 0 });
+            self.kept.push(CorpusEntry { scenario, seed, features, changed: 0 });
         }
     }
 }

@@ -16,10 +16,10 @@ use scenarios::Profile;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::guided_search::Guide;
-use super::worker::{Job, Reply, Told, Worker};
+use super::guided_search::GuidedSearch;
+use super::worker::{Job, Response, ScenarioSource, Worker};
 use super::{fuzz, interrupt};
-use crate::commands::{Exit, cores, parse_bug, print, read_text, tell, write_file};
+use crate::commands::{Exit, cores, parse_bug, print, print_stderr, read_text, write_file};
 
 /// Give up on a bug after this number of seeds.
 const SEEDS_DEFAULT: u64 = 500;
@@ -54,7 +54,7 @@ pub(crate) struct Arguments {
 
 /// What came of a hunt for one bug.
 #[derive(Clone, Debug, Default, Serialize)]
-struct Hunted {
+struct BugResult {
     bug: &'static str,
     found: bool,
     /// Seeds that were run.
@@ -75,13 +75,13 @@ struct Hunted {
 /// The file of known seeds.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Known {
+struct PinnedSeeds {
     seeds: BTreeMap<String, u64>,
 }
 
 pub(crate) fn hunt(arguments: &Arguments) -> miette::Result<Exit> {
     let bugs = if arguments.bugs.is_empty() { Bug::ALL } else { &arguments.bugs };
-    let known = arguments.known.as_deref().map(read_known).transpose()?;
+    let known = arguments.known.as_deref().map(read_pinned).transpose()?;
     let corpus = arguments.corpus.as_deref().map(fuzz::corpus).transpose()?.unwrap_or_default();
     let mut hunted = Vec::new();
     for &bug in bugs {
@@ -92,7 +92,7 @@ pub(crate) fn hunt(arguments: &Arguments) -> miette::Result<Exit> {
                 None => continue,
             },
         };
-        hunted.push(Hunted { bug: bug.name(), from, of, ..Hunted::default() });
+        hunted.push(BugResult { bug: bug.name(), from, of, ..BugResult::default() });
     }
     let hunt = Hunt {
         arguments,
@@ -101,9 +101,9 @@ pub(crate) fn hunt(arguments: &Arguments) -> miette::Result<Exit> {
         hunted: Mutex::new(hunted),
         error: Mutex::default(),
     };
-    let interrupted = || hunt.tell("it was interrupted");
+    let interrupted = || hunt.print_results("it was interrupted");
     interrupt::work(arguments.jobs.unwrap_or_else(cores), || hunt.work(), interrupted)?;
-    hunt.tell("an error ended it");
+    hunt.print_results("an error ended it");
     if let Some(error) = hunt.error.into_inner() {
         return Err(error);
     }
@@ -112,7 +112,7 @@ pub(crate) fn hunt(arguments: &Arguments) -> miette::Result<Exit> {
         pin(path, &hunted)?;
     }
     let all = hunted.iter().all(|hunted| hunted.found);
-    Ok(if all { Exit::AsExpected } else { Exit::Disappointed })
+    Ok(if all { Exit::AsExpected } else { Exit::NotAsExpected })
 }
 
 /// What the threads share.
@@ -121,7 +121,7 @@ struct Hunt<'a> {
     corpus: Vec<u64>,
     next: Mutex<Range<usize>>,
     /// What came of each so far.
-    hunted: Mutex<Vec<Hunted>>,
+    hunted: Mutex<Vec<BugResult>>,
     error: Mutex<Option<miette::Report>>,
 }
 
@@ -130,36 +130,38 @@ impl Hunt<'_> {
         while self.error.lock().is_none() {
             let Some(place) = self.next.lock().next() else { return };
             match self.one(place) {
-                Ok(hunted) if !self.arguments.json => tell(&line(&hunted)),
+                Ok(hunted) if !self.arguments.json => print_stderr(&line(&hunted)),
                 Ok(_) => {}
                 Err(error) => *self.error.lock() = Some(error),
             }
         }
     }
 
-    fn one(&self, place: usize) -> miette::Result<Hunted> {
+    fn one(&self, place: usize) -> miette::Result<BugResult> {
         let mut worker = Worker::new();
         let mut hunted = self.hunted.lock()[place].clone();
         let bug = Some(parse_bug(hunted.bug).map_err(|error| miette!("{error}"))?);
         let mut wall = Duration::ZERO;
-        let mut guide = self.arguments.guided.then(|| Guide::new(Profile::Standard, self.corpus.clone(), 1));
+        let mut guide = self.arguments.guided.then(|| GuidedSearch::new(Profile::Standard, self.corpus.clone(), 1));
         while !hunted.is_over() {
-            let guided = guide.as_mut().map(Guide::next);
+            let guided = guide.as_mut().map(GuidedSearch::next);
             let (seed, what) = match &guided {
-                Some((scenario, seed)) => (*seed, Told::File(scenario.to_toml())),
-                None => (hunted.from.saturating_add(hunted.seeds), Told::Random(Profile::Standard.name().into())),
+                Some((scenario, seed)) => (*seed, ScenarioSource::File(scenario.to_toml())),
+                None => {
+                    (hunted.from.saturating_add(hunted.seeds), ScenarioSource::Random(Profile::Standard.name().into()))
+                }
             };
-            let reply =
-                worker.ask(&Job { seed, what: what.clone(), plant: bug, source: "hunt".into(), report: None })?;
-            if let Reply::Answered(answer) = &reply {
-                wall += answer.wall;
+            let response =
+                worker.run(&Job { seed, what: what.clone(), plant: bug, source: "hunt".into(), report: None })?;
+            if let Response::Completed(result) = &response {
+                wall += result.wall;
                 if let Some((guide, (scenario, seed))) = guide.as_mut().zip(guided) {
-                    guide.learn(scenario, seed, &answer.passed);
+                    guide.learn(scenario, seed, &result.passed);
                 }
             }
-            if let Some(promise) = broken(&reply).into_iter().next() {
+            if let Some(promise) = broken(&response).into_iter().next() {
                 // What breaks without the bug too does not show the bug.
-                let sound = worker.ask(&Job { seed, what, plant: None, source: "hunt".into(), report: None })?;
+                let sound = worker.run(&Job { seed, what, plant: None, source: "hunt".into(), report: None })?;
                 if broken(&sound).is_empty() {
                     (hunted.found, hunted.promise, hunted.seed) = (true, Some(promise), Some(seed));
                 }
@@ -172,9 +174,9 @@ impl Hunt<'_> {
     }
 
     /// Says what came of the hunt; `why` it ended, if something is left.
-    fn tell(&self, why: &str) {
+    fn print_results(&self, why: &str) {
         let hunted = self.hunted.lock();
-        let (over, left): (Vec<&Hunted>, Vec<&Hunted>) = hunted.iter().partition(|hunted| hunted.is_over());
+        let (over, left): (Vec<&BugResult>, Vec<&BugResult>) = hunted.iter().partition(|hunted| hunted.is_over());
         if self.arguments.json {
             let left = left.iter().map(|hunted| {
                 let (from, to) = hunted.left();
@@ -185,14 +187,14 @@ impl Hunt<'_> {
         }
         let mut text = table(&over);
         for hunted in left {
-            let ((from, to), Hunted { bug, of, .. }) = (hunted.left(), hunted);
+            let ((from, to), BugResult { bug, of, .. }) = (hunted.left(), hunted);
             text.push_str(&format!("not run   {} of {of} seeds with {bug} ({from} to {to}): {why}\n", to - from + 1));
         }
         print(&text);
     }
 }
 
-impl Hunted {
+impl BugResult {
     fn is_over(&self) -> bool {
         self.found || self.of <= self.seeds
     }
@@ -204,14 +206,14 @@ impl Hunted {
 }
 
 /// What speaks against a run: the promises that it broke before anything else.
-fn broken(reply: &Reply) -> Vec<String> {
-    let mut reasons = reply.reasons();
+fn broken(response: &Response) -> Vec<String> {
+    let mut reasons = response.reasons();
     reasons.sort_by_key(|reason| reason.promise.is_none());
     reasons.into_iter().map(|reason| reason.promise.unwrap_or(reason.shape)).collect()
 }
 
-fn read_known(path: &Path) -> miette::Result<Known> {
-    let known: Known = toml::from_str(&read_text(path)?)
+fn read_pinned(path: &Path) -> miette::Result<PinnedSeeds> {
+    let known: PinnedSeeds = toml::from_str(&read_text(path)?)
         .map_err(|error| miette!(help = "write one with `trial hunt --pin`", "{}: {error}", path.display()))?;
     for name in known.seeds.keys() {
         parse_bug(name).map_err(|error| miette!("{}: \"{name}\": {error}", path.display()))?;
@@ -219,16 +221,16 @@ fn read_known(path: &Path) -> miette::Result<Known> {
     Ok(known)
 }
 
-fn pin(path: &Path, hunted: &[Hunted]) -> miette::Result<()> {
+fn pin(path: &Path, hunted: &[BugResult]) -> miette::Result<()> {
     let seeds = hunted.iter().filter_map(|hunted| Some((hunted.bug.to_owned(), hunted.seed?))).collect();
-    let text = toml::to_string(&Known { seeds }).map_err(|error| miette!("{error}"))?;
+    let text = toml::to_string(&PinnedSeeds { seeds }).map_err(|error| miette!("{error}"))?;
     let head =
         format!("# Seeds of the standard profile that find each planted bug: trial hunt --pin {}\n", path.display());
     write_file(path, format!("{head}{text}").as_bytes())
 }
 
-fn line(hunted: &Hunted) -> String {
-    let Hunted { bug, seeds, promise, .. } = hunted;
+fn line(hunted: &BugResult) -> String {
+    let BugResult { bug, seeds, promise, .. } = hunted;
     let wall = hunted.wall_ms as f64 / 1_000.0;
     match promise {
         Some(promise) => format!("{bug:<30} {seeds:>6} {wall:>8.1}   {promise}"),
@@ -236,7 +238,7 @@ fn line(hunted: &Hunted) -> String {
     }
 }
 
-fn table(hunted: &[&Hunted]) -> String {
+fn table(hunted: &[&BugResult]) -> String {
     let mut text = format!("{:<30} {:>6} {:>8}   {}\n", "bug", "seeds", "seconds", "violated");
     for hunted in hunted {
         text.push_str(&line(hunted));

@@ -24,15 +24,15 @@ impl Drop for Thread {
 ///
 /// # Errors
 /// If signals cannot be heard.
-pub(crate) fn work(threads: u64, task: impl Fn() + Sync, tell: impl FnOnce()) -> miette::Result<()> {
+pub(crate) fn work(threads: u64, task: impl Fn() + Sync, on_signal: impl FnOnce()) -> miette::Result<()> {
     let (sender, events) = mpsc::channel();
     let mut signals = Signals::new([SIGINT, SIGTERM]).into_diagnostic().wrap_err("cannot listen for signals")?;
-    let heard = sender.clone();
+    let signal_sender = sender.clone();
     #[allow(clippy::disallowed_methods, reason = "it listens for as long as there is a process")]
     std::thread::spawn(move || {
         for signal in signals.forever() {
             let is_second = IS_INTERRUPTED.swap(true, Ordering::SeqCst);
-            if is_second || heard.send(Some(signal)).is_err() {
+            if is_second || signal_sender.send(Some(signal)).is_err() {
                 end(signal);
             }
         }
@@ -48,7 +48,7 @@ pub(crate) fn work(threads: u64, task: impl Fn() + Sync, tell: impl FnOnce()) ->
         }
         let is_signal = |event: Result<Option<i32>, _>| event.ok().flatten();
         if let Some(signal) = (0..threads).find_map(|_| is_signal(events.recv())) {
-            tell();
+            on_signal();
             end(signal);
         }
     });
@@ -56,7 +56,7 @@ pub(crate) fn work(threads: u64, task: impl Fn() + Sync, tell: impl FnOnce()) ->
 }
 
 /// Where a process was ended by a signal that this one gets too, as on ctrl-c: waits for that, and does not come back.
-pub(crate) fn outlive(signal: Option<i32>) {
+pub(crate) fn wait_if_interrupted(signal: Option<i32>) {
     if !signal.is_some_and(|signal| [SIGINT, SIGTERM].contains(&signal)) {
         return;
     }

@@ -9,7 +9,7 @@ use model::Bug;
 use scenarios::Scenario;
 use trial::{Failure, Seen, ShrinkLimits, Small};
 
-use super::worker::{Answer, Job, Reply, Told, Worker};
+use super::worker::{Job, Response, RunResult, ScenarioSource, Worker};
 use crate::commands::{Exit, parse_bug, parse_span, print, read_scenario, write_file};
 
 /// Runs that a shrink makes at most.
@@ -66,7 +66,7 @@ pub(crate) fn shrink(arguments: &Arguments) -> miette::Result<Exit> {
         small.scenario.to_toml(),
         kept.replay
     ));
-    Ok(Exit::Disappointed)
+    Ok(Exit::NotAsExpected)
 }
 
 /// Makes scenarios smaller by running them.
@@ -104,28 +104,33 @@ impl Shrinker {
         }
         write_file(&file, scenario.to_toml().as_bytes())?;
         let source = file.display().to_string();
-        let job =
-            Job { seed, what: Told::File(scenario.to_toml()), plant: self.plant, source, report: Some(folder.into()) };
+        let job = Job {
+            seed,
+            what: ScenarioSource::File(scenario.to_toml()),
+            plant: self.plant,
+            source,
+            report: Some(folder.into()),
+        };
         let plant = self.plant.map(|bug| format!(" --plant {}", bug.name())).unwrap_or_default();
         let replay = format!("trial run {} --seed {seed}{plant}", job.source);
         // A run that kills its process leaves no report; its scenario is there all the same.
-        let _reply = self.worker.ask(&job)?;
+        let _reply = self.worker.run(&job)?;
         Ok(Kept { replay })
     }
 
-    fn run(&mut self, scenario: &Scenario, seed: u64) -> miette::Result<Reply> {
-        let what = Told::File(scenario.to_toml());
-        self.worker.ask(&Job { seed, what, plant: self.plant, source: "shrunk".into(), report: None })
+    fn run(&mut self, scenario: &Scenario, seed: u64) -> miette::Result<Response> {
+        let what = ScenarioSource::File(scenario.to_toml());
+        self.worker.run(&Job { seed, what, plant: self.plant, source: "shrunk".into(), report: None })
     }
 }
 
-fn seen(reply: Reply) -> Seen {
-    match reply {
-        Reply::Answered(answer) => {
-            let Answer { happened, ended, reasons, .. } = *answer;
+fn seen(response: Response) -> Seen {
+    match response {
+        Response::Completed(result) => {
+            let RunResult { happened, ended, reasons, .. } = *result;
             Seen { reasons, happened, ended }
         }
-        died @ Reply::Died { .. } => {
+        died @ Response::Died { .. } => {
             let reasons = died.reasons().into_iter().map(|reason| (reason, String::new()));
             Seen { reasons: reasons.collect(), ..Seen::default() }
         }

@@ -27,7 +27,7 @@ use crate::commands::{Exit, print, write_report};
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Job {
     pub(crate) seed: u64,
-    pub(crate) what: Told,
+    pub(crate) what: ScenarioSource,
     pub(crate) plant: Option<Bug>,
     /// What the scenario is called in replay commands.
     pub(crate) source: String,
@@ -38,7 +38,7 @@ pub(crate) struct Job {
 /// The scenario of a run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Told {
+pub(crate) enum ScenarioSource {
     /// The random one of the seed, of a profile by its name.
     Random(String),
     /// A scenario file's text.
@@ -47,7 +47,7 @@ pub(crate) enum Told {
 
 /// What came of a run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Answer {
+pub(crate) struct RunResult {
     pub(crate) seed: u64,
     pub(crate) digest: String,
     pub(crate) simulated: Duration,
@@ -67,8 +67,8 @@ pub(crate) struct Answer {
 
 /// What a worker is heard to say.
 #[derive(Debug)]
-pub(crate) enum Reply {
-    Answered(Box<Answer>),
+pub(crate) enum Response {
+    Completed(Box<RunResult>),
     /// The run ended its process.
     Died {
         how: String,
@@ -77,25 +77,25 @@ pub(crate) enum Reply {
     },
 }
 
-impl Reply {
+impl Response {
     /// What speaks against the run.
     pub(crate) fn reasons(&self) -> Vec<Reason> {
         match self {
-            Reply::Answered(answer) => answer.reasons.iter().map(|(reason, _)| reason.clone()).collect(),
-            Reply::Died { how, .. } => vec![Reason { promise: None, shape: how.clone(), event: None }],
+            Response::Completed(result) => result.reasons.iter().map(|(reason, _)| reason.clone()).collect(),
+            Response::Died { how, .. } => vec![Reason { promise: None, shape: how.clone(), event: None }],
         }
     }
 }
 
-impl Answer {
-    fn of(finished: &Finished) -> Answer {
+impl RunResult {
+    fn of(finished: &Finished) -> RunResult {
         let run = &finished.run;
         let seen = run.reached.iter().map(ToString::to_string);
         let points = run.points.keys().map(|point| (*point).to_owned());
         let unknown = run.verdicts.iter().filter(|verdict| verdict.outcome == Outcome::Unknown);
         // The workload has neither groups nor transactions: nothing can be said of theirs.
         let unknown = unknown.filter(|verdict| !invariants::NEEDS_MORE_THAN_SENDS_AND_POLLS.contains(&verdict.promise));
-        Answer {
+        RunResult {
             seed: run.seed,
             digest: run.digest.clone(),
             simulated: run.stats.simulated,
@@ -115,16 +115,18 @@ pub(crate) fn worker() -> miette::Result<Exit> {
     for line in std::io::stdin().lines() {
         let line = line.into_diagnostic()?;
         let job: Job = serde_json::from_str(&line).into_diagnostic().wrap_err("this is no job for a worker")?;
-        let answer = work(&job)?;
-        print(&format!("{}\n", serde_json::to_string(&answer).into_diagnostic()?));
+        let result = work(&job)?;
+        print(&format!("{}\n", serde_json::to_string(&result).into_diagnostic()?));
     }
     Ok(Exit::AsExpected)
 }
 
-fn work(job: &Job) -> miette::Result<Answer> {
+fn work(job: &Job) -> miette::Result<RunResult> {
     let scenario = match &job.what {
-        Told::Random(profile) => random(job.seed, profile.parse::<Profile>().map_err(|error| miette!("{error}"))?),
-        Told::File(text) => Scenario::parse(&job.source, text)?,
+        ScenarioSource::Random(profile) => {
+            random(job.seed, profile.parse::<Profile>().map_err(|error| miette!("{error}"))?)
+        }
+        ScenarioSource::File(text) => Scenario::parse(&job.source, text)?,
     };
     let mut options = Options {
         source: job.source.clone(),
@@ -141,7 +143,7 @@ fn work(job: &Job) -> miette::Result<Answer> {
     if let Some(folder) = &job.report {
         write_report(folder, &finished.run, &finished.history)?;
     }
-    Ok(Answer::of(&finished))
+    Ok(RunResult::of(&finished))
 }
 
 /// A worker, as seen by who asks. Started again whenever it died.
@@ -151,8 +153,8 @@ pub(crate) struct Worker {
 
 struct Process {
     child: Child,
-    asks: ChildStdin,
-    hears: BufReader<ChildStdout>,
+    stdin: ChildStdin,
+    stdout: BufReader<ChildStdout>,
 }
 
 impl Worker {
@@ -164,22 +166,23 @@ impl Worker {
     ///
     /// # Errors
     /// If no process can be started, or one says what nobody understands.
-    pub(crate) fn ask(&mut self, job: &Job) -> miette::Result<Reply> {
+    pub(crate) fn run(&mut self, job: &Job) -> miette::Result<Response> {
         let mut process = match self.process.take() {
             Some(process) => process,
             None => Process::start().into_diagnostic().wrap_err("cannot start a worker process")?,
         };
         let line = serde_json::to_string(job).into_diagnostic()?;
-        let mut answer = String::new();
-        let heard = writeln!(process.asks, "{line}").and_then(|()| process.hears.read_line(&mut answer));
-        if heard.is_err() || !answer.ends_with('\n') {
+        let mut result = String::new();
+        let read = writeln!(process.stdin, "{line}").and_then(|()| process.stdout.read_line(&mut result));
+        if read.is_err() || !result.ends_with('\n') {
             let status = process.child.wait().into_diagnostic()?;
-            interrupt::outlive(status.signal());
+            interrupt::wait_if_interrupted(status.signal());
             return Ok(death(status));
         }
         self.process = Some(process);
-        let answer: Answer = serde_json::from_str(&answer).into_diagnostic().wrap_err("a worker is not understood")?;
-        Ok(Reply::Answered(Box::new(answer)))
+        let result: RunResult =
+            serde_json::from_str(&result).into_diagnostic().wrap_err("a worker is not understood")?;
+        Ok(Response::Completed(Box::new(result)))
     }
 }
 
@@ -189,7 +192,7 @@ impl Process {
         command.arg("worker").stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
         let mut child = command.spawn()?;
         match (child.stdin.take(), child.stdout.take()) {
-            (Some(asks), Some(hears)) => Ok(Process { child, asks, hears: BufReader::new(hears) }),
+            (Some(stdin), Some(stdout)) => Ok(Process { child, stdin, stdout: BufReader::new(stdout) }),
             _ => Err(std::io::Error::other("it has no input or no output")),
         }
     }
@@ -209,9 +212,9 @@ impl Drop for Worker {
 const WATCHDOG: i32 = Exit::Stuck as i32;
 
 /// What a process says by its death.
-fn death(status: ExitStatus) -> Reply {
+fn death(status: ExitStatus) -> Response {
     if status.code() == Some(WATCHDOG) {
-        return Reply::Died { how: "a task never waits".into(), is_stuck: true };
+        return Response::Died { how: "a task never waits".into(), is_stuck: true };
     }
-    Reply::Died { how: format!("the run killed its process: {status}"), is_stuck: false }
+    Response::Died { how: format!("the run killed its process: {status}"), is_stuck: false }
 }

@@ -8,8 +8,8 @@ use std::process::{Command, Stdio};
 /// Opens a page, unless nobody would see it: in a pipe, in CI, on a machine without a desktop. True if it was tried.
 pub(crate) fn open(page: &Path) -> bool {
     let has = |name: &str| std::env::var_os(name).is_some_and(|value| !value.is_empty());
-    let is_watched = std::io::stdin().is_terminal() && std::io::stdout().is_terminal();
-    if !is_watched || has("CI") {
+    let is_interactive = std::io::stdin().is_terminal() && std::io::stdout().is_terminal();
+    if !is_interactive || has("CI") {
         return false;
     }
     let opener: &[&str] = match std::env::consts::OS {

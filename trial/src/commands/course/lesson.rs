@@ -8,7 +8,7 @@ use clap::Args;
 use miette::miette;
 use scenarios::{Counted, Lesson, LineChange, course};
 
-use super::{Played, browser, clock, comparison, letters, play};
+use super::{LessonRun, browser, clock, comparison, letters, play};
 use crate::commands::{Exit, print, program, write_file, write_report};
 
 /// Lines of running text are no longer than this.
@@ -104,7 +104,7 @@ fn teach(
         print("          is open in your browser\n");
     }
 
-    let mut exit = if trial::shows_surprise(lesson, before.run()) { Exit::AsExpected } else { Exit::Disappointed };
+    let mut exit = if trial::shows_surprise(lesson, before.run()) { Exit::AsExpected } else { Exit::NotAsExpected };
     if exit != Exit::AsExpected {
         print(&format!("\nThis seed does not show the surprise. Try --seed {}.\n", lesson.seeds[0]));
     }
@@ -119,13 +119,13 @@ fn teach(
 fn change_and_compare(
     lesson: &Lesson,
     change: &LineChange,
-    before: &Played,
+    before: &LessonRun,
     folder: &Path,
     arguments: &Arguments,
 ) -> miette::Result<Exit> {
     let LineChange { line, becomes, why, seen } = change;
     print(&format!("\nNow change one line\n\n  - {line}\n  + {becomes}\n\n{}\n", wrapped(why, "")));
-    if is_watched() {
+    if is_interactive() {
         print("\nPress Enter to run it. ");
         read_line();
     }
@@ -142,10 +142,10 @@ fn change_and_compare(
     if !arguments.no_open {
         browser::open(&page);
     }
-    Ok(if after.is_green() { Exit::AsExpected } else { Exit::Disappointed })
+    Ok(if after.is_green() { Exit::AsExpected } else { Exit::NotAsExpected })
 }
 
-fn is_watched() -> bool {
+fn is_interactive() -> bool {
     std::io::stdin().is_terminal() && std::io::stdout().is_terminal()
 }
 
@@ -158,7 +158,7 @@ fn read_line() -> Option<String> {
 
 /// Which choice the reader takes; none if nobody is there to ask, or does not want to say.
 fn prediction(count: usize) -> Option<usize> {
-    if !is_watched() {
+    if !is_interactive() {
         return None;
     }
     let letters: Vec<String> = letters().take(count).map(String::from).collect();
@@ -192,9 +192,9 @@ fn answer(lesson: &Lesson, chosen: Option<usize>) -> String {
 }
 
 /// What became of a run: its faults, its number, what is wrong with it.
-fn told(played: &Played, lesson: &Lesson) -> String {
+fn told(played: &LessonRun, lesson: &Lesson) -> String {
     let mut text = String::new();
-    for moment in played.moments() {
+    for moment in played.timeline() {
         let _ = writeln!(text, "{:>8}  {}", clock(moment.at), moment.what);
     }
     let _ = writeln!(
@@ -211,18 +211,18 @@ fn told(played: &Played, lesson: &Lesson) -> String {
     text
 }
 
-fn number(played: &Played, lesson: &Lesson) -> String {
+fn number(played: &LessonRun, lesson: &Lesson) -> String {
     played.number(lesson.number.count)
 }
 
 /// A table of two columns, and a strip of each run.
-fn side_by_side(before: &Played, after: &Played, lesson: &Lesson) -> String {
+fn side_by_side(before: &LessonRun, after: &LessonRun, lesson: &Lesson) -> String {
     let (watched, kept, violated) = match &lesson.invariant {
         Some(invariant) => (invariant.as_str(), "kept", "violated"),
         None => ("the run", "as expected", "not as expected"),
     };
-    let verdict = |played: &Played| if played.is_green() { kept } else { violated }.to_owned();
-    let acknowledged = |played: &Played| played.run().stats.acknowledged.to_string();
+    let verdict = |played: &LessonRun| if played.is_green() { kept } else { violated }.to_owned();
+    let acknowledged = |played: &LessonRun| played.run().stats.acknowledged.to_string();
     let rows = [
         ("", "before".into(), "after".into()),
         (&*lesson.number.what, number(before, lesson), number(after, lesson)),
@@ -245,7 +245,7 @@ fn side_by_side(before: &Played, after: &Played, lesson: &Lesson) -> String {
 }
 
 /// A run as a line of signs, one for each part of its time.
-fn strip(played: &Played, lesson: &Lesson) -> String {
+fn strip(played: &LessonRun, lesson: &Lesson) -> String {
     let slots = played.slots(lesson.number.count, SLOTS);
     let sign = |slot: super::Slot| match (slot.acknowledged, slot.counted) {
         (0, _) => '.',

@@ -15,8 +15,8 @@ use clap::Args;
 use miette::miette;
 use scenarios::{Lesson, course};
 
-use super::{Played, comparison, play};
-use crate::commands::{Exit, print, tell, write_file};
+use super::{LessonRun, comparison, play};
+use crate::commands::{Exit, print, print_stderr, write_file};
 
 const STYLE: &str = include_str!("site/style.css");
 const SCRIPT: &str = include_str!("site/script.js");
@@ -43,7 +43,7 @@ struct Shown {
 
 /// A run, and the page about it, seen from that of its lesson: of a changed run it shows the one before, too.
 struct Page {
-    played: Played,
+    played: LessonRun,
     link: String,
 }
 
@@ -60,7 +60,7 @@ pub(crate) fn site(arguments: &Arguments) -> miette::Result<Exit> {
     write_file(&folder.join("script.js"), SCRIPT.as_bytes())?;
     let mut exit = Exit::AsExpected;
     for &(number, lesson) in &lessons {
-        tell(&format!("lesson {number}: {}", lesson.title));
+        print_stderr(&format!("lesson {number}: {}", lesson.title));
         let seeds = lesson.seeds.iter().take(seeds_max);
         let shown = seeds.map(|seed| show(folder, number, lesson, *seed)).collect::<miette::Result<Vec<_>>>()?;
         let is_taught = |shown: &Shown| {
@@ -68,8 +68,8 @@ pub(crate) fn site(arguments: &Arguments) -> miette::Result<Exit> {
                 && shown.after.iter().all(|page| page.played.is_green())
         };
         if let Some(wrong) = shown.iter().find(|shown| !is_taught(shown)) {
-            tell(&format!("lesson {number} does not show what it says with seed {}", wrong.seed));
-            exit = Exit::Disappointed;
+            print_stderr(&format!("lesson {number} does not show what it says with seed {}", wrong.seed));
+            exit = Exit::NotAsExpected;
         }
         let page = html::lesson(number, lesson, &shown, &lessons);
         write_file(&folder.join(format!("lesson-{number}.html")), page.as_bytes())?;

@@ -35,23 +35,23 @@ pub(crate) fn check(arguments: &Arguments) -> miette::Result<Exit> {
     }
     Ok(match report.outcome() {
         Outcome::Kept | Outcome::Allowed => Exit::AsExpected,
-        Outcome::Broken | Outcome::Unknown => Exit::Disappointed,
+        Outcome::Broken | Outcome::Unknown => Exit::NotAsExpected,
     })
 }
 
 fn read(path: &Path) -> miette::Result<Table> {
     if path.as_os_str() == "-" {
-        return told(Table::read(std::io::stdin().lock()), "standard input");
+        return with_source(Table::read(std::io::stdin().lock()), "standard input");
     }
     #[allow(clippy::disallowed_methods, reason = "a command reads the user's files")]
     let file = std::fs::File::open(path).into_diagnostic();
     let file = file.wrap_err_with(|| format!("cannot read {}", path.display()))?;
     let bytes = file.metadata().map_or(0, |metadata| metadata.len());
     let source = BufReader::with_capacity(BUFFER_BYTES, file);
-    told(Table::read_sized(source, bytes), &path.display().to_string())
+    with_source(Table::read_sized(source, bytes), &path.display().to_string())
 }
 
-fn told(table: Result<Table, HistoryError>, name: &str) -> miette::Result<Table> {
+fn with_source(table: Result<Table, HistoryError>, name: &str) -> miette::Result<Table> {
     table.into_diagnostic().wrap_err_with(|| format!("{name} is no history"))
 }
 
@@ -83,7 +83,7 @@ fn as_text(report: &Report) -> String {
         }
         if let Some(next) = group.get(SHOWN_MAX) {
             let more = group.len() - SHOWN_MAX;
-            text.push_str(&format!("{:<14} {:<22} {more} more like these\n", gravity(next.verdict), next.anomaly));
+            text.push_str(&format!("{:<14} {:<22} {more} more like these\n", severity(next.verdict), next.anomaly));
         }
     }
     for (anomaly, count) in &report.more {
@@ -104,11 +104,11 @@ fn as_text(report: &Report) -> String {
 fn line(finding: &Finding) -> String {
     let lines: Vec<String> = finding.operations.iter().map(u64::to_string).collect();
     let Finding { anomaly, verdict, why, .. } = finding;
-    format!("{:<14} {anomaly:<22} {why} (lines {})\n", gravity(*verdict), lines.join(", "))
+    format!("{:<14} {anomaly:<22} {why} (lines {})\n", severity(*verdict), lines.join(", "))
 }
 
-fn gravity(gravity: Gravity) -> &'static str {
-    match gravity {
+fn severity(severity: Gravity) -> &'static str {
+    match severity {
         Gravity::Broken => "broken",
         Gravity::Allowed => "allowed",
         Gravity::Informational => "informational",

@@ -47,9 +47,9 @@ pub(crate) fn compare(arguments: &Arguments) -> miette::Result<Exit> {
     let first = read_or_run(one, *seed, Changes::default())?;
     let changes = Changes { settings: settings.clone(), plant: *plant };
     let second = read_or_run(other.as_ref().unwrap_or(one), other_seed.or(*seed), changes)?;
-    for told in [&first, &second] {
-        print(&format!("{}\n", told.run.replay));
-        let findings = reports::findings(&told.run, &told.history);
+    for loaded in [&first, &second] {
+        print(&format!("{}\n", loaded.run.replay));
+        let findings = reports::findings(&loaded.run, &loaded.history);
         if findings.is_empty() {
             print("  nothing was lost, duplicated or violated\n");
         }

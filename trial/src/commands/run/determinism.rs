@@ -7,11 +7,11 @@ use model::Bug;
 use sim::Recording;
 use trial::Finished;
 
-use crate::commands::{Named, write_file};
+use crate::commands::{NamedScenario, write_file};
 
 /// Runs a seed again in a process of its own. None if every event is the same, else the first that differs.
 pub(crate) fn compare(
-    named: &Named,
+    named: &NamedScenario,
     seed: u64,
     plant: Option<Bug>,
     finished: &Finished,
@@ -25,7 +25,12 @@ pub(crate) fn compare(
     Ok(recording.first_difference(&other).map(|difference| difference.to_string()))
 }
 
-fn run_again(named: &Named, seed: u64, plant: Option<Bug>, folder: &std::path::Path) -> miette::Result<Recording> {
+fn run_again(
+    named: &NamedScenario,
+    seed: u64,
+    plant: Option<Bug>,
+    folder: &std::path::Path,
+) -> miette::Result<Recording> {
     let events = folder.join("events");
     let scenario = folder.join("scenario.toml");
     write_file(&scenario, named.scenario.to_toml().as_bytes())?;

@@ -31,22 +31,22 @@ pub(crate) struct Arguments {
 }
 
 pub(crate) fn report(arguments: &Arguments) -> miette::Result<Exit> {
-    let Told { run, history, beside } = read_or_run(&arguments.run, arguments.seed, Changes::default())?;
-    let folder = arguments.out.clone().unwrap_or(beside);
+    let LoadedRun { run, history, folder } = read_or_run(&arguments.run, arguments.seed, Changes::default())?;
+    let folder = arguments.out.clone().unwrap_or(folder);
     let page = write_report(&folder, &run, &history)?;
     let trace = folder.join("perfetto.json");
     write_file(&trace, format!("{}\n", reports::perfetto(&run)).as_bytes())?;
     let view = if arguments.everything { View::Everything } else { View::Transitions };
     print(&reports::terminal(&run, view));
     print(&format!("report    {}\ntrace     {} (for ui.perfetto.dev)\n", page.display(), trace.display()));
-    Ok(if run.disappointments().is_empty() { Exit::AsExpected } else { Exit::Disappointed })
+    Ok(if run.disappointments().is_empty() { Exit::AsExpected } else { Exit::NotAsExpected })
 }
 
 /// A run that is over, and where its report belongs.
-pub(crate) struct Told {
+pub(crate) struct LoadedRun {
     pub(crate) run: Run,
     pub(crate) history: History,
-    beside: PathBuf,
+    folder: PathBuf,
 }
 
 /// What a scenario is run with.
@@ -57,7 +57,7 @@ pub(crate) struct Changes {
 }
 
 /// Reads what a run has left, or runs a scenario.
-pub(crate) fn read_or_run(name: &str, seed: Option<u64>, changes: Changes) -> miette::Result<Told> {
+pub(crate) fn read_or_run(name: &str, seed: Option<u64>, changes: Changes) -> miette::Result<LoadedRun> {
     let path = Path::new(name);
     let file = if path.is_dir() { path.join(RUN_FILE) } else { path.to_owned() };
     if file.extension().is_some_and(|ending| ending == "jsonl") {
@@ -68,15 +68,15 @@ pub(crate) fn read_or_run(name: &str, seed: Option<u64>, changes: Changes) -> mi
             ));
         }
         let (run, history) = read_run(&file)?;
-        return Ok(Told { run, history, beside: file.parent().map(Path::to_owned).unwrap_or_default() });
+        return Ok(LoadedRun { run, history, folder: file.parent().map(Path::to_owned).unwrap_or_default() });
     }
     let Changes { settings, plant } = changes;
     let named = read_scenario_with(name, &settings)?;
     let seed = seed.or(named.scenario.seed).unwrap_or(SEED_DEFAULT);
-    let beside = report_folder(Path::new("runs"), &named.source, seed);
+    let folder = report_folder(Path::new("runs"), &named.source, seed);
     let options = Options { source: named.source, settings, plant, ..Options::default() };
     let finished = trial::run(&named.scenario, seed, &options);
-    Ok(Told { run: finished.run, history: finished.history, beside })
+    Ok(LoadedRun { run: finished.run, history: finished.history, folder })
 }
 
 fn read_run(path: &Path) -> miette::Result<(Run, History)> {

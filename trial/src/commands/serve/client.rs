@@ -8,7 +8,7 @@ use clap::Args;
 use miette::{IntoDiagnostic, WrapErr, miette};
 use scenarios::Span;
 
-use super::control::{ADDRESS, Asked};
+use super::control::{ADDRESS, FaultRequest};
 use crate::commands::{Exit, print};
 
 #[derive(Args)]
@@ -17,11 +17,11 @@ pub(crate) struct Fault {
     #[arg(required = true, value_name = "WORDS", trailing_var_arg = true)]
     words: Vec<String>,
     #[command(flatten)]
-    at: At,
+    at: ControlArguments,
 }
 
 #[derive(Args)]
-pub(crate) struct At {
+pub(crate) struct ControlArguments {
     /// The --control address of `trial serve`
     #[arg(long, value_name = "ADDRESS", default_value = ADDRESS)]
     control: SocketAddr,
@@ -33,31 +33,32 @@ pub(crate) fn fault(arguments: &Fault) -> miette::Result<Exit> {
         Some((fault, lasts)) if lasts.parse::<Span>().is_ok() => (fault.to_owned(), lasts.parse().ok()),
         _ => (words, None),
     };
-    let asked = serde_json::to_string(&Asked { fault, lasts }).into_diagnostic()?;
-    ask(&arguments.at, "POST", "/fault", &asked)
+    let request = serde_json::to_string(&FaultRequest { fault, lasts }).into_diagnostic()?;
+    send(&arguments.at, "POST", "/fault", &request)
 }
 
-pub(crate) fn heal(at: &At) -> miette::Result<Exit> {
-    ask(at, "POST", "/heal", "")
+pub(crate) fn heal(at: &ControlArguments) -> miette::Result<Exit> {
+    send(at, "POST", "/heal", "")
 }
 
-pub(crate) fn status(at: &At) -> miette::Result<Exit> {
-    ask(at, "GET", "/status", "")
+pub(crate) fn status(at: &ControlArguments) -> miette::Result<Exit> {
+    send(at, "GET", "/status", "")
 }
 
 /// Asks, and prints the answer.
-fn ask(At { control }: &At, method: &str, path: &str, body: &str) -> miette::Result<Exit> {
-    let nobody = || {
+fn send(ControlArguments { control }: &ControlArguments, method: &str, path: &str, body: &str) -> miette::Result<Exit> {
+    let no_cluster = || {
         let help = "start one with `trial serve`, or name its --control address";
         miette!(help = help, "no served cluster answers at {control}")
     };
-    let mut stream = TcpStream::connect_timeout(control, Duration::from_secs(2)).map_err(|_| nobody())?;
+    let mut stream = TcpStream::connect_timeout(control, Duration::from_secs(2)).map_err(|_| no_cluster())?;
     let length = body.len();
     let head = format!("{method} {path} HTTP/1.0\r\nHost: {control}\r\nContent-Length: {length}\r\n\r\n");
-    let mut answer = String::new();
-    let told = stream.write_all(format!("{head}{body}").as_bytes()).and_then(|()| stream.read_to_string(&mut answer));
-    told.into_diagnostic().wrap_err("the served cluster broke off")?;
-    let (head, body) = answer.split_once("\r\n\r\n").ok_or_else(nobody)?;
+    let mut response = String::new();
+    let exchanged =
+        stream.write_all(format!("{head}{body}").as_bytes()).and_then(|()| stream.read_to_string(&mut response));
+    exchanged.into_diagnostic().wrap_err("the served cluster broke off")?;
+    let (head, body) = response.split_once("\r\n\r\n").ok_or_else(no_cluster)?;
     let value: serde_json::Value = serde_json::from_str(body).into_diagnostic()?;
     if head.split(' ').nth(1) == Some("200") {
         print(&format!("{value:#}\n"));

@@ -29,21 +29,21 @@ use trial::serve::{Command, Hand, Pace};
 pub(crate) const ADDRESS: &str = "127.0.0.1:9091";
 
 /// More than any fault takes to say.
-const QUESTION_BYTES_MAX: usize = 64 << 10;
+const REQUEST_BYTES_MAX: usize = 64 << 10;
 
 /// A connection has one question, and so long for it and its answer.
-const QUESTION_TIME_MAX: Duration = Duration::from_secs(30);
+const REQUEST_TIME_MAX: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Asked {
+pub(super) struct FaultRequest {
     pub(super) fault: String,
     #[serde(default, rename = "for", skip_serializing_if = "Option::is_none")]
     pub(super) lasts: Option<Span>,
 }
 
 /// A status, and what is wrong.
-type Refusal = (u16, String);
+type HttpError = (u16, String);
 
 pub(super) struct Control {
     listener: TcpListener,
@@ -61,12 +61,12 @@ impl Control {
     }
 
     /// Answers questions about a served world, for as long as there is a process.
-    pub(super) fn answer(self, hand: Hand, pace: Pace) {
+    pub(super) fn start(self, hand: Hand, pace: Pace) {
         let Control { listener, runtime } = self;
         let accepting = async move {
             loop {
                 match listener.accept().await {
-                    Ok((stream, _)) => _ = tokio::spawn(converse(stream, hand.clone(), pace.clone())),
+                    Ok((stream, _)) => _ = tokio::spawn(handle_connection(stream, hand.clone(), pace.clone())),
                     Err(_out_of_files) => tokio::time::sleep(Duration::from_millis(100)).await,
                 }
             }
@@ -75,43 +75,43 @@ impl Control {
     }
 }
 
-async fn converse(stream: TcpStream, hand: Hand, pace: Pace) {
+async fn handle_connection(stream: TcpStream, hand: Hand, pace: Pace) {
     let stops = AtomicBool::new(false);
     let service = service_fn(|request| async {
-        let answer = match command(request).await {
+        let response = match command(request).await {
             Ok(Command::Stop) => {
                 stops.store(true, Ordering::Relaxed);
                 Ok(json!({ "stops": true }))
             }
-            Ok(command) => ask(command, hand.clone(), &pace).await,
-            Err(refusal) => Err(refusal),
+            Ok(command) => execute(command, hand.clone(), &pace).await,
+            Err(error) => Err(error),
         };
-        let (status, body) = match answer {
+        let (status, body) = match response {
             Ok(body) => (200, body),
             Err((status, error)) => (status, json!({ "error": error })),
         };
         Response::builder().status(status).header(CONTENT_TYPE, "application/json").body(format!("{body}\n"))
     });
     let talk = http1::Builder::new().keep_alive(false).half_close(true).serve_connection(TokioIo::new(stream), service);
-    let _broken_off = tokio::time::timeout(QUESTION_TIME_MAX, talk).await;
+    let _broken_off = tokio::time::timeout(REQUEST_TIME_MAX, talk).await;
     // Only now: nobody is there to answer afterwards.
     if stops.into_inner() {
         spawn_blocking(move || hand.ask(Command::Stop));
     }
 }
 
-async fn command(request: Request<Incoming>) -> Result<Command, Refusal> {
+async fn command(request: Request<Incoming>) -> Result<Command, HttpError> {
     let (head, body) = request.into_parts();
-    if (QUESTION_BYTES_MAX as u64) < body.size_hint().lower() {
-        return Err((400, format!("a request may have {QUESTION_BYTES_MAX} bytes at most")));
+    if (REQUEST_BYTES_MAX as u64) < body.size_hint().lower() {
+        return Err((400, format!("a request may have {REQUEST_BYTES_MAX} bytes at most")));
     }
-    let body = Limited::new(body, QUESTION_BYTES_MAX).collect().await.map_err(|error| (400, error.to_string()))?;
+    let body = Limited::new(body, REQUEST_BYTES_MAX).collect().await.map_err(|error| (400, error.to_string()))?;
     match (head.method.as_str(), head.uri.path()) {
         ("GET", "/status") => Ok(Command::Status),
         ("POST", "/heal") => Ok(Command::Heal),
         ("POST", "/stop") => Ok(Command::Stop),
         ("POST", "/fault") => {
-            let Asked { fault, lasts } = serde_json::from_slice(&body.to_bytes()).map_err(|error| {
+            let FaultRequest { fault, lasts } = serde_json::from_slice(&body.to_bytes()).map_err(|error| {
                 (400, format!("{error}: write {{\"fault\": \"crash leader of orders/0\", \"for\": \"5s\"}}"))
             })?;
             Ok(Command::Fault { fault, lasts })
@@ -120,9 +120,9 @@ async fn command(request: Request<Incoming>) -> Result<Command, Refusal> {
     }
 }
 
-async fn ask(command: Command, hand: Hand, pace: &Pace) -> Result<Value, Refusal> {
-    let answer = spawn_blocking(move || hand.ask(command)).await.map_err(|error| (500, error.to_string()))?;
-    let mut status: Value = serde_json::from_str(&answer.map_err(|error| (400, error))?).unwrap_or_default();
+async fn execute(command: Command, hand: Hand, pace: &Pace) -> Result<Value, HttpError> {
+    let response = spawn_blocking(move || hand.ask(command)).await.map_err(|error| (500, error.to_string()))?;
+    let mut status: Value = serde_json::from_str(&response.map_err(|error| (400, error))?).unwrap_or_default();
     status["behind_ms"] = json!(u64::try_from(pace.behind().as_millis()).unwrap_or(u64::MAX));
     Ok(status)
 }

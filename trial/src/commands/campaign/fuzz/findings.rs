@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use trial::Reason;
 
-use super::plan::Left;
+use super::plan::NotRun;
 use crate::commands::Exit;
-use crate::commands::campaign::worker::Reply;
+use crate::commands::campaign::worker::Response;
 use crate::commands::coverage;
 
 /// The reduced scenario, in the folder of its failure.
@@ -29,32 +29,32 @@ pub(crate) struct Findings {
     unknown: Option<BTreeSet<String>>,
     /// Seeds that pass the point that is looked for.
     pub(crate) reaching: BTreeSet<u64>,
-    kinds: BTreeMap<Reason, Kind>,
+    kinds: BTreeMap<Reason, FailureGroup>,
     pub(crate) failed: BTreeSet<u64>,
     different: BTreeMap<u64, String>,
     stuck: bool,
     /// What did not run.
-    pub(crate) left: Vec<Left>,
+    pub(crate) left: Vec<NotRun>,
 }
 
 /// Failures for one reason: in all likelihood one bug.
 #[derive(Clone, Debug, Default)]
-struct Kind {
+struct FailureGroup {
     seeds: BTreeSet<u64>,
-    small: Option<Failing>,
+    small: Option<ShrunkFailure>,
 }
 
 /// The first failure of a kind, made small.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Failing {
+pub(crate) struct ShrunkFailure {
     pub(crate) faults_before: usize,
     pub(crate) faults: usize,
     pub(crate) replay: String,
 }
 
-impl Failing {
+impl ShrunkFailure {
     /// The seed that failed, as it was drawn: its folder is named after it.
-    pub(crate) fn drawn(&self) -> Option<u64> {
+    pub(crate) fn generated(&self) -> Option<u64> {
         self.replay.rsplit_once(FILE)?.0.rsplit_once('-')?.1.parse().ok()
     }
 
@@ -68,7 +68,7 @@ impl Failing {
 
 /// What one run adds.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct News {
+pub(crate) struct SeedResult {
     pub(crate) seed: u64,
     simulated: Duration,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -96,9 +96,9 @@ pub(crate) struct News {
     pub(crate) is_first: bool,
 }
 
-impl News {
+impl SeedResult {
     /// Takes what the same seed gave elsewhere.
-    pub(crate) fn join(&mut self, other: News) {
+    pub(crate) fn join(&mut self, other: SeedResult) {
         self.reached.extend(other.reached);
         self.unknown = in_both(self.unknown.take(), other.unknown);
         self.different = self.different.take().or(other.different);
@@ -123,42 +123,49 @@ fn in_both(one: Option<BTreeSet<String>>, other: Option<BTreeSet<String>>) -> Op
 
 impl Findings {
     /// Takes what a run found. `point` is the one that is looked for.
-    pub(crate) fn add(&mut self, seed: u64, reply: &Reply, different: Option<String>, point: Option<&String>) -> News {
-        let mut news = News { seed, reason: reply.reasons().into_iter().next(), different, ..News::default() };
-        match reply {
-            Reply::Answered(answer) => {
-                news.simulated = answer.simulated;
+    pub(crate) fn add(
+        &mut self,
+        seed: u64,
+        response: &Response,
+        different: Option<String>,
+        point: Option<&String>,
+    ) -> SeedResult {
+        let mut outcome =
+            SeedResult { seed, reason: response.reasons().into_iter().next(), different, ..SeedResult::default() };
+        match response {
+            Response::Completed(result) => {
+                outcome.simulated = result.simulated;
                 let is_new = |point: &&String| !self.reached.contains(*point);
-                news.reached = answer.reached.iter().filter(is_new).cloned().collect();
-                let unknown = in_both(self.unknown.clone(), Some(answer.unknown.iter().cloned().collect()));
-                news.unknown = unknown.filter(|unknown| self.unknown.as_ref() != Some(unknown));
-                news.digest = Some(answer.digest.clone());
-                news.passes = point.is_some_and(|point| answer.reached.contains(point));
+                outcome.reached = result.reached.iter().filter(is_new).cloned().collect();
+                let unknown = in_both(self.unknown.clone(), Some(result.unknown.iter().cloned().collect()));
+                outcome.unknown = unknown.filter(|unknown| self.unknown.as_ref() != Some(unknown));
+                outcome.digest = Some(result.digest.clone());
+                outcome.passes = point.is_some_and(|point| result.reached.contains(point));
             }
-            Reply::Died { is_stuck, .. } => news.stuck = *is_stuck,
+            Response::Died { is_stuck, .. } => outcome.stuck = *is_stuck,
         }
-        news.is_first = news.reason.as_ref().is_some_and(|reason| !self.kinds.contains_key(reason));
-        self.take(news.clone());
-        news
+        outcome.is_first = outcome.reason.as_ref().is_some_and(|reason| !self.kinds.contains_key(reason));
+        self.take(outcome.clone());
+        outcome
     }
 
     /// Takes what a run found, as it was written down.
-    pub(crate) fn take(&mut self, news: News) {
-        self.ran.insert(news.seed);
-        self.simulated += news.simulated;
-        self.reached.extend(news.reached);
-        self.unknown = in_both(self.unknown.take(), news.unknown);
-        if let Some(reason) = news.reason {
-            self.kinds.entry(reason).or_default().seeds.insert(news.seed);
-            self.failed.insert(news.seed);
+    pub(crate) fn take(&mut self, outcome: SeedResult) {
+        self.ran.insert(outcome.seed);
+        self.simulated += outcome.simulated;
+        self.reached.extend(outcome.reached);
+        self.unknown = in_both(self.unknown.take(), outcome.unknown);
+        if let Some(reason) = outcome.reason {
+            self.kinds.entry(reason).or_default().seeds.insert(outcome.seed);
+            self.failed.insert(outcome.seed);
         }
-        self.reaching.extend(news.passes.then_some(news.seed));
-        self.different.extend(news.different.map(|difference| (news.seed, difference)));
-        self.stuck |= news.stuck;
+        self.reaching.extend(outcome.passes.then_some(outcome.seed));
+        self.different.extend(outcome.different.map(|difference| (outcome.seed, difference)));
+        self.stuck |= outcome.stuck;
     }
 
-    pub(crate) fn add_small(&mut self, reason: &Reason, failing: Failing) {
-        self.kinds.entry(reason.clone()).or_default().small = Some(failing);
+    pub(crate) fn add_shrunk(&mut self, reason: &Reason, shrunk: ShrunkFailure) {
+        self.kinds.entry(reason.clone()).or_default().small = Some(shrunk);
     }
 
     pub(crate) fn kinds(&self) -> usize {
@@ -181,7 +188,7 @@ impl Findings {
         match (self.stuck, self.different.is_empty(), self.kinds.is_empty()) {
             (true, _, _) => Exit::Stuck,
             (_, false, _) => Exit::Nondeterministic,
-            (_, _, false) => Exit::Disappointed,
+            (_, _, false) => Exit::NotAsExpected,
             (_, _, true) => Exit::AsExpected,
         }
     }
@@ -242,7 +249,7 @@ impl Findings {
             "reached": self.reached,
             "unreached": self.unreached(),
             "reaching": self.reaching,
-            "not_run": self.left.iter().map(Left::json).collect::<Vec<_>>(),
+            "not_run": self.left.iter().map(NotRun::json).collect::<Vec<_>>(),
             "unknown": self.unknown.clone().unwrap_or_default(),
             "simulated_ms": milliseconds(self.simulated),
             "wall_ms": milliseconds(wall),
@@ -251,8 +258,8 @@ impl Findings {
 }
 
 /// One line for a new kind of failure.
-pub(crate) fn line(reason: &Reason, failing: &Failing) -> String {
-    let Failing { faults_before, faults, replay } = failing;
+pub(crate) fn line(reason: &Reason, shrunk: &ShrunkFailure) -> String {
+    let ShrunkFailure { faults_before, faults, replay } = shrunk;
     format!("{reason}: {faults} of {faults_before} faults left\n  {replay}")
 }
 

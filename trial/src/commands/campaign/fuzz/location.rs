@@ -11,7 +11,7 @@ use crate::commands::folder;
 const COPIES: &str = "runs";
 
 #[derive(Clone, Debug)]
-pub(super) struct Place {
+pub(super) struct Location {
     pub(super) folder: PathBuf,
     pub(super) url: Option<Url>,
 }
@@ -31,15 +31,15 @@ pub(super) enum Cloud {
     Azure,
 }
 
-impl Place {
-    pub(super) fn parser() -> impl TypedValueParser<Value = Place> {
-        PathBufValueParser::new().try_map(Place::parse)
+impl Location {
+    pub(super) fn parser() -> impl TypedValueParser<Value = Location> {
+        PathBufValueParser::new().try_map(Location::parse)
     }
 
-    fn parse(path: PathBuf) -> Result<Place, String> {
+    fn parse(path: PathBuf) -> Result<Location, String> {
         let url = path.to_str().and_then(|text| text.split_once("://"));
         let Some((scheme, rest)) = url.filter(|(scheme, _)| *scheme != "file") else {
-            return Ok(Place { folder: folder(path)?, url: None });
+            return Ok(Location { folder: folder(path)?, url: None });
         };
         let cloud = [Cloud::Amazon, Cloud::Google, Cloud::Azure].into_iter().find(|cloud| cloud.scheme() == scheme);
         let cloud = cloud.ok_or("name a folder, or a URL that begins with s3://, gs:// or az://")?;
@@ -50,7 +50,7 @@ impl Place {
             return Err(format!("write {scheme}://BUCKET/FOLDER, without `*`, `.`, `..` or empty names"));
         }
         let url = Url { cloud, bucket: bucket.into(), key: key.into() };
-        Ok(Place { folder: url.copy(), url: Some(url) })
+        Ok(Location { folder: url.copy(), url: Some(url) })
     }
 }
 
@@ -88,7 +88,7 @@ mod tests {
 
     #[test]
     fn a_working_copy_lies_below_runs() {
-        let folder = |text: &str| Place::parse(text.into()).map(|place| place.folder).ok();
+        let folder = |text: &str| Location::parse(text.into()).map(|place| place.folder).ok();
         assert_eq!(folder("/shared/fuzz"), Some("/shared/fuzz".into()));
         assert_eq!(folder("s3://nightly/fuzz/2/"), Some("runs/s3/nightly/fuzz/2".into()));
         assert_eq!(folder("gs://nightly"), Some("runs/gs/nightly".into()));

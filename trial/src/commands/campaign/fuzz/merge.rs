@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use miette::miette;
 
-use super::location::Place;
+use super::location::Location;
 use super::mirror::{self, Mirror};
-use super::plan::{Left, Plan};
+use super::plan::{NotRun, Plan};
 use super::seeds::Shard;
 use super::state::{self, Saved};
 use crate::commands::{Exit, coverage, print, read_file, write_file};
@@ -19,11 +19,11 @@ const MISSING_MAX: usize = 100;
 #[derive(Args)]
 pub(crate) struct Arguments {
     /// What `trial fuzz --out` wrote: the folders of all shards, or of several runs of the same seeds. A URL stands for the shards below it, too
-    #[arg(value_name = "FOLDER|URL", required = true, value_parser = Place::parser())]
-    places: Vec<Place>,
+    #[arg(value_name = "FOLDER|URL", required = true, value_parser = Location::parser())]
+    places: Vec<Location>,
     /// Write the merged results and the folders of all failures to this folder
-    #[arg(long, value_name = "DIR|URL", value_parser = Place::parser())]
-    out: Option<Place>,
+    #[arg(long, value_name = "DIR|URL", value_parser = Location::parser())]
+    out: Option<Location>,
     /// Coverage points that other runs reached, from `trial run --points`. They are not listed as missing
     #[arg(long, value_name = "FILE")]
     points: Option<PathBuf>,
@@ -50,7 +50,7 @@ pub(crate) fn merge(arguments: &Arguments) -> miette::Result<Exit> {
         first.belongs_to(other)?;
     }
     let done: BTreeSet<u64> = parts.iter().flat_map(|part| part.saved.runs.keys().copied()).collect();
-    let mut left: Vec<Left> = parts.iter().flat_map(|part| part.left(&done)).collect();
+    let mut left: Vec<NotRun> = parts.iter().flat_map(|part| part.left(&done)).collect();
     left.extend(missing(&parts, &done));
     if let Some(out) = out {
         loses_nothing(first, out, &done)?;
@@ -114,7 +114,7 @@ impl Part {
     }
 
     /// What it was asked to run, and did not, or not yet.
-    fn left(&self, done: &BTreeSet<u64>) -> Vec<Left> {
+    fn left(&self, done: &BTreeSet<u64>) -> Vec<NotRun> {
         let left = self.saved.plans.iter().filter_map(|(plan, end)| {
             let spans = plan.left(done);
             let why = match end {
@@ -123,7 +123,7 @@ impl Part {
                 None if self.is_running => "it is still running",
                 None => "it was cut short, or still runs on another machine",
             };
-            Some(Left { plan: *plan, folder: Some(self.folder.display().to_string()), spans, why })
+            Some(NotRun { plan: *plan, folder: Some(self.folder.display().to_string()), spans, why })
         });
         left.collect()
     }
@@ -150,7 +150,7 @@ fn loses_nothing(part: &Part, out: &Path, done: &BTreeSet<u64>) -> miette::Resul
 }
 
 /// Shards that no folder has.
-fn missing(parts: &[Part], done: &BTreeSet<u64>) -> Vec<Left> {
+fn missing(parts: &[Part], done: &BTreeSet<u64>) -> Vec<NotRun> {
     // One shard may have been given more seeds, or more time, than another.
     let mut shards: BTreeMap<(u64, u64), (Option<u64>, BTreeSet<u64>)> = BTreeMap::new();
     for plan in parts.iter().flat_map(|part| part.saved.plans.keys()) {
@@ -164,7 +164,7 @@ fn missing(parts: &[Part], done: &BTreeSet<u64>) -> Vec<Left> {
             let plan = Plan { from, last, shard: Shard { number, of } };
             let spans = plan.left(done);
             if !spans.is_empty() {
-                missing.push(Left { plan, folder: None, spans, why: "no folder has this shard" });
+                missing.push(NotRun { plan, folder: None, spans, why: "no folder has this shard" });
             }
         }
     }
@@ -185,8 +185,8 @@ fn joined(parts: Vec<Part>, folder: Option<&Path>) -> miette::Result<Saved> {
             let known = all.plans.entry(plan).or_default();
             *known = known.or(end);
         }
-        part.runs.into_values().for_each(|news| all.add(news));
-        part.small.into_iter().for_each(|(reason, small)| all.add_small(reason, small));
+        part.runs.into_values().for_each(|outcome| all.add(outcome));
+        part.small.into_iter().for_each(|(reason, small)| all.add_shrunk(reason, small));
     }
     Ok(all)
 }

@@ -11,9 +11,9 @@ use std::time::{Duration, Instant, SystemTime};
 use miette::{IntoDiagnostic, WrapErr, miette};
 
 use super::bucket::Bucket;
-use super::location::{Place, Url};
+use super::location::{Location, Url};
 use super::state;
-use crate::commands::{read_file, tell, write_file};
+use crate::commands::{print_stderr, read_file, write_file};
 
 /// The work that is lost with a machine.
 const UPLOAD_EVERY: Duration = Duration::from_secs(30);
@@ -29,7 +29,7 @@ pub(super) struct Mirror {
 
 impl Mirror {
     /// Brings what the store has of this fuzz to the working copy. None for a plain folder.
-    pub(super) fn open(place: &Place) -> miette::Result<Option<Mirror>> {
+    pub(super) fn open(place: &Location) -> miette::Result<Option<Mirror>> {
         let Some(url) = place.url.clone() else { return Ok(None) };
         let bucket = Bucket::open(&url).and_then(|bucket| download(&bucket, &url).map(|_| bucket));
         let bucket = bucket.wrap_err_with(|| format!("cannot read {url}"))?;
@@ -41,7 +41,7 @@ impl Mirror {
         if self.due <= Instant::now()
             && let Err(error) = self.upload()
         {
-            tell(&format!("{error}: {}", error.root_cause()));
+            print_stderr(&format!("{error}: {}", error.root_cause()));
         }
     }
 
@@ -67,7 +67,7 @@ impl Mirror {
 }
 
 /// The folders with the results of these places. No shell expands `*` in a URL, so one stands for the fuzzes right below it, too.
-pub(super) fn gather(places: &[Place]) -> miette::Result<Vec<PathBuf>> {
+pub(super) fn gather(places: &[Location]) -> miette::Result<Vec<PathBuf>> {
     let mut folders = Vec::new();
     for place in places {
         match &place.url {
@@ -105,7 +105,7 @@ fn download(bucket: &Bucket, url: &Url) -> miette::Result<Option<PathBuf>> {
     }
     for folder in folders.iter().map(|name| url.join(name)) {
         let (files, _) = bucket.list(&folder.key)?;
-        if files.iter().any(|name| name == state::DRAWN) {
+        if files.iter().any(|name| name == state::GENERATED_FILE) {
             for file in files.iter().map(|name| folder.join(name)) {
                 write_file(&file.copy(), &bucket.get(&file.key)?)?;
             }

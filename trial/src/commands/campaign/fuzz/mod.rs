@@ -33,19 +33,19 @@ use parking_lot::Mutex;
 use scenarios::{Profile, Scenario, random};
 use trial::{Options, Reason, ShrinkLimits};
 
-use self::findings::{Failing, Findings, News};
-use self::location::Place;
+use self::findings::{Findings, SeedResult, ShrunkFailure};
+use self::location::Location;
 use self::mirror::Mirror;
-use self::plan::{End, Left, Plan};
+use self::plan::{End, NotRun, Plan};
 use self::progress::Progress;
 use self::seeds::{Seeds, Shard};
 use self::state::{Header, Saved, State};
-use super::guided_search::Guide;
+use super::guided_search::GuidedSearch;
 use super::interrupt;
 use super::shrink::Shrinker;
-use super::worker::{Answer, Job, Reply, Told, Worker};
+use super::worker::{Job, Response, RunResult, ScenarioSource, Worker};
 use crate::commands::run::determinism;
-use crate::commands::{Exit, Named, cores, coverage, parse_bug, parse_span, print, tell, write_file};
+use crate::commands::{Exit, NamedScenario, cores, coverage, parse_bug, parse_span, print, print_stderr, write_file};
 
 /// Seeds of a fuzz that is told neither how many nor for how long.
 const SEEDS_DEFAULT: u64 = 100;
@@ -86,8 +86,8 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "P", default_value_t = Profile::Standard, value_parser = parse_profile)]
     profile: Profile,
     /// The folder for failures and progress, or a URL such as s3://bucket/fuzz. With the same arguments a run that was interrupted continues
-    #[arg(long, value_name = "DIR|URL", default_value = "runs/fuzz", value_parser = Place::parser())]
-    out: Place,
+    #[arg(long, value_name = "DIR|URL", default_value = "runs/fuzz", value_parser = Location::parser())]
+    out: Location,
     /// Coverage points that other runs reached, from `trial run --points`. They are not listed as missing
     #[arg(long, value_name = "FILE")]
     points: Option<PathBuf>,
@@ -157,12 +157,12 @@ fn parse_point(text: &str) -> Result<String, String> {
 pub(super) fn corpus(folder: &Path) -> miette::Result<Vec<u64>> {
     let saved = Saved::read(&state::file(folder))?;
     saved.header.has_seeds(folder)?;
-    let is_useful = |news: &&News| !news.reached.is_empty() && news.reason.is_none();
-    Ok(saved.runs.values().filter(is_useful).map(|news| news.seed).collect())
+    let is_useful = |outcome: &&SeedResult| !outcome.reached.is_empty() && outcome.reason.is_none();
+    Ok(saved.runs.values().filter(is_useful).map(|outcome| outcome.seed).collect())
 }
 
 /// A scenario, and the seed that it is run with.
-struct Drawn {
+struct Generated {
     /// What this run is called: the seed of a random scenario.
     number: u64,
     seed: u64,
@@ -175,7 +175,7 @@ struct Fuzz<'a> {
     arguments: &'a Arguments,
     plan: Plan,
     seeds: Mutex<Seeds>,
-    guide: Option<Mutex<Guide>>,
+    guide: Option<Mutex<GuidedSearch>>,
     deadline: Option<Instant>,
     /// Failures that an earlier run left to be made small.
     reducing: Mutex<BTreeMap<Reason, u64>>,
@@ -197,7 +197,7 @@ pub(crate) fn fuzz(arguments: &Arguments) -> miette::Result<Exit> {
     let bounded = arguments.seeds.or(arguments.time.is_none().then_some(SEEDS_DEFAULT));
     let reached_elsewhere = arguments.points.as_deref().map(coverage::read).transpose()?.unwrap_or_default();
     let corpus = arguments.corpus.as_deref().map(corpus).transpose()?.unwrap_or_default();
-    let guide = || Guide::new(arguments.profile, corpus, arguments.from);
+    let guide = || GuidedSearch::new(arguments.profile, corpus, arguments.from);
     let guide = arguments.guided.then(guide).map(Mutex::new);
     let plan = Plan::new(arguments.from, bounded, arguments.shard()?);
     let header = Header::new(arguments.profile, arguments.plant, arguments.guided)?;
@@ -225,7 +225,7 @@ pub(crate) fn fuzz(arguments: &Arguments) -> miette::Result<Exit> {
     let end = |is_interrupted| fuzz.end(is_interrupted, began.elapsed());
     let interrupted = || {
         if let Err(error) = end(true) {
-            tell(&format!("{error:?}"))
+            print_stderr(&format!("{error:?}"))
         }
     };
     interrupt::work(arguments.jobs.unwrap_or_else(cores), || fuzz.work(), interrupted)?;
@@ -240,7 +240,7 @@ impl Fuzz<'_> {
     fn work(&self) {
         let left = || self.reducing.lock().pop_first();
         while let Some((reason, seed)) = left() {
-            if let Err(error) = self.make_small(&Drawn { number: seed, seed, changed: None }, &reason) {
+            if let Err(error) = self.shrink_failure(&Generated { number: seed, seed, changed: None }, &reason) {
                 *self.error.lock() = Some(error);
             }
         }
@@ -280,7 +280,7 @@ impl Fuzz<'_> {
             End::TimeOver
         };
         if !spans.is_empty() {
-            findings.left = vec![Left { plan: self.plan, folder: None, spans, why: end.why() }];
+            findings.left = vec![NotRun { plan: self.plan, folder: None, spans, why: end.why() }];
         }
         if self.arguments.json {
             print(&format!("{}\n", findings.json(wall)));
@@ -291,93 +291,94 @@ impl Fuzz<'_> {
         self.mirror.as_ref().map_or(Ok(()), |mirror| mirror.lock().upload())
     }
 
-    fn draw(&self, number: u64) -> Drawn {
+    fn generate(&self, number: u64) -> Generated {
         match self.guide.as_ref().map(|guide| guide.lock().next()) {
-            Some((changed, seed)) => Drawn { number, seed, changed: Some(changed) },
-            None => Drawn { number, seed: number, changed: None },
+            Some((changed, seed)) => Generated { number, seed, changed: Some(changed) },
+            None => Generated { number, seed: number, changed: None },
         }
     }
 
-    fn scenario(&self, drawn: &Drawn) -> Scenario {
-        drawn.changed.clone().unwrap_or_else(|| random(drawn.seed, self.arguments.profile))
+    fn scenario(&self, generated: &Generated) -> Scenario {
+        generated.changed.clone().unwrap_or_else(|| random(generated.seed, self.arguments.profile))
     }
 
-    fn job(&self, drawn: &Drawn) -> Job {
+    fn job(&self, generated: &Generated) -> Job {
         let Arguments { profile, plant, .. } = *self.arguments;
-        let source = format!("fuzz-{profile}-{}", drawn.number);
-        let what = match &drawn.changed {
-            Some(scenario) => Told::File(scenario.to_toml()),
-            None => Told::Random(profile.name().into()),
+        let source = format!("fuzz-{profile}-{}", generated.number);
+        let what = match &generated.changed {
+            Some(scenario) => ScenarioSource::File(scenario.to_toml()),
+            None => ScenarioSource::Random(profile.name().into()),
         };
-        Job { seed: drawn.seed, what, plant, source, report: None }
+        Job { seed: generated.seed, what, plant, source, report: None }
     }
 
     fn one(&self, number: u64, worker: &mut Worker) -> miette::Result<()> {
-        let drawn = self.draw(number);
-        let reply = worker.ask(&self.job(&drawn))?;
-        if let (Reply::Answered(answer), Some(guide), Some(scenario)) = (&reply, &self.guide, &drawn.changed) {
-            guide.lock().learn(scenario.clone(), drawn.seed, &answer.passed);
+        let generated = self.generate(number);
+        let response = worker.run(&self.job(&generated))?;
+        if let (Response::Completed(result), Some(guide), Some(scenario)) = (&response, &self.guide, &generated.changed)
+        {
+            guide.lock().learn(scenario.clone(), generated.seed, &result.passed);
         }
-        let difference = match &reply {
-            Reply::Answered(answer) if number.is_multiple_of(TWICE_EVERY) => self.difference(&drawn, answer)?,
+        let difference = match &response {
+            Response::Completed(result) if number.is_multiple_of(TWICE_EVERY) => self.difference(&generated, result)?,
             _ => None,
         };
-        let reason = reply.reasons().into_iter().next();
+        let reason = response.reasons().into_iter().next();
         let (is_first, passes) = {
             let findings = &mut *self.findings.lock();
-            let mut news = findings.add(number, &reply, difference, self.arguments.reaching.as_ref());
-            let is_first = news.is_first && findings.kinds() <= SHRUNK_MAX;
-            news.reducing = is_first && !self.arguments.no_shrink;
-            self.state.lock().write(&news)?;
+            let mut outcome = findings.add(number, &response, difference, self.arguments.reaching.as_ref());
+            let is_first = outcome.is_first && findings.kinds() <= SHRUNK_MAX;
+            outcome.reducing = is_first && !self.arguments.no_shrink;
+            self.state.lock().write(&outcome)?;
             self.progress.step(findings);
-            (is_first, news.passes)
+            (is_first, outcome.passes)
         };
         if passes {
-            let replay = self.write_drawn(&drawn, &format!("reaching-{number}"))?;
-            self.tell(&format!("seed {number} passes it\n  {replay}\n"));
+            let replay = self.write_generated(&generated, &format!("reaching-{number}"))?;
+            self.announce(&format!("seed {number} passes it\n  {replay}\n"));
         }
         match reason {
             Some(reason) if is_first => {
-                let replay = self.write_drawn(&drawn, &format!("{}-{number}", slug(&reason)))?;
-                self.tell(&format!("seed {number}: {reason}\n  {replay}\n"));
-                if self.arguments.no_shrink { Ok(()) } else { self.make_small(&drawn, &reason) }
+                let replay = self.write_generated(&generated, &format!("{}-{number}", slug(&reason)))?;
+                self.announce(&format!("seed {number}: {reason}\n  {replay}\n"));
+                if self.arguments.no_shrink { Ok(()) } else { self.shrink_failure(&generated, &reason) }
             }
             _ => Ok(()),
         }
     }
 
-    fn tell(&self, text: &str) {
+    fn announce(&self, text: &str) {
         if !self.arguments.json {
             self.progress.print(text);
         }
     }
 
     /// Writes a scenario down as it was drawn. Answers what runs it again.
-    fn write_drawn(&self, drawn: &Drawn, folder: &str) -> miette::Result<String> {
-        let file = self.arguments.out.folder.join(folder).join(state::DRAWN);
-        write_file(&file, self.scenario(drawn).to_toml().as_bytes())?;
+    fn write_generated(&self, generated: &Generated, folder: &str) -> miette::Result<String> {
+        let file = self.arguments.out.folder.join(folder).join(state::GENERATED_FILE);
+        write_file(&file, self.scenario(generated).to_toml().as_bytes())?;
         let plant = self.arguments.plant.map(|bug| format!(" --plant {}", bug.name())).unwrap_or_default();
-        Ok(format!("trial run {} --seed {}{plant}", file.display(), drawn.seed))
+        Ok(format!("trial run {} --seed {}{plant}", file.display(), generated.seed))
     }
 
     /// Runs a seed again, in a process that ran nothing before. What differs, if something does.
-    fn difference(&self, drawn: &Drawn, first: &Answer) -> miette::Result<Option<String>> {
-        let second = match Worker::new().ask(&self.job(drawn))? {
-            Reply::Answered(answer) if answer.digest == first.digest => return Ok(None),
-            Reply::Answered(answer) => format!("digest {} and then {}", first.digest, answer.digest),
-            Reply::Died { how, .. } => format!("digest {} and then {how}", first.digest),
+    fn difference(&self, generated: &Generated, first: &RunResult) -> miette::Result<Option<String>> {
+        let second = match Worker::new().run(&self.job(generated))? {
+            Response::Completed(result) if result.digest == first.digest => return Ok(None),
+            Response::Completed(result) => format!("digest {} and then {}", first.digest, result.digest),
+            Response::Died { how, .. } => format!("digest {} and then {how}", first.digest),
         };
-        let (plant, scenario) = (self.arguments.plant, self.scenario(drawn));
+        let (plant, scenario) = (self.arguments.plant, self.scenario(generated));
         let options = Options { source: "twice".into(), plant, record: true, ..Options::default() };
         let finished = trial::run(&scenario, first.seed, &options);
-        let named = Named { source: "twice".into(), scenario };
+        let named = NamedScenario { source: "twice".into(), scenario };
         let event = determinism::compare(&named, first.seed, plant, &finished)?;
         Ok(Some(event.map_or(second.clone(), |event| format!("{second}\n{event}"))))
     }
 
     /// Makes the first failure of a kind smaller, and writes it down.
-    fn make_small(&self, drawn: &Drawn, reason: &Reason) -> miette::Result<()> {
-        let (number, seed, scenario) = (drawn.number, drawn.seed, self.scenario(drawn));
+    fn shrink_failure(&self, generated: &Generated, reason: &Reason) -> miette::Result<()> {
+        let (number, seed, scenario) = (generated.number, generated.seed, self.scenario(generated));
         let folder = self.arguments.out.folder.join(format!("{}-{number}", slug(reason)));
         let mut limits =
             ShrinkLimits::from_environment(ShrinkLimits::default().time).map_err(|error| miette!("{error}"))?;
@@ -389,11 +390,11 @@ impl Fuzz<'_> {
             None => return Err(miette!("seed {number} fails with others before it, and not alone: {reason}")),
         };
         let kept = shrinker.keep(&small, &folder)?;
-        let failing = Failing { faults_before: before, faults: small.scenario.faults.len(), replay: kept.replay };
+        let shrunk = ShrunkFailure { faults_before: before, faults: small.scenario.faults.len(), replay: kept.replay };
         let findings = &mut *self.findings.lock();
-        self.tell(&format!("{}\n", findings::line(reason, &failing)));
-        self.state.lock().write_small(reason, &failing)?;
-        findings.add_small(reason, failing);
+        self.announce(&format!("{}\n", findings::line(reason, &shrunk)));
+        self.state.lock().write_shrunk(reason, &shrunk)?;
+        findings.add_shrunk(reason, shrunk);
         Ok(())
     }
 }

@@ -42,7 +42,7 @@ pub(crate) struct Span {
 
 /// Seeds that a fuzz was asked to run and did not.
 #[derive(Clone, Debug)]
-pub(crate) struct Left {
+pub(crate) struct NotRun {
     pub(crate) plan: Plan,
     /// Where its results are, if several fuzzes are told of.
     pub(crate) folder: Option<String>,
@@ -123,16 +123,16 @@ impl Display for Span {
     }
 }
 
-impl Left {
+impl NotRun {
     pub(crate) fn json(&self) -> serde_json::Value {
-        let Left { plan, folder, spans, why } = self;
+        let NotRun { plan, folder, spans, why } = self;
         json!({ "shard": plan.shard, "folder": folder, "count": count(spans), "seeds": spans, "why": why })
     }
 }
 
-impl Display for Left {
+impl Display for NotRun {
     fn fmt(&self, f: &mut Formatter<'_>) -> std::fmt::Result {
-        let Left { plan, folder, spans, why } = self;
+        let NotRun { plan, folder, spans, why } = self;
         let all = count(&plan.left(&BTreeSet::new()));
         match (count(spans), all) {
             (Some(0), _) => write!(f, "none")?,

@@ -8,14 +8,14 @@ use parking_lot::Mutex;
 
 use super::findings::{Findings, hours};
 use crate::commands::coverage;
-use crate::commands::{print, tell};
+use crate::commands::{print, print_stderr};
 
 /// Where nobody watches: a line so often.
 const LINE_EVERY: Duration = Duration::from_secs(10);
 
 pub(crate) struct Progress {
     bar: ProgressBar,
-    is_watched: bool,
+    is_terminal: bool,
     began: Instant,
     last_line: Mutex<Duration>,
 }
@@ -24,14 +24,14 @@ impl Progress {
     /// Of so many seeds; none: nobody knows how many.
     pub(crate) fn new(seeds: Option<u64>, began: Instant) -> Progress {
         let bar = seeds.map_or_else(ProgressBar::new_spinner, ProgressBar::new);
-        let is_watched = std::io::stderr().is_terminal();
-        bar.set_draw_target(if is_watched { ProgressDrawTarget::stderr() } else { ProgressDrawTarget::hidden() });
+        let is_terminal = std::io::stderr().is_terminal();
+        bar.set_draw_target(if is_terminal { ProgressDrawTarget::stderr() } else { ProgressDrawTarget::hidden() });
         let template =
             if seeds.is_some() { "{wide_bar} {pos} of {len} seeds, {msg}" } else { "{spinner} {pos} seeds, {msg}" };
         if let Ok(style) = ProgressStyle::with_template(template) {
             bar.set_style(style);
         }
-        Progress { bar, is_watched, began, last_line: Mutex::new(Duration::ZERO) }
+        Progress { bar, is_terminal, began, last_line: Mutex::new(Duration::ZERO) }
     }
 
     /// One seed more is done.
@@ -46,13 +46,13 @@ impl Progress {
             coverage::all().len(),
             findings.failed.len()
         );
-        if self.is_watched {
+        if self.is_terminal {
             return self.bar.set_message(text);
         }
         let mut last_line = self.last_line.lock();
         if LINE_EVERY <= passed.saturating_sub(*last_line) {
             *last_line = passed;
-            tell(&format!("{} seeds, {text}", self.bar.position()));
+            print_stderr(&format!("{} seeds, {text}", self.bar.position()));
         }
     }
 

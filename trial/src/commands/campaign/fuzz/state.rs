@@ -24,14 +24,14 @@ use serde::{Deserialize, Serialize};
 use trial::Reason;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::findings::{Failing, Findings, News};
+use super::findings::{Findings, SeedResult, ShrunkFailure};
 use super::plan::{End, Plan};
 use crate::commands::{read_text, write_file};
 
 pub(super) const FILE: &str = "fuzz.jsonl";
 
 /// The scenario as it was drawn, by which the folder of a failure is known.
-pub(super) const DRAWN: &str = "drawn.toml";
+pub(super) const GENERATED_FILE: &str = "drawn.toml";
 
 /// The form of this file.
 const VERSION: u32 = 1;
@@ -59,8 +59,8 @@ struct EndLine {
 }
 
 #[derive(Serialize, Deserialize)]
-struct SmallLine {
-    small: Failing,
+struct ShrunkLine {
+    small: ShrunkFailure,
     reason: Reason,
 }
 
@@ -73,8 +73,8 @@ impl EndLine {
 #[derive(Deserialize)]
 #[serde(untagged)]
 enum Line {
-    Run(News),
-    Small(SmallLine),
+    Run(SeedResult),
+    Small(ShrunkLine),
     Plan(PlanLine),
     End(EndLine),
 }
@@ -84,8 +84,8 @@ pub(crate) struct Saved {
     pub(crate) header: Header,
     /// What it was asked to run, and why each of that ended; none: it did not say.
     pub(crate) plans: BTreeMap<Plan, Option<End>>,
-    pub(crate) runs: BTreeMap<u64, News>,
-    pub(crate) small: BTreeMap<Reason, Failing>,
+    pub(crate) runs: BTreeMap<u64, SeedResult>,
+    pub(crate) small: BTreeMap<Reason, ShrunkFailure>,
     /// Failures that were being made small when it was interrupted, by their seeds.
     reducing: BTreeMap<Reason, u64>,
     pub(crate) wall: Duration,
@@ -93,7 +93,7 @@ pub(crate) struct Saved {
 
 /// What earlier runs left.
 #[derive(Default)]
-pub(crate) struct Before {
+pub(crate) struct Resumed {
     /// Seeds that failed in another program.
     pub(crate) again: BTreeSet<u64>,
     /// Failures that are still to be made small, by their seeds.
@@ -112,9 +112,9 @@ impl State {
     ///
     /// # Errors
     /// If nothing can be written there, or another fuzz is there.
-    pub(crate) fn open(folder: &Path, header: Header, plan: Plan) -> miette::Result<(State, Before)> {
+    pub(crate) fn open(folder: &Path, header: Header, plan: Plan) -> miette::Result<(State, Resumed)> {
         let path = file(folder);
-        let before = if path.exists() { before(&path, &header)? } else { Before::default() };
+        let before = if path.exists() { before(&path, &header)? } else { Resumed::default() };
         if before.findings.ran.is_empty() {
             let line = serde_json::to_string(&header).into_diagnostic()?;
             write_file(&path, format!("{line}\n").as_bytes())?;
@@ -139,14 +139,14 @@ impl State {
     }
 
     /// A run is done.
-    pub(crate) fn write(&mut self, news: &News) -> miette::Result<()> {
-        let line = serde_json::to_string(news).into_diagnostic()?;
+    pub(crate) fn write(&mut self, outcome: &SeedResult) -> miette::Result<()> {
+        let line = serde_json::to_string(outcome).into_diagnostic()?;
         self.line(&line)
     }
 
     /// The first failure of a kind is made small.
-    pub(crate) fn write_small(&mut self, reason: &Reason, failing: &Failing) -> miette::Result<()> {
-        let line = SmallLine { small: failing.clone(), reason: reason.clone() };
+    pub(crate) fn write_shrunk(&mut self, reason: &Reason, shrunk: &ShrunkFailure) -> miette::Result<()> {
+        let line = ShrunkLine { small: shrunk.clone(), reason: reason.clone() };
         self.line(&serde_json::to_string(&line).into_diagnostic()?)
     }
 
@@ -207,13 +207,15 @@ impl Saved {
         let mut current = None;
         for line in text.lines().skip(1) {
             match serde_json::from_str(line) {
-                Ok(Line::Run(news)) => {
-                    saved.reducing.extend(news.reason.clone().filter(|_| news.reducing).map(|it| (it, news.seed)));
-                    saved.add(news);
+                Ok(Line::Run(outcome)) => {
+                    saved
+                        .reducing
+                        .extend(outcome.reason.clone().filter(|_| outcome.reducing).map(|it| (it, outcome.seed)));
+                    saved.add(outcome);
                 }
-                Ok(Line::Small(SmallLine { small, reason })) => {
+                Ok(Line::Small(ShrunkLine { small, reason })) => {
                     saved.reducing.remove(&reason);
-                    saved.add_small(reason, small);
+                    saved.add_shrunk(reason, small);
                 }
                 Ok(Line::Plan(PlanLine { plan })) => {
                     saved.plans.insert(plan, None);
@@ -234,16 +236,16 @@ impl Saved {
         Ok(saved)
     }
 
-    pub(crate) fn add(&mut self, news: News) {
-        match self.runs.entry(news.seed) {
-            Entry::Vacant(entry) => _ = entry.insert(news),
-            Entry::Occupied(mut entry) => entry.get_mut().join(news),
+    pub(crate) fn add(&mut self, outcome: SeedResult) {
+        match self.runs.entry(outcome.seed) {
+            Entry::Vacant(entry) => _ = entry.insert(outcome),
+            Entry::Occupied(mut entry) => entry.get_mut().join(outcome),
         }
     }
 
     /// Keeps the one that was drawn first.
-    pub(crate) fn add_small(&mut self, reason: Reason, small: Failing) {
-        let is_earlier = |other: &Failing| other.drawn() <= small.drawn();
+    pub(crate) fn add_shrunk(&mut self, reason: Reason, small: ShrunkFailure) {
+        let is_earlier = |other: &ShrunkFailure| other.generated() <= small.generated();
         if !self.small.get(&reason).is_some_and(is_earlier) {
             self.small.insert(reason, small);
         }
@@ -251,8 +253,8 @@ impl Saved {
 
     pub(crate) fn findings(&self) -> Findings {
         let mut findings = Findings::default();
-        self.runs.values().cloned().for_each(|news| findings.take(news));
-        self.small.iter().for_each(|(reason, small)| findings.add_small(reason, small.clone()));
+        self.runs.values().cloned().for_each(|outcome| findings.take(outcome));
+        self.small.iter().for_each(|(reason, small)| findings.add_shrunk(reason, small.clone()));
         findings
     }
 
@@ -266,7 +268,7 @@ impl Saved {
         }
         lines.extend(self.runs.values().map(serde_json::to_string));
         for (reason, small) in &self.small {
-            lines.push(serde_json::to_string(&SmallLine { small: small.clone(), reason: reason.clone() }));
+            lines.push(serde_json::to_string(&ShrunkLine { small: small.clone(), reason: reason.clone() }));
         }
         let lines: Vec<String> = lines.into_iter().collect::<Result<_, _>>().into_diagnostic()?;
         Ok(lines.join("\n") + "\n")
@@ -281,7 +283,7 @@ pub(crate) fn file(folder: &Path) -> PathBuf {
 /// The files in the folders of its failures, relative to the folder of the fuzz.
 pub(super) fn files_of_failures(folder: &Path) -> miette::Result<Vec<PathBuf>> {
     let mut names = Vec::new();
-    for failure in entries(folder)?.into_iter().filter(|failure| failure.join(DRAWN).exists()) {
+    for failure in entries(folder)?.into_iter().filter(|failure| failure.join(GENERATED_FILE).exists()) {
         let files = entries(&failure)?.into_iter().filter(|file| file.is_file());
         names.extend(files.filter_map(|file| Some(file.strip_prefix(folder).ok()?.to_owned())));
     }
@@ -301,7 +303,7 @@ pub(crate) fn is_running(path: &Path) -> bool {
     file.is_ok_and(|file| matches!(file.try_lock(), Err(TryLockError::WouldBlock)))
 }
 
-fn before(path: &Path, header: &Header) -> miette::Result<Before> {
+fn before(path: &Path, header: &Header) -> miette::Result<Resumed> {
     let saved = Saved::read(path)?;
     if saved.header.kind() != header.kind() {
         return Err(miette!(
@@ -313,9 +315,9 @@ fn before(path: &Path, header: &Header) -> miette::Result<Before> {
     }
     let findings = saved.findings();
     if saved.header.program != header.program {
-        return Ok(Before { again: findings.failed, ..Before::default() });
+        return Ok(Resumed { again: findings.failed, ..Resumed::default() });
     }
-    Ok(Before { again: BTreeSet::new(), reducing: saved.reducing, findings })
+    Ok(Resumed { again: BTreeSet::new(), reducing: saved.reducing, findings })
 }
 
 /// What program this is: another one gives other runs.

@@ -8,7 +8,7 @@ use miette::{IntoDiagnostic, miette};
 use scenarios::{SERVER_KEYS, Scenario, catalogue, random};
 use server::keys::TOPIC_SETTINGS;
 
-use super::location::Place;
+use super::location::Location;
 use super::mirror;
 use super::parse_profile;
 use super::state::{self, Saved};
@@ -24,8 +24,8 @@ const DEPTH_MAX: usize = 6;
 #[derive(Args)]
 pub(crate) struct Arguments {
     /// What `trial fuzz --out` wrote
-    #[arg(value_name = "FOLDER|URL", required = true, value_parser = Place::parser())]
-    places: Vec<Place>,
+    #[arg(value_name = "FOLDER|URL", required = true, value_parser = Location::parser())]
+    places: Vec<Location>,
     /// Coverage points that the scenario files reached, from `trial run --points`
     #[arg(long, value_name = "FILE")]
     points: Option<PathBuf>,
@@ -35,7 +35,7 @@ pub(crate) struct Arguments {
 }
 
 /// In how many random runs, and in how many scenario files, by word.
-type Words = BTreeMap<String, (usize, usize)>;
+type KeyCounts = BTreeMap<String, (usize, usize)>;
 
 pub(crate) fn table(arguments: &Arguments) -> miette::Result<Exit> {
     let by_files = arguments.points.as_deref().map(coverage::read).transpose()?;
@@ -44,26 +44,26 @@ pub(crate) fn table(arguments: &Arguments) -> miette::Result<Exit> {
         let saved = Saved::read(&state::file(folder))?;
         saved.header.has_seeds(folder)?;
         let profile = parse_profile(saved.header.profile()).map_err(|error| miette!("{error}"))?;
-        for news in saved.runs.values() {
+        for outcome in saved.runs.values() {
             runs += 1;
-            count(&mut words, &random(news.seed, profile), |row| &mut row.0)?;
-            news.reached.iter().for_each(|point| _ = first.entry(point.clone()).or_insert(news.seed));
+            count(&mut words, &random(outcome.seed, profile), |row| &mut row.0)?;
+            outcome.reached.iter().for_each(|point| _ = first.entry(point.clone()).or_insert(outcome.seed));
         }
     }
     let mut files = 0;
-    for scenario in catalogue().iter().filter_map(|tale| tale.scenario().ok()) {
+    for scenario in catalogue().iter().filter_map(|entry| entry.scenario().ok()) {
         files += 1;
         count(&mut words, &scenario, |row| &mut row.1)?;
     }
-    let is_listed = |is_drawn: bool| !arguments.missing || !is_drawn;
+    let is_listed = |is_generated: bool| !arguments.missing || !is_generated;
     let (requests, places): (Vec<String>, Vec<String>) =
-        coverage::all().into_iter().partition(|point| point.starts_with(ASKED));
+        coverage::all().into_iter().partition(|point| point.starts_with(REQUEST_PREFIX));
     for (title, points) in [("Requests", requests), ("Coverage points", places)] {
         print(&format!("## {title}\n\n| | first random run | scenario files |\n|---|---:|---|\n"));
         for point in points.iter().filter(|point| is_listed(first.contains_key(*point))) {
             let seed = first.get(point).map_or("none".into(), |seed| format!("seed {seed}"));
             let told = by_files.as_ref().map_or("", |points| if points.contains(point) { "yes" } else { "no" });
-            print(&format!("| {} | {seed} | {told} |\n", point.strip_prefix(ASKED).unwrap_or(point)));
+            print(&format!("| {} | {seed} | {told} |\n", point.strip_prefix(REQUEST_PREFIX).unwrap_or(point)));
         }
         print("\n");
     }
@@ -77,26 +77,30 @@ pub(crate) fn table(arguments: &Arguments) -> miette::Result<Exit> {
 }
 
 /// How the coverage point of each kind of request begins.
-const ASKED: &str = "a node was asked by ";
+const REQUEST_PREFIX: &str = "a node was asked by ";
 
 /// Counts the words of a scenario, each once.
-fn count(words: &mut Words, scenario: &Scenario, of: impl Fn(&mut (usize, usize)) -> &mut usize) -> miette::Result<()> {
+fn count(
+    words: &mut KeyCounts,
+    scenario: &Scenario,
+    of: impl Fn(&mut (usize, usize)) -> &mut usize,
+) -> miette::Result<()> {
     let value: toml::Value = toml::from_str(&scenario.to_toml()).into_diagnostic()?;
-    let mut said = BTreeSet::new();
-    say(&mut said, String::new(), &value);
-    for word in said {
+    let mut keys = BTreeSet::new();
+    collect_keys(&mut keys, String::new(), &value);
+    for word in keys {
         *of(words.entry(word).or_default()) += 1;
     }
     Ok(())
 }
 
-fn say(said: &mut BTreeSet<String>, here: String, value: &toml::Value) {
+fn collect_keys(keys: &mut BTreeSet<String>, here: String, value: &toml::Value) {
     match value {
-        toml::Value::Table(table) => table.iter().for_each(|(key, value)| say(said, below(&here, key), value)),
+        toml::Value::Table(table) => table.iter().for_each(|(key, value)| collect_keys(keys, below(&here, key), value)),
         toml::Value::Array(values) if values.iter().any(toml::Value::is_table) => {
-            values.iter().for_each(|value| say(said, here.clone(), value));
+            values.iter().for_each(|value| collect_keys(keys, here.clone(), value));
         }
-        _ => _ = said.insert(here),
+        _ => _ = keys.insert(here),
     }
 }
 
@@ -105,10 +109,10 @@ fn below(here: &str, key: &str) -> String {
 }
 
 /// Every word that a scenario may have, by the schema of its files; with what nodes and topics may be told.
-fn possible() -> Words {
+fn possible() -> KeyCounts {
     let schema = scenarios::schema();
     let mut words = BTreeSet::new();
-    look(&mut words, &schema, &schema, String::new(), 0);
+    collect_schema_keys(&mut words, &schema, &schema, String::new(), 0);
     words.extend(SERVER_KEYS.iter().map(|key| below(CONFIG, key.name)));
     words.extend(TOPIC_SETTINGS.iter().map(|setting| below(SETTINGS, setting.name)));
     // These two are tables of what follows.
@@ -117,17 +121,23 @@ fn possible() -> Words {
 }
 
 /// Adds the words below `here` that a part of the schema allows.
-fn look(words: &mut BTreeSet<String>, all: &serde_json::Value, schema: &serde_json::Value, here: String, depth: usize) {
+fn collect_schema_keys(
+    words: &mut BTreeSet<String>,
+    all: &serde_json::Value,
+    schema: &serde_json::Value,
+    here: String,
+    depth: usize,
+) {
     if DEPTH_MAX < depth {
         return;
     }
     let named = schema["$ref"].as_str().and_then(|name| name.strip_prefix('#')).and_then(|name| all.pointer(name));
     if let Some(named) = named {
-        return look(words, all, named, here, depth);
+        return collect_schema_keys(words, all, named, here, depth);
     }
     if let Some(properties) = schema["properties"].as_object() {
         for (key, schema) in properties {
-            look(words, all, schema, below(&here, key), depth + 1);
+            collect_schema_keys(words, all, schema, below(&here, key), depth + 1);
         }
         return;
     }
@@ -135,9 +145,9 @@ fn look(words: &mut BTreeSet<String>, all: &serde_json::Value, schema: &serde_js
     match (alternatives, schema.get("items")) {
         (Some(alternatives), _) => {
             let told = alternatives.iter().filter(|one| one["type"] != "null");
-            told.for_each(|one| look(words, all, one, here.clone(), depth));
+            told.for_each(|one| collect_schema_keys(words, all, one, here.clone(), depth));
         }
-        (None, Some(items)) => look(words, all, items, here, depth),
+        (None, Some(items)) => collect_schema_keys(words, all, items, here, depth),
         (None, None) => _ = words.insert(here),
     }
 }

@@ -148,7 +148,7 @@ fn run(html: &mut String, lesson: &Lesson, run: &Page, top: usize, line: &str, s
         let _ = writeln!(html, "<p>{}</p>", inline(seen));
     }
     html.push_str("<ol class=\"moments\">");
-    for moment in played.moments() {
+    for moment in played.timeline() {
         let _ = write!(html, "<li><time>{}</time> {}</li>", clock(moment.at), escape(&moment.what));
     }
     let _ = write!(

@@ -5,7 +5,7 @@ use std::fmt::Write;
 use scenarios::Lesson;
 
 use super::html::escape;
-use crate::commands::course::Played;
+use crate::commands::course::LessonRun;
 
 /// Bars of a picture.
 const BARS: usize = 60;
@@ -16,12 +16,12 @@ const HEIGHT: f64 = 92.0;
 const AXIS: f64 = 14.0;
 
 /// The most records that a bar of this run stands for.
-pub(super) fn highest(played: &Played, lesson: &Lesson) -> usize {
+pub(super) fn highest(played: &LessonRun, lesson: &Lesson) -> usize {
     played.slots(lesson.number.count, BARS).iter().map(|slot| slot.acknowledged).max().unwrap_or(0)
 }
 
 /// `top` is what a full bar stands for, the same in pictures that are compared.
-pub(super) fn strip(played: &Played, lesson: &Lesson, top: usize) -> String {
+pub(super) fn strip(played: &LessonRun, lesson: &Lesson, top: usize) -> String {
     let length = played.run().scenario.length().as_secs_f64();
     let x = |seconds: f64| (seconds / length * WIDTH).clamp(0.0, WIDTH);
     let label = format!(
@@ -32,7 +32,7 @@ pub(super) fn strip(played: &Played, lesson: &Lesson, top: usize) -> String {
     );
     let mut svg =
         format!("<svg viewBox=\"0 0 {WIDTH} {}\" role=\"img\" aria-label=\"{}\">", HEIGHT + AXIS, escape(&label));
-    for moment in played.moments() {
+    for moment in played.timeline() {
         let Some(until) = moment.until else { continue };
         let (from, to) = (moment.at.as_secs_f64(), until.as_secs_f64());
         // What goes on all the time sets nothing apart.
