@@ -1,7 +1,8 @@
 //! The verdict: what a run showed, for a terminal, for a browser, for a program.
 //!
 //! ```text
-//! Run ──▶ terminal(run)   one aligned line a transition, then the verdicts
+//! Run ──▶ overview(…), conclusion(…)   one screen: key events, verdict, replay command
+//!    ├──▶ terminal(run)   one aligned line per transition, then every invariant
 //!    ├──▶ report(run, history)   one HTML file, nothing to fetch; comparison(…) has two runs side by side
 //!    ├──▶ json(run)       one object
 //!    ├──▶ perfetto(run)   trace events, for viewers of traces
@@ -14,10 +15,12 @@ mod describe;
 mod file;
 mod findings;
 mod json;
+mod key_events;
 mod names;
 mod page;
 mod perfetto;
 mod run;
+mod screen;
 mod terminal;
 mod world;
 
@@ -28,4 +31,5 @@ pub use names::Names;
 pub use page::{comparison, page, report};
 pub use perfetto::perfetto;
 pub use run::{Run, Stats};
-pub use terminal::{Terminal, View, terminal, verdicts};
+pub use screen::{conclusion, overview};
+pub use terminal::{Terminal, View, details, terminal, verdicts};

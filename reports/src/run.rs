@@ -50,18 +50,23 @@ pub struct Stats {
 }
 
 impl Run {
-    /// What the scenario asked for and did not get, a sentence each: broken promises, promises that should have broken, what
-    /// was not reached, and what the run itself missed. Empty: the run went as expected.
+    /// Why the run is not as expected, one sentence per reason: violated invariants, then missed expectations. Empty if
+    /// the run went as expected.
     pub fn disappointments(&self) -> Vec<String> {
-        let expect = &self.scenario.expect;
-        let is_tolerated = |promise: &str| expect.tolerated().any(|tolerated| tolerated == promise);
+        let violations = self.unexpected_violations().map(|verdict| format!("violated: {}", verdict.promise));
+        violations.chain(self.missed_expectations()).collect()
+    }
+
+    /// The violations that the scenario neither expects nor allows.
+    pub(crate) fn unexpected_violations(&self) -> impl Iterator<Item = &Verdict> {
+        let is_tolerated = |name: &str| self.scenario.expect.tolerated().any(|tolerated| tolerated == name);
+        self.verdicts.iter().filter(move |verdict| verdict.outcome == Outcome::Broken && !is_tolerated(verdict.promise))
+    }
+
+    /// Expected violations that did not occur, goals that were not reached, and bounds that were exceeded.
+    pub(crate) fn missed_expectations(&self) -> Vec<String> {
         let mut found = Vec::new();
-        for verdict in &self.verdicts {
-            if verdict.outcome == Outcome::Broken && !is_tolerated(verdict.promise) {
-                found.push(format!("violated: {}", verdict.promise));
-            }
-        }
-        for promise in &expect.broken {
+        for promise in &self.scenario.expect.broken {
             let verdict = self.verdicts.iter().find(|verdict| verdict.promise == promise);
             if !verdict.is_some_and(|verdict| matches!(verdict.outcome, Outcome::Broken | Outcome::Allowed)) {
                 found.push(format!("this scenario expects a violation, and there was none: {promise}"));

@@ -118,21 +118,48 @@ fn row(cells: &Cells<'_>) -> String {
 
 /// The whole view: title, lines, verdicts, and how to see it again.
 pub fn terminal(run: &Run, view: View) -> String {
+    trace(run, view) + &verdicts(run)
+}
+
+/// The trace, every invariant and the run's totals: the long form of [`overview`](crate::overview).
+pub fn details(run: &Run, view: View) -> String {
+    format!("{}{}\n{}", trace(run, view), invariants(run), totals(run))
+}
+
+/// The title, and the trace if the run kept one.
+fn trace(run: &Run, view: View) -> String {
     let names = Names::of(&run.entries, run.topics.clone());
     let mut lines = Terminal::new(names, view);
-    let mut text = format!("{}\nseed {}   {}\n\n{}\n", run.scenario.title, run.seed, run.source, lines.head());
+    let mut text = format!("{}\nseed {}   {}\n\n", run.scenario.title, run.seed, run.source);
+    if run.entries.is_empty() {
+        return text;
+    }
+    let _ = writeln!(text, "{}", lines.head());
     for entry in &run.entries {
         if let Some(line) = lines.line(entry) {
             let _ = writeln!(text, "{line}");
         }
     }
     text.push('\n');
-    text.push_str(&verdicts(run));
     text
 }
 
 /// The verdict table, what was missed, and how to see the run again.
 pub fn verdicts(run: &Run) -> String {
+    let mut text = format!("{}\n{}replay    {}\n", invariants(run), totals(run), run.replay);
+    let disappointments = run.disappointments();
+    if disappointments.is_empty() {
+        let _ = writeln!(text, "\nAs expected{}.", run.reservation());
+    } else {
+        text.push_str("\nNot as expected:\n");
+        for sentence in disappointments {
+            let _ = writeln!(text, "- {sentence}");
+        }
+    }
+    text
+}
+
+fn invariants(run: &Run) -> String {
     let width = run.verdicts.iter().map(|verdict| verdict.promise.chars().count()).max().unwrap_or(0).max(9);
     let mut text = format!("{:width$}  {:<8} detail\n", "invariant", "verdict");
     for verdict in &run.verdicts {
@@ -148,8 +175,13 @@ pub fn verdicts(run: &Run) -> String {
     for sentence in compare(&run.verdicts).sentences() {
         let _ = writeln!(text, "{sentence}");
     }
+    text
+}
+
+/// What the run reached, its records and its digest.
+pub(crate) fn totals(run: &Run) -> String {
     let reached: Vec<String> = run.reached.iter().map(ToString::to_string).collect();
-    let _ = writeln!(text, "\nreached   {}", if reached.is_empty() { "nothing".into() } else { reached.join(", ") });
+    let mut text = format!("reached   {}\n", if reached.is_empty() { "nothing".into() } else { reached.join(", ") });
     let stats = &run.stats;
     let _ = writeln!(
         text,
@@ -159,16 +191,6 @@ pub fn verdicts(run: &Run) -> String {
         stats.simulated.as_secs_f64()
     );
     let _ = writeln!(text, "digest    {}   events {}", run.digest, stats.events);
-    let _ = writeln!(text, "replay    {}", run.replay);
-    let disappointments = run.disappointments();
-    if disappointments.is_empty() {
-        let _ = writeln!(text, "\nAs expected{}.", run.reservation());
-    } else {
-        text.push_str("\nNot as expected:\n");
-        for sentence in disappointments {
-            let _ = writeln!(text, "- {sentence}");
-        }
-    }
     text
 }
 

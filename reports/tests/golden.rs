@@ -173,6 +173,40 @@ fn a_broken_promise_is_named_with_its_event_and_all_that_was_missed() {
     insta::assert_snapshot!(reports::verdicts(&broken()));
 }
 
+fn screen(run: &Run) -> String {
+    let history = History::default();
+    let findings = reports::findings(run, &history);
+    reports::overview(run, &history, &findings) + &reports::conclusion(run, &findings)
+}
+
+#[test]
+fn one_screen_shows_faults_and_their_consequences_but_no_start_up() {
+    insta::assert_snapshot!(screen(&run()));
+}
+
+#[test]
+fn one_screen_of_a_failure_ends_with_the_explanation_and_the_replay_command() {
+    insta::assert_snapshot!(screen(&broken()));
+}
+
+#[test]
+fn many_faults_do_not_crowd_out_the_events_before_a_violation() {
+    let mut trace = Trace(entries());
+    for id in 2..200 {
+        let text = format!("slow link {id} {}", "x".repeat(200));
+        trace.at(20_000 + u64::from(id) * 1_000, "world", What::FaultBegan { id, text });
+    }
+    trace.saw(300_000, "broker 3", changed(Some(3), 2, &[3]));
+    let mut run = broken();
+    run.verdicts[1].at = trace.0.last().map(|entry| entry.index);
+    run.entries = trace.0;
+    let text = screen(&run);
+    for part in ["slow link 199 ", "broker 3 becomes leader of orders/0", "violation: broker 3", "more not shown"] {
+        assert!(text.contains(part), "{part}: {text}");
+    }
+    assert!(text.lines().count() <= 30 && text.lines().all(|line| line.chars().count() <= 100), "{text}");
+}
+
 #[test]
 fn one_object_tells_a_program_everything() {
     insta::assert_snapshot!(serde_json::to_string_pretty(&json(&broken())).unwrap());

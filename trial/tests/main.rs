@@ -11,6 +11,7 @@ mod links;
 mod liveness;
 mod misuse;
 mod new;
+mod one_screen;
 mod planted;
 mod random;
 mod scenario_files;

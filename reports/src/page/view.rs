@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 use evidence::{Entry, History, Table, What};
-use invariants::Outcome;
 use model::{Event, PartitionId, Time};
 use serde::Serialize;
 
@@ -295,8 +294,6 @@ fn sentence(description: &Description, names: &Names, is_shown: bool) -> String 
 
 /// True if a violation ended the run, and the scenario would have gone on.
 pub(super) fn ended_early(run: &Run) -> bool {
-    let tolerated: Vec<&String> = run.scenario.expect.tolerated().collect();
-    let broken = run.verdicts.iter().filter(|verdict| verdict.outcome == Outcome::Broken);
-    let mut ends = broken.filter(|verdict| !tolerated.iter().any(|name| **name == verdict.promise));
+    let mut ends = run.unexpected_violations();
     run.entries.last().is_some_and(|last| ends.any(|verdict| verdict.at.is_some_and(|at| last.index <= at + 10)))
 }

@@ -55,7 +55,7 @@ pub(crate) struct Arguments {
     /// Switch off a check in every broker: a bug of docs/bugs.md
     #[arg(long, value_name = "BUG", value_parser = parse_bug)]
     plant: Option<Bug>,
-    /// Print the trace of each run, a line for each change of a role, an epoch or a node, and for each fault
+    /// Print every invariant and the whole trace: each fault, and each change of a role, an epoch or a node
     #[arg(long, conflicts_with = "json")]
     trace: bool,
     /// Write every event of the world into a file, for the process that compares
@@ -110,12 +110,17 @@ fn one(
     }
     let findings = findings(&finished.run, &finished.history);
     summary.add(&finished.run, &findings);
+    let is_one_line = many && finished.is_as_expected();
     if arguments.json {
         print(&format!("{}\n", super::json(&finished.run, &findings)));
-    } else if many && finished.is_as_expected() {
+    } else if is_one_line {
         print(&in_short(&finished, &findings));
+    } else if arguments.trace {
+        print(&in_full(&finished));
     } else {
-        print(&in_full(&finished, &findings, arguments.trace));
+        print(&overview(&finished, &findings));
+        let page = if arguments.report.is_some() { "" } else { "; --report DIR writes an HTML report" };
+        print(&format!("more      --trace prints every event and invariant{page}\n"));
     }
     if let Some(folder) = &arguments.report {
         let page = write_report(&report_folder(folder, &named.source, seed), &finished.run, &finished.history)?;
@@ -136,6 +141,10 @@ fn one(
                 exit = Exit::Nondeterministic;
             }
         }
+    }
+    if !arguments.json && !is_one_line {
+        print(&reports::conclusion(&finished.run, &findings));
+        print(if many { "\n" } else { "" });
     }
     let seen = finished.run.reached.iter().map(ToString::to_string);
     let passed = seen.chain(finished.run.points.keys().map(ToString::to_string)).collect();
@@ -166,21 +175,14 @@ fn in_short(finished: &Finished, findings: &[Finding]) -> String {
     text
 }
 
-pub(crate) fn in_full(finished: &Finished, findings: &[Finding], trace: bool) -> String {
-    let run = &finished.run;
-    let mut text = String::new();
-    if !trace {
-        text.push_str(&format!("{}\n{}, seed {}\n\n", run.scenario.title, run.source, run.seed));
-    }
-    if findings.iter().any(Finding::is_grave) {
-        findings.iter().for_each(|finding| text.push_str(&format!("{finding}\n")));
-    } else {
-        text.push_str(&format!("{}\n", reports::headline(run, findings)));
-    }
-    text.push('\n');
-    text.push_str(&if trace { reports::terminal(run, View::Transitions) } else { reports::verdicts(run) });
-    text.push_str(&format!("seed      {}\n", run.seed));
-    text
+/// Everything about a run but its conclusion: the trace and every invariant.
+pub(crate) fn in_full(finished: &Finished) -> String {
+    reports::details(&finished.run, View::Transitions)
+}
+
+/// Everything about a run but its conclusion, on one screen.
+pub(crate) fn overview(finished: &Finished, findings: &[Finding]) -> String {
+    reports::overview(&finished.run, &finished.history, findings)
 }
 
 /// Patterns in place of which the files come that they match: `*` is any text without a slash.

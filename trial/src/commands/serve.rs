@@ -13,7 +13,7 @@ use clap::Args;
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use miette::{IntoDiagnostic, WrapErr, miette};
 use model::Bug;
-use reports::findings;
+use reports::{Finding, findings};
 use scenarios::{Scenario, Setting};
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::flag;
@@ -21,7 +21,7 @@ use trial::serve::{Command, Folder, Gate, Hand, Header, Kept, Live, Outside, Pac
 use trial::{Finished, Options, quoted};
 
 use self::control::Control;
-use super::run::{SEED_DEFAULT, in_full, parse_setting};
+use super::run::{SEED_DEFAULT, in_full, overview, parse_setting};
 use super::{
     Exit, NamedScenario, folder, parse_bug, parse_span, print, print_stderr, program, read_served_scenario, write_file,
     write_report,
@@ -82,7 +82,7 @@ pub(crate) struct ReplayArguments {
     /// Write a report of the run to this folder
     #[arg(long, value_name = "DIR")]
     report: Option<PathBuf>,
-    /// Print the trace
+    /// Print every invariant and the whole trace
     #[arg(long)]
     trace: bool,
 }
@@ -133,7 +133,9 @@ pub(crate) fn serve(arguments: &Serve) -> miette::Result<Exit> {
         print_stderr(&format!("replay    {}", finished.run.replay));
     }
     if arguments.check {
-        return Ok(told(&finished, false));
+        // A served run keeps no trace and may have no recording, so this is the only chance to list its invariants.
+        print(&in_full(&finished));
+        return Ok(conclude(&finished, &findings(&finished.run, &finished.history)));
     }
     for reason in finished.run.disappointments() {
         print_stderr(&format!("the cluster itself did not do as it should: {reason}"));
@@ -250,7 +252,8 @@ pub(crate) fn replay(arguments: &ReplayArguments) -> miette::Result<Exit> {
     let gate = Gate { brokers, outside: Box::new(outside), is_checked, epoch };
     let mut finished = trial::serve::run(&scenario, seed, &options, gate);
     finished.run.replay = replay_line(&arguments.recording, arguments.plant);
-    let exit = told(&finished, arguments.trace);
+    let findings = findings(&finished.run, &finished.history);
+    print(&if arguments.trace { in_full(&finished) } else { overview(&finished, &findings) });
     let now = &finished.run.digest;
     match (then, difference.told()) {
         (None, _) => print("recorded  up to a moment at which it was cut short\n"),
@@ -262,7 +265,7 @@ pub(crate) fn replay(arguments: &ReplayArguments) -> miette::Result<Exit> {
         let page = write_report(folder, &finished.run, &finished.history)?;
         print(&format!("report    {}\n", page.display()));
     }
-    Ok(exit)
+    Ok(conclude(&finished, &findings))
 }
 
 /// Scenario and seed alone do not repeat what real clients did.
@@ -271,7 +274,7 @@ fn replay_line(folder: &Path, plant: Option<Bug>) -> String {
     format!("{} replay {}{plant}", program(), quoted(folder.display()))
 }
 
-fn told(finished: &Finished, with_trace: bool) -> Exit {
-    print(&in_full(finished, &findings(&finished.run, &finished.history), with_trace));
+fn conclude(finished: &Finished, findings: &[Finding]) -> Exit {
+    print(&reports::conclusion(&finished.run, findings));
     if finished.is_as_expected() { Exit::AsExpected } else { Exit::NotAsExpected }
 }

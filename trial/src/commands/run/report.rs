@@ -37,8 +37,9 @@ pub(crate) fn report(arguments: &Arguments) -> miette::Result<Exit> {
     let trace = folder.join("perfetto.json");
     write_file(&trace, format!("{}\n", reports::perfetto(&run)).as_bytes())?;
     let view = if arguments.everything { View::Everything } else { View::Transitions };
-    print(&reports::terminal(&run, view));
+    print(&reports::details(&run, view));
     print(&format!("report    {}\ntrace     {} (for ui.perfetto.dev)\n", page.display(), trace.display()));
+    print(&reports::conclusion(&run, &reports::findings(&run, &history)));
     Ok(if run.disappointments().is_empty() { Exit::AsExpected } else { Exit::NotAsExpected })
 }
 

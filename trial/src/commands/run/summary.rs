@@ -15,6 +15,8 @@ pub(crate) struct Summary {
     /// By kind and by the claim that allows it.
     found: BTreeMap<(FindingKind, Option<String>), Found>,
     longest_wait: Option<(u64, String)>,
+    /// The first run that was not as expected, and its conclusion.
+    first_failure: Option<String>,
 }
 
 #[derive(Debug, Default)]
@@ -28,6 +30,9 @@ impl Summary {
         self.runs += 1;
         self.as_expected += usize::from(run.disappointments().is_empty());
         let name = format!("{} seed {}", run.source, run.seed);
+        if self.first_failure.is_none() && !run.disappointments().is_empty() {
+            self.first_failure = Some(format!("\nFirst failure: {name}{}", reports::conclusion(run, findings)));
+        }
         for finding in findings {
             if finding.kind == FindingKind::Unavailable {
                 if self.longest_wait.as_ref().is_none_or(|(longest, _)| *longest < finding.amount) {
@@ -65,7 +70,7 @@ impl Summary {
             text.push_str(&format!("the longest time without writes: {seconds:.1} s, in {run}\n"));
         }
         text.push_str(&format!("{} of {} runs as expected\n", self.as_expected, self.runs));
-        text
+        text + self.first_failure.as_deref().unwrap_or_default()
     }
 }
 

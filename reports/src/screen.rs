@@ -1,0 +1,132 @@
+//! A run on one screen: an overview, then a conclusion. A command prints its own lines, such as a report's path, between
+//! the two, so that the output always ends with the verdict and the replay command.
+
+use std::fmt::Write;
+
+use evidence::History;
+use invariants::{Outcome, Verdict};
+use textwrap::{Options, WordSeparator, WordSplitter, WrapAlgorithm};
+
+use crate::findings::{Finding, FindingKind, headline};
+use crate::key_events::key_events;
+use crate::run::Run;
+use crate::terminal::totals;
+
+const COLUMNS: usize = 100;
+
+/// Events of an overview; with more, the output would not fit 30 lines.
+const EVENTS_MAX: usize = 10;
+
+/// A conclusion explains this many findings, violations and missed expectations each, and counts the others.
+const EXPLAINED_MAX: usize = 3;
+
+/// The invariant that an overview always shows.
+const DURABILITY: &str = "acknowledged records survive";
+
+/// What was run, its key events, how many invariants held, and the run's totals.
+pub fn overview(run: &Run, history: &History, findings: &[Finding]) -> String {
+    let mut text = format!("{}\n{}, seed {}\n\n", shortened(&run.scenario.title), run.source, run.seed);
+    // A failure needs the lines for its explanation.
+    let limit = if run.disappointments().is_empty() { EVENTS_MAX } else { EVENTS_MAX - 2 };
+    let (events, left_out) = key_events(run, history, findings, limit);
+    for event in &events {
+        let line = format!("{:>8.3} s  {}", event.time.0 as f64 / 1e9, event.sentence());
+        let _ = writeln!(text, "{}", shortened(&line));
+    }
+    if 0 < left_out {
+        let _ = writeln!(text, "{:12}({left_out} more not shown)", "");
+    }
+    if !events.is_empty() {
+        text.push('\n');
+    }
+    text.push_str(&invariants(run));
+    for line in totals(run).lines() {
+        let _ = writeln!(text, "{}", shortened(line));
+    }
+    text
+}
+
+/// Whether the run went as expected, why not, and the command that repeats it.
+pub fn conclusion(run: &Run, findings: &[Finding]) -> String {
+    let mut text = String::from("\n");
+    if run.disappointments().is_empty() {
+        let verdict = format!("As expected{}.", run.reservation());
+        if findings.iter().any(Finding::is_grave) {
+            let _ = writeln!(text, "{verdict}");
+            list(&mut text, findings.iter().map(ToString::to_string).collect());
+        } else {
+            let _ = writeln!(text, "{}", wrapped(&format!("{verdict} {}", headline(run, findings)), "", ""));
+        }
+    } else {
+        text.push_str("Not as expected:\n");
+        let mut violations: Vec<&Verdict> = run.unexpected_violations().collect();
+        violations.sort_by_key(|verdict| verdict.at.unwrap_or(u64::MAX));
+        let explain = |verdict: &&Verdict| {
+            let event = verdict.at.map_or(String::new(), |event| format!(" (event {event})"));
+            format!("violated: {}{event}: {}", verdict.promise, verdict.detail)
+        };
+        list(&mut text, violations.iter().map(explain).collect());
+        let consequences = findings.iter().filter(|finding| finding.kind != FindingKind::Violated);
+        list(&mut text, consequences.map(ToString::to_string).collect());
+        list(&mut text, run.missed_expectations());
+    }
+    let _ = writeln!(text, "replay    {}", run.replay);
+    text
+}
+
+/// One row for durability, and the number of other invariants with each verdict.
+fn invariants(run: &Run) -> String {
+    let (durability, others): (Vec<&Verdict>, Vec<&Verdict>) =
+        run.verdicts.iter().partition(|verdict| verdict.promise == DURABILITY);
+    let mut text = String::new();
+    for Verdict { promise, outcome, detail, .. } in durability {
+        let _ = writeln!(text, "{}", shortened(format!("{promise}  {outcome}  {detail}").trim_end()));
+    }
+    let counted = |(outcome, label): (Outcome, &str)| {
+        let count = others.iter().filter(|verdict| verdict.outcome == outcome).count();
+        (0 < count).then(|| format!("{count} {label}"))
+    };
+    let labels = [
+        (Outcome::Broken, "violated"),
+        (Outcome::Allowed, "violated as the settings allow"),
+        (Outcome::Kept, "kept"),
+        (Outcome::Unknown, "not exercised"),
+    ];
+    let counts: Vec<String> = labels.into_iter().filter_map(counted).collect();
+    if !counts.is_empty() {
+        let _ = writeln!(text, "{:width$}  {}", "other invariants", counts.join(", "), width = DURABILITY.len());
+    }
+    text
+}
+
+fn list(text: &mut String, items: Vec<String>) {
+    // One more item takes no more space than the line that would count it.
+    let shown = if items.len() <= EXPLAINED_MAX + 1 { items.len() } else { EXPLAINED_MAX };
+    for item in &items[..shown] {
+        let _ = writeln!(text, "{}", wrapped(item, "- ", "  "));
+    }
+    if shown < items.len() {
+        let _ = writeln!(text, "- and {} more", items.len() - shown);
+    }
+}
+
+/// Breaks lines at spaces only, so that names and paths can be copied.
+fn wrapped(text: &str, first: &str, others: &str) -> String {
+    let options = Options::new(COLUMNS)
+        .initial_indent(first)
+        .subsequent_indent(others)
+        .break_words(false)
+        .word_separator(WordSeparator::AsciiSpace)
+        .word_splitter(WordSplitter::NoHyphenation)
+        .wrap_algorithm(WrapAlgorithm::FirstFit);
+    textwrap::fill(text, options)
+}
+
+/// One line that fits the screen.
+fn shortened(text: &str) -> String {
+    let line = text.replace(['\n', '\r'], " ");
+    if line.chars().count() <= COLUMNS {
+        return line;
+    }
+    line.chars().take(COLUMNS - 1).chain(['…']).collect()
+}
