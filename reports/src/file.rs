@@ -26,13 +26,13 @@ const VERSION: u32 = 1;
 pub enum RunError {
     #[error("line {line} cannot be read: {error}")]
     Read { line: usize, error: io::Error },
-    #[error("line {line} is not what a run leaves: {why}")]
+    #[error("line {line} is invalid: {why}")]
     Line { line: usize, why: String },
-    #[error("it is the file of a run in form {0}, and this program knows form {VERSION}")]
+    #[error("it has format {0}, and this version of trial reads only format {VERSION}")]
     Version(u32),
-    #[error("it ends before the history begins: the file is cut short")]
+    #[error("the file is truncated: it ends before the history")]
     Short,
-    #[error("its history: {0}")]
+    #[error("invalid history: {0}")]
     History(#[from] HistoryError),
 }
 
@@ -171,8 +171,8 @@ fn verdict(judged: Judged, line: usize) -> Result<Verdict, RunError> {
     let outcome = outcomes.into_iter().find(|outcome| outcome.name() == judged.outcome);
     let promise = PROMISES.iter().find(|promise| **promise == judged.promise);
     Ok(Verdict {
-        promise: promise.ok_or_else(|| wrong(format!("nobody promises \"{}\"", judged.promise)))?,
-        outcome: outcome.ok_or_else(|| wrong(format!("\"{}\" is no verdict", judged.outcome)))?,
+        promise: promise.ok_or_else(|| wrong(format!("unknown invariant \"{}\"", judged.promise)))?,
+        outcome: outcome.ok_or_else(|| wrong(format!("unknown verdict \"{}\"", judged.outcome)))?,
         detail: judged.detail,
         at: judged.at,
     })

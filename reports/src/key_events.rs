@@ -2,7 +2,8 @@
 //!
 //! Only changes count, so the start-up of the cluster and the creation of topics produce nothing. The same change to
 //! several partitions is one event. If there are still too many, the kinds take turns, each offering the event that is
-//! nearest to the run's first finding. Fifty faults therefore cannot crowd out the leader change that one of them caused.
+//! nearest to the run's first finding. Fifty faults therefore cannot crowd out the leader change that one of them
+//! caused.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -21,6 +22,9 @@ const MERGED_WITHIN: Duration = Duration::from_secs(1);
 
 /// An event names this many partitions or nodes, and counts the others.
 const SUBJECTS_MAX: usize = 3;
+
+/// Begins the text of a fault. Its duration is inserted after this word, where a long line does not lose it.
+const FAULT: &str = "fault";
 
 /// What an event is about, the most important first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -128,12 +132,12 @@ impl<'a> Collector<'a> {
         match &entry.what {
             What::FaultBegan { id, text } => {
                 self.faults.insert(*id, self.events.len());
-                self.push(time, Kind::Fault, format!("fault: {text}"));
+                self.push(time, Kind::Fault, format!("{FAULT}: {text}"));
             }
             What::FaultEnded { id } => {
                 let fault = self.faults.remove(id).and_then(|position| self.events.get_mut(position));
                 if let Some(fault) = fault.filter(|fault| fault.time < time) {
-                    fault.text += &format!(", for {}", duration(time.since(fault.time)));
+                    fault.text.insert_str(FAULT.len(), &format!(" for {}", duration(time.since(fault.time))));
                 }
             }
             // A client that sleeps by its own schedule has no fault in the trace.

@@ -47,14 +47,14 @@ const SCRIPT: &str = concat!(
 );
 
 /// What the signs of time line and logs mean.
-const LEGEND: &str = "<summary>What the signs mean</summary>\
+const LEGEND: &str = "<summary>Legend</summary>\
     <p>A record is <i class=\"is-written\"></i>written once a broker has it in its log, and <i class=\"is-committed\"></i>committed once all \
-    replicas in sync have it. With acks=all its producer then gets the acknowledgement; with acks=1 it gets one as soon as the leader has it.</p>\
-    <ul><li>colours: the broker that led when a record was written</li><li><i class=\"is-high\"></i>up to here the leader knows records to be \
-    committed (its high watermark)</li><li><i class=\"is-open\"></i>part of an open transaction</li><li><i class=\"is-aborted\"></i>aborted: readers pass over it</li>\
-    <li><i class=\"is-unsynced\"></i>not yet on the disk: gone if the power fails</li>\
-    <li><i class=\"is-differs\"></i>not in the leader's log</li><li>✕ acknowledged, and lost</li><li>▴ where a consumer reads on</li><li><i class=\"is-deleted\"></i>deleted</li>\
-    <li>▲ a new leader</li><li><i class=\"is-out\"></i>a replica that is not in sync</li></ul>";
+    in-sync replicas have it. With acks=all it is acknowledged when it is committed; with acks=1, as soon as the leader has it.</p>\
+    <ul><li>colour: the broker that was leader when the record was written</li><li><i class=\"is-high\"></i>the leader's high watermark: records below it are \
+    committed</li><li><i class=\"is-open\"></i>part of an open transaction</li><li><i class=\"is-aborted\"></i>aborted: read_committed consumers skip it</li>\
+    <li><i class=\"is-unsynced\"></i>not synced to disk: lost if the power fails</li>\
+    <li><i class=\"is-differs\"></i>not in the leader's log</li><li>✕ acknowledged, and lost</li><li>▴ a consumer's position</li><li><i class=\"is-deleted\"></i>deleted</li>\
+    <li>▲ a new leader</li><li><i class=\"is-out\"></i>an out-of-sync replica</li></ul>";
 
 /// The page of a run, without what only its history tells: losses, and how clients fared.
 pub fn page(run: &Run) -> String {
@@ -127,7 +127,7 @@ fn article(html: &mut String, run: &Run, findings: &[Finding], view: &View, head
         html,
         "</header><div class=\"controls\"></div><div class=\"timeline\"></div><div class=\"replicas\"></div>\
          <details class=\"legend\"{}>{LEGEND}</details>\
-         <div class=\"charts\"></div><div class=\"events\"></div><noscript><p>The time line and the logs need JavaScript.</p></noscript>",
+         <div class=\"charts\"></div><div class=\"events\"></div><noscript><p>The timeline and the logs need JavaScript.</p></noscript>",
         if heading == "h1" { " open" } else { "" }
     );
     for sentence in &view.omitted {
@@ -167,7 +167,7 @@ fn invariants(html: &mut String, run: &Run, link: char) {
         (of(&[Outcome::Broken]), "violated", " open"),
         (of(&[Outcome::Allowed]), "violated, as the settings allow", ""),
         (of(&[Outcome::Kept]), "kept", ""),
-        (of(&[Outcome::Unknown]), "without evidence in this run", ""),
+        (of(&[Outcome::Unknown]), "not exercised by this run", ""),
     ] {
         if verdicts.is_empty() {
             continue;
@@ -196,15 +196,15 @@ fn details(html: &mut String, run: &Run) {
     let reached: Vec<String> = run.reached.iter().map(ToString::to_string).collect();
     let stats = &run.stats;
     let facts = [
-        ("Run it again", format!("<code>{}</code>", escape(&run.replay))),
+        ("Replay", format!("<code>{}</code>", escape(&run.replay))),
         ("What it teaches", escape(&run.scenario.teaches)),
-        ("Claims", escape(&run.claims().join("; "))),
+        ("Settings", escape(&run.claims().join("; "))),
         ("Reached", if reached.is_empty() { "nothing".into() } else { escape(&reached.join(", ")) }),
         ("Records", format!("{} acknowledged, {} consumed", stats.acknowledged, stats.consumed)),
         (
             "Time",
             format!(
-                "{:.3} simulated seconds in {:.3} real ones",
+                "{:.3} simulated seconds in {:.3} s of real time",
                 stats.simulated.as_secs_f64(),
                 stats.wall.as_secs_f64()
             ),

@@ -86,9 +86,9 @@ impl Run {
             verdict.outcome == Outcome::Broken && self.scenario.expect.broken.iter().any(|name| name == verdict.promise)
         };
         if self.verdicts.iter().any(is_known) {
-            ": a known finding, which still breaks"
+            ": the scenario expects this violation"
         } else if self.verdicts.iter().any(|verdict| verdict.outcome == Outcome::Allowed) {
-            ": the claims allow what was violated"
+            ": the settings allow what was violated"
         } else {
             ""
         }
@@ -124,11 +124,11 @@ impl Run {
             }
         }
         for topic in &scenario.topics {
-            add(format!("{} replicas, {} in sync", topic.replicas, topic.min_insync_replicas));
+            add(format!("{} replicas, min.insync.replicas={}", topic.replicas, topic.min_insync_replicas));
         }
         add(match scenario.cluster.flush_policy {
-            scenarios::FlushPolicy::Commit => "synced before it counts".into(),
-            scenarios::FlushPolicy::Os => "synced when the system likes".into(),
+            scenarios::FlushPolicy::Commit => "synced to disk before commit".into(),
+            scenarios::FlushPolicy::Os => "synced by the operating system".into(),
         });
         claims
     }

@@ -1,10 +1,12 @@
-//! A run on one screen: an overview, then a conclusion. A command prints its own lines, such as a report's path, between
+//! A run on one screen: an overview, then a conclusion. A command prints its own lines, such as a report's path,
+//! between
 //! the two, so that the output always ends with the verdict and the replay command.
 
 use std::fmt::Write;
 
 use evidence::History;
 use invariants::{Outcome, Verdict};
+use scenarios::Reach;
 use textwrap::{Options, WordSeparator, WordSplitter, WrapAlgorithm};
 
 use crate::findings::{Finding, FindingKind, headline};
@@ -39,11 +41,7 @@ pub fn overview(run: &Run, history: &History, findings: &[Finding]) -> String {
     if !events.is_empty() {
         text.push('\n');
     }
-    text.push_str(&invariants(run));
-    for line in totals(run).lines() {
-        let _ = writeln!(text, "{}", shortened(line));
-    }
-    text
+    text + &invariants(run) + &reached(run) + &totals(run)
 }
 
 /// Whether the run went as expected, why not, and the command that repeats it.
@@ -99,6 +97,19 @@ fn invariants(run: &Run) -> String {
     text
 }
 
+/// As much of what the run reached as fits one line. A loss comes first, so that it is never left out.
+fn reached(run: &Run) -> String {
+    let mut reached = run.reached.clone();
+    reached.sort_by_key(|reach| *reach != Reach::AckedRecordLost);
+    let words: Vec<String> = reached.iter().map(ToString::to_string).collect();
+    let line = |shown: usize| match words.len() - shown {
+        0 => format!("reached   {}\n", words.join(", ")),
+        more => format!("reached   {} and {more} more\n", words[..shown].join(", ")),
+    };
+    let longest = (1..=words.len()).rev().map(line).find(|line| line.trim_end().chars().count() <= COLUMNS);
+    longest.unwrap_or_default()
+}
+
 fn list(text: &mut String, items: Vec<String>) {
     // One more item takes no more space than the line that would count it.
     let shown = if items.len() <= EXPLAINED_MAX + 1 { items.len() } else { EXPLAINED_MAX };
@@ -128,5 +139,6 @@ fn shortened(text: &str) -> String {
     if line.chars().count() <= COLUMNS {
         return line;
     }
-    line.chars().take(COLUMNS - 1).chain(['…']).collect()
+    let fits: String = line.chars().take(COLUMNS - 1).collect();
+    format!("{} …", fits.rsplit_once(' ').map_or("", |(words, _)| words))
 }

@@ -52,7 +52,7 @@ impl Terminal {
             epoch: "epoch",
             log_end: "log end",
             high_watermark: "high wm",
-            what: "what happens",
+            what: "description",
         });
         format!("{LEGEND}\n{columns}")
     }
@@ -123,7 +123,7 @@ pub fn terminal(run: &Run, view: View) -> String {
 
 /// The trace, every invariant and the run's totals: the long form of [`overview`](crate::overview).
 pub fn details(run: &Run, view: View) -> String {
-    format!("{}{}\n{}", trace(run, view), invariants(run), totals(run))
+    format!("{}{}\n{}{}", trace(run, view), invariants(run), reached(run), totals(run))
 }
 
 /// The title, and the trace if the run kept one.
@@ -146,7 +146,7 @@ fn trace(run: &Run, view: View) -> String {
 
 /// The verdict table, what was missed, and how to see the run again.
 pub fn verdicts(run: &Run) -> String {
-    let mut text = format!("{}\n{}replay    {}\n", invariants(run), totals(run), run.replay);
+    let mut text = format!("{}\n{}{}replay    {}\n", invariants(run), reached(run), totals(run), run.replay);
     let disappointments = run.disappointments();
     if disappointments.is_empty() {
         let _ = writeln!(text, "\nAs expected{}.", run.reservation());
@@ -178,10 +178,14 @@ fn invariants(run: &Run) -> String {
     text
 }
 
-/// What the run reached, its records and its digest.
-pub(crate) fn totals(run: &Run) -> String {
+fn reached(run: &Run) -> String {
     let reached: Vec<String> = run.reached.iter().map(ToString::to_string).collect();
-    let mut text = format!("reached   {}\n", if reached.is_empty() { "nothing".into() } else { reached.join(", ") });
+    format!("reached   {}\n", if reached.is_empty() { "nothing".into() } else { reached.join(", ") })
+}
+
+/// The run's records and its digest.
+pub(crate) fn totals(run: &Run) -> String {
+    let mut text = String::new();
     let stats = &run.stats;
     let _ = writeln!(
         text,

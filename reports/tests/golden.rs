@@ -252,7 +252,7 @@ fn the_page_begins_with_what_was_violated() {
         "trial run replication/leader-loses-power.toml --seed 42",
         "<code>9f86d081884c7d65</code>",
         "<a href=\"#e=24\">event 24</a>",
-        "acks=all; 3 replicas, 2 in sync; synced before it counts",
+        "acks=all; 3 replicas, min.insync.replicas=2; synced to disk before commit",
     ] {
         assert!(html.contains(part), "the page lacks: {part}");
     }
@@ -325,7 +325,7 @@ fn a_page_that_leaves_events_out_says_so_and_keeps_those_before_the_bad_one() {
 fn two_runs_are_compared_from_where_they_part() {
     let (one, mut other) = (run(), run());
     let same = comparison((&one, &History::default()), (&other, &History::default()));
-    assert!(same.contains("<h1>Each run lost nothing.</h1><p>The same happens in both.</p>"));
+    assert!(same.contains("<h1>Each run lost nothing.</h1><p>Both runs have the same events.</p>"));
     other.scenario.producers[0].acks = scenarios::Acks::One;
     other.entries[16].what = What::NodeCrashed;
     let html = comparison((&one, &History::default()), (&other, &History::default()));
@@ -381,12 +381,12 @@ fn a_file_that_no_run_left_is_refused() {
     let whole = String::from_utf8(written()).unwrap();
     let head = whole.lines().next().unwrap();
     for (text, why) in [
-        (String::new(), "cut short"),
-        ("once upon a time".into(), "line 1 is not what a run leaves"),
-        (head.to_owned(), "cut short"),
+        (String::new(), "truncated"),
+        ("once upon a time".into(), "line 1 is invalid"),
+        (head.to_owned(), "truncated"),
         (format!("{head}\n{{\"index\":0}}\n"), "line 2"),
-        (whole.replace("{\"run\":1,", "{\"run\":2,"), "form 2"),
-        (whole.replace("acknowledged records survive", "nothing ever happens"), "nobody promises"),
+        (whole.replace("{\"run\":1,", "{\"run\":2,"), "format 2"),
+        (whole.replace("acknowledged records survive", "nothing ever happens"), "unknown invariant"),
     ] {
         let error = reports::read(text.as_bytes()).unwrap_err().to_string();
         assert!(error.contains(why), "{error}: {why}");

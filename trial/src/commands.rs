@@ -62,7 +62,7 @@ pub(crate) fn program() -> String {
     std::env::args().next().unwrap_or_else(|| "trial".into())
 }
 
-/// Tells beside the output, on standard error; that nobody listens is no error either.
+/// Prints a line on standard error, and ignores a failure to write it.
 pub(crate) fn print_stderr(text: &str) {
     let _gone = writeln!(std::io::stderr(), "{text}");
 }
@@ -74,7 +74,7 @@ pub(crate) fn read_file(path: &Path) -> miette::Result<Vec<u8>> {
 
 pub(crate) fn read_text(path: &Path) -> miette::Result<String> {
     as_text(read_file(path)?)
-        .ok_or_else(|| miette!(help = "save it as UTF-8", "{} is not text in UTF-8", path.display()))
+        .ok_or_else(|| miette!(help = "save it as UTF-8", "{} is not text encoded as UTF-8", path.display()))
 }
 
 /// Text as editors save it: UTF-8, or UTF-16 that says so.
@@ -97,7 +97,7 @@ pub(crate) fn write_file(path: &Path, content: &[u8]) -> miette::Result<()> {
     std::fs::write(path, content).into_diagnostic().wrap_err_with(failed)
 }
 
-/// A scenario, and what to call it: a file's path, or the name of a tale of the catalogue.
+/// A scenario, and what to call it: a file's path, or its name in the catalogue.
 pub(crate) struct NamedScenario {
     pub(crate) source: String,
     pub(crate) scenario: Scenario,
@@ -113,7 +113,7 @@ pub(crate) fn read_scenario_with(name: &str, settings: &[Setting]) -> miette::Re
     read_with_parser(Scenario::parse, name, settings)
 }
 
-/// The same for clients from outside.
+/// Reads a scenario for `trial serve`, which needs no simulated clients.
 pub(crate) fn read_served_scenario(name: &str, settings: &[Setting]) -> miette::Result<NamedScenario> {
     read_with_parser(Scenario::parse_ground, name, settings)
 }
@@ -155,8 +155,8 @@ fn no_such_scenario(text: &str) -> miette::Report {
         scenarios::catalogue().iter().filter(|entry| theme(entry) == of).map(|entry| entry.name()).collect();
     let meant = nearest.map_or(String::new(), |entry| format!("did you mean {}?", entry.name()));
     miette!(
-        help = format!("{meant}\nScenarios of {of}:\n  {}\n`trial scenarios` lists all", names.join("\n  ")),
-        "cannot read {text}: there is no such file, and no scenario of this name"
+        help = format!("{meant}\nScenarios in {of}:\n  {}\n`trial scenarios` lists all of them", names.join("\n  ")),
+        "cannot read {text}: no such file or built-in scenario"
     )
 }
 
@@ -167,7 +167,7 @@ pub(crate) fn parse_bug(text: &str) -> Result<Bug, String> {
         let nearest = Bug::ALL.iter().max_by(|one, other| likeness(one).total_cmp(&likeness(other)));
         let meant = nearest.map_or(String::new(), |bug| format!("; did you mean {}?", bug.name()));
         let names: Vec<&str> = Bug::ALL.iter().map(|bug| bug.name()).collect();
-        format!("no bug has this name{meant} There are: {}", names.join(", "))
+        format!("unknown bug{meant} The bugs are: {}", names.join(", "))
     })
 }
 
@@ -175,9 +175,9 @@ pub(crate) fn parse_bug(text: &str) -> Result<Bug, String> {
 pub(crate) fn folder(path: PathBuf) -> Result<PathBuf, String> {
     match path.to_string_lossy().split_once("://") {
         None => Ok(path),
-        Some(("file", path)) => Err(format!("a URL is no folder: write {path}")),
+        Some(("file", path)) => Err(format!("expected a folder, not a URL: write {path}")),
         Some(_) => {
-            Err("a URL is no folder: name one, and copy it from or to the store with the store's own tool".into())
+            Err("expected a folder, not a URL: use a local folder, and copy it with the object store's own tool".into())
         }
     }
 }
@@ -187,7 +187,7 @@ pub(crate) fn parse_span(text: &str) -> Result<Duration, String> {
     let minutes = text.strip_suffix('m').filter(|minutes| minutes.bytes().all(|byte| byte.is_ascii_digit()));
     let text = minutes.map_or_else(|| text.to_owned(), |minutes| format!("{minutes}min"));
     let span = text.parse::<Span>().map_err(|error| format!("{error}: {}", error.help))?;
-    if span.0.is_zero() { Err("in no time nothing is done: write a span such as 10min".into()) } else { Ok(span.0) }
+    if span.0.is_zero() { Err("the time span must be greater than zero, such as 10min".into()) } else { Ok(span.0) }
 }
 
 /// How many runs this machine can do at once.

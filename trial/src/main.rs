@@ -26,17 +26,17 @@ struct Arguments {
 enum Command {
     /// Run scenarios, with one seed or several
     Run(run::Arguments),
-    /// Run random scenarios, and reduce those that fail
+    /// Run random scenarios, and shrink those that fail
     Fuzz(Box<campaign::fuzz::Arguments>),
-    /// Reduce a failing scenario to the smallest that still fails
+    /// Shrink a failing scenario to the smallest one that still fails
     Shrink(campaign::shrink::Arguments),
-    /// Plant known bugs in the broker, and count the random scenarios that it takes to find each
+    /// Plant known bugs in the broker, and count the random scenarios needed to find each
     Hunt(campaign::hunt::Arguments),
     /// Serve a simulated cluster to real clients, with the faults of a scenario
     Serve(serve::Serve),
-    /// Run a served cluster again from its recording, without the clients
+    /// Replay the recording of a served cluster, without its clients
     Replay(serve::ReplayArguments),
-    /// Begin a fault in a served cluster, such as: trial fault crash leader of orders/0 for 5s
+    /// Inject a fault into a served cluster, such as: trial fault crash leader of orders/0 for 5s
     Fault(serve::client::Fault),
     /// End every fault in a served cluster
     Heal(serve::client::ControlArguments),
@@ -44,26 +44,26 @@ enum Command {
     Status(serve::client::ControlArguments),
     /// Show a saved run again, or run a scenario and write its report
     Report(run::report::Arguments),
-    /// Show two runs side by side, from the first event at which they part
+    /// Show two runs side by side, from the first event that differs
     Compare(run::compare::Arguments),
-    /// Check a history of client operations, of any Kafka cluster
+    /// Check a history of client operations from any Kafka cluster
     Check(run::check::Arguments),
     /// Create a crate with a first scenario and a first test
     New(new::Arguments),
-    /// Learn about distributed logs, in lessons of five minutes
+    /// Learn about distributed logs, in five-minute lessons
     Lesson(course::lesson::Arguments),
     /// List the lessons
     #[command(hide = true)]
     Lessons,
     /// Write the lessons as a static web site
     Site(course::site::Arguments),
-    /// List the scenarios that come with this program, or search them
+    /// List or search the built-in scenarios
     Scenarios(catalogue::Arguments),
     /// Measure the speed of the simulator
     Bench(bench::Arguments),
     /// Print the JSON Schema of scenario files, for completion in editors
     Schema,
-    /// Run the jobs on the standard input, for the commands that use several processes
+    /// Run jobs read from standard input (used by fuzz, hunt and shrink)
     #[command(hide = true)]
     Worker,
     /// Print a completion script for a shell

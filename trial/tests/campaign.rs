@@ -72,7 +72,7 @@ fn a_fuzz_that_is_over_is_not_run_again_and_one_of_another_kind_is_not_mixed_wit
     let other = trial(&["fuzz", "--profile", "nodes", "--seeds", "2", "--out", &out]);
     let error = String::from_utf8_lossy(&other.stderr);
     assert_eq!(other.status.code(), Some(2), "{error}");
-    assert!(error.contains("belongs to a fuzz of the calm profile") && error.contains("--out"), "{error}");
+    assert!(error.contains("belongs to a campaign with the calm profile") && error.contains("--out"), "{error}");
 }
 
 #[test]
@@ -242,7 +242,7 @@ fn a_small_scenario_has_what_it_takes_and_no_more() {
     let sound = trial(&["shrink", "leader-loses-power", "--seed", "1", "--out", &out]);
     let error = String::from_utf8_lossy(&sound.stderr);
     assert_eq!(sound.status.code(), Some(2), "{error}");
-    assert!(error.contains("goes as expected"), "{error}");
+    assert!(error.contains("no failure to shrink"), "{error}");
 }
 
 #[test]

@@ -48,7 +48,7 @@ fn a_file_that_is_no_scenario() {
     refused(&["run", &write(folder.path(), "empty.toml", b"")], "title");
     let wrong = b"title = \"t\"\nteaches = \"t\"\n[cluster]\nbrokrs = 3\n";
     refused(&["run", &write(folder.path(), "wrong.toml", wrong)], "brokers");
-    refused(&["check", &write(folder.path(), "garbage.jsonl", &garbage)], "is no history");
+    refused(&["check", &write(folder.path(), "garbage.jsonl", &garbage)], "is not a valid history");
     // Of a line that nobody can read the place is told, and no more.
     let deep = write(folder.path(), "deep.toml", format!("title = \"t\"\nx = {}\n", "[".repeat(100_000)).as_bytes());
     refused(&["run", &deep], "deep.toml:2:");
@@ -76,7 +76,7 @@ fn arguments_that_make_no_sense() {
     refused(&["run", "leader-loses-power", "--seed", "minus one"], "minus one");
     refused(&["run", "leader-loses-power", "--plant", "no-such-bug"], "ack-before-replication");
     refused(&["fuzz", "--for", "a while"], "span");
-    refused(&["fuzz", "--for", "0s"], "nothing is done");
+    refused(&["fuzz", "--for", "0s"], "greater than zero");
     refused(&["fuzz", "--profile", "stormy"], "standard");
     refused(&["hurry"], "hurry");
 }
@@ -110,10 +110,10 @@ fn places_where_nothing_can_be_kept() {
     write(folder.path(), "fuzz.jsonl", b"\xff\x00 not what a fuzz leaves");
     refused(&["fuzz", "--seeds", "1", "--out", &folder.path().display().to_string()], "fuzz.jsonl");
     write(folder.path(), "fuzz.jsonl", b"once upon a time\n");
-    refused(&["fuzz", "--seeds", "1", "--out", &folder.path().display().to_string()], "is not what a fuzz leaves");
+    refused(&["fuzz", "--seeds", "1", "--out", &folder.path().display().to_string()], "is not a results file");
     refused(&["hunt", "--known", "no-such.toml"], "no-such.toml");
     refused(&["report", "no-such.jsonl"], "no-such.jsonl");
-    refused(&["report", &write(folder.path(), "run.jsonl", b"{\"run\":1}\n")], "is no run");
+    refused(&["report", &write(folder.path(), "run.jsonl", b"{\"run\":1}\n")], "is not a saved run");
     refused(&["report", "leader-loses-powr"], "leader-loses-power");
     refused(&["hunt", "--known", &write(folder.path(), "a.toml", b"seeds = 3")], "trial hunt --pin");
     refused(&["hunt", "--known", &write(folder.path(), "b.toml", b"[seeds]\nno-bug = 3")], "no-bug");
@@ -131,18 +131,18 @@ fn results_that_cannot_be_merged() {
         path(name)
     };
     refused(&["fuzz", "merge"], "FOLDER");
-    refused(&["fuzz", "merge", &path("nowhere")], "is not there");
+    refused(&["fuzz", "merge", &path("nowhere")], "does not exist");
     refused(&["fuzz", "merge", &path("")], "has no results of `trial fuzz`");
     let (one, calm, newer) =
         (results("one", "nodes", "1"), results("calm", "calm", "1"), results("newer", "nodes", "2"));
     refused(&["fuzz", "merge", &one, &calm], "--profile");
     refused(&["fuzz", "merge", &one, &newer], "different builds");
-    refused(&["fuzz", "merge", &one, "--out", &calm], "has results that the merged folders have not");
+    refused(&["fuzz", "merge", &one, "--out", &calm], "has results that the merge would overwrite");
     write(folder.path(), "newer/fuzz.jsonl", b"once upon a time\n");
-    refused(&["fuzz", "merge", &one, &newer], "is not what a fuzz leaves");
+    refused(&["fuzz", "merge", &one, &newer], "is not a results file");
     let urls = [
         ("https://example.org/fuzz", "begins with s3://"),
-        ("file:///fuzz", "is no folder"),
+        ("file:///fuzz", "expected a folder"),
         ("s3://bucket/fuzz/*", "without `*`"),
         #[cfg(not(feature = "object-store"))]
         ("s3://bucket/fuzz", "--features object-store"),

@@ -16,6 +16,7 @@ fn a_new_crate_has_a_scenario_that_holds() {
     trial::assert_scenario_seeds(folder.join("scenarios/first.toml"), 1..=5);
     let manifest: toml::Table = std::fs::read_to_string(folder.join("Cargo.toml")).unwrap().parse().unwrap();
     assert_eq!(manifest["package"]["name"].as_str(), Some("my-trial"));
+    assert_eq!(manifest["dev-dependencies"]["trial"]["default-features"].as_bool(), Some(false));
     let trial = manifest["dev-dependencies"]["trial"]["path"].as_str().unwrap();
     assert_eq!(Path::new(trial), Path::new(env!("CARGO_MANIFEST_DIR")).canonicalize().unwrap());
 }
@@ -27,7 +28,7 @@ fn what_is_there_stays_as_it_is() {
     std::fs::create_dir(&folder).unwrap();
     let refused = new(&folder);
     assert_eq!(refused.status.code(), Some(2));
-    assert!(String::from_utf8_lossy(&refused.stderr).contains("is there already"));
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("already exists"));
     assert_eq!(std::fs::read_dir(&folder).unwrap().count(), 0);
     assert_eq!(new(&home.path().join("9 lives")).status.code(), Some(2), "no name for a crate");
 }

@@ -29,7 +29,7 @@ fn the_first_run_shows_its_fault_the_failover_the_verdict_and_what_to_try_next()
     let home = tempfile::tempdir().unwrap();
     let text = trial(&[], home.path(), 0);
     let parts =
-        ["seed 1", "fault: crash of", "becomes leader of", "joins the ISR", "report ", "As expected.", "Try next"];
+        ["seed 1", "s: crash of leader", "becomes leader of", "joins the ISR", "report ", "As expected.", "Try next"];
     assert_one_screen_with(&text, &parts);
     assert!(
         text.contains("slowest acknowledgement") && !text.contains("unknown") && !text.contains("quorum"),
@@ -44,7 +44,7 @@ fn one_run_is_short_and_trace_shows_the_rest() {
     let home = tempfile::tempdir().unwrap();
     let arguments = ["run", "acks-one-loses"];
     let text = trial(&arguments, home.path(), 0);
-    assert_one_screen_with(&text, &["fault: ", "becomes leader of", "--trace", "As expected", "were lost when"]);
+    assert_one_screen_with(&text, &["fault for ", "becomes leader of", "--trace", "As expected", "were lost when"]);
     // Scripts read these lines.
     for start in ["acknowledged records survive ", "reached ", "records ", "digest ", "replay "] {
         assert!(text.lines().any(|line| line.starts_with(start)), "{start}: {text}");

@@ -66,7 +66,7 @@ fn figure(html: &mut String, panel: &Panel, names: &[String]) {
         for (comparison, other) in case.comparisons.iter().zip(&names[1..]) {
             let Some(Comparison { verdict, text, .. }) = comparison else { continue };
             // With two systems it is plain what the first is compared with.
-            let other = if names.len() == 2 { String::new() } else { format!("beside {}: ", escape(other)) };
+            let other = if names.len() == 2 { String::new() } else { format!("vs. {}: ", escape(other)) };
             let class = class(*verdict);
             let _ = write!(html, "<tr class=\"verdict {class}\"><td colspan=\"3\">{other}{}</td></tr>", escape(text));
         }

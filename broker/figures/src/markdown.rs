@@ -64,7 +64,7 @@ fn header(text: &mut String, names: &[String]) {
         line += "--:|";
     }
     for other in others {
-        let _ = write!(text, " {} beside {} |", escape(&names[0]), escape(other));
+        let _ = write!(text, " {} vs. {} |", escape(&names[0]), escape(other));
         line += "---|";
     }
     let _ = write!(text, "\n{line}\n");

@@ -76,15 +76,15 @@ pub enum FiguresError {
     Unread { path: PathBuf, error: std::io::Error },
     #[error("cannot write {}: {error}", path.display())]
     Unwritten { path: PathBuf, error: std::io::Error },
-    #[error("{} is not a file of measurements, such as the bench.json of a report: {error}", path.display())]
+    #[error("{} is not a file of measurements (expected the bench.json of a report): {error}", path.display())]
     Malformed { path: PathBuf, error: serde_json::Error },
-    #[error("{} has no system, and so nothing to show", path.display())]
+    #[error("{} lists no system, so there is nothing to report", path.display())]
     Empty { path: PathBuf },
     #[error("{}: \"{figure}\" has {count} rounds; it needs 1 to {ROUNDS_MAX}", path.display())]
     Rounds { path: PathBuf, figure: String, count: usize },
-    #[error("{}: \"{figure}\" is there twice for {system}", path.display())]
+    #[error("{}: \"{figure}\" appears twice for {system}", path.display())]
     Twice { path: PathBuf, figure: String, system: String },
-    #[error("no benchmark of criterion has left its estimates below {}: `cargo bench` does", path.display())]
+    #[error("no criterion estimates found in {}; run `cargo bench` first", path.display())]
     NoCriterion { path: PathBuf },
 }
 

@@ -102,8 +102,8 @@ impl<'a> Panels<'a> {
             })
             .collect();
             match verdicts.len() {
-                0 => format!("{one} and {other} have no figure in common."),
-                count => format!("{one} beside {other}, {count} figures: {}.", parts.join(", ")),
+                0 => format!("{one} and {other} have no measurement in common."),
+                count => format!("{one} vs. {other}, {count} measurements: {}.", parts.join(", ")),
             }
         };
         others.iter().enumerate().map(sentence).collect()
@@ -119,9 +119,10 @@ impl<'a> Panels<'a> {
         }
         let by_chance: f64 = chances.iter().sum();
         Some(format!(
-            "Values are medians, with the least and the most of the rounds. A difference counts if the order of all rounds would come about \
-             between equal systems at most once in 20 times (exact rank-sum test of Mann and Whitney), or once in 10 where so few rounds \
-             cannot say more. Among {count} comparisons of equal systems up to {by_chance:.1} would be called different by chance."
+            "Values are medians, with the minimum and maximum over the rounds. A difference is reported if p ≤ 0.05 \
+             in an exact two-sided Mann-Whitney rank-sum test, or if p ≤ 0.1 where there are too few rounds to reach \
+             0.05. If the systems were equal, about {by_chance:.1} of the {count} comparisons could show a difference by \
+             chance."
         ))
     }
 
@@ -139,8 +140,8 @@ impl<'a> Panel<'a> {
     /// What to wish for, in words.
     pub(crate) fn wish(&self) -> &'static str {
         match self.better {
-            Some(Better::More) => "more is better",
-            Some(Better::Less) => "less is better",
+            Some(Better::More) => "higher is better",
+            Some(Better::Less) => "lower is better",
             None => "",
         }
     }
@@ -189,12 +190,12 @@ pub(crate) fn warnings(measurements: &Measurements) -> Vec<&'static str> {
     let [one, others @ ..] = measurements.systems.as_slice() else { return Vec::new() };
     let mut warnings = Vec::new();
     if others.iter().any(|other| other.machine != one.machine) {
-        warnings.push("They were measured on different machines.");
+        warnings.push("The systems were measured on different machines.");
     }
     if others.iter().any(|other| other.date != one.date) {
         warnings.push(
-            "They were measured at different times, so a machine that was busier once looks like a difference. Rounds in turns show \
-             whether it is one.",
+            "The systems were measured at different times, so other load on the machine can look like a difference. \
+             Alternate the rounds to rule that out.",
         );
     }
     warnings

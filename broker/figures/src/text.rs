@@ -24,7 +24,7 @@ pub fn text(measurements: &Measurements) -> String {
                 }
                 for (comparison, other) in case.comparisons.iter().zip(&panels.names[1..]) {
                     if let Some(comparison) = comparison {
-                        let _ = writeln!(text, "  beside {other}: {}", comparison.text);
+                        let _ = writeln!(text, "  vs. {other}: {}", comparison.text);
                     }
                 }
             }

@@ -103,5 +103,5 @@ fn a_file_is_read_as_it_was_written_and_refused_with_a_reason() {
     assert!(refused(&measurements.to_json().replace("3.0", "1e999")).contains("out of range"));
     let mut twice = measurements;
     twice.systems[0].figures.push(figure("rate", &[1.0]));
-    assert!(refused(&twice.to_json()).contains("\"rate\" is there twice for Trial"));
+    assert!(refused(&twice.to_json()).contains("\"rate\" appears twice for Trial"));
 }

@@ -48,7 +48,7 @@ fn headline([one, other]: &[Vec<Finding>; 2]) -> String {
                 format!("deleted {} before a consumer read them", records(amount(FindingKind::Expired)))
             }
             (0, 0, 0) => "lost nothing".to_owned(),
-            (0, 0, duplicated) => format!("lost nothing and has {} more than once", records(duplicated)),
+            (0, 0, duplicated) => format!("lost nothing and duplicated {}", records(duplicated)),
             (0, 1, _) => "violated an invariant".into(),
             (0, violated, _) => format!("violated {violated} invariants"),
             (lost, ..) => format!("lost {} that had been acknowledged", records(lost)),
@@ -63,7 +63,7 @@ fn first_difference(one: &Run, other: &Run) -> String {
     let (mut first, mut second) = (Transitions::new(one), Transitions::new(other));
     loop {
         match (first.next(), second.next()) {
-            (None, None) => return "The same happens in both.".into(),
+            (None, None) => return "Both runs have the same events.".into(),
             (Some((_, one)), Some((_, other))) if one == other => {}
             (one, other) => {
                 let tell = |told: Option<(u64, String)>| {

@@ -60,7 +60,7 @@ pub(super) fn lives(entries: &[Entry], names: &Names, end: Time) -> BTreeMap<usi
             What::NodeStarted | What::NodeResumed => ("up", "up".into()),
             What::NodePaused => ("paused", "paused".into()),
             What::NodeCrashed => ("down", "crashed".into()),
-            What::PowerLost => ("down", "no power".into()),
+            What::PowerLost => ("down", "power lost".into()),
             What::NodeStopped { error: None } => ("down", "stopped".into()),
             What::NodeStopped { error: Some(error) } => ("down", format!("failed: {error}")),
             What::Witnessed(_)

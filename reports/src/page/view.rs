@@ -135,7 +135,7 @@ fn partitions(run: &Run, names: &Names, omitted: &mut Vec<String>) -> (Vec<Parti
     };
     ids.sort_by_cached_key(rank);
     if PARTITIONS_MAX < ids.len() {
-        omitted.push(format!("The page has the logs of {PARTITIONS_MAX} of {} partitions.", ids.len()));
+        omitted.push(format!("This page shows the logs of {PARTITIONS_MAX} of {} partitions.", ids.len()));
         ids.truncate(PARTITIONS_MAX);
     }
     let mut numbers = 0;
@@ -222,7 +222,7 @@ fn events(run: &Run, names: &Names, ids: &[PartitionId], center: Option<u64>, om
     }
     if 0 < cut {
         omitted.push(format!(
-            "This run has {} events, too many for one page: {cut} are left out, appends, syncs, commits and answers far from what the page begins with.",
+            "This run has {} events, too many for one page: {cut} are left out. They are appends, syncs, commits and acknowledgements far from the event at which the page opens.",
             run.entries.len()
         ));
     }

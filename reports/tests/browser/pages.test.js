@@ -29,7 +29,7 @@ for (const width of widths) {
     const { page, done } = await open("loss/report.html", { viewport: { width, height: 900 } });
     assert.match(await page.locator("h1").innerText(), /^\d+ acknowledged records of orders\/0 were lost when/);
     assert.match(await page.locator(".standing").innerText(), /acks=1 allows that/);
-    assert.match(await page.locator(".telling").innerText(), /records? from \d+ on that the leader does not have/);
+    assert.match(await page.locator(".telling").innerText(), /records?, starting at offset \d+, that the leader does not have/);
     assert.ok((await page.locator(".logs td", { hasText: "✕" }).count()) > 0, "no record is marked as lost");
     const { scroll, client } = await page.evaluate(() => ({ scroll: document.body.scrollWidth, client: document.documentElement.clientWidth }));
     assert.ok(scroll <= client, `the page is ${scroll} pixels wide where there are ${client}`);

@@ -6,7 +6,7 @@
 //!   swarm     the default fuzz profile over a fixed set of seeds: on one core, and on two
 //!   memory    the peak of one of those runs, alone in a process
 //! ```
-//! What a thing costs is told in time of a core; how much faster than real time the world runs, in time of the clock on the wall.
+//! Costs are in CPU time. Speed relative to real time is in wall-clock time.
 
 mod fault_free;
 mod random_runs;
@@ -42,18 +42,18 @@ pub(crate) struct Arguments {
     #[arg(long)]
     json: bool,
 
-    /// Measure everything so often, side by side. Default: 3, or 5 with --report
+    /// The number of rounds to measure [default: 3, or 5 with --report]
     #[arg(long, value_name = "N", value_parser = report::parse_rounds)]
     rounds: Option<usize>,
 
     #[command(flatten)]
     report: report::Arguments,
 
-    /// Run this seed of the default fuzz profile alone, and print the peak of the process's memory in bytes
+    /// Run only this seed of the standard fuzz profile, and print the peak memory in bytes
     #[arg(long, hide = true, value_name = "S")]
     peak_of: Option<u64>,
 
-    /// Run this part alone, so often, for a profiler; and print what the fastest took of a core, in milliseconds
+    /// Run only this part, --times times, for a profiler; print the lowest CPU time in milliseconds
     #[arg(long, hide = true, value_name = "PART")]
     only: Option<Part>,
 
@@ -202,18 +202,18 @@ impl Figures {
         let micros = |duration: Duration| duration.as_secs_f64() * 1e6;
         let memory = self.peak.map_or_else(|| "unknown".to_owned(), |bytes| format!("{} MB", bytes / 1_000_000));
         format!(
-            "an echo between two nodes on plain madsim            {:>9.2} us\n\
-             the same on our network                              {:>9.2} us   {:.2} bare echoes\n\
-             a produce request, three brokers, acks=all, calm     {:>9.2} us   {:.1} bare echoes\n\
-             a client's request in the default fuzz profile       {:>9.2} us   {:.1} bare echoes\n\
-             requests in a simulated second of that profile       {:>9.0}\n\
-             that profile on one core                             {:>9.0} times real time, {:.0} times its own of that core\n\
-             and on two                                           {:>9.0} times real time, {:.2} of one\n\
-             keeping a trace                                      {:>+9.1} %\n\
-             memory of a run, at its peak                         {memory:>9}\n\
+            "bare echo: a round trip on plain madsim              {:>9.2} us\n\
+             round trip on the simulated network                  {:>9.2} us   {:.2} bare echoes\n\
+             produce request, three brokers, acks=all, no faults  {:>9.2} us   {:.1} bare echoes\n\
+             client request in the standard fuzz profile          {:>9.2} us   {:.1} bare echoes\n\
+             requests per simulated second in that profile        {:>9.0}\n\
+             that profile on one CPU                              {:>9.0} times real time, {:.0} times CPU time\n\
+             that profile on two CPUs                             {:>9.0} times real time, speed-up {:.2}\n\
+             overhead of keeping a trace                          {:>+9.1} %\n\
+             peak memory of a run                                 {memory:>9}\n\
              \n\
-             a produce request is made of                         {}\n\
-             a client's request of the fuzz profile is made of    {}\n",
+             per produce request                                  {}\n\
+             per client request in the fuzz profile               {}\n",
             micros(self.bare),
             micros(self.ours),
             self.in_echoes(self.ours),
@@ -233,7 +233,7 @@ impl Figures {
     }
 }
 
-/// What a round trip takes of a core.
+/// The CPU time of one round trip.
 fn echo(run: fn(u32) -> Result<Duration, String>) -> miette::Result<Duration> {
     let (result, usage) = measured(|| run(ROUND_TRIPS));
     result.map(|_wall| usage.cpu / ROUND_TRIPS).map_err(|error| miette!("{error}"))
@@ -278,7 +278,8 @@ fn made_of(tally: &Tally, requests: u64) -> Value {
 }
 
 fn parts(tally: &Tally, requests: u64) -> String {
-    let words = shares(tally, requests).map(|(name, share)| format!("{share:.1} {}", name.replace('_', " ")));
+    let label = |name: &str| if name == "witnessed" { "trace events".into() } else { name.replace('_', " ") };
+    let words = shares(tally, requests).map(|(name, share)| format!("{share:.1} {}", label(name)));
     words.join(", ")
 }
 

@@ -8,7 +8,7 @@ use super::{Exit, print, program};
 
 #[derive(Args)]
 pub(crate) struct Arguments {
-    /// Only those whose name, title or explanation has all of these words
+    /// List only the scenarios whose name, title or explanation contains all of these words
     #[arg(value_name = "WORDS")]
     words: Vec<String>,
 }
@@ -31,15 +31,15 @@ pub(crate) fn scenarios(arguments: &Arguments) -> miette::Result<Exit> {
     }
     let program = program();
     if found.is_empty() {
-        let help = format!("try fewer or shorter words; {program} scenarios lists all");
-        return Err(miette!(help = help, "no scenario speaks of {}", arguments.words.join(" ")));
+        let help = format!("try fewer or shorter words; {program} scenarios lists all of them");
+        return Err(miette!(help = help, "no scenario matches \"{}\"", arguments.words.join(" ")));
     }
     for (theme, lines) in &found {
         print(&format!("{theme}\n"));
         lines.iter().for_each(|(name, title)| print(&format!("  {name}\n      {title}\n")));
     }
     let count: usize = found.iter().map(|(_, lines)| lines.len()).sum();
-    print(&format!("\n{count} scenarios; {program} run NAME runs one. For lessons in order: {program} lesson\n"));
+    print(&format!("\n{count} scenarios; {program} run NAME runs one. For a guided course: {program} lesson\n"));
     Ok(Exit::AsExpected)
 }
 

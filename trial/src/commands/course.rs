@@ -14,7 +14,7 @@ use reports::{FindingKind, Run};
 use scenarios::{Counted, Lesson, LineChange, Scenario};
 use trial::{Finished, Options, Records};
 
-/// A run of a lesson.
+/// One run of a lesson's scenario.
 pub(crate) struct LessonRun {
     /// The line that is looked at, as this run has it.
     pub(crate) line: String,

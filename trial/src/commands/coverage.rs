@@ -24,8 +24,8 @@ pub(crate) fn read(path: &Path) -> miette::Result<BTreeSet<String>> {
     match passed.iter().find(|point| !known.contains(*point)) {
         None => Ok(passed),
         Some(unknown) => Err(miette!(
-            help = "remove it, and write it anew with `trial run --points`",
-            "{}: this program has no point \"{unknown}\"",
+            help = "delete the file, and create it again with `trial run --points`",
+            "{}: unknown coverage point \"{unknown}\"",
             path.display()
         )),
     }

@@ -1,4 +1,4 @@
-//! `trial new`: a crate of one's own, with a first scenario and a first test that runs.
+//! `trial new`: creates a crate with a first scenario and a first test.
 
 use std::path::{Path, PathBuf};
 
@@ -10,15 +10,15 @@ use super::{Exit, print, write_file};
 /// The crate that this program was built from.
 const HERE: &str = env!("CARGO_MANIFEST_DIR");
 
-const LIBRARY: &str = "//! What you build on a replicated log goes here; `tests/first.rs` puts the log on trial.\n";
+const LIBRARY: &str = "//! Your code goes here. `tests/first.rs` runs a scenario on a simulated cluster.\n";
 
-const CONFIG: &str = r#"# The simulated world lives in a crate that is another one without this flag.
+const CONFIG: &str = r#"# The simulator is built on madsim, which needs this flag.
 [build]
 rustflags = ["--cfg", "madsim"]
 "#;
 
 const SCENARIO: &str = r#"title   = "The leader loses power while orders come in"
-teaches = "What a producer was told is safe must be there afterwards, whoever leads then."
+teaches = "Acknowledged records must survive a change of leader."
 
 [cluster]
 brokers = 3
@@ -42,7 +42,7 @@ power_loss = "leader of orders/0"
 for = "2s..5s"
 "#;
 
-const TEST: &str = r#"//! `cargo test` runs it with five seeds; `TRIAL_SEEDS=200 cargo test` with more.
+const TEST: &str = r#"//! `cargo test` runs the scenario with five seeds. For more, use `TRIAL_SEEDS=200 cargo test`.
 
 #[test]
 fn orders_survive_a_power_loss() {
@@ -52,10 +52,11 @@ fn orders_survive_a_power_loss() {
 
 #[derive(Args)]
 pub(crate) struct Arguments {
-    /// The folder to make; its name is the crate's
+    /// The folder to create; the crate gets its name
     #[arg(value_name = "FOLDER")]
     folder: PathBuf,
-    /// Where the crate `trial` comes from: a folder, or the address of a git repository [default: what this program was built from]
+    /// Where the crate `trial` comes from: a folder, or the URL of a git repository [default: the checkout that this
+    /// program was built from]
     #[arg(long, value_name = "FOLDER|URL")]
     from: Option<String>,
 }
@@ -65,18 +66,20 @@ pub(crate) fn new(arguments: &Arguments) -> miette::Result<Exit> {
     let name = folder.file_name().and_then(|name| name.to_str()).filter(|name| is_name(name));
     let Some(name) = name else {
         return Err(miette!(
-            help = "begin with a letter, and go on with letters, digits, - and _",
-            "{} is no name for a crate",
+            help = "start with a letter, and use only letters, digits, - and _",
+            "{} is not a valid crate name",
             folder.display()
         ));
     };
     if folder.exists() {
-        return Err(miette!(help = "name a folder that is not there yet", "{} is there already", folder.display()));
+        return Err(miette!(help = "choose a new folder", "{} already exists", folder.display()));
     }
     let source = source(from.as_deref())?;
     let manifest = format!(
-        "[package]\nname = \"{name}\"\nversion = \"0.1.0\"\nedition = \"2024\"\n\n[dev-dependencies]\ntrial = {{ {source} }}\n\n\
-         # Whole clusters run in a test: they are worth a longer build.\n[profile.test]\nopt-level = 1\n\n[workspace]\n"
+        "[package]\nname = \"{name}\"\nversion = \"0.1.0\"\nedition = \"2024\"\n\n[dev-dependencies]\n\
+         # The default features add the command line, which tests do not need.\n\
+         trial = {{ {source}, default-features = false }}\n\n\
+         # Simulated clusters are slow without optimization.\n[profile.test]\nopt-level = 1\n\n[workspace]\n"
     );
     for (file, text) in [
         ("Cargo.toml", manifest.as_str()),
@@ -89,7 +92,7 @@ pub(crate) fn new(arguments: &Arguments) -> miette::Result<Exit> {
         write_file(&folder.join(file), text.as_bytes())?;
     }
     print(&format!(
-        "{0} has a first scenario, scenarios/first.toml, and a first test.\n\nnext\n  cd {0} && cargo test\n",
+        "Created {0}, with a scenario (scenarios/first.toml) and a test that runs it.\n\nTry next:\n  cd {0} && cargo test\n",
         folder.display()
     ));
     Ok(Exit::AsExpected)
@@ -105,8 +108,8 @@ fn source(from: Option<&str>) -> miette::Result<String> {
             let trial = [folder.to_owned(), folder.join("trial")].into_iter().find(|folder| is_trial(folder));
             let trial = trial.and_then(|folder| folder.canonicalize().ok()).ok_or_else(|| {
                 miette!(
-                    help = "say with --from where it is: its folder, or the address of its git repository",
-                    "the crate trial is not in {}",
+                    help = "pass its folder or the URL of its git repository with --from",
+                    "cannot find the crate `trial` in {}",
                     folder.display()
                 )
             })?;

@@ -46,19 +46,19 @@ pub(crate) struct Arguments {
     /// Write a report of each run to a folder in DIR
     #[arg(long, value_name = "DIR")]
     report: Option<PathBuf>,
-    /// Add the coverage points that were reached to a file, for `trial fuzz --points`
+    /// Append the coverage points that were reached to a file, for `trial fuzz --points`
     #[arg(long, value_name = "FILE")]
     points: Option<PathBuf>,
     /// Print one JSON object per run, and nothing else
     #[arg(long)]
     json: bool,
-    /// Switch off a check in every broker: a bug of docs/bugs.md
+    /// Plant a bug in every broker (see docs/bugs.md)
     #[arg(long, value_name = "BUG", value_parser = parse_bug)]
     plant: Option<Bug>,
     /// Print every invariant and the whole trace: each fault, and each change of a role, an epoch or a node
     #[arg(long, conflicts_with = "json")]
     trace: bool,
-    /// Write every event of the world into a file, for the process that compares
+    /// Write every simulator event to a file (used by --twice)
     #[arg(long, hide = true, value_name = "FILE")]
     record: Option<PathBuf>,
 }
@@ -158,11 +158,11 @@ fn in_short(finished: &Finished, findings: &[Finding]) -> String {
     let amount = |kind| suffered(kind).map(|finding| finding.amount).sum::<u64>();
     let status = match (amount(FindingKind::Lost), amount(FindingKind::Duplicated)) {
         (0, 0) => "as expected".to_owned(),
-        (0, duplicated) => format!("{duplicated} twice"),
+        (0, duplicated) => format!("{duplicated} duplicated"),
         (lost, _) => format!("{lost} lost"),
     };
     let mut text = format!(
-        "{status:<12} {:<60} seed {:<6} digest {}  {:>8.1} s simulated in {:>6.2} s\n",
+        "{status:<14} {:<60} seed {:<6} digest {}  {:>8.1} s simulated in {:>6.2} s\n",
         run.source,
         run.seed,
         run.digest,
@@ -170,7 +170,7 @@ fn in_short(finished: &Finished, findings: &[Finding]) -> String {
         run.stats.wall.as_secs_f64(),
     );
     for finding in suffered(FindingKind::Lost).chain(suffered(FindingKind::Duplicated)) {
-        text.push_str(&format!("{:12} {finding}\n", ""));
+        text.push_str(&format!("{:14} {finding}\n", ""));
     }
     text
 }

@@ -38,13 +38,13 @@ teaches = "What an application does when its cluster misbehaves."
 
 #[derive(Args)]
 pub(crate) struct Serve {
-    /// A scenario file, or a name that `trial scenarios` lists [default: three brokers without a fault]
+    /// A scenario file, or a name that `trial scenarios` lists [default: three brokers, no faults]
     #[arg(value_name = "SCENARIO")]
     scenario: Option<String>,
-    /// Where clients connect first. The brokers get the ports behind it [default: 127.0.0.1:9092]
+    /// The bootstrap address for clients. The brokers listen on the ports that follow it [default: 127.0.0.1:9092]
     #[arg(long, value_name = "ADDRESS")]
     listen: Option<SocketAddr>,
-    /// Where `trial fault`, `trial heal` and `trial status` ask
+    /// The address for `trial fault`, `trial heal` and `trial status`
     #[arg(long, value_name = "ADDRESS", default_value = control::ADDRESS)]
     control: SocketAddr,
     /// The seed [default: the scenario's own, or 1]
@@ -53,20 +53,22 @@ pub(crate) struct Serve {
     /// Change a value of the scenario, such as cluster.brokers=5
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = parse_setting)]
     settings: Vec<Setting>,
-    /// Write all that comes in to this folder, for `trial replay`
+    /// Record all client traffic and faults in this folder, for `trial replay`
     #[arg(long, value_name = "DIR", value_parser = PathBufValueParser::new().try_map(folder))]
     record: Option<PathBuf>,
-    /// Keep the cluster's disks in this folder, also across a kill. `trial replay` repeats its last session
+    /// Keep the cluster's disks in this folder, so that they survive a restart or a kill. `trial replay` repeats the
+    /// last session
     #[arg(long, value_name = "DIR", value_parser = PathBufValueParser::new().try_map(folder))]
     #[arg(conflicts_with = "check")]
     data: Option<PathBuf>,
-    /// Write the address for clients to this file when the cluster is ready
+    /// Write the bootstrap address to this file when the cluster is ready
     #[arg(long, value_name = "FILE")]
     ready_file: Option<PathBuf>,
-    /// End after this time, such as 60s [default: on ctrl-c]
+    /// Stop after this time, such as 60s [default: on ctrl-c]
     #[arg(long = "for", value_name = "SPAN", value_parser = parse_span)]
     time: Option<Duration>,
-    /// In the end, heal the cluster, wait until it has converged, and judge the run: the exit code is the verdict
+    /// Before exiting, heal the cluster, wait for it to converge, and check the invariants. The exit code is the
+    /// verdict
     #[arg(long)]
     check: bool,
 }
@@ -76,7 +78,7 @@ pub(crate) struct ReplayArguments {
     /// The folder that `trial serve --record` or `--data` wrote
     #[arg(value_name = "DIR", value_parser = PathBufValueParser::new().try_map(folder))]
     recording: PathBuf,
-    /// Switch off a check in every broker: a bug of docs/bugs.md
+    /// Plant a bug in every broker (see docs/bugs.md)
     #[arg(long, value_name = "BUG", value_parser = parse_bug)]
     plant: Option<Bug>,
     /// Write a report of the run to this folder
@@ -111,7 +113,7 @@ pub(crate) fn serve(arguments: &Serve) -> miette::Result<Exit> {
         }
     };
     if let Some(folder) = arguments.data.as_ref().filter(|_| outside.is_resumed()) {
-        print_stderr(&format!("goes on   with the cluster in {}", folder.display()));
+        print_stderr(&format!("resuming  the cluster in {}", folder.display()));
     }
     let Header { source, seed, brokers, epoch, .. } = header;
     control.start(hand.clone(), pace.clone());
@@ -121,8 +123,8 @@ pub(crate) fn serve(arguments: &Serve) -> miette::Result<Exit> {
     let gate = Gate { brokers, outside, is_checked: arguments.check, epoch };
     let mut finished = trial::serve::run(&scenario, seed, &options, gate);
     hand.end(&finished.run.digest).map_err(|error| {
-        let help = "make room there and serve it again: it has all that clients were told";
-        miette!(help = help, "the cluster ended because it cannot be kept: {error}")
+        let help = "free some space in that folder and start again; it holds everything that was acknowledged";
+        miette!(help = help, "the cluster stopped because its data cannot be saved: {error}")
     })?;
     let folder = arguments.record.as_ref().or(arguments.data.as_ref().filter(|data| Folder::has_session(data)));
     finished.run.replay = match folder {
@@ -138,7 +140,7 @@ pub(crate) fn serve(arguments: &Serve) -> miette::Result<Exit> {
         return Ok(conclude(&finished, &findings(&finished.run, &finished.history)));
     }
     for reason in finished.run.disappointments() {
-        print_stderr(&format!("the cluster itself did not do as it should: {reason}"));
+        print_stderr(&format!("the simulated cluster misbehaved: {reason}"));
     }
     Ok(Exit::AsExpected)
 }
@@ -167,8 +169,8 @@ fn requested_cluster(arguments: &Serve, kept: Option<&Header>) -> miette::Result
     let is_same = Scenario::parse_ground(&kept.source, &kept.scenario)? == scenario;
     if !is_same || kept.seed != seed || kept.brokers != brokers {
         return Err(miette!(
-            help = "name another folder, or leave the scenario, --set, --seed and --listen away to go on with that one",
-            "the folder has a cluster of another scenario, seed or address"
+            help = "choose another folder, or omit the scenario, --set, --seed and --listen to resume that cluster",
+            "the --data folder holds a cluster with a different scenario, seed or address"
         ));
     }
     Ok(kept.clone())
@@ -183,7 +185,10 @@ fn broker_addresses(first: SocketAddr, brokers: u32) -> miette::Result<Vec<Socke
     let ports = (1..=brokers).map(|number| u16::try_from(number).ok()?.checked_add(first.port()));
     let ports: Option<Vec<u16>> = ports.collect();
     let ports = ports.filter(|_| first.port() != 0).ok_or_else(|| {
-        miette!(help = "name a port such as 9092", "{first} leaves no ports for {brokers} brokers behind it")
+        miette!(
+            help = "choose a port such as 9092",
+            "{first} cannot be used: the {brokers} brokers need the ports that follow it"
+        )
     })?;
     Ok(ports.into_iter().map(|port| SocketAddr::new(first.ip(), port)).collect())
 }
@@ -191,7 +196,7 @@ fn broker_addresses(first: SocketAddr, brokers: u32) -> miette::Result<Vec<Socke
 fn in_use(error: ServeError) -> miette::Report {
     match &error {
         ServeError::Listen { error: cause, .. } if cause.kind() == std::io::ErrorKind::AddrInUse => {
-            miette!(help = "stop what listens there, or name another port with --listen", "{error}")
+            miette!(help = "stop the process that uses this port, or choose another one with --listen", "{error}")
         }
         _ => miette!("{error}"),
     }
@@ -234,7 +239,7 @@ fn supervise(arguments: &Serve, listen: SocketAddr, hand: &Hand, pace: &Pace) ->
             let complaint = pace.complaint();
             if complaint.is_some() != is_late {
                 is_late = complaint.is_some();
-                print_stderr(&complaint.unwrap_or_else(|| "the world keeps pace again".into()));
+                print_stderr(&complaint.unwrap_or_else(|| "the simulation has caught up with real time".into()));
             }
         }
         ends_at_once.store(is_signalled.load(Ordering::SeqCst), Ordering::SeqCst);
@@ -256,9 +261,9 @@ pub(crate) fn replay(arguments: &ReplayArguments) -> miette::Result<Exit> {
     print(&if arguments.trace { in_full(&finished) } else { overview(&finished, &findings) });
     let now = &finished.run.digest;
     match (then, difference.told()) {
-        (None, _) => print("recorded  up to a moment at which it was cut short\n"),
+        (None, _) => print("recorded  no digest: the recording was cut short\n"),
         (Some(then), _) if then == *now => print("recorded  the same digest\n"),
-        (Some(then), None) => print(&format!("recorded  digest {then}, and the same answers to clients\n")),
+        (Some(then), None) => print(&format!("recorded  digest {then}, and the same responses to clients\n")),
         (Some(then), Some(difference)) => print(&format!("recorded  digest {then}\ndiffers   {difference}\n")),
     }
     if let Some(folder) = &arguments.report {

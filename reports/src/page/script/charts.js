@@ -33,13 +33,13 @@ class Charts {
     this.plots.forEach((plot) => plot.destroy());
     const stopped = longestPause(acknowledged) * step;
     const figures = [
-      this.figure("Records a second", `At most ${Math.max(...acknowledged)} acknowledged a second; none for ${stopped.toFixed(1)} s at the longest.`),
-      this.figure("Milliseconds to an acknowledgement", `The slowest took ${Math.max(0, ...slowest.map((one) => one ?? 0))} ms.`),
+      this.figure("Records per second", `Peak: ${Math.max(...acknowledged)} acknowledged per second. Longest gap: ${stopped.toFixed(1)} s.`),
+      this.figure("Acknowledgement latency (ms)", `The maximum was ${Math.max(0, ...slowest.map((one) => one ?? 0))} ms.`),
     ];
     this.home.replaceChildren(...figures);
     this.plots = [
       this.plot(figures[0], [times, acknowledged, read], ["acknowledged", "read"], 1, this.scale.records),
-      this.plot(figures[1], [times, median, slowest], ["median", "slowest"], 3, this.scale.milliseconds),
+      this.plot(figures[1], [times, median, slowest], ["median", "max"], 3, this.scale.milliseconds),
     ];
   }
 

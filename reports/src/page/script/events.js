@@ -19,8 +19,8 @@ class EventList {
     this.count = make("span", { class: "faint" });
     this.body = make("tbody");
     this.more = make("button", { type: "button" }, "Show more");
-    const head = make("tr", {}, ...["#", "time", "node", "partition", "what happens"].map((name) => make("th", { scope: "col" }, name)));
-    const form = make("form", {}, this.search, make("label", {}, this.flow, " also appends, syncs, commits and answers"), this.count);
+    const head = make("tr", {}, ...["#", "time", "node", "partition", "description"].map((name) => make("th", { scope: "col" }, name)));
+    const form = make("form", {}, this.search, make("label", {}, this.flow, " include appends, syncs, commits and acknowledgements"), this.count);
     const table = make("div", { class: "scroll", tabindex: 0, role: "region", "aria-label": "Events" }, make("table", { class: "events" }, make("thead", {}, head), this.body));
     home.append(this.story, make("details", {}, make("summary", {}, "All events"), form, table, this.more));
     this.all = /** @type {HTMLDetailsElement} */ (home.lastElementChild);
@@ -55,7 +55,7 @@ class EventList {
     [this.from, this.to] = [from, Math.min(to, this.shown.length)];
     this.body.replaceChildren(...this.shown.slice(this.from, this.to).map((place) => this.row(place)));
     this.more.hidden = this.to === this.shown.length;
-    this.count.textContent = `${counted(this.shown.length, "event")}${this.from > 0 ? `, from the ${this.from + 1}th on` : ""}`;
+    this.count.textContent = `${counted(this.shown.length, "event")}${this.from > 0 ? `, starting at number ${this.from + 1}` : ""}`;
     this.mark();
   }
 
@@ -81,7 +81,7 @@ class EventList {
     const led = this.trace.led(place, LED_MAX).map((at) => this.item(at, ""));
     const followed = this.trace.followed(place, LED_MAX).map((at) => this.item(at, ""));
     this.story.replaceChildren(
-      make("h3", {}, event ? "What led to this, and what followed" : "The last thing that happened, and what led to it"),
+      make("h3", {}, event ? "What led to this, and what followed" : "The latest event, and what led to it"),
       make("ol", {}, ...led, this.item(place, "this"), ...followed),
     );
   }

@@ -31,7 +31,7 @@ class Logs {
     const { time } = this.moment;
     const replicas = this.player.at(time);
     if (replicas.length === 0) {
-      this.home.replaceChildren(make("p", { class: "quiet" }, this.partition ? `Nobody has ${this.partition.name} yet.` : "No partition has a log."));
+      this.home.replaceChildren(make("p", { class: "quiet" }, this.partition ? `${this.partition.name} has no replica yet.` : "No partition has a log."));
       return;
     }
     const state = this.partition.states[lastUpTo(this.partition.states.map((one) => one.from), time)];
@@ -68,7 +68,7 @@ class Logs {
     const row = make("tr", { class: "reading" }, make("th", { scope: "row" }, consumers.length === 1 ? "consumer" : "consumers"));
     for (let cell = 0; cell < cells; cell++) {
       const here = consumers.filter((next) => from + cell * unit <= next && next < from + (cell + 1) * unit);
-      row.append(make("td", here.length > 0 ? { title: `reads on at ${here.join(", ")}` } : {}, here.length > 0 ? "▴" : ""));
+      row.append(make("td", here.length > 0 ? { title: `next offset: ${here.join(", ")}` } : {}, here.length > 0 ? "▴" : ""));
     }
     row.append(make("td", { class: "end" }, String(consumers[0])));
     return row;
@@ -95,7 +95,7 @@ class Logs {
       row.append(this.cell(replica, leader, offset, unit, committed));
     }
     const { cut } = replica;
-    const note = cut && this.moment.time - cut.time < 2e6 ? make("small", { class: "cut" }, `cut ${cut.to - cut.from}`) : "";
+    const note = cut && this.moment.time - cut.time < 2e6 ? make("small", { class: "cut" }, `truncated ${cut.to - cut.from}`) : "";
     row.append(make("td", { class: "end" }, String(replica.end), note));
     return row;
   }
@@ -117,7 +117,7 @@ class Logs {
     if (replica.synced <= offset) parts.push("unsynced");
     const transaction = transactionOf(replica, batch);
     if (transaction === "open" || transaction === "aborted") parts.push(transaction);
-    const told = batch.ends === undefined ? transaction && `of a transaction that is ${transaction}` : `the end of a transaction: ${batch.ends ? "committed" : "aborted"}`;
+    const told = batch.ends === undefined ? transaction && `in a transaction that is ${transaction}` : `${batch.ends ? "commit" : "abort"} marker`;
     const fate = isLost ? ", acknowledged and lost" : differs ? ", not in the leader's log" : "";
     const title = `offset ${offset}, written in epoch ${batch.epoch}${told ? `, ${told}` : ""}${fate}`;
     return make("td", { class: parts.join(" ") + border, title }, isLost ? "✕" : batch.ends === undefined ? "" : batch.ends ? "✓" : "–");
@@ -132,19 +132,19 @@ class Logs {
   /** The same in some sentences. @param {Replica[]} replicas @param {Replica | null} leader @param {State | undefined} state @param {number[]} consumers */
   telling(replicas, leader, state, consumers) {
     const name = (/** @type {Replica} */ replica) => capital(this.run.nodes[replica.node] ?? "?");
-    if (!leader) return `At ${seconds(this.moment.time)} nobody leads ${this.partition.name}; it takes no writes.`;
+    if (!leader) return `At ${seconds(this.moment.time)} ${this.partition.name} has no leader and accepts no writes.`;
     const sentences = [
-      `At ${seconds(this.moment.time)} ${this.run.nodes[leader.node]} leads ${this.partition.name} in epoch ${state?.epoch}. It knows records below ${leader.high} to be committed.`,
+      `At ${seconds(this.moment.time)} ${this.run.nodes[leader.node]} leads ${this.partition.name} in epoch ${state?.epoch}. Its high watermark is ${leader.high}.`,
     ];
     if (leader.start > 0) sentences.push(`Records below ${leader.start} are deleted.`);
     const open = openSince(leader);
-    if (open !== null) sentences.push(`A transaction is open from offset ${open} on: whoever reads decided records alone waits there.`);
+    if (open !== null) sentences.push(`A transaction is open from offset ${open}: read_committed consumers wait there.`);
     if (consumers.length > 0) sentences.push(behind(consumers, leader));
     for (const replica of replicas) {
       if (replica === leader) continue;
       const parted = partedAt(replica, leader);
-      if (parted < replica.end) sentences.push(`${name(replica)} has ${counted(replica.end - parted, "record")} from ${parted} on that the leader does not have.`);
-      else if (replica.end < leader.end) sentences.push(`${name(replica)} lacks ${counted(leader.end - replica.end, "record")}.`);
+      if (parted < replica.end) sentences.push(`${name(replica)} has ${counted(replica.end - parted, "record")}, starting at offset ${parted}, that the leader does not have.`);
+      else if (replica.end < leader.end) sentences.push(`${name(replica)} is ${counted(leader.end - replica.end, "record")} behind.`);
     }
     return sentences.join(" ");
   }
@@ -157,7 +157,7 @@ const capital = (text) => text.charAt(0).toUpperCase() + text.slice(1);
 function behind(consumers, leader) {
   const [next] = consumers;
   const who = consumers.length === 1 ? "The consumer" : `Of ${consumers.length} consumers the last`;
-  if (next < leader.start) return `${who} wants to read on at ${next}, which is deleted.`;
+  if (next < leader.start) return `${who} is at offset ${next}, which has been deleted.`;
   return next < leader.end ? `${who} has ${counted(leader.end - next, "record")} still to read.` : `${who} has read everything.`;
 }
 

@@ -16,7 +16,7 @@ class Timeline {
     this.partition = 0;
     this.picture = make("div", { class: "picture" });
     this.slider = /** @type {HTMLInputElement} */ (
-      make("input", { type: "range", min: 0, max: run.end, step: 1000, "aria-label": "Moment of the run", class: "slider" })
+      make("input", { type: "range", min: 0, max: run.end, step: 1000, "aria-label": "Time in the run", class: "slider" })
     );
     home.append(this.picture, this.slider);
     this.slider.addEventListener("input", () => moment.goTo(Number(this.slider.value)));
@@ -66,7 +66,7 @@ class Timeline {
   draw() {
     const rows = [this.marks(), ...this.faults(), ...this.nodes()];
     const height = rows.length * ROW + 22;
-    const picture = draw("svg", { width: this.width(), height, role: "group", "aria-label": "Time line" });
+    const picture = draw("svg", { width: this.width(), height, role: "group", "aria-label": "Timeline" });
     picture.append(this.axis(rows.length * ROW));
     rows.forEach((row, place) => {
       row.setAttribute("transform", `translate(0 ${place * ROW + 2})`);

@@ -57,7 +57,7 @@ impl FaultFree {
         if other.usage.cpu < self.usage.cpu { other } else { self }
     }
 
-    /// What one request takes of a core.
+    /// The CPU time of one request.
     pub(super) fn each(&self) -> Duration {
         self.usage.cpu.div_f64(self.requests.max(1) as f64)
     }

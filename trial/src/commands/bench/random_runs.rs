@@ -54,7 +54,7 @@ impl RandomRuns {
         if other.usage.wall < self.usage.wall { other } else { self }
     }
 
-    /// What one request takes of a core.
+    /// The CPU time of one request.
     pub(super) fn each(&self) -> Duration {
         self.usage.cpu.div_f64(self.requests.max(1) as f64)
     }
@@ -63,7 +63,7 @@ impl RandomRuns {
         self.simulated.as_secs_f64() / self.usage.wall.as_secs_f64()
     }
 
-    /// The same if nobody else had the cores meanwhile.
+    /// Simulated time per CPU time, which does not depend on other load.
     pub(super) fn simulated_per_core(&self) -> f64 {
         self.simulated.as_secs_f64() / self.usage.cpu.as_secs_f64()
     }

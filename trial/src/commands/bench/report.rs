@@ -20,22 +20,22 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "DIR")]
     report: Option<PathBuf>,
 
-    /// Compare with an earlier run in the report: its bench.json
+    /// Compare the report with an earlier run, given its bench.json
     #[arg(long, value_name = "FILE", requires = "report")]
     against: Option<PathBuf>,
 
-    /// Add what `cargo bench` has left in this directory, such as target/criterion, to the report
+    /// Add the results of `cargo bench` in this directory, such as target/criterion, to the report
     #[arg(long, value_name = "DIR", requires = "report")]
     criterion: Option<PathBuf>,
 
-    /// What the report calls this build. Default: trial and its version
+    /// The name of this build in the report [default: trial and its version]
     #[arg(long, value_name = "TEXT", requires = "report")]
     name: Option<String>,
 }
 
 pub(super) fn parse_rounds(text: &str) -> Result<usize, String> {
     let rounds = text.parse().ok().filter(|rounds| (1..=ROUNDS_MAX).contains(rounds));
-    rounds.ok_or_else(|| format!("it has to be a number from 1 to {ROUNDS_MAX}"))
+    rounds.ok_or_else(|| format!("expected a number from 1 to {ROUNDS_MAX}"))
 }
 
 /// A report that is to be written: all that it needs beside the rounds has been read.
@@ -62,12 +62,12 @@ impl Report {
     pub(super) fn write(self, rounds: &[Figures]) -> miette::Result<String> {
         let Report { folder, name, criterion, earlier } = self;
         let mut method = vec![
-            "All parts of a round are measured one after the other in one process. Costs are in processor time; the unit is a bare echo, a \
+            "All parts of a round are measured one after the other in one process. Costs are in CPU time; the unit is a bare echo, a \
              round trip of 64 bytes between two nodes on madsim."
                 .to_owned(),
         ];
         if !criterion.is_empty() {
-            method.push("Microbenchmarks are criterion's estimates, one for each time that `cargo bench` ran.".into());
+            method.push("Microbenchmarks are criterion's estimates, one per run of `cargo bench`.".into());
         }
         let system = System {
             name,

@@ -1,4 +1,4 @@
-//! What the machine says of this process: the time that it took, and the peak of its memory.
+//! The resource usage of this process: wall-clock time, CPU time and peak memory.
 
 use std::ops::Range;
 use std::process::Command;
@@ -7,11 +7,10 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use miette::{IntoDiagnostic, WrapErr};
 use rustix::time::{ClockId, clock_gettime};
 
-/// What some work took. On an idle machine both are the same for one worker; on a busy one only the second tells of the work.
+/// The time that some work took. On a busy machine only the CPU time is meaningful.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Usage {
     pub(super) wall: Duration,
-    /// Time of cores.
     pub(super) cpu: Duration,
 }
 
@@ -50,7 +49,7 @@ pub(super) fn peak_of_children(seeds: Range<u64>) -> miette::Result<Option<u64>>
     let mut highest = None;
     for seed in seeds {
         let output = Command::new(&this).args(["bench", "--peak-of", &seed.to_string()]).output();
-        let output = output.into_diagnostic().wrap_err("cannot start a process of its own for one run")?;
+        let output = output.into_diagnostic().wrap_err("cannot start a child process to measure memory")?;
         highest = highest.max(String::from_utf8_lossy(&output.stdout).trim().parse::<u64>().ok());
     }
     Ok(highest)

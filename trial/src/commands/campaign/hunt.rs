@@ -1,7 +1,7 @@
 //! `trial hunt`: plants each known bug, and counts the random scenarios that it takes to find it. The measure of the trial itself.
 //!
-//! A hunt knows nothing of the catalogue's tales: it draws the standard profile's scenarios, seed after seed. Found is a bug when a
-//! run is not as expected that is so with the same seed and without the bug. Each bug is hunted by one process at a time, so that its time is that of one core.
+//! A hunt does not use the catalogue: it generates scenarios of the standard profile, seed after seed. A bug is found
+//! when a seed fails with it and passes without it. One process at a time hunts each bug, so times are for one CPU.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -29,22 +29,22 @@ pub(crate) struct Arguments {
     /// The bugs to hunt [default: all]
     #[arg(value_name = "BUG", value_parser = parse_bug)]
     bugs: Vec<Bug>,
-    /// Seeds after which a bug is given up
+    /// Give up on a bug after this many seeds
     #[arg(long, value_name = "N", default_value_t = SEEDS_DEFAULT, value_parser = clap::value_parser!(u64).range(1..))]
     seeds: u64,
-    /// The number of processes [default: one per core]
+    /// The number of processes [default: one per CPU]
     #[arg(long, value_name = "J", value_parser = clap::value_parser!(u64).range(1..=1024))]
     jobs: Option<u64>,
-    /// Keep scenarios that reach something new and change them, instead of drawing each anew
+    /// Mutate scenarios that reach new coverage instead of generating each from scratch
     #[arg(long, conflicts_with_all = ["known", "pin"])]
     guided: bool,
-    /// Begin the guided search with what an earlier `trial fuzz` without a planted bug reached: its folder
+    /// Start the guided search from the results in this folder, of a `trial fuzz` without a planted bug
     #[arg(long, value_name = "DIR", requires = "guided")]
     corpus: Option<PathBuf>,
-    /// Print one JSON object, and nothing else
+    /// Print one JSON object and nothing else
     #[arg(long)]
     json: bool,
-    /// Run only the seed that this file has for each bug
+    /// Run only the seed that this file lists for each bug
     #[arg(long, value_name = "FILE", conflicts_with_all = ["seeds", "pin"])]
     known: Option<PathBuf>,
     /// Write the seed that found each bug to a file, for --known
@@ -246,7 +246,7 @@ fn table(hunted: &[&BugResult]) -> String {
     }
     let found = hunted.iter().filter(|hunted| hunted.found).count();
     text.push_str(&format!(
-        "\n{found} of {} found; in the median {} seeds and {:.1} s\n",
+        "\n{found} of {} found; median {} seeds and {:.1} s\n",
         hunted.len(),
         median(hunted.iter().map(|hunted| hunted.seeds)),
         median(hunted.iter().map(|hunted| hunted.wall_ms)) as f64 / 1_000.0

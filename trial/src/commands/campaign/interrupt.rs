@@ -19,14 +19,15 @@ impl Drop for Thread {
     }
 }
 
-/// Has so many threads do the same until they are done. On the first signal to end, `tell` is called, and then the process ends by
-/// that signal; a second one does not wait for it.
+/// Runs `task` on this many threads until all are done. On SIGINT or SIGTERM it calls `on_signal`, then ends the
+/// process by that signal. A second signal ends it at once.
 ///
 /// # Errors
 /// If signals cannot be heard.
 pub(crate) fn work(threads: u64, task: impl Fn() + Sync, on_signal: impl FnOnce()) -> miette::Result<()> {
     let (sender, events) = mpsc::channel();
-    let mut signals = Signals::new([SIGINT, SIGTERM]).into_diagnostic().wrap_err("cannot listen for signals")?;
+    let mut signals =
+        Signals::new([SIGINT, SIGTERM]).into_diagnostic().wrap_err("cannot install the signal handlers")?;
     let signal_sender = sender.clone();
     #[allow(clippy::disallowed_methods, reason = "it listens for as long as there is a process")]
     std::thread::spawn(move || {

@@ -23,10 +23,10 @@ pub(crate) struct Arguments {
     /// The seed with which it fails [default: the scenario's own, or 1]
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
-    /// Switch off a check in every broker: a bug of docs/bugs.md
+    /// Plant a bug in every broker (see docs/bugs.md)
     #[arg(long, value_name = "BUG", value_parser = parse_bug)]
     plant: Option<Bug>,
-    /// The folder for the reduced scenario and its report
+    /// The folder for the shrunk scenario and its report
     #[arg(long, value_name = "DIR", default_value = "runs")]
     out: PathBuf,
     /// Stop after this number of runs
@@ -47,8 +47,8 @@ pub(crate) fn shrink(arguments: &Arguments) -> miette::Result<Exit> {
     let mut shrinker = Shrinker::new(Worker::new(), arguments.plant, limits);
     let Some(failure) = shrinker.failure(&scenario, seed)? else {
         return Err(miette!(
-            help = "name a seed that shows it with --seed, or find one with --seeds in `trial run`",
-            "seed {seed} of {} goes as expected: there is nothing to make smaller",
+            help = "pass a failing seed with --seed; `trial run --seeds N` can find one",
+            "seed {seed} of {} runs as expected: there is no failure to shrink",
             arguments.file
         ));
     };
@@ -59,7 +59,7 @@ pub(crate) fn shrink(arguments: &Arguments) -> miette::Result<Exit> {
     let folder = arguments.out.join(format!("{stem}-small"));
     let kept = shrinker.keep(&small, &folder)?;
     print(&format!(
-        "{}\nfaults    {before} before, {} after {} runs\n\n{}\nreplay    {}\n",
+        "{}\nshrunk    from {before} faults to {}, in {} runs\n\n{}\nreplay    {}\n",
         small.reason,
         small.scenario.faults.len(),
         small.runs,

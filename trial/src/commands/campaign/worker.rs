@@ -2,9 +2,10 @@
 //!
 //! ```text
 //! fuzz, hunt, shrink ── Job, one line of JSON ──▶ trial worker
-//!                    ◀── Answer, one line of JSON ──
+//!                    ◀── RunResult, one line of JSON ──
 //! ```
-//! A run that kills its process (an abort, a stack that overflows, a task that never waits) is an answer too: [`Reply::Died`].
+//! A run that kills its process (an abort, a stack that overflows, a task that never waits) is a result too:
+//! [`Response::Died`].
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};
@@ -114,7 +115,7 @@ impl RunResult {
 pub(crate) fn worker() -> miette::Result<Exit> {
     for line in std::io::stdin().lines() {
         let line = line.into_diagnostic()?;
-        let job: Job = serde_json::from_str(&line).into_diagnostic().wrap_err("this is no job for a worker")?;
+        let job: Job = serde_json::from_str(&line).into_diagnostic().wrap_err("cannot parse the worker's job")?;
         let result = work(&job)?;
         print(&format!("{}\n", serde_json::to_string(&result).into_diagnostic()?));
     }
@@ -180,8 +181,9 @@ impl Worker {
             return Ok(death(status));
         }
         self.process = Some(process);
-        let result: RunResult =
-            serde_json::from_str(&result).into_diagnostic().wrap_err("a worker is not understood")?;
+        let result: RunResult = serde_json::from_str(&result)
+            .into_diagnostic()
+            .wrap_err("cannot parse the response of a worker process")?;
         Ok(Response::Completed(Box::new(result)))
     }
 }
@@ -193,7 +195,7 @@ impl Process {
         let mut child = command.spawn()?;
         match (child.stdin.take(), child.stdout.take()) {
             (Some(stdin), Some(stdout)) => Ok(Process { child, stdin, stdout: BufReader::new(stdout) }),
-            _ => Err(std::io::Error::other("it has no input or no output")),
+            _ => Err(std::io::Error::other("its standard input or output is not a pipe")),
         }
     }
 }

@@ -19,16 +19,16 @@ const SLOTS: usize = 60;
 
 #[derive(Args)]
 pub(crate) struct Arguments {
-    /// The lesson's number; without it, all are listed
+    /// The lesson's number; without it, the lessons are listed
     #[arg(value_name = "NUMBER")]
     number: Option<String>,
-    /// Another seed than the lesson's first
+    /// The seed [default: the lesson's first]
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
-    /// Do not open the page in a browser
+    /// Do not open the reports in a browser
     #[arg(long)]
     no_open: bool,
-    /// Where scenario and reports go
+    /// The folder for the scenario and the reports
     #[arg(long, value_name = "DIR", default_value = "runs")]
     out: PathBuf,
 }
@@ -40,7 +40,7 @@ pub(crate) fn lesson(arguments: &Arguments) -> miette::Result<Exit> {
     let Some((place, lesson)) = place.and_then(|place| Some((place, lessons.get(place)?))) else {
         return Err(miette!(
             help = titles(&lessons),
-            "there is no lesson {number}: they go from 1 to {}",
+            "there is no lesson {number}: the lessons are numbered 1 to {}",
             lessons.len()
         ));
     };
@@ -56,7 +56,7 @@ pub(crate) fn lessons() -> miette::Result<Exit> {
 fn list(lessons: &[Lesson]) -> miette::Result<Exit> {
     let program = program();
     print(&format!(
-        "{}\n\nbegin      {program} lesson 1\nscenarios  {program} scenarios [WORDS] lists the catalogue, by theme\n",
+        "{}\n\nstart      {program} lesson 1\nscenarios  {program} scenarios [WORDS] lists the catalogue, by theme\n",
         titles(lessons)
     ));
     Ok(Exit::AsExpected)
@@ -94,19 +94,19 @@ fn teach(
     let report = write_report(&folder.join("as-it-is"), before.run(), &before.finished.history)?;
     let began = clock(before.finished.zero().since(model::Time::ZERO));
     print(&format!(
-        "\nWhat happened (seed {seed}; the clients began at {began} of the report)\n\n{}",
+        "\nWhat happened (seed {seed}; times count from the clients' start, which is at {began} in the report)\n\n{}",
         told(&before, lesson)
     ));
     print(&format!("\n{}\n", answer(lesson, chosen)));
     print(&format!("\n{}\n", wrapped(&lesson.explanation, "")));
     print(&format!("\nreport    {}\n", report.display()));
     if !arguments.no_open && browser::open(&report) {
-        print("          is open in your browser\n");
+        print("          opened in your browser\n");
     }
 
     let mut exit = if trial::shows_surprise(lesson, before.run()) { Exit::AsExpected } else { Exit::NotAsExpected };
     if exit != Exit::AsExpected {
-        print(&format!("\nThis seed does not show the surprise. Try --seed {}.\n", lesson.seeds[0]));
+        print(&format!("\nThis seed does not show the effect. Try --seed {}.\n", lesson.seeds[0]));
     }
     for change in &lesson.changes {
         exit = exit.max(change_and_compare(lesson, change, &before, &folder, arguments)?);
@@ -138,7 +138,7 @@ fn change_and_compare(
     print(&format!("\nBoth runs\n\n{}\n{}\n", side_by_side(before, &after, lesson), wrapped(seen, "")));
     let page = folder.join(format!("{name}.html"));
     write_file(&page, comparison(before, &after).as_bytes())?;
-    print(&format!("\nboth      {}\n", page.display()));
+    print(&format!("\ncompare   {}\n", page.display()));
     if !arguments.no_open {
         browser::open(&page);
     }
@@ -169,7 +169,7 @@ fn prediction(count: usize) -> Option<usize> {
         if chosen.is_some() {
             return chosen;
         }
-        print(&format!("Type {}, or Enter to go on without an answer.", letters.join(" or ")));
+        print(&format!("Type {}, or press Enter to skip the question.", letters.join(" or ")));
     }
 }
 
@@ -204,7 +204,7 @@ fn told(played: &LessonRun, lesson: &Lesson) -> String {
         number(played, lesson),
         lesson.number.what
     );
-    let _ = writeln!(text, "{:>8}  acknowledged in all\n", played.run().stats.acknowledged);
+    let _ = writeln!(text, "{:>8}  acknowledged in total\n", played.run().stats.acknowledged);
     if let Some(finding) = played.finding(lesson) {
         let _ = writeln!(text, "{}", wrapped(&finding, "  ! "));
     }
@@ -226,7 +226,7 @@ fn side_by_side(before: &LessonRun, after: &LessonRun, lesson: &Lesson) -> Strin
     let rows = [
         ("", "before".into(), "after".into()),
         (&*lesson.number.what, number(before, lesson), number(after, lesson)),
-        ("acknowledged in all", acknowledged(before), acknowledged(after)),
+        ("acknowledged in total", acknowledged(before), acknowledged(after)),
         (watched, verdict(before), verdict(after)),
     ];
     let width = rows.iter().map(|(name, ..)| name.chars().count()).max().unwrap_or(0);
@@ -240,7 +240,7 @@ fn side_by_side(before: &LessonRun, after: &LessonRun, lesson: &Lesson) -> Strin
         Counted::Silence => String::new(),
         _ => format!(", x {}", lesson.number.what),
     };
-    let _ = writeln!(text, "  {} ms a sign: = acknowledged{counted}, . nothing", slot.as_millis());
+    let _ = writeln!(text, "  each character is {} ms: = acknowledged{counted}, . no writes", slot.as_millis());
     text
 }
 
@@ -262,11 +262,11 @@ fn closing(lesson: &Lesson, file: &Path, next: Option<(usize, &Lesson)>) -> Stri
         let _ = writeln!(text, "{}", wrapped(&format!("{}: {}", advice.name, advice.text), "  - "));
     }
     if let (Some(incident), Some(source)) = (&lesson.incident, &lesson.source) {
-        let _ = writeln!(text, "\nIt has happened\n\n{}\n  ({source})", wrapped(incident, "  "));
+        let _ = writeln!(text, "\nIn practice\n\n{}\n  ({source})", wrapped(incident, "  "));
     }
     let program = program();
     let report = file.with_extension("");
-    let _ = writeln!(text, "\nyours     change what you like in {}, then", file.display());
+    let _ = writeln!(text, "\nyour turn edit {}, then run", file.display());
     let _ = writeln!(text, "          {program} run {} --report {}", file.display(), report.display());
     if let Some((number, next)) = next {
         let _ = writeln!(text, "next      {program} lesson {number}    {}", next.title);

@@ -23,13 +23,13 @@ const SCRIPT: &str = include_str!("site/script.js");
 
 #[derive(Args)]
 pub(crate) struct Arguments {
-    /// Where the pages go
+    /// The folder for the site
     #[arg(value_name = "DIR")]
     folder: PathBuf,
     /// Only these lessons, by number [default: all]
     #[arg(value_name = "LESSON")]
     lessons: Vec<usize>,
-    /// No more seeds than this for each lesson
+    /// The maximum number of seeds per lesson
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     seeds: Option<u64>,
 }
@@ -51,7 +51,7 @@ pub(crate) fn site(arguments: &Arguments) -> miette::Result<Exit> {
     let Arguments { folder, lessons: wanted, seeds } = arguments;
     let lessons = course()?;
     if let Some(number) = wanted.iter().find(|number| !(1..=lessons.len()).contains(*number)) {
-        return Err(miette!("there is no lesson {number}: they go from 1 to {}", lessons.len()));
+        return Err(miette!("there is no lesson {number}: the lessons are numbered 1 to {}", lessons.len()));
     }
     let lessons: Vec<(usize, &Lesson)> =
         (1..).zip(&lessons).filter(|(number, _)| wanted.is_empty() || wanted.contains(number)).collect();
@@ -68,7 +68,7 @@ pub(crate) fn site(arguments: &Arguments) -> miette::Result<Exit> {
                 && shown.after.iter().all(|page| page.played.is_green())
         };
         if let Some(wrong) = shown.iter().find(|shown| !is_taught(shown)) {
-            print_stderr(&format!("lesson {number} does not show what it says with seed {}", wrong.seed));
+            print_stderr(&format!("lesson {number} does not show its effect with seed {}", wrong.seed));
             exit = Exit::NotAsExpected;
         }
         let page = html::lesson(number, lesson, &shown, &lessons);

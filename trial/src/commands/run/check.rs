@@ -18,7 +18,7 @@ const BUFFER_BYTES: usize = 1 << 20;
 
 #[derive(Args)]
 pub(crate) struct Arguments {
-    /// The history, one JSON object a line (docs/histories.md); `-` reads it from standard input
+    /// The history, one JSON object per line (docs/histories.md); `-` reads it from standard input
     #[arg(value_name = "HISTORY.jsonl")]
     file: PathBuf,
     /// Print one JSON object and nothing else
@@ -52,7 +52,7 @@ fn read(path: &Path) -> miette::Result<Table> {
 }
 
 fn with_source(table: Result<Table, HistoryError>, name: &str) -> miette::Result<Table> {
-    table.into_diagnostic().wrap_err_with(|| format!("{name} is no history"))
+    table.into_diagnostic().wrap_err_with(|| format!("{name} is not a valid history"))
 }
 
 fn as_json(path: &Path, report: &Report) -> serde_json::Value {

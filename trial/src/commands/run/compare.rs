@@ -1,4 +1,4 @@
-//! `trial compare`: two runs side by side, from the first event at which they part.
+//! `trial compare`: two runs side by side, from the first event that differs.
 
 use std::path::PathBuf;
 
@@ -13,25 +13,25 @@ use crate::commands::{Exit, parse_bug, print, write_file};
 
 #[derive(Args)]
 pub(crate) struct Arguments {
-    /// A run's folder, as `trial run --report` leaves it; or a scenario, which is run
+    /// A folder that `trial run --report` wrote, or a scenario to run
     #[arg(value_name = "RUN")]
     one: String,
-    /// The other one [default: the same scenario with what the options below change]
+    /// The second run [default: the same scenario, changed by the options below]
     #[arg(value_name = "OTHER")]
     other: Option<String>,
-    /// The seed of scenarios that are run [default: the scenario's own, or 1]
+    /// The seed for running a scenario [default: the scenario's own, or 1]
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
-    /// Another seed for the second run
+    /// A different seed for the second run
     #[arg(long, value_name = "N")]
     other_seed: Option<u64>,
     /// Change a value of the second run's scenario, such as producers.0.acks=all
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = parse_setting)]
     settings: Vec<Setting>,
-    /// Switch off a check in every broker of the second run: a bug of docs/bugs.md
+    /// Plant a bug in every broker of the second run (see docs/bugs.md)
     #[arg(long, value_name = "BUG", value_parser = parse_bug)]
     plant: Option<Bug>,
-    /// The page to write
+    /// The HTML file to write
     #[arg(long, value_name = "FILE", default_value = "runs/compare.html")]
     out: PathBuf,
 }
@@ -40,8 +40,8 @@ pub(crate) fn compare(arguments: &Arguments) -> miette::Result<Exit> {
     let Arguments { one, other, seed, other_seed, settings, plant, out } = arguments;
     if other.is_none() && other_seed.is_none() && settings.is_empty() && plant.is_none() {
         return Err(miette!(
-            help = "name another run, or change something: --set KEY=VALUE, --plant BUG, --other-seed N",
-            "{one} has nothing to be compared with"
+            help = "give a second run, or change something: --set KEY=VALUE, --plant BUG, --other-seed N",
+            "nothing to compare {one} with"
         ));
     }
     let first = read_or_run(one, *seed, Changes::default())?;

@@ -21,7 +21,9 @@ pub(crate) fn compare(
     // What cannot be removed is the system's to clean up.
     let _left = std::fs::remove_dir_all(&folder);
     let other = result?;
-    let Some(recording) = &finished.recording else { return Err(miette!("the run recorded nothing")) };
+    let Some(recording) = &finished.recording else {
+        return Err(miette!("the first run recorded no events to compare"));
+    };
     Ok(recording.first_difference(&other).map(|difference| difference.to_string()))
 }
 
@@ -44,6 +46,6 @@ fn run_again(
     #[allow(clippy::disallowed_methods, reason = "what the other process left")]
     let bytes = std::fs::read(&events)
         .into_diagnostic()
-        .wrap_err_with(|| format!("the second process ended with {} and left no events: {}", output.status, said()))?;
-    Recording::from_bytes(&bytes).ok_or_else(|| miette!("the second process left events that cannot be read"))
+        .wrap_err_with(|| format!("the second process ended with {} and wrote no events: {}", output.status, said()))?;
+    Recording::from_bytes(&bytes).ok_or_else(|| miette!("cannot decode the events that the second process wrote"))
 }

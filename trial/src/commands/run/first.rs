@@ -38,7 +38,7 @@ pub(crate) fn first() -> miette::Result<Exit> {
         ("scenarios".into(), "list all scenarios"),
         ("fuzz --for 1m".into(), "run random scenarios"),
     ] {
-        print(&format!("  {program} {command}  # {purpose}\n"));
+        print(&format!("  {program} {command:<13}  # {purpose}\n"));
     }
     Ok(Exit::AsExpected)
 }

@@ -1,4 +1,4 @@
-//! `trial report`: shows a run that is over: one that left its file, or one that is run for it.
+//! `trial report`: shows a saved run, or runs a scenario and shows that.
 
 use std::io::BufReader;
 use std::path::{Path, PathBuf};
@@ -16,16 +16,16 @@ use crate::commands::{Exit, RUN_FILE, print, read_scenario_with, report_folder, 
 
 #[derive(Args)]
 pub(crate) struct Arguments {
-    /// A run's file or folder, as `trial run --report` leaves it; or a scenario, which is run
+    /// A file or folder that `trial run --report` wrote, or a scenario to run
     #[arg(value_name = "RUN")]
     run: String,
-    /// The seed, if a scenario is to be run [default: the scenario's own, or 1]
+    /// The seed for running a scenario [default: the scenario's own, or 1]
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
-    /// The folder for the page and the exports [default: that of the run, or runs]
+    /// The folder for the report and the exports [default: the saved run's folder, or runs]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// Print every append, sync, commit and answer too
+    /// Also print every append, sync, commit and acknowledgement
     #[arg(long)]
     everything: bool,
 }
@@ -64,8 +64,8 @@ pub(crate) fn read_or_run(name: &str, seed: Option<u64>, changes: Changes) -> mi
     if file.extension().is_some_and(|ending| ending == "jsonl") {
         if seed.is_some() || changes.plant.is_some() || !changes.settings.is_empty() {
             return Err(miette!(
-                help = "name a scenario, or leave seed and changes out",
-                "{name} is a run that is over: it has its seed and its scenario"
+                help = "give a scenario instead, or omit --seed, --set and --plant",
+                "{name} is a saved run: its seed and scenario cannot be changed"
             ));
         }
         let (run, history) = read_run(&file)?;
@@ -85,6 +85,10 @@ fn read_run(path: &Path) -> miette::Result<(Run, History)> {
     let file =
         std::fs::File::open(path).into_diagnostic().wrap_err_with(|| format!("cannot read {}", path.display()))?;
     reports::read(BufReader::new(file)).map_err(|error| {
-        miette!(help = "`trial run … --report DIR` leaves such a file in DIR", "{} is no run: {error}", path.display())
+        miette!(
+            help = "`trial run … --report DIR` saves a run in DIR",
+            "{} is not a saved run: {error}",
+            path.display()
+        )
     })
 }

@@ -54,9 +54,9 @@ impl Summary {
         let mut text = String::from("\n");
         for ((kind, allowed_by), Found { amount, runs }) in &self.found {
             let what = match kind {
-                FindingKind::Lost => format!("lost acknowledged records, {amount} in all"),
-                FindingKind::Duplicated => format!("have records more than once, {amount} in all"),
-                FindingKind::Expired => format!("deleted records before a consumer read them, {amount} in all"),
+                FindingKind::Lost => format!("lost acknowledged records, {amount} in total"),
+                FindingKind::Duplicated => format!("duplicated records, {amount} in total"),
+                FindingKind::Expired => format!("deleted records before a consumer read them, {amount} in total"),
                 FindingKind::Violated | FindingKind::Unavailable => format!("violated {amount} invariants"),
             };
             let allowed = allowed_by.as_ref().map_or(String::new(), |claim| format!("; {claim} allows that"));
@@ -67,7 +67,7 @@ impl Summary {
         }
         if let Some((milliseconds, run)) = &self.longest_wait {
             let seconds = *milliseconds as f64 / 1_000.0;
-            text.push_str(&format!("the longest time without writes: {seconds:.1} s, in {run}\n"));
+            text.push_str(&format!("longest time without writes: {seconds:.1} s, in {run}\n"));
         }
         text.push_str(&format!("{} of {} runs as expected\n", self.as_expected, self.runs));
         text + self.first_failure.as_deref().unwrap_or_default()

@@ -1,4 +1,4 @@
-//! `trial fault`, `trial heal`, `trial status`: what a served cluster is asked from another terminal.
+//! `trial fault`, `trial heal`, `trial status`: clients of a served cluster's control port.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -13,7 +13,7 @@ use crate::commands::{Exit, print};
 
 #[derive(Args)]
 pub(crate) struct Fault {
-    /// What happens now, in the words of scenario files, such as: crash leader of orders/0 for 5s
+    /// The fault, in the syntax of scenario files, such as: crash leader of orders/0 for 5s
     #[arg(required = true, value_name = "WORDS", trailing_var_arg = true)]
     words: Vec<String>,
     #[command(flatten)]
@@ -45,11 +45,11 @@ pub(crate) fn status(at: &ControlArguments) -> miette::Result<Exit> {
     send(at, "GET", "/status", "")
 }
 
-/// Asks, and prints the answer.
+/// Sends a request and prints the response.
 fn send(ControlArguments { control }: &ControlArguments, method: &str, path: &str, body: &str) -> miette::Result<Exit> {
     let no_cluster = || {
-        let help = "start one with `trial serve`, or name its --control address";
-        miette!(help = help, "no served cluster answers at {control}")
+        let help = "start one with `trial serve`, or pass its address with --control";
+        miette!(help = help, "no served cluster responds at {control}")
     };
     let mut stream = TcpStream::connect_timeout(control, Duration::from_secs(2)).map_err(|_| no_cluster())?;
     let length = body.len();
@@ -57,7 +57,7 @@ fn send(ControlArguments { control }: &ControlArguments, method: &str, path: &st
     let mut response = String::new();
     let exchanged =
         stream.write_all(format!("{head}{body}").as_bytes()).and_then(|()| stream.read_to_string(&mut response));
-    exchanged.into_diagnostic().wrap_err("the served cluster broke off")?;
+    exchanged.into_diagnostic().wrap_err("lost the connection to the served cluster")?;
     let (head, body) = response.split_once("\r\n\r\n").ok_or_else(no_cluster)?;
     let value: serde_json::Value = serde_json::from_str(body).into_diagnostic()?;
     if head.split(' ').nth(1) == Some("200") {

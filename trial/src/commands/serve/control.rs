@@ -25,13 +25,13 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::task::spawn_blocking;
 use trial::serve::{Command, Hand, Pace};
 
-/// Where a served cluster is asked, unless told otherwise.
+/// The default address of the control port.
 pub(crate) const ADDRESS: &str = "127.0.0.1:9091";
 
-/// More than any fault takes to say.
+/// Far more than the description of any fault needs.
 const REQUEST_BYTES_MAX: usize = 64 << 10;
 
-/// A connection has one question, and so long for it and its answer.
+/// A connection carries one request, and has this long to send it and read the response.
 const REQUEST_TIME_MAX: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -54,13 +54,13 @@ impl Control {
     pub(super) fn listen(address: SocketAddr) -> miette::Result<Control> {
         let runtime = Builder::new_current_thread().enable_all().build().into_diagnostic()?;
         let listener = runtime.block_on(TcpListener::bind(address)).map_err(|error| {
-            let help = "stop what listens there, or name another address with --control";
+            let help = "stop the process that uses this address, or choose another one with --control";
             miette!(help = help, "cannot listen at {address}: {error}")
         })?;
         Ok(Control { listener, runtime })
     }
 
-    /// Answers questions about a served world, for as long as there is a process.
+    /// Serves requests on a background thread until the process ends.
     pub(super) fn start(self, hand: Hand, pace: Pace) {
         let Control { listener, runtime } = self;
         let accepting = async move {
@@ -103,7 +103,7 @@ async fn handle_connection(stream: TcpStream, hand: Hand, pace: Pace) {
 async fn command(request: Request<Incoming>) -> Result<Command, HttpError> {
     let (head, body) = request.into_parts();
     if (REQUEST_BYTES_MAX as u64) < body.size_hint().lower() {
-        return Err((400, format!("a request may have {REQUEST_BYTES_MAX} bytes at most")));
+        return Err((400, format!("the request body may be at most {REQUEST_BYTES_MAX} bytes")));
     }
     let body = Limited::new(body, REQUEST_BYTES_MAX).collect().await.map_err(|error| (400, error.to_string()))?;
     match (head.method.as_str(), head.uri.path()) {
@@ -116,7 +116,7 @@ async fn command(request: Request<Incoming>) -> Result<Command, HttpError> {
             })?;
             Ok(Command::Fault { fault, lasts })
         }
-        _ => Err((404, "there are POST /fault, POST /heal, POST /stop and GET /status".into())),
+        _ => Err((404, "unknown route; use POST /fault, POST /heal, POST /stop or GET /status".into())),
     }
 }
 

@@ -72,5 +72,5 @@ fn refused(cloud: Cloud, error: &object_store::Error) -> miette::Report {
         Cloud::Google => "GOOGLE_APPLICATION_CREDENTIALS",
         Cloud::Azure => "AZURE_STORAGE_ACCOUNT_NAME and AZURE_STORAGE_ACCOUNT_KEY",
     };
-    miette!(help = format!("check that the bucket exists, and {variables}"), "{error}")
+    miette!(help = format!("check that the bucket exists, and check {variables}"), "{error}")
 }

@@ -44,7 +44,7 @@ struct FailureGroup {
     small: Option<ShrunkFailure>,
 }
 
-/// The first failure of a kind, made small.
+/// The first failure of a kind, after shrinking.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct ShrunkFailure {
     pub(crate) faults_before: usize,
@@ -53,7 +53,7 @@ pub(crate) struct ShrunkFailure {
 }
 
 impl ShrunkFailure {
-    /// The seed that failed, as it was drawn: its folder is named after it.
+    /// The seed that generated the failing scenario. Its folder is named after it.
     pub(crate) fn generated(&self) -> Option<u64> {
         self.replay.rsplit_once(FILE)?.0.rsplit_once('-')?.1.parse().ok()
     }
@@ -209,15 +209,12 @@ impl Findings {
             text.push_str(&format!("nondeterminism: seed {seed} differs in another process: {difference}\n"));
         }
         let (all, unreached) = (coverage::all().len(), self.unreached());
-        text.push_str(&format!(
-            "reached   {} of {all} coverage points: places in the code that some run should pass\n",
-            all - unreached.len()
-        ));
+        text.push_str(&format!("reached   {} of {all} coverage points\n", all - unreached.len()));
         for point in &unreached {
-            text.push_str(&format!("          not in these runs: {point}\n"));
+            text.push_str(&format!("          not reached: {point}\n"));
         }
         for promise in self.unknown.iter().flatten() {
-            text.push_str(&format!("no run gave evidence for the invariant: {promise}\n"));
+            text.push_str(&format!("no run exercised the invariant: {promise}\n"));
         }
         for left in &self.left {
             text.push_str(&format!("not run   {left}\n"));
@@ -260,7 +257,7 @@ impl Findings {
 /// One line for a new kind of failure.
 pub(crate) fn line(reason: &Reason, shrunk: &ShrunkFailure) -> String {
     let ShrunkFailure { faults_before, faults, replay } = shrunk;
-    format!("{reason}: {faults} of {faults_before} faults left\n  {replay}")
+    format!("{reason}: shrunk from {faults_before} faults to {faults}\n  {replay}")
 }
 
 /// Simulated time in a unit that fits.

@@ -42,7 +42,7 @@ impl Location {
             return Ok(Location { folder: folder(path)?, url: None });
         };
         let cloud = [Cloud::Amazon, Cloud::Google, Cloud::Azure].into_iter().find(|cloud| cloud.scheme() == scheme);
-        let cloud = cloud.ok_or("name a folder, or a URL that begins with s3://, gs:// or az://")?;
+        let cloud = cloud.ok_or("expected a folder, or a URL that begins with s3://, gs:// or az://")?;
         let rest = rest.trim_end_matches('/');
         let (bucket, key) = rest.split_once('/').unwrap_or((rest, ""));
         let is_bucket = bucket.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));

@@ -18,7 +18,7 @@ const MISSING_MAX: usize = 100;
 
 #[derive(Args)]
 pub(crate) struct Arguments {
-    /// What `trial fuzz --out` wrote: the folders of all shards, or of several runs of the same seeds. A URL stands for the shards below it, too
+    /// The --out folders of all shards, or of several runs of the same seeds. A URL includes the shards below it
     #[arg(value_name = "FOLDER|URL", required = true, value_parser = Location::parser())]
     places: Vec<Location>,
     /// Write the merged results and the folders of all failures to this folder
@@ -27,7 +27,7 @@ pub(crate) struct Arguments {
     /// Coverage points that other runs reached, from `trial run --points`. They are not listed as missing
     #[arg(long, value_name = "FILE")]
     points: Option<PathBuf>,
-    /// Print one JSON object, and nothing else
+    /// Print one JSON object and nothing else
     #[arg(long)]
     json: bool,
 }
@@ -76,8 +76,8 @@ impl Part {
     fn read(folder: &Path) -> miette::Result<Part> {
         let file = state::file(folder);
         if !file.exists() {
-            let what = if folder.exists() { "has no results of `trial fuzz`" } else { "is not there" };
-            let help = "name the folders that `trial fuzz --out` wrote";
+            let what = if folder.exists() { "has no results of `trial fuzz`" } else { "does not exist" };
+            let help = "give the folders that `trial fuzz --out` wrote";
             return Err(miette!(help = help, "{} {what}", folder.display()));
         }
         // Whether it runs is asked first: what it writes meanwhile is read, and not missed.
@@ -95,8 +95,8 @@ impl Part {
             return Err(miette!(help = help, "{here} has {}, and {there} has {}", one.kind(), two.kind()));
         }
         if one.program != two.program {
-            let help = "run every shard with a copy of the same binary: another build may give other runs";
-            return Err(miette!(help = help, "{here} and {there} are of different builds of this program"));
+            let help = "run every shard with a copy of the same binary: a different build may produce different runs";
+            return Err(miette!(help = help, "{here} and {there} were written by different builds of trial"));
         }
         Ok(())
     }
@@ -137,16 +137,16 @@ fn loses_nothing(part: &Part, out: &Path, done: &BTreeSet<u64>) -> miette::Resul
         return Ok(());
     }
     if state::is_running(&file) {
-        let help = "name another folder with --out, or wait until it is over";
-        return Err(miette!(help = help, "a fuzz is writing to {}", out.display()));
+        let help = "choose another folder with --out, or wait until that campaign ends";
+        return Err(miette!(help = help, "a running fuzz campaign is writing to {}", out.display()));
     }
     let there = Saved::read(&file)?;
     let is_same = there.header == part.saved.header && there.runs.keys().all(|seed| done.contains(seed));
     if is_same {
         return Ok(());
     }
-    let help = "name another folder with --out, or add this one to the folders that are merged";
-    Err(miette!(help = help, "{} has results that the merged folders have not", out.display()))
+    let help = "choose another folder with --out, or add this one to the folders to merge";
+    Err(miette!(help = help, "{} has results that the merge would overwrite", out.display()))
 }
 
 /// Shards that no folder has.

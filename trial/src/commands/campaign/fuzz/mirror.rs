@@ -49,7 +49,7 @@ impl Mirror {
         let copy = self.url.copy();
         let result = self.upload_changes(&copy);
         self.due = Instant::now() + UPLOAD_EVERY;
-        result.wrap_err_with(|| format!("cannot write {}; the results wait in {}", self.url, copy.display()))
+        result.wrap_err_with(|| format!("cannot write {}; the results are still in {}", self.url, copy.display()))
     }
 
     fn upload_changes(&mut self, copy: &Path) -> miette::Result<()> {
@@ -86,7 +86,7 @@ fn download_all(url: &Url) -> miette::Result<Vec<PathBuf>> {
         copies.extend(download(&bucket, &url)?);
     }
     if copies.is_empty() {
-        let help = "name what `trial fuzz --out` wrote, or the folder above its shards";
+        let help = "give the --out URL of `trial fuzz`, or the parent of its shards";
         return Err(miette!(help = help, "it has no results of `trial fuzz`"));
     }
     Ok(copies)

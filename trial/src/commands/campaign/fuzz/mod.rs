@@ -4,11 +4,11 @@
 //! plan.rs      what is asked for, and left     state.rs    what is done, in a file that survives an interruption
 //! seeds.rs     which seed is next, in shards   progress.rs a bar, or a line now and then
 //! findings.rs  what was found, by its reason   merge.rs    one list of what several machines found
-//! table.rs     what was drawn, and what was not
-//! place.rs     a folder, or a URL              mirror.rs   results to an object store (bucket.rs) and back
+//! table.rs     what was generated, and what never was
+//! location.rs  a folder, or a URL              mirror.rs   results to an object store (bucket.rs) and back
 //! ```
-//! The first failure of each kind is made smaller on the spot and written down; further ones are counted. Now and then a seed is run
-//! a second time, in a process of its own, and must give the same digest.
+//! The first failure of each kind is shrunk at once and saved; later ones are counted. A sample of the seeds runs a
+//! second time in a fresh process, and must give the same digest.
 
 #[cfg_attr(not(feature = "object-store"), path = "no_bucket.rs")]
 mod bucket;
@@ -73,55 +73,57 @@ pub(crate) struct Arguments {
     /// Run only every Nth seed, starting with the Ith, to spread the work over several machines
     #[arg(long, value_name = "I/N", default_value = "1/1")]
     shard: Shard,
-    /// The same for engines that count from 0: the number of this shard, of --shards
+    /// The index of this shard, counted from 0, for schedulers that number their jobs that way. Needs --shards
     #[arg(long, value_name = "I", requires = "shards", conflicts_with = "shard")]
     shard_index: Option<u64>,
     /// The number of shards, with --shard-index
     #[arg(long, value_name = "N", requires = "shard_index", value_parser = clap::value_parser!(u64).range(1..))]
     shards: Option<u64>,
-    /// The number of processes [default: one per core]
+    /// The number of processes [default: one per CPU]
     #[arg(long, value_name = "J", value_parser = clap::value_parser!(u64).range(1..=1024))]
     jobs: Option<u64>,
-    /// The kind of faults: standard, long (a minute of them), calm, nodes, network or disk
+    /// The fault profile: standard, long (a minute of faults), calm, nodes, network or disk
     #[arg(long, value_name = "P", default_value_t = Profile::Standard, value_parser = parse_profile)]
     profile: Profile,
-    /// The folder for failures and progress, or a URL such as s3://bucket/fuzz. With the same arguments a run that was interrupted continues
+    /// The folder for failures and progress, or a URL such as s3://bucket/fuzz. An interrupted campaign resumes when it
+    /// is started with the same arguments
     #[arg(long, value_name = "DIR|URL", default_value = "runs/fuzz", value_parser = Location::parser())]
     out: Location,
     /// Coverage points that other runs reached, from `trial run --points`. They are not listed as missing
     #[arg(long, value_name = "FILE")]
     points: Option<PathBuf>,
-    /// Switch off a check in every broker: a bug of docs/bugs.md
+    /// Plant a bug in every broker (see docs/bugs.md)
     #[arg(long, value_name = "BUG", value_parser = parse_bug)]
     plant: Option<Bug>,
-    /// Stop at the first run that is not as expected, or that passes the point of --reaching
+    /// Stop at the first run that is not as expected, or that reaches the point given with --reaching
     #[arg(long)]
     until_first: bool,
-    /// Leave failing scenarios as they were drawn
+    /// Do not shrink failing scenarios
     #[arg(long, conflicts_with = "shrink_for")]
     no_shrink: bool,
-    /// Reduce a failing scenario for this long at most [default: 2min]
+    /// The time limit for shrinking one failing scenario [default: 2min]
     #[arg(long, value_name = "SPAN", value_parser = parse_span)]
     shrink_for: Option<Duration>,
-    /// Name the seeds whose runs pass this coverage point
+    /// List the seeds that reach this coverage point
     #[arg(long, value_name = "POINT", value_parser = parse_point)]
     reaching: Option<String>,
-    /// Keep scenarios that reach something new and change them, instead of drawing each anew. Their numbers are no seeds
+    /// Mutate scenarios that reach new coverage instead of generating each from scratch. Runs are then numbered, and
+    /// the numbers are not seeds
     #[arg(long)]
     guided: bool,
-    /// Begin the guided search with what an earlier fuzz reached: its folder
+    /// Start the guided search from the results of an earlier campaign in this folder
     #[arg(long, value_name = "DIR", requires = "guided")]
     corpus: Option<PathBuf>,
-    /// Print one JSON object, and nothing else
+    /// Print one JSON object and nothing else
     #[arg(long)]
     json: bool,
 }
 
 #[derive(Subcommand)]
 enum Command {
-    /// Make one list of the results of several machines, or of several runs
+    /// Merge the results of several machines or several campaigns
     Merge(merge::Arguments),
-    /// Show what random scenarios drew and reached, beside what scenario files and brokers can do
+    /// Compare the requests, coverage points and keys of random scenarios with those of the scenario files
     Table(table::Arguments),
 }
 
@@ -130,7 +132,10 @@ impl Arguments {
         let (Some(index), Some(of)) = (self.shard_index, self.shards) else { return Ok(self.shard) };
         if of <= index {
             let help = format!("write --shard-index 0 to {} with --shards {of}", of - 1);
-            return Err(miette!(help = help, "there is no shard with the index {index}: the first of {of} has 0"));
+            return Err(miette!(
+                help = help,
+                "shard index {index} is out of range: the {of} shards are counted from 0"
+            ));
         }
         Ok(Shard { number: index + 1, of })
     }
@@ -147,7 +152,7 @@ fn parse_point(text: &str) -> Result<String, String> {
     }
     let near = scenarios::nearest(text, all.iter().map(String::as_str));
     let help = near.map_or("a run of `trial fuzz` lists them".into(), |meant| format!("did you mean \"{meant}\"?"));
-    Err(format!("there is no such coverage point: {help}"))
+    Err(format!("unknown coverage point: {help}"))
 }
 
 /// The seeds by which an earlier fuzz reached something new, in their order.
@@ -335,7 +340,7 @@ impl Fuzz<'_> {
         };
         if passes {
             let replay = self.write_generated(&generated, &format!("reaching-{number}"))?;
-            self.announce(&format!("seed {number} passes it\n  {replay}\n"));
+            self.announce(&format!("seed {number} reaches the coverage point\n  {replay}\n"));
         }
         match reason {
             Some(reason) if is_first => {
@@ -353,7 +358,7 @@ impl Fuzz<'_> {
         }
     }
 
-    /// Writes a scenario down as it was drawn. Answers what runs it again.
+    /// Saves a scenario as it was generated, and returns its replay command.
     fn write_generated(&self, generated: &Generated, folder: &str) -> miette::Result<String> {
         let file = self.arguments.out.folder.join(folder).join(state::GENERATED_FILE);
         write_file(&file, self.scenario(generated).to_toml().as_bytes())?;
@@ -376,7 +381,7 @@ impl Fuzz<'_> {
         Ok(Some(event.map_or(second.clone(), |event| format!("{second}\n{event}"))))
     }
 
-    /// Makes the first failure of a kind smaller, and writes it down.
+    /// Shrinks the first failure of a kind and saves it.
     fn shrink_failure(&self, generated: &Generated, reason: &Reason) -> miette::Result<()> {
         let (number, seed, scenario) = (generated.number, generated.seed, self.scenario(generated));
         let folder = self.arguments.out.folder.join(format!("{}-{number}", slug(reason)));
@@ -387,7 +392,11 @@ impl Fuzz<'_> {
         let before = scenario.faults.len();
         let small = match shrinker.failure(&scenario, seed)? {
             Some(failure) => shrinker.shrink(scenario, failure)?,
-            None => return Err(miette!("seed {number} fails with others before it, and not alone: {reason}")),
+            None => {
+                return Err(miette!(
+                    "seed {number} fails after other seeds in the same process, but not alone: {reason}"
+                ));
+            }
         };
         let kept = shrinker.keep(&small, &folder)?;
         let shrunk = ShrunkFailure { faults_before: before, faults: small.scenario.faults.len(), replay: kept.replay };

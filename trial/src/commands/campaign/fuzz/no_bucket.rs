@@ -9,8 +9,8 @@ pub(super) enum Bucket {}
 
 impl Bucket {
     pub(super) fn open(_: &Url) -> miette::Result<Bucket> {
-        let help = "build it with `cargo build --release --features object-store`, or name a folder";
-        Err(miette!(help = help, "this program was built without object stores"))
+        let help = "build it with `cargo build --release --features object-store`, or use a local folder";
+        Err(miette!(help = help, "this build of trial has no support for object stores"))
     }
 
     pub(super) fn list(&self, _: &str) -> miette::Result<(Vec<String>, Vec<String>)> {

@@ -147,7 +147,7 @@ impl Display for NotRun {
         }
         let mut named: Vec<String> = spans.iter().take(NAMED_MAX).map(ToString::to_string).collect();
         if NAMED_MAX < spans.len() {
-            named.push(format!("and {} spans more", spans.len() - NAMED_MAX));
+            named.push(format!("and {} more ranges", spans.len() - NAMED_MAX));
         }
         let named = if named.is_empty() { String::new() } else { format!(" ({})", named.join(", ")) };
         write!(f, "{named}: {why}")

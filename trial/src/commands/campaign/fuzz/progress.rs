@@ -39,7 +39,7 @@ impl Progress {
         self.bar.inc(1);
         let passed = self.began.elapsed();
         let text = format!(
-            "{:.1}/s, {} simulated, {} of {} points, {} not as expected",
+            "{:.1}/s, {} simulated, {} of {} coverage points, {} not as expected",
             self.bar.position() as f64 / passed.as_secs_f64().max(0.001),
             hours(findings.simulated),
             findings.reached.len(),

@@ -22,7 +22,7 @@ impl FromStr for Shard {
 
     fn from_str(text: &str) -> Result<Shard, String> {
         let help = "write I/N, such as 2/3 for the second of three";
-        let wrong = || format!("\"{text}\" is no shard: {help}");
+        let wrong = || format!("\"{text}\" is not a valid shard: {help}");
         let (number, of) = text.split_once('/').ok_or_else(wrong)?;
         let (number, of) = (number.parse().map_err(|_| wrong())?, of.parse().map_err(|_| wrong())?);
         if !(1..=of).contains(&number) {

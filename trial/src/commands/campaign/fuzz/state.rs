@@ -30,7 +30,7 @@ use crate::commands::{read_text, write_file};
 
 pub(super) const FILE: &str = "fuzz.jsonl";
 
-/// The scenario as it was drawn, by which the folder of a failure is known.
+/// The scenario as it was generated. A folder with this file holds a failure.
 pub(super) const GENERATED_FILE: &str = "drawn.toml";
 
 /// The form of this file.
@@ -166,8 +166,12 @@ impl Header {
     /// If its runs are of scenarios that no seed gives.
     pub(crate) fn has_seeds(&self, folder: &Path) -> miette::Result<()> {
         if self.guided {
-            let help = "name the folder of a `trial fuzz` without --guided";
-            return Err(miette!(help = help, "{} has a guided fuzz, whose scenarios have no seeds", folder.display()));
+            let help = "give the folder of a `trial fuzz` that ran without --guided";
+            return Err(miette!(
+                help = help,
+                "{} holds a guided campaign, whose scenarios cannot be generated from seeds",
+                folder.display()
+            ));
         }
         Ok(())
     }
@@ -178,9 +182,9 @@ impl Header {
 
     /// What a fuzz is, but for the program.
     pub(crate) fn kind(&self) -> String {
-        let planted = self.plant.map_or(String::new(), |bug| format!(" with {} planted", bug.name()));
-        let guided = if self.guided { "a guided fuzz" } else { "a fuzz" };
-        format!("{guided} of the {} profile{planted}", self.profile)
+        let planted = self.plant.map_or(String::new(), |bug| format!(" and {} planted", bug.name()));
+        let guided = if self.guided { "a guided campaign" } else { "a campaign" };
+        format!("{guided} with the {} profile{planted}", self.profile)
     }
 }
 
@@ -193,8 +197,8 @@ impl Saved {
         let text = read_text(path)?;
         let header = text.lines().next().and_then(|first| serde_json::from_str(first).ok());
         let header: Header = header.filter(|header: &Header| header.fuzz == VERSION).ok_or_else(|| {
-            let help = "remove it, or name another folder";
-            miette!(help = help, "{} is not what a fuzz leaves", path.display())
+            let help = "remove it, or choose another folder";
+            miette!(help = help, "{} is not a results file of `trial fuzz`", path.display())
         })?;
         let mut saved = Saved {
             header,
@@ -307,7 +311,7 @@ fn before(path: &Path, header: &Header) -> miette::Result<Resumed> {
     let saved = Saved::read(path)?;
     if saved.header.kind() != header.kind() {
         return Err(miette!(
-            help = "name another folder with --out",
+            help = "choose another folder with --out",
             "{} belongs to {}",
             path.display(),
             saved.header.kind()
@@ -324,6 +328,7 @@ fn before(path: &Path, header: &Header) -> miette::Result<Resumed> {
 fn program() -> miette::Result<String> {
     let path = std::env::current_exe().into_diagnostic()?;
     #[allow(clippy::disallowed_methods, reason = "the program's own file")]
-    let bytes = std::fs::read(&path).into_diagnostic().wrap_err("cannot read this program's own file")?;
+    let bytes =
+        std::fs::read(&path).into_diagnostic().wrap_err("cannot read the trial executable to identify its build")?;
     Ok(format!("{:016x}", xxh3_64(&bytes)))
 }

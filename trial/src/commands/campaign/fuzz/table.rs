@@ -1,4 +1,4 @@
-//! `trial fuzz table`: what random scenarios draw and reach, beside what scenario files may say and the broker can do. A zero is a question.
+//! `trial fuzz table`: the requests, coverage points and keys of random scenarios, next to those of the scenario files.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -23,13 +23,13 @@ const DEPTH_MAX: usize = 6;
 
 #[derive(Args)]
 pub(crate) struct Arguments {
-    /// What `trial fuzz --out` wrote
+    /// The --out folders of `trial fuzz`
     #[arg(value_name = "FOLDER|URL", required = true, value_parser = Location::parser())]
     places: Vec<Location>,
     /// Coverage points that the scenario files reached, from `trial run --points`
     #[arg(long, value_name = "FILE")]
     points: Option<PathBuf>,
-    /// List only what no random run had
+    /// List only what no random run reached or used
     #[arg(long)]
     missing: bool,
 }
@@ -67,9 +67,7 @@ pub(crate) fn table(arguments: &Arguments) -> miette::Result<Exit> {
         }
         print("\n");
     }
-    print(&format!(
-        "## Words of scenarios\n\n| | random runs, of {runs} | scenario files, of {files} |\n|---|---:|---:|\n"
-    ));
+    print(&format!("## Scenario keys\n\n| | random runs, of {runs} | scenario files, of {files} |\n|---|---:|---:|\n"));
     for (word, (random, told)) in words.iter().filter(|(_, (random, _))| is_listed(0 < *random)) {
         print(&format!("| `{word}` | {random} | {told} |\n"));
     }

@@ -23,8 +23,8 @@ pub(super) fn index(lessons: &[(usize, &Lesson)]) -> String {
         );
     }
     html.push_str(
-        "</ol>\n<p class=\"small\">The clusters are simulated and their brokers are real: the same program that serves clients runs in a simulated network, \
-         on simulated disks. Every run was made beforehand and can be repeated exactly.</p>\n",
+        "</ol>\n<p class=\"small\">The brokers run their production code, on a simulated network and simulated disks. \
+         Every run was recorded in advance and can be repeated exactly.</p>\n",
     );
     html + FOOT
 }
@@ -54,7 +54,7 @@ pub(super) fn lesson(number: usize, lesson: &Lesson, shown: &[Shown], lessons: &
     let _ = write!(
         html,
         "<details class=\"scenario\"><summary>The scenario</summary>\n<pre><code>{}</code></pre>\n\
-         <p>With the program installed, <code>trial lesson {number}</code> runs it and leaves you the file to change.</p></details>\n</div>\n",
+         <p>If you have <code>trial</code> installed, <code>trial lesson {number}</code> runs it and gives you a copy to edit.</p></details>\n</div>\n",
         marked(lesson)
     );
     let next = lessons.iter().find(|(other, _)| number < *other);
@@ -165,7 +165,7 @@ fn legend(lesson: &Lesson) -> String {
         _ => format!("<i class=\"counted\"></i>{} ", escape(&lesson.number.what)),
     };
     format!(
-        "<p class=\"small legend\"><i class=\"fine\"></i>records acknowledged {counted}<i class=\"fault\"></i>a fault goes on</p>\n"
+        "<p class=\"small legend\"><i class=\"fine\"></i>records acknowledged {counted}<i class=\"fault\"></i>a fault is active</p>\n"
     )
 }
 
@@ -173,7 +173,7 @@ fn legend(lesson: &Lesson) -> String {
 fn practice(html: &mut String, lesson: &Lesson) {
     let _ = write!(html, "<section><h2>Remember</h2>\n<p class=\"guarantee\">{}</p>\n", inline(&lesson.guarantee));
     if let Some(invariant) = &lesson.invariant {
-        let _ = writeln!(html, "<p>In every run this is watched by the invariant <i>{}</i>.</p>", escape(invariant));
+        let _ = writeln!(html, "<p>Every run checks this with the invariant <i>{}</i>.</p>", escape(invariant));
     }
     if !lesson.settings.is_empty() {
         html.push_str("<h3>In your own cluster</h3>\n<dl>");
@@ -185,7 +185,7 @@ fn practice(html: &mut String, lesson: &Lesson) {
     if let (Some(incident), Some(source)) = (&lesson.incident, &lesson.source) {
         let _ = write!(
             html,
-            "<h3>It has happened</h3>\n{}<p class=\"small\">{}</p>\n",
+            "<h3>In practice</h3>\n{}<p class=\"small\">{}</p>\n",
             paragraphs(incident, ""),
             escape(source)
         );

@@ -25,7 +25,7 @@ pub(super) fn strip(played: &LessonRun, lesson: &Lesson, top: usize) -> String {
     let length = played.run().scenario.length().as_secs_f64();
     let x = |seconds: f64| (seconds / length * WIDTH).clamp(0.0, WIDTH);
     let label = format!(
-        "Acknowledged records over {length:.0} seconds: {} in all. {}: {}.",
+        "Acknowledged records over {length:.0} seconds: {} in total. {}: {}.",
         played.run().stats.acknowledged,
         lesson.number.what,
         played.number(lesson.number.count)
