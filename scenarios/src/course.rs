@@ -147,13 +147,16 @@ impl Lesson {
         let right = self.choices.iter().filter(|choice| choice.is_right).count();
         if !(2..=4).contains(&self.choices.len()) || right != 1 {
             let message = format!("there are {} choices, and {right} are right", self.choices.len());
-            return Some(("[[choices]]", Mistake::new(message, "write 2 to 4, and is_right = true in one of them")));
+            return Some((
+                "[[choices]]",
+                Mistake::new(message, "write 2 to 4 choices, exactly one with is_right = true"),
+            ));
         }
         if self.seeds.is_empty() {
-            return Some(("seeds", Mistake::new("no seed shows the surprise", "name one at least: seeds = [1]")));
+            return Some(("seeds", Mistake::new("the lesson has no seeds", "list at least one: seeds = [1]")));
         }
         if self.changes.is_empty() {
-            return Some(("title", Mistake::new("nothing is changed", "add a table [[changes]]")));
+            return Some(("title", Mistake::new("the lesson changes no line", "add a table [[changes]]")));
         }
         match (&self.invariant, &self.expectation) {
             (Some(invariant), None) if !PROMISES.contains(&invariant.as_str()) => {
@@ -168,19 +171,22 @@ impl Lesson {
                 let expected = toml::Value::try_from(&scenario.expect).ok();
                 if expected.is_none_or(|expected| expected.get(expectation).is_none()) {
                     let mistake =
-                        Mistake::new(format!("the scenario expects no {expectation}"), "write it under [expect]");
+                        Mistake::new(format!("the scenario does not set {expectation}"), "add it under [expect]");
                     return Some((expectation, mistake));
                 }
             }
             (Some(_), None) => {}
             (None, None) | (Some(_), Some(_)) => {
-                let message = "a lesson is about one invariant, or about one expectation";
+                let message = "a lesson needs either an invariant or an expectation";
                 return Some(("title", Mistake::new(message, "write invariant = …, or expectation = …")));
             }
         }
         let wrong = self.changes.iter().find(|change| self.scenario.matches(&change.line).count() != 1)?;
         let count = self.scenario.matches(&wrong.line).count();
-        let mistake = Mistake::new(format!("this is in the scenario {count} times"), "name a text that is there once");
+        let mistake = Mistake::new(
+            format!("this text occurs {count} times in the scenario"),
+            "use text that occurs exactly once",
+        );
         Some((&wrong.line, mistake))
     }
 }
@@ -247,7 +253,7 @@ mod tests {
         assert_eq!(refusal("is_right = true\n", ""), (true, "there are 3 choices, and 0 are right".into()));
         let invariant = refusal("\"acknowledged records survive\"", "\"acked records stay\"");
         assert_eq!(invariant, (true, "no invariant is called \"acked records stay\"".into()));
-        assert_eq!(refusal("'acks = \"1\"'", "'acks = 1'"), (true, "this is in the scenario 0 times".into()));
+        assert_eq!(refusal("'acks = \"1\"'", "'acks = 1'"), (true, "this text occurs 0 times in the scenario".into()));
         let (_, of_choices) = refusal("'acks = \"all\"'", "'acks = \"most\"'");
         assert_eq!(of_choices, "\"most\" is no promise that a broker can give");
     }
