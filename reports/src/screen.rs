@@ -1,6 +1,5 @@
 //! A run on one screen: an overview, then a conclusion. A command prints its own lines, such as a report's path,
-//! between
-//! the two, so that the output always ends with the verdict and the replay command.
+//! between the two, so that the output always ends with the verdict and the replay command.
 
 use std::fmt::Write;
 
@@ -21,6 +20,9 @@ const EVENTS_MAX: usize = 10;
 
 /// A conclusion explains this many findings, violations and missed expectations each, and counts the others.
 const EXPLAINED_MAX: usize = 3;
+
+/// Lines of one explanation. Some details list every lost record; the table of invariants has them in full.
+const EXPLANATION_LINES_MAX: usize = 4;
 
 /// The invariant that an overview always shows.
 const DURABILITY: &str = "acknowledged records survive";
@@ -114,7 +116,14 @@ fn list(text: &mut String, items: Vec<String>) {
     // One more item takes no more space than the line that would count it.
     let shown = if items.len() <= EXPLAINED_MAX + 1 { items.len() } else { EXPLAINED_MAX };
     for item in &items[..shown] {
-        let _ = writeln!(text, "{}", wrapped(item, "- ", "  "));
+        let item = wrapped(item, "- ", "  ");
+        let lines: Vec<&str> = item.lines().collect();
+        let (whole, rest) = lines.split_at(lines.len().min(EXPLANATION_LINES_MAX - 1));
+        let _ = writeln!(text, "{}", whole.join("\n"));
+        if !rest.is_empty() {
+            let rest: Vec<&str> = rest.iter().map(|line| line.trim_start()).collect();
+            let _ = writeln!(text, "{}", shortened(&format!("  {}", rest.join(" "))));
+        }
     }
     if shown < items.len() {
         let _ = writeln!(text, "- and {} more", items.len() - shown);

@@ -199,6 +199,7 @@ fn many_faults_do_not_crowd_out_the_events_before_a_violation() {
     trace.saw(300_000, "broker 3", changed(Some(3), 2, &[3]));
     let mut run = broken();
     run.verdicts[1].at = trace.0.last().map(|entry| entry.index);
+    run.verdicts[1].detail = "a record is lost. ".repeat(200);
     run.entries = trace.0;
     let text = screen(&run);
     for part in ["slow link 199 ", "broker 3 becomes leader of orders/0", "violation: broker 3", "more not shown"] {

@@ -50,7 +50,9 @@ fn one_run_is_short_and_trace_shows_the_rest() {
         assert!(text.lines().any(|line| line.starts_with(start)), "{start}: {text}");
     }
     let full = trial(&[&arguments[..], &["--trace"]].concat(), home.path(), 0);
-    assert!(full.contains("joins the quorum") && scenarios::PROMISES.iter().all(|name| full.contains(name)), "{full}");
+    for part in ["joins the quorum", "one leader an epoch", "transactions are whole"] {
+        assert!(full.contains(part) && !text.contains(part), "{part}: {text}");
+    }
 }
 
 #[test]

@@ -48,7 +48,7 @@ pub(crate) fn shrink(arguments: &Arguments) -> miette::Result<Exit> {
     let Some(failure) = shrinker.failure(&scenario, seed)? else {
         return Err(miette!(
             help = "pass a failing seed with --seed; `trial run --seeds N` can find one",
-            "seed {seed} of {} runs as expected: there is no failure to shrink",
+            "no failure to shrink: seed {seed} of {} runs as expected",
             arguments.file
         ));
     };

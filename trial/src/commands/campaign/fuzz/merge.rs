@@ -96,7 +96,7 @@ impl Part {
         }
         if one.program != two.program {
             let help = "run every shard with a copy of the same binary: a different build may produce different runs";
-            return Err(miette!(help = help, "{here} and {there} were written by different builds of trial"));
+            return Err(miette!(help = help, "different builds of trial wrote {here} and {there}"));
         }
         Ok(())
     }
