@@ -10,9 +10,9 @@ use evidence::Entry;
 use invariants::{Outcome, Verdict, compare};
 use model::{PartitionId, Time};
 
+use crate::describe::Importance;
 use crate::names::Names;
 use crate::run::Run;
-use crate::telling::Weight;
 use crate::world::{Life, Role, World};
 
 const LEGEND: &str = "/ leads  \\ follows  . neither  ~ paused  # down";
@@ -52,33 +52,33 @@ impl Terminal {
             epoch: "epoch",
             log_end: "log end",
             high_watermark: "high wm",
-            what: "what happens",
+            what: "description",
         });
         format!("{LEGEND}\n{columns}")
     }
 
     /// The line of the next entry, if the view shows it.
     pub fn line(&mut self, entry: &Entry) -> Option<String> {
-        let telling = self.world.tell(entry, &self.names);
-        if self.view == View::Transitions && telling.weight == Weight::Flow {
+        let description = self.world.describe(entry, &self.names);
+        if self.view == View::Transitions && description.weight == Importance::Flow {
             return None;
         }
-        let subject = telling.partition.unwrap_or(PartitionId::METADATA);
+        let subject = description.partition.unwrap_or(PartitionId::METADATA);
         let strip: String = self.names.servers().map(|node| self.glyph(node, subject)).collect();
-        let now = telling.partition.and_then(|partition| self.world.replica(&entry.node.0, partition));
+        let now = description.partition.and_then(|partition| self.world.replica(&entry.node.0, partition));
         let number = |number: Option<String>| number.unwrap_or_default();
-        let epoch = telling.epoch.or(now.map(|replica| replica.epoch).filter(|epoch| 0 <= *epoch));
+        let epoch = description.epoch.or(now.map(|replica| replica.epoch).filter(|epoch| 0 <= *epoch));
         Some(row(&Cells {
             event: &entry.index.to_string(),
             time: &seconds(entry.time),
-            mark: telling.mark,
+            mark: description.mark,
             strip: &strip,
             node: &entry.node.0,
-            partition: &number(telling.partition.map(|partition| self.names.partition(partition))),
+            partition: &number(description.partition.map(|partition| self.names.partition(partition))),
             epoch: &number(epoch.map(|epoch| epoch.to_string())),
             log_end: &number(now.and_then(|replica| replica.log_end).map(|end| end.to_string())),
             high_watermark: &number(now.and_then(|replica| replica.high_watermark).map(|high| high.to_string())),
-            what: &telling.what,
+            what: &description.what,
         }))
     }
 
@@ -118,21 +118,48 @@ fn row(cells: &Cells<'_>) -> String {
 
 /// The whole view: title, lines, verdicts, and how to see it again.
 pub fn terminal(run: &Run, view: View) -> String {
+    trace(run, view) + &verdicts(run)
+}
+
+/// The trace, every invariant and the run's totals: the long form of [`overview`](crate::overview).
+pub fn details(run: &Run, view: View) -> String {
+    format!("{}{}\n{}{}", trace(run, view), invariants(run), reached(run), totals(run))
+}
+
+/// The title, and the trace if the run kept one.
+fn trace(run: &Run, view: View) -> String {
     let names = Names::of(&run.entries, run.topics.clone());
     let mut lines = Terminal::new(names, view);
-    let mut text = format!("{}\nseed {}   {}\n\n{}\n", run.scenario.title, run.seed, run.source, lines.head());
+    let mut text = format!("{}\nseed {}   {}\n\n", run.scenario.title, run.seed, run.source);
+    if run.entries.is_empty() {
+        return text;
+    }
+    let _ = writeln!(text, "{}", lines.head());
     for entry in &run.entries {
         if let Some(line) = lines.line(entry) {
             let _ = writeln!(text, "{line}");
         }
     }
     text.push('\n');
-    text.push_str(&verdicts(run));
     text
 }
 
 /// The verdict table, what was missed, and how to see the run again.
 pub fn verdicts(run: &Run) -> String {
+    let mut text = format!("{}\n{}{}replay    {}\n", invariants(run), reached(run), totals(run), run.replay);
+    let disappointments = run.disappointments();
+    if disappointments.is_empty() {
+        let _ = writeln!(text, "\nAs expected{}.", run.reservation());
+    } else {
+        text.push_str("\nNot as expected:\n");
+        for sentence in disappointments {
+            let _ = writeln!(text, "- {sentence}");
+        }
+    }
+    text
+}
+
+fn invariants(run: &Run) -> String {
     let width = run.verdicts.iter().map(|verdict| verdict.promise.chars().count()).max().unwrap_or(0).max(9);
     let mut text = format!("{:width$}  {:<8} detail\n", "invariant", "verdict");
     for verdict in &run.verdicts {
@@ -148,8 +175,17 @@ pub fn verdicts(run: &Run) -> String {
     for sentence in compare(&run.verdicts).sentences() {
         let _ = writeln!(text, "{sentence}");
     }
+    text
+}
+
+fn reached(run: &Run) -> String {
     let reached: Vec<String> = run.reached.iter().map(ToString::to_string).collect();
-    let _ = writeln!(text, "\nreached   {}", if reached.is_empty() { "nothing".into() } else { reached.join(", ") });
+    format!("reached   {}\n", if reached.is_empty() { "nothing".into() } else { reached.join(", ") })
+}
+
+/// The run's records and its digest.
+pub(crate) fn totals(run: &Run) -> String {
+    let mut text = String::new();
     let stats = &run.stats;
     let _ = writeln!(
         text,
@@ -159,16 +195,6 @@ pub fn verdicts(run: &Run) -> String {
         stats.simulated.as_secs_f64()
     );
     let _ = writeln!(text, "digest    {}   events {}", run.digest, stats.events);
-    let _ = writeln!(text, "replay    {}", run.replay);
-    let disappointments = run.disappointments();
-    if disappointments.is_empty() {
-        let _ = writeln!(text, "\nAs expected{}.", run.reservation());
-    } else {
-        text.push_str("\nNot as expected:\n");
-        for sentence in disappointments {
-            let _ = writeln!(text, "- {sentence}");
-        }
-    }
     text
 }
 

@@ -173,6 +173,41 @@ fn a_broken_promise_is_named_with_its_event_and_all_that_was_missed() {
     insta::assert_snapshot!(reports::verdicts(&broken()));
 }
 
+fn screen(run: &Run) -> String {
+    let history = History::default();
+    let findings = reports::findings(run, &history);
+    reports::overview(run, &history, &findings) + &reports::conclusion(run, &findings)
+}
+
+#[test]
+fn one_screen_shows_faults_and_their_consequences_but_no_start_up() {
+    insta::assert_snapshot!(screen(&run()));
+}
+
+#[test]
+fn one_screen_of_a_failure_ends_with_the_explanation_and_the_replay_command() {
+    insta::assert_snapshot!(screen(&broken()));
+}
+
+#[test]
+fn many_faults_do_not_crowd_out_the_events_before_a_violation() {
+    let mut trace = Trace(entries());
+    for id in 2..200 {
+        let text = format!("slow link {id} {}", "x".repeat(200));
+        trace.at(20_000 + u64::from(id) * 1_000, "world", What::FaultBegan { id, text });
+    }
+    trace.saw(300_000, "broker 3", changed(Some(3), 2, &[3]));
+    let mut run = broken();
+    run.verdicts[1].at = trace.0.last().map(|entry| entry.index);
+    run.verdicts[1].detail = "a record is lost. ".repeat(200);
+    run.entries = trace.0;
+    let text = screen(&run);
+    for part in ["slow link 199 ", "broker 3 becomes leader of orders/0", "violation: broker 3", "more not shown"] {
+        assert!(text.contains(part), "{part}: {text}");
+    }
+    assert!(text.lines().count() <= 30 && text.lines().all(|line| line.chars().count() <= 100), "{text}");
+}
+
 #[test]
 fn one_object_tells_a_program_everything() {
     insta::assert_snapshot!(serde_json::to_string_pretty(&json(&broken())).unwrap());
@@ -218,7 +253,7 @@ fn the_page_begins_with_what_was_violated() {
         "trial run replication/leader-loses-power.toml --seed 42",
         "<code>9f86d081884c7d65</code>",
         "<a href=\"#e=24\">event 24</a>",
-        "acks=all; 3 replicas, 2 in sync; synced before it counts",
+        "acks=all; 3 replicas, min.insync.replicas=2; synced to disk before commit",
     ] {
         assert!(html.contains(part), "the page lacks: {part}");
     }
@@ -291,7 +326,7 @@ fn a_page_that_leaves_events_out_says_so_and_keeps_those_before_the_bad_one() {
 fn two_runs_are_compared_from_where_they_part() {
     let (one, mut other) = (run(), run());
     let same = comparison((&one, &History::default()), (&other, &History::default()));
-    assert!(same.contains("<h1>Each run lost nothing.</h1><p>The same happens in both.</p>"));
+    assert!(same.contains("<h1>Each run lost nothing.</h1><p>Both runs have the same events.</p>"));
     other.scenario.producers[0].acks = scenarios::Acks::One;
     other.entries[16].what = What::NodeCrashed;
     let html = comparison((&one, &History::default()), (&other, &History::default()));
@@ -347,12 +382,12 @@ fn a_file_that_no_run_left_is_refused() {
     let whole = String::from_utf8(written()).unwrap();
     let head = whole.lines().next().unwrap();
     for (text, why) in [
-        (String::new(), "cut short"),
-        ("once upon a time".into(), "line 1 is not what a run leaves"),
-        (head.to_owned(), "cut short"),
+        (String::new(), "truncated"),
+        ("once upon a time".into(), "line 1 is invalid"),
+        (head.to_owned(), "truncated"),
         (format!("{head}\n{{\"index\":0}}\n"), "line 2"),
-        (whole.replace("{\"run\":1,", "{\"run\":2,"), "form 2"),
-        (whole.replace("acknowledged records survive", "nothing ever happens"), "nobody promises"),
+        (whole.replace("{\"run\":1,", "{\"run\":2,"), "format 2"),
+        (whole.replace("acknowledged records survive", "nothing ever happens"), "unknown invariant"),
     ] {
         let error = reports::read(text.as_bytes()).unwrap_err().to_string();
         assert!(error.contains(why), "{error}: {why}");

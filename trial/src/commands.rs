@@ -1,29 +1,21 @@
-//! What the commands share: exit codes, reading files, printing, writing reports.
+//! The commands of `trial`, and what they share: exit codes, reading files, printing, writing reports.
+//!
+//! ```text
+//! run/        run a scenario and show the result: run, report, compare, check
+//! campaign/   search many runs for failures, in worker processes: fuzz, hunt, shrink
+//! serve/      a simulated cluster for external clients: serve, replay, fault, heal, status
+//! course/     the lessons: lesson, site
+//! bench/      the speed of the simulator
+//! ```
 
 pub(crate) mod bench;
-mod browser;
-pub(crate) mod by_hand;
-pub(crate) mod check;
-pub(crate) mod compare;
-mod control;
-mod course;
-pub(crate) mod first;
-pub(crate) mod fuzz;
-pub(crate) mod guide;
-pub(crate) mod hunt;
-mod interrupt;
-pub(crate) mod lesson;
-pub(crate) mod listing;
+pub(crate) mod campaign;
+pub(crate) mod catalogue;
+pub(crate) mod course;
+mod coverage;
 pub(crate) mod new;
-pub(crate) mod points;
-pub(crate) mod report;
 pub(crate) mod run;
 pub(crate) mod serve;
-pub(crate) mod shrink;
-pub(crate) mod site;
-pub(crate) mod summary;
-pub(crate) mod twice;
-pub(crate) mod worker;
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -34,14 +26,14 @@ use evidence::History;
 use miette::{IntoDiagnostic, WrapErr, miette};
 use model::Bug;
 use reports::{Finding, Run};
-use scenarios::{Scenario, ScenarioError, Setting, Span, Tale, catalogue};
+use scenarios::{Scenario, ScenarioError, Setting, Span, Tale};
 
 /// How a command ends. A later one outweighs an earlier one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Exit {
     AsExpected = 0,
     /// An invariant is violated, or an expectation missed.
-    Disappointed = 1,
+    NotAsExpected = 1,
     BadInput = 2,
     Nondeterministic = 3,
     /// A task never waits.
@@ -70,8 +62,8 @@ pub(crate) fn program() -> String {
     std::env::args().next().unwrap_or_else(|| "trial".into())
 }
 
-/// Tells beside the output, on standard error; that nobody listens is no error either.
-pub(crate) fn tell(text: &str) {
+/// Prints a line on standard error, and ignores a failure to write it.
+pub(crate) fn print_stderr(text: &str) {
     let _gone = writeln!(std::io::stderr(), "{text}");
 }
 
@@ -82,7 +74,7 @@ pub(crate) fn read_file(path: &Path) -> miette::Result<Vec<u8>> {
 
 pub(crate) fn read_text(path: &Path) -> miette::Result<String> {
     as_text(read_file(path)?)
-        .ok_or_else(|| miette!(help = "save it as UTF-8", "{} is not text in UTF-8", path.display()))
+        .ok_or_else(|| miette!(help = "save it as UTF-8", "{} is not text encoded as UTF-8", path.display()))
 }
 
 /// Text as editors save it: UTF-8, or UTF-16 that says so.
@@ -105,60 +97,66 @@ pub(crate) fn write_file(path: &Path, content: &[u8]) -> miette::Result<()> {
     std::fs::write(path, content).into_diagnostic().wrap_err_with(failed)
 }
 
-/// A scenario, and what to call it: a file's path, or the name of a tale of the catalogue.
-pub(crate) struct Named {
+/// A scenario, and what to call it: a file's path, or its name in the catalogue.
+pub(crate) struct NamedScenario {
     pub(crate) source: String,
     pub(crate) scenario: Scenario,
 }
 
 /// Reads the scenario of a path, or of a name in the catalogue.
-pub(crate) fn read_scenario(name: &str) -> miette::Result<Named> {
+pub(crate) fn read_scenario(name: &str) -> miette::Result<NamedScenario> {
     read_scenario_with(name, &[])
 }
 
 /// Reads a scenario with other values in it. Mistakes are shown in the text that came of them.
-pub(crate) fn read_scenario_with(name: &str, settings: &[Setting]) -> miette::Result<Named> {
-    read_by(Scenario::parse, name, settings)
+pub(crate) fn read_scenario_with(name: &str, settings: &[Setting]) -> miette::Result<NamedScenario> {
+    read_with_parser(Scenario::parse, name, settings)
 }
 
-/// The same for clients from outside.
-pub(crate) fn read_ground(name: &str, settings: &[Setting]) -> miette::Result<Named> {
-    read_by(Scenario::parse_ground, name, settings)
+/// Reads a scenario for `trial serve`, which needs no simulated clients.
+pub(crate) fn read_served_scenario(name: &str, settings: &[Setting]) -> miette::Result<NamedScenario> {
+    read_with_parser(Scenario::parse_ground, name, settings)
 }
 
-fn read_by(
+fn read_with_parser(
     parse: fn(&str, &str) -> Result<Scenario, ScenarioError>,
     name: &str,
     settings: &[Setting],
-) -> miette::Result<Named> {
+) -> miette::Result<NamedScenario> {
     let path = Path::new(name);
     let mut text = if path.exists() {
         read_text(path)?
     } else {
-        let tale = catalogue().iter().find(|tale| tale.name() == name || tale.path == name);
-        tale.ok_or_else(|| no_such_scenario(name))?.text.to_owned()
+        let entry = scenarios::catalogue().iter().find(|entry| entry.name() == name || entry.path == name);
+        entry.ok_or_else(|| no_such_scenario(name))?.text.to_owned()
     };
     let mut shown = name.to_owned();
     for setting in settings {
         text = setting.apply(&shown, &text)?;
         shown = format!("{name} with --set");
     }
-    Ok(Named { source: name.to_owned(), scenario: parse(&shown, &text)? })
+    Ok(NamedScenario { source: name.to_owned(), scenario: parse(&shown, &text)? })
 }
 
 /// Offers the nearest name, and the others of its theme.
 fn no_such_scenario(text: &str) -> miette::Report {
     let likeness = |name: &str| strsim::normalized_damerau_levenshtein(text, name);
-    let nearest = catalogue().iter().max_by(|a, b| likeness(a.name()).total_cmp(&likeness(b.name())));
+    let nearest = scenarios::catalogue().iter().max_by(|a, b| likeness(a.name()).total_cmp(&likeness(b.name())));
     // Whoever names a theme means one of its scenarios.
-    let theme = |tale: &Tale| tale.path.split('/').next().unwrap_or_default();
+    let theme = |entry: &Tale| entry.path.split('/').next().unwrap_or_default();
     let named = text.split('/').next().unwrap_or_default();
-    let of = catalogue().iter().map(theme).find(|theme| *theme == named).or(nearest.map(theme)).unwrap_or_default();
-    let names: Vec<&str> = catalogue().iter().filter(|tale| theme(tale) == of).map(|tale| tale.name()).collect();
-    let meant = nearest.map_or(String::new(), |tale| format!("did you mean {}?", tale.name()));
+    let of = scenarios::catalogue()
+        .iter()
+        .map(theme)
+        .find(|theme| *theme == named)
+        .or(nearest.map(theme))
+        .unwrap_or_default();
+    let names: Vec<&str> =
+        scenarios::catalogue().iter().filter(|entry| theme(entry) == of).map(|entry| entry.name()).collect();
+    let meant = nearest.map_or(String::new(), |entry| format!("did you mean {}?", entry.name()));
     miette!(
-        help = format!("{meant}\nScenarios of {of}:\n  {}\n`trial scenarios` lists all", names.join("\n  ")),
-        "cannot read {text}: there is no such file, and no scenario of this name"
+        help = format!("{meant}\nScenarios in {of}:\n  {}\n`trial scenarios` lists all of them", names.join("\n  ")),
+        "cannot read {text}: no such file or built-in scenario"
     )
 }
 
@@ -169,7 +167,7 @@ pub(crate) fn parse_bug(text: &str) -> Result<Bug, String> {
         let nearest = Bug::ALL.iter().max_by(|one, other| likeness(one).total_cmp(&likeness(other)));
         let meant = nearest.map_or(String::new(), |bug| format!("; did you mean {}?", bug.name()));
         let names: Vec<&str> = Bug::ALL.iter().map(|bug| bug.name()).collect();
-        format!("no bug has this name{meant} There are: {}", names.join(", "))
+        format!("unknown bug{meant} The bugs are: {}", names.join(", "))
     })
 }
 
@@ -177,9 +175,9 @@ pub(crate) fn parse_bug(text: &str) -> Result<Bug, String> {
 pub(crate) fn folder(path: PathBuf) -> Result<PathBuf, String> {
     match path.to_string_lossy().split_once("://") {
         None => Ok(path),
-        Some(("file", path)) => Err(format!("a URL is no folder: write {path}")),
+        Some(("file", path)) => Err(format!("expected a folder, not a URL: write {path}")),
         Some(_) => {
-            Err("a URL is no folder: name one, and copy it from or to the store with the store's own tool".into())
+            Err("expected a folder, not a URL: use a local folder, and copy it with the object store's own tool".into())
         }
     }
 }
@@ -189,7 +187,7 @@ pub(crate) fn parse_span(text: &str) -> Result<Duration, String> {
     let minutes = text.strip_suffix('m').filter(|minutes| minutes.bytes().all(|byte| byte.is_ascii_digit()));
     let text = minutes.map_or_else(|| text.to_owned(), |minutes| format!("{minutes}min"));
     let span = text.parse::<Span>().map_err(|error| format!("{error}: {}", error.help))?;
-    if span.0.is_zero() { Err("in no time nothing is done: write a span such as 10min".into()) } else { Ok(span.0) }
+    if span.0.is_zero() { Err("the time span must be greater than zero, such as 10min".into()) } else { Ok(span.0) }
 }
 
 /// How many runs this machine can do at once.

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 use evidence::{Entry, History, Table, What};
-use invariants::Outcome;
 use model::{Event, PartitionId, Time};
 use serde::Serialize;
 
@@ -14,10 +13,10 @@ use super::logs::logs;
 use super::micros;
 use super::rates::Rates;
 use super::readers::{Positions, positions};
+use crate::describe::{Description, Importance};
 use crate::findings::{Finding, FindingKind, Loss, losses};
 use crate::names::Names;
 use crate::run::Run;
-use crate::telling::{Telling, Weight};
 use crate::world::World;
 
 /// A page with more events takes seconds to open; what is left out is said on the page.
@@ -136,7 +135,7 @@ fn partitions(run: &Run, names: &Names, omitted: &mut Vec<String>) -> (Vec<Parti
     };
     ids.sort_by_cached_key(rank);
     if PARTITIONS_MAX < ids.len() {
-        omitted.push(format!("The page has the logs of {PARTITIONS_MAX} of {} partitions.", ids.len()));
+        omitted.push(format!("This page shows the logs of {PARTITIONS_MAX} of {} partitions.", ids.len()));
         ids.truncate(PARTITIONS_MAX);
     }
     let mut numbers = 0;
@@ -196,12 +195,13 @@ fn events(run: &Run, names: &Names, ids: &[PartitionId], center: Option<u64>, om
     let mut events = Events::default();
     let (mut last, mut cut) = ((0, 0), 0_u64);
     for entry in &run.entries {
-        let telling = world.tell(entry, names);
+        let description = world.describe(entry, names);
         let cause = causes.of(entry);
         if matches!(entry.what, What::FaultBegan { .. }) {
             events.blame(entry, micros(entry.time) - last.1);
         }
-        if telling.weight == Weight::Flow && !flow.contains(&entry.index) || 2 * EVENTS_MAX <= events.what.len() {
+        if description.weight == Importance::Flow && !flow.contains(&entry.index) || 2 * EVENTS_MAX <= events.what.len()
+        {
             cut += 1;
             continue;
         }
@@ -210,19 +210,19 @@ fn events(run: &Run, names: &Names, ids: &[PartitionId], center: Option<u64>, om
         events.time.push(now.1 - last.1);
         last = now;
         events.node.push(names.number(&entry.node.0));
-        let place = telling.partition.and_then(|partition| places.get(&partition));
+        let place = description.partition.and_then(|partition| places.get(&partition));
         events.partition.push(place.copied().unwrap_or(ids.len()));
-        events.weight.push(match telling.weight {
-            Weight::Transition => '0',
-            Weight::Story => '1',
-            Weight::Flow => '2',
+        events.weight.push(match description.weight {
+            Importance::Transition => '0',
+            Importance::Narration => '1',
+            Importance::Flow => '2',
         });
         events.cause.push(cause.map_or(0, |cause| entry.index as i64 - cause as i64));
-        events.what.push(sentence(&telling, names, place.is_some()));
+        events.what.push(sentence(&description, names, place.is_some()));
     }
     if 0 < cut {
         omitted.push(format!(
-            "This run has {} events, too many for one page: {cut} are left out, appends, syncs, commits and answers far from what the page begins with.",
+            "This run has {} events, too many for one page: {cut} are left out. They are appends, syncs, commits and acknowledgements far from the event at which the page opens.",
             run.entries.len()
         ));
     }
@@ -239,7 +239,7 @@ fn flow_that_fits(run: &Run, names: &Names, center: Option<u64>) -> RangeInclusi
     let flow: Vec<u64> = run
         .entries
         .iter()
-        .filter(|entry| world.tell(entry, names).weight == Weight::Flow)
+        .filter(|entry| world.describe(entry, names).weight == Importance::Flow)
         .map(|entry| entry.index)
         .collect();
     let room = EVENTS_MAX.saturating_sub(run.entries.len() - flow.len()).max(1);
@@ -273,20 +273,20 @@ impl Events {
 }
 
 /// What happened, with the numbers that the terminal has in columns.
-fn sentence(telling: &Telling, names: &Names, is_shown: bool) -> String {
-    let mut text = telling.what.clone();
-    if let Some(partition) = telling.partition.filter(|_| !is_shown) {
+fn sentence(description: &Description, names: &Names, is_shown: bool) -> String {
+    let mut text = description.what.clone();
+    if let Some(partition) = description.partition.filter(|_| !is_shown) {
         text = format!("{}: {text}", names.partition(partition));
     }
-    if telling.weight == Weight::Transition {
-        if let Some(epoch) = telling.epoch {
+    if description.weight == Importance::Transition {
+        if let Some(epoch) = description.epoch {
             text.push_str(&format!(", epoch {epoch}"));
         }
-        if let Some(end) = telling.log_end {
+        if let Some(end) = description.log_end {
             text.push_str(&format!(", log end {end}"));
         }
     }
-    if let Some(high_watermark) = telling.high_watermark {
+    if let Some(high_watermark) = description.high_watermark {
         text.push_str(&format!(", high watermark {high_watermark}"));
     }
     text
@@ -294,8 +294,6 @@ fn sentence(telling: &Telling, names: &Names, is_shown: bool) -> String {
 
 /// True if a violation ended the run, and the scenario would have gone on.
 pub(super) fn ended_early(run: &Run) -> bool {
-    let tolerated: Vec<&String> = run.scenario.expect.tolerated().collect();
-    let broken = run.verdicts.iter().filter(|verdict| verdict.outcome == Outcome::Broken);
-    let mut ends = broken.filter(|verdict| !tolerated.iter().any(|name| **name == verdict.promise));
+    let mut ends = run.unexpected_violations();
     run.entries.last().is_some_and(|last| ends.any(|verdict| verdict.at.is_some_and(|at| last.index <= at + 10)))
 }

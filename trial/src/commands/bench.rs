@@ -6,12 +6,12 @@
 //!   swarm     the default fuzz profile over a fixed set of seeds: on one core, and on two
 //!   memory    the peak of one of those runs, alone in a process
 //! ```
-//! What a thing costs is told in time of a core; how much faster than real time the world runs, in time of the clock on the wall.
+//! Costs are in CPU time. Speed relative to real time is in wall-clock time.
 
-mod calm;
-mod machine;
+mod fault_free;
+mod random_runs;
 mod report;
-mod swarm;
+mod usage;
 
 use std::time::Duration;
 
@@ -22,9 +22,9 @@ use sim::Tally;
 use sim::bench::{bare_echo, our_echo};
 use trial::Finished;
 
-use self::calm::Calm;
-use self::machine::{Spent, measured};
-use self::swarm::Swarm;
+use self::fault_free::FaultFree;
+use self::random_runs::RandomRuns;
+use self::usage::{Usage, measured};
 use super::{Exit, print};
 
 /// Round trips of each echo.
@@ -42,18 +42,18 @@ pub(crate) struct Arguments {
     #[arg(long)]
     json: bool,
 
-    /// Measure everything so often, side by side. Default: 3, or 5 with --report
+    /// The number of rounds to measure [default: 3, or 5 with --report]
     #[arg(long, value_name = "N", value_parser = report::parse_rounds)]
     rounds: Option<usize>,
 
     #[command(flatten)]
     report: report::Arguments,
 
-    /// Run this seed of the default fuzz profile alone, and print the peak of the process's memory in bytes
+    /// Run only this seed of the standard fuzz profile, and print the peak memory in bytes
     #[arg(long, hide = true, value_name = "S")]
     peak_of: Option<u64>,
 
-    /// Run this part alone, so often, for a profiler; and print what the fastest took of a core, in milliseconds
+    /// Run only this part, --times times, for a profiler; print the lowest CPU time in milliseconds
     #[arg(long, hide = true, value_name = "PART")]
     only: Option<Part>,
 
@@ -64,28 +64,30 @@ pub(crate) struct Arguments {
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
 enum Part {
     Echo,
-    Calm,
-    Swarm,
+    #[value(name = "calm")]
+    FaultFree,
+    #[value(name = "swarm")]
+    RandomRuns,
 }
 
 impl Part {
-    fn cores(self) -> miette::Result<Duration> {
+    fn cpu(self) -> miette::Result<Duration> {
         match self {
             Part::Echo => Ok(echo(our_echo)? * ROUND_TRIPS),
-            Part::Calm => Ok(Calm::measure(false)?.spent.cores),
-            Part::Swarm => Ok(Swarm::measure(1).spent.cores),
+            Part::FaultFree => Ok(FaultFree::measure(false)?.usage.cpu),
+            Part::RandomRuns => Ok(RandomRuns::measure(1).usage.cpu),
         }
     }
 }
 
 pub(crate) fn bench(arguments: &Arguments) -> miette::Result<Exit> {
     if let Some(seed) = arguments.peak_of {
-        let peak = machine::peak_of(|| swarm::run(seed, false));
+        let peak = usage::peak_of(|| random_runs::run(seed, false));
         print(&format!("{}\n", peak.map_or_else(|| "unknown".to_owned(), |bytes| bytes.to_string())));
         return Ok(Exit::AsExpected);
     }
     if let Some(part) = arguments.only {
-        let all: Vec<Duration> = (0..arguments.times).map(|_| part.cores()).collect::<miette::Result<_>>()?;
+        let all: Vec<Duration> = (0..arguments.times).map(|_| part.cpu()).collect::<miette::Result<_>>()?;
         print(&format!("{}\n", all.into_iter().min().map_or(0, millis)));
         return Ok(Exit::AsExpected);
     }
@@ -95,7 +97,7 @@ pub(crate) fn bench(arguments: &Arguments) -> miette::Result<Exit> {
     // It hardly varies: only a comparison needs it more than once.
     let peaks = if report.is_some() { rounds.len() } else { 1 };
     for round in rounds.iter_mut().take(peaks) {
-        round.peak = machine::peak_of_children(swarm::SEEDS)?;
+        round.peak = usage::peak_of_children(random_runs::SEEDS)?;
     }
     let compared = report.map(|report| report.write(&rounds)).transpose()?;
     let Some(figures) = rounds.into_iter().reduce(Figures::best) else { return Ok(Exit::BadInput) };
@@ -112,11 +114,11 @@ pub(crate) fn bench(arguments: &Arguments) -> miette::Result<Exit> {
 struct Figures {
     bare: Duration,
     ours: Duration,
-    calm: Calm,
+    calm: FaultFree,
     /// The same with its trace.
-    traced: Calm,
-    one: Swarm,
-    two: Swarm,
+    traced: FaultFree,
+    one: RandomRuns,
+    two: RandomRuns,
     /// Bytes, of the hungriest of the seeds; none where the machine does not say.
     peak: Option<u64>,
 }
@@ -126,10 +128,10 @@ impl Figures {
         Ok(Figures {
             bare: echo(bare_echo)?,
             ours: echo(our_echo)?,
-            calm: Calm::measure(false)?,
-            traced: Calm::measure(true)?,
-            one: Swarm::measure(1),
-            two: Swarm::measure(2),
+            calm: FaultFree::measure(false)?,
+            traced: FaultFree::measure(true)?,
+            one: RandomRuns::measure(1),
+            two: RandomRuns::measure(2),
             peak: None,
         })
     }
@@ -152,11 +154,11 @@ impl Figures {
     }
 
     fn trace_cost(&self) -> f64 {
-        self.traced.spent.cores.as_secs_f64() / self.calm.spent.cores.as_secs_f64() - 1.0
+        self.traced.usage.cpu.as_secs_f64() / self.calm.usage.cpu.as_secs_f64() - 1.0
     }
 
     fn two_cores_over_one(&self) -> f64 {
-        self.one.spent.wall.as_secs_f64() / self.two.spent.wall.as_secs_f64()
+        self.one.usage.wall.as_secs_f64() / self.two.usage.wall.as_secs_f64()
     }
 
     fn to_json(&self) -> Value {
@@ -173,9 +175,9 @@ impl Figures {
                 "a_request_is_made_of": made_of(&calm.tally, calm.requests),
             },
             "fuzz": {
-                "profile": swarm::PROFILE.to_string(),
+                "profile": random_runs::PROFILE.to_string(),
                 "seeds": one.runs,
-                "not_as_expected": one.disappointed,
+                "not_as_expected": one.not_as_expected,
                 "requests": one.requests,
                 "requests_per_simulated_second": one.requests_per_second(),
                 "simulated_ms": millis(one.simulated),
@@ -187,8 +189,8 @@ impl Figures {
                 "two_cores_over_one": self.two_cores_over_one(),
             },
             "unasked_trace": {
-                "core_ms_without": millis(self.calm.spent.cores),
-                "core_ms_with": millis(self.traced.spent.cores),
+                "core_ms_without": millis(self.calm.usage.cpu),
+                "core_ms_with": millis(self.traced.usage.cpu),
                 "cost_of_keeping": self.trace_cost(),
             },
             "peak_memory_bytes": self.peak,
@@ -200,18 +202,18 @@ impl Figures {
         let micros = |duration: Duration| duration.as_secs_f64() * 1e6;
         let memory = self.peak.map_or_else(|| "unknown".to_owned(), |bytes| format!("{} MB", bytes / 1_000_000));
         format!(
-            "an echo between two nodes on plain madsim            {:>9.2} us\n\
-             the same on our network                              {:>9.2} us   {:.2} bare echoes\n\
-             a produce request, three brokers, acks=all, calm     {:>9.2} us   {:.1} bare echoes\n\
-             a client's request in the default fuzz profile       {:>9.2} us   {:.1} bare echoes\n\
-             requests in a simulated second of that profile       {:>9.0}\n\
-             that profile on one core                             {:>9.0} times real time, {:.0} times its own of that core\n\
-             and on two                                           {:>9.0} times real time, {:.2} of one\n\
-             keeping a trace                                      {:>+9.1} %\n\
-             memory of a run, at its peak                         {memory:>9}\n\
+            "bare echo: a round trip on plain madsim              {:>9.2} us\n\
+             round trip on the simulated network                  {:>9.2} us   {:.2} bare echoes\n\
+             produce request, three brokers, acks=all, no faults  {:>9.2} us   {:.1} bare echoes\n\
+             client request in the standard fuzz profile          {:>9.2} us   {:.1} bare echoes\n\
+             requests per simulated second in that profile        {:>9.0}\n\
+             that profile on one CPU                              {:>9.0} times real time, {:.0} times CPU time\n\
+             that profile on two CPUs                             {:>9.0} times real time, speed-up {:.2}\n\
+             overhead of keeping a trace                          {:>+9.1} %\n\
+             peak memory of a run                                 {memory:>9}\n\
              \n\
-             a produce request is made of                         {}\n\
-             a client's request of the fuzz profile is made of    {}\n",
+             per produce request                                  {}\n\
+             per client request in the fuzz profile               {}\n",
             micros(self.bare),
             micros(self.ours),
             self.in_echoes(self.ours),
@@ -231,10 +233,10 @@ impl Figures {
     }
 }
 
-/// What a round trip takes of a core.
+/// The CPU time of one round trip.
 fn echo(run: fn(u32) -> Result<Duration, String>) -> miette::Result<Duration> {
-    let (result, spent) = measured(|| run(ROUND_TRIPS));
-    result.map(|_wall| spent.cores / ROUND_TRIPS).map_err(|error| miette!("{error}"))
+    let (result, usage) = measured(|| run(ROUND_TRIPS));
+    result.map(|_wall| usage.cpu / ROUND_TRIPS).map_err(|error| miette!("{error}"))
 }
 
 /// Requests of clients: each is one write to a connection.
@@ -276,15 +278,16 @@ fn made_of(tally: &Tally, requests: u64) -> Value {
 }
 
 fn parts(tally: &Tally, requests: u64) -> String {
-    let words = shares(tally, requests).map(|(name, share)| format!("{share:.1} {}", name.replace('_', " ")));
+    let label = |name: &str| if name == "witnessed" { "trace events".into() } else { name.replace('_', " ") };
+    let words = shares(tally, requests).map(|(name, share)| format!("{share:.1} {}", label(name)));
     words.join(", ")
 }
 
-fn timed(swarm: &Swarm) -> Value {
-    let Spent { wall, cores } = swarm.spent;
+fn timed(swarm: &RandomRuns) -> Value {
+    let Usage { wall, cpu } = swarm.usage;
     json!({
         "wall_ms": millis(wall),
-        "core_ms": millis(cores),
+        "core_ms": millis(cpu),
         "simulated_per_real": swarm.simulated_per_real(),
         "simulated_per_core_time": swarm.simulated_per_core(),
     })

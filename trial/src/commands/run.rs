@@ -1,5 +1,12 @@
 //! `trial run`: scenario files, seeds, verdicts.
 
+pub(crate) mod check;
+pub(crate) mod compare;
+pub(crate) mod determinism;
+pub(crate) mod first;
+pub(crate) mod report;
+mod summary;
+
 use std::collections::{BTreeSet, VecDeque};
 use std::path::PathBuf;
 
@@ -10,9 +17,10 @@ use reports::{Finding, FindingKind, View, findings};
 use scenarios::{Setting, WordError};
 use trial::{Finished, Options};
 
-use super::summary::Summary;
+use self::summary::Summary;
 use super::{
-    Exit, Named, parse_bug, points, print, read_scenario_with, report_folder, tell, twice, write_file, write_report,
+    Exit, NamedScenario, coverage, parse_bug, print, print_stderr, read_scenario_with, report_folder, write_file,
+    write_report,
 };
 
 /// The seed of a run whose scenario pins none and whose caller names none.
@@ -38,25 +46,25 @@ pub(crate) struct Arguments {
     /// Write a report of each run to a folder in DIR
     #[arg(long, value_name = "DIR")]
     report: Option<PathBuf>,
-    /// Add the coverage points that were reached to a file, for `trial fuzz --points`
+    /// Append the coverage points that were reached to a file, for `trial fuzz --points`
     #[arg(long, value_name = "FILE")]
     points: Option<PathBuf>,
     /// Print one JSON object per run, and nothing else
     #[arg(long)]
     json: bool,
-    /// Switch off a check in every broker: a bug of docs/bugs.md
+    /// Plant a bug in every broker (see docs/bugs.md)
     #[arg(long, value_name = "BUG", value_parser = parse_bug)]
     plant: Option<Bug>,
-    /// Print the trace of each run, a line for each change of a role, an epoch or a node, and for each fault
+    /// Print every invariant and the whole trace: each fault, and each change of a role, an epoch or a node
     #[arg(long, conflicts_with = "json")]
     trace: bool,
-    /// Write every event of the world into a file, for the process that compares
+    /// Write every simulator event to a file (used by --twice)
     #[arg(long, hide = true, value_name = "FILE")]
     record: Option<PathBuf>,
 }
 
 pub(crate) fn run(arguments: &Arguments) -> miette::Result<Exit> {
-    let scenarios: Vec<Named> = expand(&arguments.files)?
+    let scenarios: Vec<NamedScenario> = expand(&arguments.files)?
         .iter()
         .map(|file| read_scenario_with(file, &arguments.settings))
         .collect::<miette::Result<_>>()?;
@@ -75,7 +83,7 @@ pub(crate) fn run(arguments: &Arguments) -> miette::Result<Exit> {
         print(&summary.text());
     }
     if let Some(path) = &arguments.points {
-        points::add(path, reached)?;
+        coverage::add(path, reached)?;
     }
     Ok(exit)
 }
@@ -86,7 +94,7 @@ pub(crate) fn parse_setting(text: &str) -> Result<Setting, String> {
 
 /// How a run ended, and the points that it reached.
 fn one(
-    named: &Named,
+    named: &NamedScenario,
     seed: u64,
     arguments: &Arguments,
     many: bool,
@@ -102,12 +110,17 @@ fn one(
     }
     let findings = findings(&finished.run, &finished.history);
     summary.add(&finished.run, &findings);
+    let is_one_line = many && finished.is_as_expected();
     if arguments.json {
         print(&format!("{}\n", super::json(&finished.run, &findings)));
-    } else if many && finished.is_as_expected() {
+    } else if is_one_line {
         print(&in_short(&finished, &findings));
+    } else if arguments.trace {
+        print(&in_full(&finished));
     } else {
-        print(&in_full(&finished, &findings, arguments.trace));
+        print(&overview(&finished, &findings));
+        let page = if arguments.report.is_some() { "" } else { "; --report DIR writes an HTML report" };
+        print(&format!("more      --trace prints every event and invariant{page}\n"));
     }
     if let Some(folder) = &arguments.report {
         let page = write_report(&report_folder(folder, &named.source, seed), &finished.run, &finished.history)?;
@@ -115,19 +128,23 @@ fn one(
             print(&format!("report    {}\n", page.display()));
         }
     }
-    let mut exit = if finished.is_as_expected() { Exit::AsExpected } else { Exit::Disappointed };
+    let mut exit = if finished.is_as_expected() { Exit::AsExpected } else { Exit::NotAsExpected };
     if arguments.twice {
-        match twice::compare(named, seed, arguments.plant, &finished)? {
+        match determinism::compare(named, seed, arguments.plant, &finished)? {
             None if arguments.json => {}
             None => print("twice     the same digest in another process\n"),
             Some(difference) => {
-                tell(&format!(
+                print_stderr(&format!(
                     "nondeterminism: seed {seed} of {} differs in another process\n{difference}",
                     named.source
                 ));
                 exit = Exit::Nondeterministic;
             }
         }
+    }
+    if !arguments.json && !is_one_line {
+        print(&reports::conclusion(&finished.run, &findings));
+        print(if many { "\n" } else { "" });
     }
     let seen = finished.run.reached.iter().map(ToString::to_string);
     let passed = seen.chain(finished.run.points.keys().map(ToString::to_string)).collect();
@@ -141,11 +158,11 @@ fn in_short(finished: &Finished, findings: &[Finding]) -> String {
     let amount = |kind| suffered(kind).map(|finding| finding.amount).sum::<u64>();
     let status = match (amount(FindingKind::Lost), amount(FindingKind::Duplicated)) {
         (0, 0) => "as expected".to_owned(),
-        (0, duplicated) => format!("{duplicated} twice"),
+        (0, duplicated) => format!("{duplicated} duplicated"),
         (lost, _) => format!("{lost} lost"),
     };
     let mut text = format!(
-        "{status:<12} {:<60} seed {:<6} digest {}  {:>8.1} s simulated in {:>6.2} s\n",
+        "{status:<14} {:<60} seed {:<6} digest {}  {:>8.1} s simulated in {:>6.2} s\n",
         run.source,
         run.seed,
         run.digest,
@@ -153,26 +170,19 @@ fn in_short(finished: &Finished, findings: &[Finding]) -> String {
         run.stats.wall.as_secs_f64(),
     );
     for finding in suffered(FindingKind::Lost).chain(suffered(FindingKind::Duplicated)) {
-        text.push_str(&format!("{:12} {finding}\n", ""));
+        text.push_str(&format!("{:14} {finding}\n", ""));
     }
     text
 }
 
-pub(crate) fn in_full(finished: &Finished, findings: &[Finding], trace: bool) -> String {
-    let run = &finished.run;
-    let mut text = String::new();
-    if !trace {
-        text.push_str(&format!("{}\n{}, seed {}\n\n", run.scenario.title, run.source, run.seed));
-    }
-    if findings.iter().any(Finding::is_grave) {
-        findings.iter().for_each(|finding| text.push_str(&format!("{finding}\n")));
-    } else {
-        text.push_str(&format!("{}\n", reports::headline(run, findings)));
-    }
-    text.push('\n');
-    text.push_str(&if trace { reports::terminal(run, View::Transitions) } else { reports::verdicts(run) });
-    text.push_str(&format!("seed      {}\n", run.seed));
-    text
+/// Everything about a run but its conclusion: the trace and every invariant.
+pub(crate) fn in_full(finished: &Finished) -> String {
+    reports::details(&finished.run, View::Transitions)
+}
+
+/// Everything about a run but its conclusion, on one screen.
+pub(crate) fn overview(finished: &Finished, findings: &[Finding]) -> String {
+    reports::overview(&finished.run, &finished.history, findings)
 }
 
 /// Patterns in place of which the files come that they match: `*` is any text without a slash.

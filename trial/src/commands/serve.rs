@@ -1,5 +1,8 @@
 //! `trial serve`: a simulated cluster for real clients; `trial replay`: the same run again, without them.
 
+pub(crate) mod client;
+mod control;
+
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -10,16 +13,19 @@ use clap::Args;
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use miette::{IntoDiagnostic, WrapErr, miette};
 use model::Bug;
-use reports::findings;
+use reports::{Finding, findings};
 use scenarios::{Scenario, Setting};
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::flag;
 use trial::serve::{Command, Folder, Gate, Hand, Header, Kept, Live, Outside, Pace, Replay, ServeError, listen, now};
 use trial::{Finished, Options, quoted};
 
-use super::control::{self, Control};
-use super::run::{SEED_DEFAULT, in_full, parse_setting};
-use super::{Exit, Named, folder, parse_bug, parse_span, print, program, read_ground, tell, write_file, write_report};
+use self::control::Control;
+use super::run::{SEED_DEFAULT, in_full, overview, parse_setting};
+use super::{
+    Exit, NamedScenario, folder, parse_bug, parse_span, print, print_stderr, program, read_served_scenario, write_file,
+    write_report,
+};
 
 /// Where clients connect, unless told otherwise.
 const ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 9092);
@@ -32,13 +38,13 @@ teaches = "What an application does when its cluster misbehaves."
 
 #[derive(Args)]
 pub(crate) struct Serve {
-    /// A scenario file, or a name that `trial scenarios` lists [default: three brokers without a fault]
+    /// A scenario file, or a name that `trial scenarios` lists [default: three brokers, no faults]
     #[arg(value_name = "SCENARIO")]
     scenario: Option<String>,
-    /// Where clients connect first. The brokers get the ports behind it [default: 127.0.0.1:9092]
+    /// The bootstrap address for clients. The brokers listen on the ports that follow it [default: 127.0.0.1:9092]
     #[arg(long, value_name = "ADDRESS")]
     listen: Option<SocketAddr>,
-    /// Where `trial fault`, `trial heal` and `trial status` ask
+    /// The address for `trial fault`, `trial heal` and `trial status`
     #[arg(long, value_name = "ADDRESS", default_value = control::ADDRESS)]
     control: SocketAddr,
     /// The seed [default: the scenario's own, or 1]
@@ -47,52 +53,54 @@ pub(crate) struct Serve {
     /// Change a value of the scenario, such as cluster.brokers=5
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = parse_setting)]
     settings: Vec<Setting>,
-    /// Write all that comes in to this folder, for `trial replay`
+    /// Record all client traffic and faults in this folder, for `trial replay`
     #[arg(long, value_name = "DIR", value_parser = PathBufValueParser::new().try_map(folder))]
     record: Option<PathBuf>,
-    /// Keep the cluster's disks in this folder, also across a kill. `trial replay` repeats its last session
+    /// Keep the cluster's disks in this folder, so that they survive a restart or a kill. `trial replay` repeats the
+    /// last session
     #[arg(long, value_name = "DIR", value_parser = PathBufValueParser::new().try_map(folder))]
     #[arg(conflicts_with = "check")]
     data: Option<PathBuf>,
-    /// Write the address for clients to this file when the cluster is ready
+    /// Write the bootstrap address to this file when the cluster is ready
     #[arg(long, value_name = "FILE")]
     ready_file: Option<PathBuf>,
-    /// End after this time, such as 60s [default: on ctrl-c]
+    /// Stop after this time, such as 60s [default: on ctrl-c]
     #[arg(long = "for", value_name = "SPAN", value_parser = parse_span)]
     time: Option<Duration>,
-    /// In the end, heal the cluster, wait until it has converged, and judge the run: the exit code is the verdict
+    /// Before exiting, heal the cluster, wait for it to converge, and check the invariants. The exit code is the
+    /// verdict
     #[arg(long)]
     check: bool,
 }
 
 #[derive(Args)]
-pub(crate) struct Again {
+pub(crate) struct ReplayArguments {
     /// The folder that `trial serve --record` or `--data` wrote
     #[arg(value_name = "DIR", value_parser = PathBufValueParser::new().try_map(folder))]
     recording: PathBuf,
-    /// Switch off a check in every broker: a bug of docs/bugs.md
+    /// Plant a bug in every broker (see docs/bugs.md)
     #[arg(long, value_name = "BUG", value_parser = parse_bug)]
     plant: Option<Bug>,
     /// Write a report of the run to this folder
     #[arg(long, value_name = "DIR")]
     report: Option<PathBuf>,
-    /// Print the trace
+    /// Print every invariant and the whole trace
     #[arg(long)]
     trace: bool,
 }
 
 pub(crate) fn serve(arguments: &Serve) -> miette::Result<Exit> {
     let data = arguments.data.as_deref().map(Folder::open).transpose().map_err(|error| miette!("{error}"))?;
-    let mut header = asked(arguments, data.as_ref().and_then(Folder::header))?;
+    let mut header = requested_cluster(arguments, data.as_ref().and_then(Folder::header))?;
     let scenario = Scenario::parse_ground(&header.source, &header.scenario)?;
-    let first = before(&header.brokers).unwrap_or(ADDRESS);
-    let doors: Vec<SocketAddr> = std::iter::once(first).chain(header.brokers.iter().copied()).collect();
-    let listeners = listen(&doors).map_err(in_use)?;
+    let first = bootstrap_address(&header.brokers).unwrap_or(ADDRESS);
+    let addresses: Vec<SocketAddr> = std::iter::once(first).chain(header.brokers.iter().copied()).collect();
+    let listeners = listen(&addresses).map_err(in_use)?;
     let control = Control::listen(arguments.control)?;
     arguments.ready_file.as_deref().map_or(Ok(()), remove_stale)?;
     let (outside, hand, pace): (Box<dyn Outside>, _, _) = match data {
         Some(mut data) => {
-            data.migrate(tell).map_err(|error| miette!("{error}"))?;
+            data.migrate(print_stderr).map_err(|error| miette!("{error}"))?;
             let (kept, hand, pace) =
                 Kept::open(listeners, data, &header, arguments.record.as_deref()).map_err(in_use)?;
             header = kept.session().clone();
@@ -105,18 +113,18 @@ pub(crate) fn serve(arguments: &Serve) -> miette::Result<Exit> {
         }
     };
     if let Some(folder) = arguments.data.as_ref().filter(|_| outside.is_resumed()) {
-        tell(&format!("goes on   with the cluster in {}", folder.display()));
+        print_stderr(&format!("resuming  the cluster in {}", folder.display()));
     }
     let Header { source, seed, brokers, epoch, .. } = header;
-    control.answer(hand.clone(), pace.clone());
-    attend(arguments, first, &hand, &pace)?;
+    control.start(hand.clone(), pace.clone());
+    supervise(arguments, first, &hand, &pace)?;
     // Whoever tests an application is served on, whatever the cluster has done.
     let options = Options { source, without_trace: true, to_the_end: true, ..Options::default() };
     let gate = Gate { brokers, outside, is_checked: arguments.check, epoch };
     let mut finished = trial::serve::run(&scenario, seed, &options, gate);
     hand.end(&finished.run.digest).map_err(|error| {
-        let help = "make room there and serve it again: it has all that clients were told";
-        miette!(help = help, "the cluster ended because it cannot be kept: {error}")
+        let help = "free some space in that folder and start again; it holds everything that was acknowledged";
+        miette!(help = help, "the cluster stopped because its data cannot be saved: {error}")
     })?;
     let folder = arguments.record.as_ref().or(arguments.data.as_ref().filter(|data| Folder::has_session(data)));
     finished.run.replay = match folder {
@@ -124,57 +132,63 @@ pub(crate) fn serve(arguments: &Serve) -> miette::Result<Exit> {
         None => "not possible without --record DIR".into(),
     };
     if folder.is_some() {
-        tell(&format!("replay    {}", finished.run.replay));
+        print_stderr(&format!("replay    {}", finished.run.replay));
     }
     if arguments.check {
-        return Ok(told(&finished, false));
+        // A served run keeps no trace and may have no recording, so this is the only chance to list its invariants.
+        print(&in_full(&finished));
+        return Ok(conclude(&finished, &findings(&finished.run, &finished.history)));
     }
     for reason in finished.run.disappointments() {
-        tell(&format!("the cluster itself did not do as it should: {reason}"));
+        print_stderr(&format!("the simulated cluster misbehaved: {reason}"));
     }
     Ok(Exit::AsExpected)
 }
 
 /// The world that is asked for. What nobody says is as in the one that was kept, if there is one; what somebody says must be.
-fn asked(arguments: &Serve, kept: Option<&Header>) -> miette::Result<Header> {
+fn requested_cluster(arguments: &Serve, kept: Option<&Header>) -> miette::Result<Header> {
     let named = match (&arguments.scenario, kept) {
-        (Some(name), _) => read_ground(name, &arguments.settings)?,
-        (None, Some(kept)) if arguments.settings.is_empty() => {
-            Named { source: kept.source.clone(), scenario: Scenario::parse_ground(&kept.source, &kept.scenario)? }
-        }
+        (Some(name), _) => read_served_scenario(name, &arguments.settings)?,
+        (None, Some(kept)) if arguments.settings.is_empty() => NamedScenario {
+            source: kept.source.clone(),
+            scenario: Scenario::parse_ground(&kept.source, &kept.scenario)?,
+        },
         (None, _) => {
             let mut settings = arguments.settings.iter();
             let text = settings.try_fold(PLAIN.to_owned(), |text, setting| setting.apply("the cluster", &text))?;
-            Named { source: "the cluster".into(), scenario: Scenario::parse_ground("the cluster", &text)? }
+            NamedScenario { source: "the cluster".into(), scenario: Scenario::parse_ground("the cluster", &text)? }
         }
     };
-    let Named { source, scenario } = named;
+    let NamedScenario { source, scenario } = named;
     let seed = arguments.seed.or(kept.map(|kept| kept.seed)).or(scenario.seed).unwrap_or(SEED_DEFAULT);
-    let first = arguments.listen.or_else(|| before(&kept?.brokers)).unwrap_or(ADDRESS);
-    let brokers = behind(first, scenario.cluster.brokers)?;
+    let first = arguments.listen.or_else(|| bootstrap_address(&kept?.brokers)).unwrap_or(ADDRESS);
+    let brokers = broker_addresses(first, scenario.cluster.brokers)?;
     let Some(kept) = kept else {
         return Ok(Header::new(scenario.to_toml(), source, seed, brokers, arguments.check, now()));
     };
     let is_same = Scenario::parse_ground(&kept.source, &kept.scenario)? == scenario;
     if !is_same || kept.seed != seed || kept.brokers != brokers {
         return Err(miette!(
-            help = "name another folder, or leave the scenario, --set, --seed and --listen away to go on with that one",
-            "the folder has a cluster of another scenario, seed or address"
+            help = "choose another folder, or omit the scenario, --set, --seed and --listen to resume that cluster",
+            "the --data folder holds a cluster with a different scenario, seed or address"
         ));
     }
     Ok(kept.clone())
 }
 
 /// The address that leads to any broker has the port before those that lead to one each.
-fn before(brokers: &[SocketAddr]) -> Option<SocketAddr> {
+fn bootstrap_address(brokers: &[SocketAddr]) -> Option<SocketAddr> {
     brokers.first().and_then(|broker| Some(SocketAddr::new(broker.ip(), broker.port().checked_sub(1)?)))
 }
 
-fn behind(first: SocketAddr, brokers: u32) -> miette::Result<Vec<SocketAddr>> {
+fn broker_addresses(first: SocketAddr, brokers: u32) -> miette::Result<Vec<SocketAddr>> {
     let ports = (1..=brokers).map(|number| u16::try_from(number).ok()?.checked_add(first.port()));
     let ports: Option<Vec<u16>> = ports.collect();
     let ports = ports.filter(|_| first.port() != 0).ok_or_else(|| {
-        miette!(help = "name a port such as 9092", "{first} leaves no ports for {brokers} brokers behind it")
+        miette!(
+            help = "choose a port such as 9092",
+            "{first} cannot be used: the {brokers} brokers need the ports that follow it"
+        )
     })?;
     Ok(ports.into_iter().map(|port| SocketAddr::new(first.ip(), port)).collect())
 }
@@ -182,7 +196,7 @@ fn behind(first: SocketAddr, brokers: u32) -> miette::Result<Vec<SocketAddr>> {
 fn in_use(error: ServeError) -> miette::Report {
     match &error {
         ServeError::Listen { error: cause, .. } if cause.kind() == std::io::ErrorKind::AddrInUse => {
-            miette!(help = "stop what listens there, or name another port with --listen", "{error}")
+            miette!(help = "stop the process that uses this port, or choose another one with --listen", "{error}")
         }
         _ => miette!("{error}"),
     }
@@ -199,7 +213,7 @@ fn remove_stale(file: &Path) -> miette::Result<()> {
 
 /// Says when the cluster is ready and when it is late, and ends it.
 #[allow(clippy::disallowed_methods, reason = "a served world lasts in the real one")]
-fn attend(arguments: &Serve, listen: SocketAddr, hand: &Hand, pace: &Pace) -> miette::Result<()> {
+fn supervise(arguments: &Serve, listen: SocketAddr, hand: &Hand, pace: &Pace) -> miette::Result<()> {
     // Until the cluster is ready it hears nobody, and has nothing to lose: a signal ends the process. So does a second one.
     let (ends_at_once, is_signalled) = (Arc::new(AtomicBool::new(true)), Arc::new(AtomicBool::new(false)));
     for signal in [SIGINT, SIGTERM] {
@@ -212,11 +226,11 @@ fn attend(arguments: &Serve, listen: SocketAddr, hand: &Hand, pace: &Pace) -> mi
         // The first answer comes when the cluster has formed.
         while hand.ask(Command::Status).is_err() {}
         ends_at_once.store(false, Ordering::SeqCst);
-        tell(&format!("ready     clients connect to {listen}"));
+        print_stderr(&format!("ready     clients connect to {listen}"));
         if let Some(file) = ready
             && let Err(error) = write_file(&file, format!("{listen}\n").as_bytes())
         {
-            tell(&format!("{error:?}"));
+            print_stderr(&format!("{error:?}"));
         }
         let began = std::time::Instant::now();
         let mut is_late = false;
@@ -225,7 +239,7 @@ fn attend(arguments: &Serve, listen: SocketAddr, hand: &Hand, pace: &Pace) -> mi
             let complaint = pace.complaint();
             if complaint.is_some() != is_late {
                 is_late = complaint.is_some();
-                tell(&complaint.unwrap_or_else(|| "the world keeps pace again".into()));
+                print_stderr(&complaint.unwrap_or_else(|| "the simulation has caught up with real time".into()));
             }
         }
         ends_at_once.store(is_signalled.load(Ordering::SeqCst), Ordering::SeqCst);
@@ -234,7 +248,7 @@ fn attend(arguments: &Serve, listen: SocketAddr, hand: &Hand, pace: &Pace) -> mi
     Ok(())
 }
 
-pub(crate) fn replay(arguments: &Again) -> miette::Result<Exit> {
+pub(crate) fn replay(arguments: &ReplayArguments) -> miette::Result<Exit> {
     let (outside, header, then) = Replay::read(&arguments.recording).map_err(|error| miette!("{error}"))?;
     let Header { scenario, source, seed, brokers, is_checked, epoch, .. } = header;
     let scenario = Scenario::parse_ground(&source, &scenario)?;
@@ -243,19 +257,20 @@ pub(crate) fn replay(arguments: &Again) -> miette::Result<Exit> {
     let gate = Gate { brokers, outside: Box::new(outside), is_checked, epoch };
     let mut finished = trial::serve::run(&scenario, seed, &options, gate);
     finished.run.replay = replay_line(&arguments.recording, arguments.plant);
-    let exit = told(&finished, arguments.trace);
+    let findings = findings(&finished.run, &finished.history);
+    print(&if arguments.trace { in_full(&finished) } else { overview(&finished, &findings) });
     let now = &finished.run.digest;
     match (then, difference.told()) {
-        (None, _) => print("recorded  up to a moment at which it was cut short\n"),
+        (None, _) => print("recorded  no digest: the recording was cut short\n"),
         (Some(then), _) if then == *now => print("recorded  the same digest\n"),
-        (Some(then), None) => print(&format!("recorded  digest {then}, and the same answers to clients\n")),
+        (Some(then), None) => print(&format!("recorded  digest {then}, and the same responses to clients\n")),
         (Some(then), Some(difference)) => print(&format!("recorded  digest {then}\ndiffers   {difference}\n")),
     }
     if let Some(folder) = &arguments.report {
         let page = write_report(folder, &finished.run, &finished.history)?;
         print(&format!("report    {}\n", page.display()));
     }
-    Ok(exit)
+    Ok(conclude(&finished, &findings))
 }
 
 /// Scenario and seed alone do not repeat what real clients did.
@@ -264,7 +279,7 @@ fn replay_line(folder: &Path, plant: Option<Bug>) -> String {
     format!("{} replay {}{plant}", program(), quoted(folder.display()))
 }
 
-fn told(finished: &Finished, with_trace: bool) -> Exit {
-    print(&in_full(finished, &findings(&finished.run, &finished.history), with_trace));
-    if finished.is_as_expected() { Exit::AsExpected } else { Exit::Disappointed }
+fn conclude(finished: &Finished, findings: &[Finding]) -> Exit {
+    print(&reports::conclusion(&finished.run, findings));
+    if finished.is_as_expected() { Exit::AsExpected } else { Exit::NotAsExpected }
 }

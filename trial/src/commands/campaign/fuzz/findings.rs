@@ -1,0 +1,267 @@
+//! What a fuzz found: failures by their reason, what was reached, and what was not.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use trial::Reason;
+
+use super::plan::NotRun;
+use crate::commands::Exit;
+use crate::commands::campaign::worker::Response;
+use crate::commands::coverage;
+
+/// The reduced scenario, in the folder of its failure.
+const FILE: &str = "/scenario.toml";
+
+/// Everything that was found so far.
+#[derive(Debug, Default)]
+pub(crate) struct Findings {
+    /// Seeds that were run.
+    pub(crate) ran: BTreeSet<u64>,
+    pub(crate) simulated: Duration,
+    pub(crate) reached: BTreeSet<String>,
+    /// What other commands reached.
+    pub(crate) reached_elsewhere: BTreeSet<String>,
+    /// Promises that no run gave evidence for; none: no run yet.
+    unknown: Option<BTreeSet<String>>,
+    /// Seeds that pass the point that is looked for.
+    pub(crate) reaching: BTreeSet<u64>,
+    kinds: BTreeMap<Reason, FailureGroup>,
+    pub(crate) failed: BTreeSet<u64>,
+    different: BTreeMap<u64, String>,
+    stuck: bool,
+    /// What did not run.
+    pub(crate) left: Vec<NotRun>,
+}
+
+/// Failures for one reason: in all likelihood one bug.
+#[derive(Clone, Debug, Default)]
+struct FailureGroup {
+    seeds: BTreeSet<u64>,
+    small: Option<ShrunkFailure>,
+}
+
+/// The first failure of a kind, after shrinking.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct ShrunkFailure {
+    pub(crate) faults_before: usize,
+    pub(crate) faults: usize,
+    pub(crate) replay: String,
+}
+
+impl ShrunkFailure {
+    /// The seed that generated the failing scenario. Its folder is named after it.
+    pub(crate) fn generated(&self) -> Option<u64> {
+        self.replay.rsplit_once(FILE)?.0.rsplit_once('-')?.1.parse().ok()
+    }
+
+    /// The same, where its folder is below another one now.
+    pub(crate) fn moved(&mut self, to: &Path) {
+        let Some((path, rest)) = self.replay.rsplit_once(FILE) else { return };
+        let name = path.rsplit('/').next().unwrap_or_default();
+        self.replay = format!("trial run {}{FILE}{rest}", to.join(name).display());
+    }
+}
+
+/// What one run adds.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct SeedResult {
+    pub(crate) seed: u64,
+    simulated: Duration,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    digest: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) reason: Option<Reason>,
+    /// Points that no run reached before.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) reached: Vec<String>,
+    /// Promises without evidence in this run and all before, if this run changed that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    unknown: Option<BTreeSet<String>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    different: Option<String>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    stuck: bool,
+    /// It passed the point that was looked for.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) passes: bool,
+    /// It is the first failure of its kind, and is made small next.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) reducing: bool,
+    /// Nothing failed for this reason before.
+    #[serde(skip)]
+    pub(crate) is_first: bool,
+}
+
+impl SeedResult {
+    /// Takes what the same seed gave elsewhere.
+    pub(crate) fn join(&mut self, other: SeedResult) {
+        self.reached.extend(other.reached);
+        self.unknown = in_both(self.unknown.take(), other.unknown);
+        self.different = self.different.take().or(other.different);
+        self.stuck |= other.stuck;
+        self.passes |= other.passes;
+        if (&self.digest, &self.reason) != (&other.digest, &other.reason) {
+            let told = |digest: &Option<String>| digest.clone().unwrap_or_else(|| "none".into());
+            let difference = || format!("digest {} and then {}", told(&self.digest), told(&other.digest));
+            self.different.get_or_insert_with(difference);
+            self.reason = self.reason.take().or(other.reason);
+        }
+    }
+}
+
+/// Of promises without evidence, those that neither side has evidence for. None: a side says nothing of them.
+fn in_both(one: Option<BTreeSet<String>>, other: Option<BTreeSet<String>>) -> Option<BTreeSet<String>> {
+    match (one, other) {
+        (Some(one), Some(other)) => Some(one.intersection(&other).cloned().collect()),
+        (one, other) => one.or(other),
+    }
+}
+
+impl Findings {
+    /// Takes what a run found. `point` is the one that is looked for.
+    pub(crate) fn add(
+        &mut self,
+        seed: u64,
+        response: &Response,
+        different: Option<String>,
+        point: Option<&String>,
+    ) -> SeedResult {
+        let mut outcome =
+            SeedResult { seed, reason: response.reasons().into_iter().next(), different, ..SeedResult::default() };
+        match response {
+            Response::Completed(result) => {
+                outcome.simulated = result.simulated;
+                let is_new = |point: &&String| !self.reached.contains(*point);
+                outcome.reached = result.reached.iter().filter(is_new).cloned().collect();
+                let unknown = in_both(self.unknown.clone(), Some(result.unknown.iter().cloned().collect()));
+                outcome.unknown = unknown.filter(|unknown| self.unknown.as_ref() != Some(unknown));
+                outcome.digest = Some(result.digest.clone());
+                outcome.passes = point.is_some_and(|point| result.reached.contains(point));
+            }
+            Response::Died { is_stuck, .. } => outcome.stuck = *is_stuck,
+        }
+        outcome.is_first = outcome.reason.as_ref().is_some_and(|reason| !self.kinds.contains_key(reason));
+        self.take(outcome.clone());
+        outcome
+    }
+
+    /// Takes what a run found, as it was written down.
+    pub(crate) fn take(&mut self, outcome: SeedResult) {
+        self.ran.insert(outcome.seed);
+        self.simulated += outcome.simulated;
+        self.reached.extend(outcome.reached);
+        self.unknown = in_both(self.unknown.take(), outcome.unknown);
+        if let Some(reason) = outcome.reason {
+            self.kinds.entry(reason).or_default().seeds.insert(outcome.seed);
+            self.failed.insert(outcome.seed);
+        }
+        self.reaching.extend(outcome.passes.then_some(outcome.seed));
+        self.different.extend(outcome.different.map(|difference| (outcome.seed, difference)));
+        self.stuck |= outcome.stuck;
+    }
+
+    pub(crate) fn add_shrunk(&mut self, reason: &Reason, shrunk: ShrunkFailure) {
+        self.kinds.entry(reason.clone()).or_default().small = Some(shrunk);
+    }
+
+    pub(crate) fn kinds(&self) -> usize {
+        self.kinds.len()
+    }
+
+    /// True if a fuzz need not go on that looks for one seed.
+    pub(crate) fn has_found(&self) -> bool {
+        !self.failed.is_empty() || !self.reaching.is_empty()
+    }
+
+    fn unreached(&self) -> Vec<String> {
+        coverage::all()
+            .into_iter()
+            .filter(|point| !self.reached.contains(point) && !self.reached_elsewhere.contains(point))
+            .collect()
+    }
+
+    pub(crate) fn exit(&self) -> Exit {
+        match (self.stuck, self.different.is_empty(), self.kinds.is_empty()) {
+            (true, _, _) => Exit::Stuck,
+            (_, false, _) => Exit::Nondeterministic,
+            (_, _, false) => Exit::NotAsExpected,
+            (_, _, true) => Exit::AsExpected,
+        }
+    }
+
+    /// One line a kind of failure, then what was covered.
+    pub(crate) fn summary(&self, wall: Duration) -> String {
+        let mut text = String::new();
+        for (reason, kind) in &self.kinds {
+            let seeds = kind.seeds.len();
+            let first = kind.seeds.first().copied().unwrap_or_default();
+            text.push_str(&format!("{seeds:>6} x {reason}, first at seed {first}\n"));
+            match &kind.small {
+                Some(small) => text.push_str(&format!("         {}\n", small.replay)),
+                None => text.push_str(&format!("         {}\n", reason.shape)),
+            }
+        }
+        for (seed, difference) in &self.different {
+            text.push_str(&format!("nondeterminism: seed {seed} differs in another process: {difference}\n"));
+        }
+        let (all, unreached) = (coverage::all().len(), self.unreached());
+        text.push_str(&format!("reached   {} of {all} coverage points\n", all - unreached.len()));
+        for point in &unreached {
+            text.push_str(&format!("          not reached: {point}\n"));
+        }
+        for promise in self.unknown.iter().flatten() {
+            text.push_str(&format!("no run exercised the invariant: {promise}\n"));
+        }
+        for left in &self.left {
+            text.push_str(&format!("not run   {left}\n"));
+        }
+        text.push_str(&format!(
+            "{} seeds, {} not as expected, {} simulated in {:.1} s\n",
+            self.ran.len(),
+            self.failed.len(),
+            hours(self.simulated),
+            wall.as_secs_f64()
+        ));
+        text
+    }
+
+    pub(crate) fn json(&self, wall: Duration) -> serde_json::Value {
+        let milliseconds = |span: Duration| u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
+        let failures = self.kinds.iter().map(|(reason, kind)| {
+            let Reason { promise, shape, event } = reason;
+            json!({ "promise": promise, "why": shape, "event": event, "seeds": kind.seeds, "small": kind.small })
+        });
+        let failures: Vec<_> = failures.collect();
+        let different: Vec<_> =
+            self.different.iter().map(|(seed, difference)| json!({ "seed": seed, "difference": difference })).collect();
+        json!({
+            "seeds": self.ran.len(),
+            "failed": self.failed.len(),
+            "failures": failures,
+            "nondeterministic": different,
+            "reached": self.reached,
+            "unreached": self.unreached(),
+            "reaching": self.reaching,
+            "not_run": self.left.iter().map(NotRun::json).collect::<Vec<_>>(),
+            "unknown": self.unknown.clone().unwrap_or_default(),
+            "simulated_ms": milliseconds(self.simulated),
+            "wall_ms": milliseconds(wall),
+        })
+    }
+}
+
+/// One line for a new kind of failure.
+pub(crate) fn line(reason: &Reason, shrunk: &ShrunkFailure) -> String {
+    let ShrunkFailure { faults_before, faults, replay } = shrunk;
+    format!("{reason}: shrunk from {faults_before} faults to {faults}\n  {replay}")
+}
+
+/// Simulated time in a unit that fits.
+pub(crate) fn hours(span: Duration) -> String {
+    let seconds = span.as_secs_f64();
+    if seconds < 7_200.0 { format!("{seconds:.0} s") } else { format!("{:.1} h", seconds / 3_600.0) }
+}

@@ -1,0 +1,334 @@
+//! What a fuzz has done, line by line in a file: whoever interrupts it, however rudely, loses the runs of the moment and nothing else.
+//!
+//! ```text
+//! {"fuzz":1,"profile":"standard","plant":null,"program":"…"}        which fuzz it is, and by which program
+//! {"plan":{"from":1,"last":100,"shard":"1/1"}}                      what it is asked to run, each time that it begins
+//! {"seed":7,"simulated":…,"reason":…}                               a run
+//! {"small":…,"reason":…}                                            the first failure of a kind, made small
+//! {"end":"all_ran","wall_ms":…}                                     why it ended
+//! ```
+//! Another program gives other runs: then all seeds are run again, those first that failed. As long as a fuzz runs, it holds a lock on
+//! its file, which others may share.
+
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{File, TryLockError};
+use std::io::Write;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use miette::{IntoDiagnostic, WrapErr, miette};
+use model::Bug;
+use scenarios::Profile;
+use serde::{Deserialize, Serialize};
+use trial::Reason;
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::findings::{Findings, SeedResult, ShrunkFailure};
+use super::plan::{End, Plan};
+use crate::commands::{read_text, write_file};
+
+pub(super) const FILE: &str = "fuzz.jsonl";
+
+/// The scenario as it was generated. A folder with this file holds a failure.
+pub(super) const GENERATED_FILE: &str = "drawn.toml";
+
+/// The form of this file.
+const VERSION: u32 = 1;
+
+/// Which fuzz it is.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Header {
+    fuzz: u32,
+    profile: String,
+    plant: Option<Bug>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    guided: bool,
+    pub(crate) program: String,
+}
+
+#[derive(Serialize, Deserialize)]
+struct PlanLine {
+    plan: Plan,
+}
+
+#[derive(Serialize, Deserialize)]
+struct EndLine {
+    end: End,
+    wall_ms: u64,
+}
+
+#[derive(Serialize, Deserialize)]
+struct ShrunkLine {
+    small: ShrunkFailure,
+    reason: Reason,
+}
+
+impl EndLine {
+    fn new(end: End, wall: Duration) -> EndLine {
+        EndLine { end, wall_ms: u64::try_from(wall.as_millis()).unwrap_or(u64::MAX) }
+    }
+}
+
+#[derive(Deserialize)]
+#[serde(untagged)]
+enum Line {
+    Run(SeedResult),
+    Small(ShrunkLine),
+    Plan(PlanLine),
+    End(EndLine),
+}
+
+/// What a fuzz left in its file.
+pub(crate) struct Saved {
+    pub(crate) header: Header,
+    /// What it was asked to run, and why each of that ended; none: it did not say.
+    pub(crate) plans: BTreeMap<Plan, Option<End>>,
+    pub(crate) runs: BTreeMap<u64, SeedResult>,
+    pub(crate) small: BTreeMap<Reason, ShrunkFailure>,
+    /// Failures that were being made small when it was interrupted, by their seeds.
+    reducing: BTreeMap<Reason, u64>,
+    pub(crate) wall: Duration,
+}
+
+/// What earlier runs left.
+#[derive(Default)]
+pub(crate) struct Resumed {
+    /// Seeds that failed in another program.
+    pub(crate) again: BTreeSet<u64>,
+    /// Failures that are still to be made small, by their seeds.
+    pub(crate) reducing: BTreeMap<Reason, u64>,
+    pub(crate) findings: Findings,
+}
+
+/// The file, open for more.
+pub(crate) struct State {
+    path: PathBuf,
+    file: File,
+}
+
+impl State {
+    /// Opens the state of a fuzz in a folder, or begins one.
+    ///
+    /// # Errors
+    /// If nothing can be written there, or another fuzz is there.
+    pub(crate) fn open(folder: &Path, header: Header, plan: Plan) -> miette::Result<(State, Resumed)> {
+        let path = file(folder);
+        let before = if path.exists() { before(&path, &header)? } else { Resumed::default() };
+        if before.findings.ran.is_empty() {
+            let line = serde_json::to_string(&header).into_diagnostic()?;
+            write_file(&path, format!("{line}\n").as_bytes())?;
+        }
+        #[allow(clippy::disallowed_methods, reason = "a fuzz keeps what it did")]
+        let file = std::fs::OpenOptions::new().append(true).open(&path);
+        let file = file.into_diagnostic().wrap_err_with(|| format!("cannot write {}", path.display()))?;
+        // Where no locks are, nobody can tell that this fuzz is running.
+        let _unlocked = file.try_lock_shared();
+        let mut state = State { path, file };
+        // A line that an interruption cut short is ended here, and is nobody's.
+        if !before.findings.ran.is_empty() {
+            state.line("")?;
+        }
+        state.line(&serde_json::to_string(&PlanLine { plan }).into_diagnostic()?)?;
+        Ok((state, before))
+    }
+
+    /// The fuzz is over.
+    pub(crate) fn end(&mut self, end: End, wall: Duration) -> miette::Result<()> {
+        self.line(&serde_json::to_string(&EndLine::new(end, wall)).into_diagnostic()?)
+    }
+
+    /// A run is done.
+    pub(crate) fn write(&mut self, outcome: &SeedResult) -> miette::Result<()> {
+        let line = serde_json::to_string(outcome).into_diagnostic()?;
+        self.line(&line)
+    }
+
+    /// The first failure of a kind is made small.
+    pub(crate) fn write_shrunk(&mut self, reason: &Reason, shrunk: &ShrunkFailure) -> miette::Result<()> {
+        let line = ShrunkLine { small: shrunk.clone(), reason: reason.clone() };
+        self.line(&serde_json::to_string(&line).into_diagnostic()?)
+    }
+
+    fn line(&mut self, line: &str) -> miette::Result<()> {
+        let written = self.file.write_all(format!("{line}\n").as_bytes());
+        written.into_diagnostic().wrap_err_with(|| format!("cannot write {}", self.path.display()))
+    }
+}
+
+impl Header {
+    /// Of a fuzz by this program.
+    pub(crate) fn new(profile: Profile, plant: Option<Bug>, guided: bool) -> miette::Result<Header> {
+        Ok(Header { fuzz: VERSION, profile: profile.name().into(), plant, guided, program: program()? })
+    }
+
+    /// # Errors
+    /// If its runs are of scenarios that no seed gives.
+    pub(crate) fn has_seeds(&self, folder: &Path) -> miette::Result<()> {
+        if self.guided {
+            let help = "give the folder of a `trial fuzz` that ran without --guided";
+            return Err(miette!(
+                help = help,
+                "{} holds a guided campaign, whose scenarios cannot be generated from seeds",
+                folder.display()
+            ));
+        }
+        Ok(())
+    }
+
+    pub(crate) fn profile(&self) -> &str {
+        &self.profile
+    }
+
+    /// What a fuzz is, but for the program.
+    pub(crate) fn kind(&self) -> String {
+        let planted = self.plant.map_or(String::new(), |bug| format!(" and {} planted", bug.name()));
+        let guided = if self.guided { "a guided campaign" } else { "a campaign" };
+        format!("{guided} with the {} profile{planted}", self.profile)
+    }
+}
+
+impl Saved {
+    /// Reads what a fuzz left in a folder.
+    ///
+    /// # Errors
+    /// If there is nothing, or something else.
+    pub(crate) fn read(path: &Path) -> miette::Result<Saved> {
+        let text = read_text(path)?;
+        let header = text.lines().next().and_then(|first| serde_json::from_str(first).ok());
+        let header: Header = header.filter(|header: &Header| header.fuzz == VERSION).ok_or_else(|| {
+            let help = "remove it, or choose another folder";
+            miette!(help = help, "{} is not a results file of `trial fuzz`", path.display())
+        })?;
+        let mut saved = Saved {
+            header,
+            plans: BTreeMap::new(),
+            runs: BTreeMap::new(),
+            small: BTreeMap::new(),
+            reducing: BTreeMap::new(),
+            wall: Duration::ZERO,
+        };
+        let mut current = None;
+        for line in text.lines().skip(1) {
+            match serde_json::from_str(line) {
+                Ok(Line::Run(outcome)) => {
+                    saved
+                        .reducing
+                        .extend(outcome.reason.clone().filter(|_| outcome.reducing).map(|it| (it, outcome.seed)));
+                    saved.add(outcome);
+                }
+                Ok(Line::Small(ShrunkLine { small, reason })) => {
+                    saved.reducing.remove(&reason);
+                    saved.add_shrunk(reason, small);
+                }
+                Ok(Line::Plan(PlanLine { plan })) => {
+                    saved.plans.insert(plan, None);
+                    current = Some(plan);
+                }
+                Ok(Line::End(EndLine { end, wall_ms })) => {
+                    saved.plans.extend(current.map(|plan| (plan, Some(end))));
+                    // What failed to be made small would fail again.
+                    if end == End::Failed {
+                        saved.reducing.clear();
+                    }
+                    saved.wall += Duration::from_millis(wall_ms);
+                }
+                // A line that was cut short: its run is done again.
+                Err(_) => {}
+            }
+        }
+        Ok(saved)
+    }
+
+    pub(crate) fn add(&mut self, outcome: SeedResult) {
+        match self.runs.entry(outcome.seed) {
+            Entry::Vacant(entry) => _ = entry.insert(outcome),
+            Entry::Occupied(mut entry) => entry.get_mut().join(outcome),
+        }
+    }
+
+    /// Keeps the one that was drawn first.
+    pub(crate) fn add_shrunk(&mut self, reason: Reason, small: ShrunkFailure) {
+        let is_earlier = |other: &ShrunkFailure| other.generated() <= small.generated();
+        if !self.small.get(&reason).is_some_and(is_earlier) {
+            self.small.insert(reason, small);
+        }
+    }
+
+    pub(crate) fn findings(&self) -> Findings {
+        let mut findings = Findings::default();
+        self.runs.values().cloned().for_each(|outcome| findings.take(outcome));
+        self.small.iter().for_each(|(reason, small)| findings.add_shrunk(reason, small.clone()));
+        findings
+    }
+
+    /// The same as a file.
+    pub(crate) fn text(&self) -> miette::Result<String> {
+        let mut lines = vec![serde_json::to_string(&self.header)];
+        let mut wall = self.wall;
+        for (&plan, end) in &self.plans {
+            lines.push(serde_json::to_string(&PlanLine { plan }));
+            lines.extend(end.map(|end| serde_json::to_string(&EndLine::new(end, std::mem::take(&mut wall)))));
+        }
+        lines.extend(self.runs.values().map(serde_json::to_string));
+        for (reason, small) in &self.small {
+            lines.push(serde_json::to_string(&ShrunkLine { small: small.clone(), reason: reason.clone() }));
+        }
+        let lines: Vec<String> = lines.into_iter().collect::<Result<_, _>>().into_diagnostic()?;
+        Ok(lines.join("\n") + "\n")
+    }
+}
+
+/// The file of a fuzz.
+pub(crate) fn file(folder: &Path) -> PathBuf {
+    folder.join(FILE)
+}
+
+/// The files in the folders of its failures, relative to the folder of the fuzz.
+pub(super) fn files_of_failures(folder: &Path) -> miette::Result<Vec<PathBuf>> {
+    let mut names = Vec::new();
+    for failure in entries(folder)?.into_iter().filter(|failure| failure.join(GENERATED_FILE).exists()) {
+        let files = entries(&failure)?.into_iter().filter(|file| file.is_file());
+        names.extend(files.filter_map(|file| Some(file.strip_prefix(folder).ok()?.to_owned())));
+    }
+    Ok(names)
+}
+
+/// What a folder has, in the order of the names.
+fn entries(folder: &Path) -> miette::Result<BTreeSet<PathBuf>> {
+    let entries = folder.read_dir().and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
+    entries.into_diagnostic().wrap_err_with(|| format!("cannot read {}", folder.display()))
+}
+
+/// True if a fuzz is writing this file, as far as this machine can tell.
+pub(crate) fn is_running(path: &Path) -> bool {
+    // Some shared folders lock only what is open for writing.
+    let file = File::options().append(true).open(path);
+    file.is_ok_and(|file| matches!(file.try_lock(), Err(TryLockError::WouldBlock)))
+}
+
+fn before(path: &Path, header: &Header) -> miette::Result<Resumed> {
+    let saved = Saved::read(path)?;
+    if saved.header.kind() != header.kind() {
+        return Err(miette!(
+            help = "choose another folder with --out",
+            "{} belongs to {}",
+            path.display(),
+            saved.header.kind()
+        ));
+    }
+    let findings = saved.findings();
+    if saved.header.program != header.program {
+        return Ok(Resumed { again: findings.failed, ..Resumed::default() });
+    }
+    Ok(Resumed { again: BTreeSet::new(), reducing: saved.reducing, findings })
+}
+
+/// What program this is: another one gives other runs.
+fn program() -> miette::Result<String> {
+    let path = std::env::current_exe().into_diagnostic()?;
+    #[allow(clippy::disallowed_methods, reason = "the program's own file")]
+    let bytes =
+        std::fs::read(&path).into_diagnostic().wrap_err("cannot read the trial executable to identify its build")?;
+    Ok(format!("{:016x}", xxh3_64(&bytes)))
+}

@@ -1,0 +1,261 @@
+//! `trial hunt`: plants each known bug, and counts the random scenarios that it takes to find it. The measure of the trial itself.
+//!
+//! A hunt does not use the catalogue: it generates scenarios of the standard profile, seed after seed. A bug is found
+//! when a seed fails with it and passes without it. One process at a time hunts each bug, so times are for one CPU.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use clap::Args;
+use miette::miette;
+use model::Bug;
+use parking_lot::Mutex;
+use scenarios::Profile;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::guided_search::GuidedSearch;
+use super::worker::{Job, Response, ScenarioSource, Worker};
+use super::{fuzz, interrupt};
+use crate::commands::{Exit, cores, parse_bug, print, print_stderr, read_text, write_file};
+
+/// Give up on a bug after this number of seeds.
+const SEEDS_DEFAULT: u64 = 500;
+
+#[derive(Args)]
+pub(crate) struct Arguments {
+    /// The bugs to hunt [default: all]
+    #[arg(value_name = "BUG", value_parser = parse_bug)]
+    bugs: Vec<Bug>,
+    /// Give up on a bug after this many seeds
+    #[arg(long, value_name = "N", default_value_t = SEEDS_DEFAULT, value_parser = clap::value_parser!(u64).range(1..))]
+    seeds: u64,
+    /// The number of processes [default: one per CPU]
+    #[arg(long, value_name = "J", value_parser = clap::value_parser!(u64).range(1..=1024))]
+    jobs: Option<u64>,
+    /// Mutate scenarios that reach new coverage instead of generating each from scratch
+    #[arg(long, conflicts_with_all = ["known", "pin"])]
+    guided: bool,
+    /// Start the guided search from the results in this folder, of a `trial fuzz` without a planted bug
+    #[arg(long, value_name = "DIR", requires = "guided")]
+    corpus: Option<PathBuf>,
+    /// Print one JSON object and nothing else
+    #[arg(long)]
+    json: bool,
+    /// Run only the seed that this file lists for each bug
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["seeds", "pin"])]
+    known: Option<PathBuf>,
+    /// Write the seed that found each bug to a file, for --known
+    #[arg(long, value_name = "FILE")]
+    pin: Option<PathBuf>,
+}
+
+/// What came of a hunt for one bug.
+#[derive(Clone, Debug, Default, Serialize)]
+struct BugResult {
+    bug: &'static str,
+    found: bool,
+    /// Seeds that were run.
+    seeds: u64,
+    wall_ms: u64,
+    /// Which promise broke, or what else was expected and missed.
+    promise: Option<String>,
+    /// The seed that shows it.
+    #[serde(skip)]
+    seed: Option<u64>,
+    /// The first seed, and how many there are.
+    #[serde(skip)]
+    from: u64,
+    #[serde(skip)]
+    of: u64,
+}
+
+/// The file of known seeds.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct PinnedSeeds {
+    seeds: BTreeMap<String, u64>,
+}
+
+pub(crate) fn hunt(arguments: &Arguments) -> miette::Result<Exit> {
+    let bugs = if arguments.bugs.is_empty() { Bug::ALL } else { &arguments.bugs };
+    let known = arguments.known.as_deref().map(read_pinned).transpose()?;
+    let corpus = arguments.corpus.as_deref().map(fuzz::corpus).transpose()?.unwrap_or_default();
+    let mut hunted = Vec::new();
+    for &bug in bugs {
+        let (from, of) = match &known {
+            None => (1, arguments.seeds),
+            Some(known) => match known.seeds.get(bug.name()) {
+                Some(&seed) => (seed, 1),
+                None => continue,
+            },
+        };
+        hunted.push(BugResult { bug: bug.name(), from, of, ..BugResult::default() });
+    }
+    let hunt = Hunt {
+        arguments,
+        corpus,
+        next: Mutex::new(0..hunted.len()),
+        hunted: Mutex::new(hunted),
+        error: Mutex::default(),
+    };
+    let interrupted = || hunt.print_results("it was interrupted");
+    interrupt::work(arguments.jobs.unwrap_or_else(cores), || hunt.work(), interrupted)?;
+    hunt.print_results("an error ended it");
+    if let Some(error) = hunt.error.into_inner() {
+        return Err(error);
+    }
+    let hunted = hunt.hunted.into_inner();
+    if let Some(path) = &arguments.pin {
+        pin(path, &hunted)?;
+    }
+    let all = hunted.iter().all(|hunted| hunted.found);
+    Ok(if all { Exit::AsExpected } else { Exit::NotAsExpected })
+}
+
+/// What the threads share.
+struct Hunt<'a> {
+    arguments: &'a Arguments,
+    corpus: Vec<u64>,
+    next: Mutex<Range<usize>>,
+    /// What came of each so far.
+    hunted: Mutex<Vec<BugResult>>,
+    error: Mutex<Option<miette::Report>>,
+}
+
+impl Hunt<'_> {
+    fn work(&self) {
+        while self.error.lock().is_none() {
+            let Some(place) = self.next.lock().next() else { return };
+            match self.one(place) {
+                Ok(hunted) if !self.arguments.json => print_stderr(&line(&hunted)),
+                Ok(_) => {}
+                Err(error) => *self.error.lock() = Some(error),
+            }
+        }
+    }
+
+    fn one(&self, place: usize) -> miette::Result<BugResult> {
+        let mut worker = Worker::new();
+        let mut hunted = self.hunted.lock()[place].clone();
+        let bug = Some(parse_bug(hunted.bug).map_err(|error| miette!("{error}"))?);
+        let mut wall = Duration::ZERO;
+        let mut guide = self.arguments.guided.then(|| GuidedSearch::new(Profile::Standard, self.corpus.clone(), 1));
+        while !hunted.is_over() {
+            let guided = guide.as_mut().map(GuidedSearch::next);
+            let (seed, what) = match &guided {
+                Some((scenario, seed)) => (*seed, ScenarioSource::File(scenario.to_toml())),
+                None => {
+                    (hunted.from.saturating_add(hunted.seeds), ScenarioSource::Random(Profile::Standard.name().into()))
+                }
+            };
+            let response =
+                worker.run(&Job { seed, what: what.clone(), plant: bug, source: "hunt".into(), report: None })?;
+            if let Response::Completed(result) = &response {
+                wall += result.wall;
+                if let Some((guide, (scenario, seed))) = guide.as_mut().zip(guided) {
+                    guide.learn(scenario, seed, &result.passed);
+                }
+            }
+            if let Some(promise) = broken(&response).into_iter().next() {
+                // What breaks without the bug too does not show the bug.
+                let sound = worker.run(&Job { seed, what, plant: None, source: "hunt".into(), report: None })?;
+                if broken(&sound).is_empty() {
+                    (hunted.found, hunted.promise, hunted.seed) = (true, Some(promise), Some(seed));
+                }
+            }
+            hunted.seeds += 1;
+            hunted.wall_ms = u64::try_from(wall.as_millis()).unwrap_or(u64::MAX);
+            self.hunted.lock()[place] = hunted.clone();
+        }
+        Ok(hunted)
+    }
+
+    /// Says what came of the hunt; `why` it ended, if something is left.
+    fn print_results(&self, why: &str) {
+        let hunted = self.hunted.lock();
+        let (over, left): (Vec<&BugResult>, Vec<&BugResult>) = hunted.iter().partition(|hunted| hunted.is_over());
+        if self.arguments.json {
+            let left = left.iter().map(|hunted| {
+                let (from, to) = hunted.left();
+                json!({ "bug": hunted.bug, "count": to - from + 1, "from": from, "to": to, "why": why })
+            });
+            print(&format!("{}\n", json!({ "bugs": over, "not_run": left.collect::<Vec<_>>() })));
+            return;
+        }
+        let mut text = table(&over);
+        for hunted in left {
+            let ((from, to), BugResult { bug, of, .. }) = (hunted.left(), hunted);
+            text.push_str(&format!("not run   {} of {of} seeds with {bug} ({from} to {to}): {why}\n", to - from + 1));
+        }
+        print(&text);
+    }
+}
+
+impl BugResult {
+    fn is_over(&self) -> bool {
+        self.found || self.of <= self.seeds
+    }
+
+    /// The first and the last seed that did not run.
+    fn left(&self) -> (u64, u64) {
+        (self.from.saturating_add(self.seeds), self.from.saturating_add(self.of - 1))
+    }
+}
+
+/// What speaks against a run: the promises that it broke before anything else.
+fn broken(response: &Response) -> Vec<String> {
+    let mut reasons = response.reasons();
+    reasons.sort_by_key(|reason| reason.promise.is_none());
+    reasons.into_iter().map(|reason| reason.promise.unwrap_or(reason.shape)).collect()
+}
+
+fn read_pinned(path: &Path) -> miette::Result<PinnedSeeds> {
+    let known: PinnedSeeds = toml::from_str(&read_text(path)?)
+        .map_err(|error| miette!(help = "write one with `trial hunt --pin`", "{}: {error}", path.display()))?;
+    for name in known.seeds.keys() {
+        parse_bug(name).map_err(|error| miette!("{}: \"{name}\": {error}", path.display()))?;
+    }
+    Ok(known)
+}
+
+fn pin(path: &Path, hunted: &[BugResult]) -> miette::Result<()> {
+    let seeds = hunted.iter().filter_map(|hunted| Some((hunted.bug.to_owned(), hunted.seed?))).collect();
+    let text = toml::to_string(&PinnedSeeds { seeds }).map_err(|error| miette!("{error}"))?;
+    let head =
+        format!("# Seeds of the standard profile that find each planted bug: trial hunt --pin {}\n", path.display());
+    write_file(path, format!("{head}{text}").as_bytes())
+}
+
+fn line(hunted: &BugResult) -> String {
+    let BugResult { bug, seeds, promise, .. } = hunted;
+    let wall = hunted.wall_ms as f64 / 1_000.0;
+    match promise {
+        Some(promise) => format!("{bug:<30} {seeds:>6} {wall:>8.1}   {promise}"),
+        None => format!("{bug:<30} {seeds:>6} {wall:>8.1}   not found"),
+    }
+}
+
+fn table(hunted: &[&BugResult]) -> String {
+    let mut text = format!("{:<30} {:>6} {:>8}   {}\n", "bug", "seeds", "seconds", "violated");
+    for hunted in hunted {
+        text.push_str(&line(hunted));
+        text.push('\n');
+    }
+    let found = hunted.iter().filter(|hunted| hunted.found).count();
+    text.push_str(&format!(
+        "\n{found} of {} found; median {} seeds and {:.1} s\n",
+        hunted.len(),
+        median(hunted.iter().map(|hunted| hunted.seeds)),
+        median(hunted.iter().map(|hunted| hunted.wall_ms)) as f64 / 1_000.0
+    ));
+    text
+}
+
+fn median(numbers: impl Iterator<Item = u64>) -> u64 {
+    let mut numbers: Vec<u64> = numbers.collect();
+    numbers.sort_unstable();
+    numbers.get(numbers.len() / 2).copied().unwrap_or(0)
+}

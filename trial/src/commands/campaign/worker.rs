@@ -1,0 +1,222 @@
+//! Workers: processes that run what they are asked to, one run after the other, so that no run can harm another or whoever asked.
+//!
+//! ```text
+//! fuzz, hunt, shrink ── Job, one line of JSON ──▶ trial worker
+//!                    ◀── RunResult, one line of JSON ──
+//! ```
+//! A run that kills its process (an abort, a stack that overflows, a task that never waits) is a result too:
+//! [`Response::Died`].
+
+use std::collections::BTreeMap;
+use std::io::{BufRead, BufReader, Write};
+use std::os::unix::process::ExitStatusExt;
+use std::path::PathBuf;
+use std::process::{Child, ChildStdin, ChildStdout, Command, ExitStatus, Stdio};
+use std::time::Duration;
+
+use invariants::Outcome;
+use miette::{IntoDiagnostic, WrapErr, miette};
+use model::Bug;
+use scenarios::{Happened, Profile, Scenario, random};
+use serde::{Deserialize, Serialize};
+use trial::{Finished, Options, Reason};
+
+use super::interrupt;
+use crate::commands::{Exit, print, write_report};
+
+/// One run.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Job {
+    pub(crate) seed: u64,
+    pub(crate) what: ScenarioSource,
+    pub(crate) plant: Option<Bug>,
+    /// What the scenario is called in replay commands.
+    pub(crate) source: String,
+    /// Where a report goes, if one is wanted.
+    pub(crate) report: Option<PathBuf>,
+}
+
+/// The scenario of a run.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum ScenarioSource {
+    /// The random one of the seed, of a profile by its name.
+    Random(String),
+    /// A scenario file's text.
+    File(String),
+}
+
+/// What came of a run.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct RunResult {
+    pub(crate) seed: u64,
+    pub(crate) digest: String,
+    pub(crate) simulated: Duration,
+    pub(crate) wall: Duration,
+    /// What speaks against it, with details; empty: it went as expected.
+    pub(crate) reasons: Vec<(Reason, String)>,
+    /// Promises that it gave no evidence for.
+    pub(crate) unknown: Vec<String>,
+    /// What it reached, and the points in the code that it passed, by name.
+    pub(crate) reached: Vec<String>,
+    /// How often it passed each of those points.
+    pub(crate) passed: BTreeMap<String, u64>,
+    /// Its faults as they came, and when it ended, from when the workload began: of a run that did not go as expected.
+    pub(crate) happened: Vec<Happened>,
+    pub(crate) ended: Option<Duration>,
+}
+
+/// What a worker is heard to say.
+#[derive(Debug)]
+pub(crate) enum Response {
+    Completed(Box<RunResult>),
+    /// The run ended its process.
+    Died {
+        how: String,
+        /// By a task that never waits.
+        is_stuck: bool,
+    },
+}
+
+impl Response {
+    /// What speaks against the run.
+    pub(crate) fn reasons(&self) -> Vec<Reason> {
+        match self {
+            Response::Completed(result) => result.reasons.iter().map(|(reason, _)| reason.clone()).collect(),
+            Response::Died { how, .. } => vec![Reason { promise: None, shape: how.clone(), event: None }],
+        }
+    }
+}
+
+impl RunResult {
+    fn of(finished: &Finished) -> RunResult {
+        let run = &finished.run;
+        let seen = run.reached.iter().map(ToString::to_string);
+        let points = run.points.keys().map(|point| (*point).to_owned());
+        let unknown = run.verdicts.iter().filter(|verdict| verdict.outcome == Outcome::Unknown);
+        // The workload has neither groups nor transactions: nothing can be said of theirs.
+        let unknown = unknown.filter(|verdict| !invariants::NEEDS_MORE_THAN_SENDS_AND_POLLS.contains(&verdict.promise));
+        RunResult {
+            seed: run.seed,
+            digest: run.digest.clone(),
+            simulated: run.stats.simulated,
+            wall: run.stats.wall,
+            reasons: finished.reasons(),
+            unknown: unknown.map(|verdict| verdict.promise.to_owned()).collect(),
+            reached: seen.chain(points).collect(),
+            passed: run.points.iter().map(|(point, hits)| ((*point).to_owned(), *hits)).collect(),
+            happened: finished.happened(),
+            ended: finished.ended(),
+        }
+    }
+}
+
+/// `trial worker`: answers each line of its input with one of its output, until there is no more.
+pub(crate) fn worker() -> miette::Result<Exit> {
+    for line in std::io::stdin().lines() {
+        let line = line.into_diagnostic()?;
+        let job: Job = serde_json::from_str(&line).into_diagnostic().wrap_err("cannot parse the worker's job")?;
+        let result = work(&job)?;
+        print(&format!("{}\n", serde_json::to_string(&result).into_diagnostic()?));
+    }
+    Ok(Exit::AsExpected)
+}
+
+fn work(job: &Job) -> miette::Result<RunResult> {
+    let scenario = match &job.what {
+        ScenarioSource::Random(profile) => {
+            random(job.seed, profile.parse::<Profile>().map_err(|error| miette!("{error}"))?)
+        }
+        ScenarioSource::File(text) => Scenario::parse(&job.source, text)?,
+    };
+    let mut options = Options {
+        source: job.source.clone(),
+        plant: job.plant,
+        without_trace: job.report.is_none(),
+        ..Options::default()
+    };
+    let mut finished = trial::run(&scenario, job.seed, &options);
+    if options.without_trace && !finished.is_as_expected() {
+        // What went wrong is told with what befell the run, and the trace shows that: the same run again, with it.
+        options.without_trace = false;
+        finished = trial::run(&scenario, job.seed, &options);
+    }
+    if let Some(folder) = &job.report {
+        write_report(folder, &finished.run, &finished.history)?;
+    }
+    Ok(RunResult::of(&finished))
+}
+
+/// A worker, as seen by who asks. Started again whenever it died.
+pub(crate) struct Worker {
+    process: Option<Process>,
+}
+
+struct Process {
+    child: Child,
+    stdin: ChildStdin,
+    stdout: BufReader<ChildStdout>,
+}
+
+impl Worker {
+    pub(crate) fn new() -> Worker {
+        Worker { process: None }
+    }
+
+    /// Has a job done.
+    ///
+    /// # Errors
+    /// If no process can be started, or one says what nobody understands.
+    pub(crate) fn run(&mut self, job: &Job) -> miette::Result<Response> {
+        let mut process = match self.process.take() {
+            Some(process) => process,
+            None => Process::start().into_diagnostic().wrap_err("cannot start a worker process")?,
+        };
+        let line = serde_json::to_string(job).into_diagnostic()?;
+        let mut result = String::new();
+        let read = writeln!(process.stdin, "{line}").and_then(|()| process.stdout.read_line(&mut result));
+        if read.is_err() || !result.ends_with('\n') {
+            let status = process.child.wait().into_diagnostic()?;
+            interrupt::wait_if_interrupted(status.signal());
+            return Ok(death(status));
+        }
+        self.process = Some(process);
+        let result: RunResult = serde_json::from_str(&result)
+            .into_diagnostic()
+            .wrap_err("cannot parse the response of a worker process")?;
+        Ok(Response::Completed(Box::new(result)))
+    }
+}
+
+impl Process {
+    fn start() -> std::io::Result<Process> {
+        let mut command = Command::new(std::env::current_exe()?);
+        command.arg("worker").stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
+        let mut child = command.spawn()?;
+        match (child.stdin.take(), child.stdout.take()) {
+            (Some(stdin), Some(stdout)) => Ok(Process { child, stdin, stdout: BufReader::new(stdout) }),
+            _ => Err(std::io::Error::other("its standard input or output is not a pipe")),
+        }
+    }
+}
+
+impl Drop for Worker {
+    /// A worker ends with its input; one that is busy is not waited for.
+    fn drop(&mut self) {
+        if let Some(mut process) = self.process.take() {
+            let _ended_by_itself = process.child.kill();
+            let _status = process.child.wait();
+        }
+    }
+}
+
+/// Exit code of a run in which a task never waits.
+const WATCHDOG: i32 = Exit::Stuck as i32;
+
+/// What a process says by its death.
+fn death(status: ExitStatus) -> Response {
+    if status.code() == Some(WATCHDOG) {
+        return Response::Died { how: "a task never waits".into(), is_stuck: true };
+    }
+    Response::Died { how: format!("the run killed its process: {status}"), is_stuck: false }
+}

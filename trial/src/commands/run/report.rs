@@ -1,0 +1,94 @@
+//! `trial report`: shows a saved run, or runs a scenario and shows that.
+
+use std::io::BufReader;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use evidence::History;
+use miette::{IntoDiagnostic, WrapErr, miette};
+use model::Bug;
+use reports::{Run, View};
+use scenarios::Setting;
+use trial::Options;
+
+use super::SEED_DEFAULT;
+use crate::commands::{Exit, RUN_FILE, print, read_scenario_with, report_folder, write_file, write_report};
+
+#[derive(Args)]
+pub(crate) struct Arguments {
+    /// A file or folder that `trial run --report` wrote, or a scenario to run
+    #[arg(value_name = "RUN")]
+    run: String,
+    /// The seed for running a scenario [default: the scenario's own, or 1]
+    #[arg(long, value_name = "N")]
+    seed: Option<u64>,
+    /// The folder for the report and the exports [default: the saved run's folder, or runs]
+    #[arg(long, value_name = "DIR")]
+    out: Option<PathBuf>,
+    /// Also print every append, sync, commit and acknowledgement
+    #[arg(long)]
+    everything: bool,
+}
+
+pub(crate) fn report(arguments: &Arguments) -> miette::Result<Exit> {
+    let LoadedRun { run, history, folder } = read_or_run(&arguments.run, arguments.seed, Changes::default())?;
+    let folder = arguments.out.clone().unwrap_or(folder);
+    let page = write_report(&folder, &run, &history)?;
+    let trace = folder.join("perfetto.json");
+    write_file(&trace, format!("{}\n", reports::perfetto(&run)).as_bytes())?;
+    let view = if arguments.everything { View::Everything } else { View::Transitions };
+    print(&reports::details(&run, view));
+    print(&format!("report    {}\ntrace     {} (for ui.perfetto.dev)\n", page.display(), trace.display()));
+    print(&reports::conclusion(&run, &reports::findings(&run, &history)));
+    Ok(if run.disappointments().is_empty() { Exit::AsExpected } else { Exit::NotAsExpected })
+}
+
+/// A run that is over, and where its report belongs.
+pub(crate) struct LoadedRun {
+    pub(crate) run: Run,
+    pub(crate) history: History,
+    folder: PathBuf,
+}
+
+/// What a scenario is run with.
+#[derive(Default)]
+pub(crate) struct Changes {
+    pub(crate) settings: Vec<Setting>,
+    pub(crate) plant: Option<Bug>,
+}
+
+/// Reads what a run has left, or runs a scenario.
+pub(crate) fn read_or_run(name: &str, seed: Option<u64>, changes: Changes) -> miette::Result<LoadedRun> {
+    let path = Path::new(name);
+    let file = if path.is_dir() { path.join(RUN_FILE) } else { path.to_owned() };
+    if file.extension().is_some_and(|ending| ending == "jsonl") {
+        if seed.is_some() || changes.plant.is_some() || !changes.settings.is_empty() {
+            return Err(miette!(
+                help = "give a scenario instead, or omit --seed, --set and --plant",
+                "{name} is a saved run: its seed and scenario cannot be changed"
+            ));
+        }
+        let (run, history) = read_run(&file)?;
+        return Ok(LoadedRun { run, history, folder: file.parent().map(Path::to_owned).unwrap_or_default() });
+    }
+    let Changes { settings, plant } = changes;
+    let named = read_scenario_with(name, &settings)?;
+    let seed = seed.or(named.scenario.seed).unwrap_or(SEED_DEFAULT);
+    let folder = report_folder(Path::new("runs"), &named.source, seed);
+    let options = Options { source: named.source, settings, plant, ..Options::default() };
+    let finished = trial::run(&named.scenario, seed, &options);
+    Ok(LoadedRun { run: finished.run, history: finished.history, folder })
+}
+
+fn read_run(path: &Path) -> miette::Result<(Run, History)> {
+    #[allow(clippy::disallowed_methods, reason = "a command reads the user's files")]
+    let file =
+        std::fs::File::open(path).into_diagnostic().wrap_err_with(|| format!("cannot read {}", path.display()))?;
+    reports::read(BufReader::new(file)).map_err(|error| {
+        miette!(
+            help = "`trial run … --report DIR` saves a run in DIR",
+            "{} is not a saved run: {error}",
+            path.display()
+        )
+    })
+}
