@@ -12,7 +12,7 @@ use std::io::{self, BufRead, BufReader, Write};
 use evidence::{Entry, History, HistoryError};
 use invariants::{Outcome, Verdict};
 use model::TopicId;
-use scenarios::{PROMISES, Reach, Scenario};
+use scenarios::{INVARIANTS, Reach, Scenario};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
@@ -169,7 +169,7 @@ fn verdict(judged: Judged, line: usize) -> Result<Verdict, RunError> {
     let wrong = |why: String| RunError::Line { line, why };
     let outcomes = [Outcome::Unknown, Outcome::Kept, Outcome::Allowed, Outcome::Broken];
     let outcome = outcomes.into_iter().find(|outcome| outcome.name() == judged.outcome);
-    let promise = PROMISES.iter().find(|promise| **promise == judged.promise);
+    let promise = INVARIANTS.iter().find(|promise| **promise == judged.promise);
     Ok(Verdict {
         promise: promise.ok_or_else(|| wrong(format!("unknown invariant \"{}\"", judged.promise)))?,
         outcome: outcome.ok_or_else(|| wrong(format!("unknown verdict \"{}\"", judged.outcome)))?,

@@ -353,7 +353,7 @@ fn the_promises_of_scenarios_are_those_that_are_judged() {
     let history = evidence::History::new(strict.claims.clone());
     let verdicts = invariants::Watch::new(strict).finish(&history).unwrap();
     let judged: BTreeSet<&str> = verdicts.iter().map(|verdict| verdict.promise).collect();
-    assert_eq!(judged, scenarios::PROMISES.iter().copied().collect());
+    assert_eq!(judged, scenarios::INVARIANTS.iter().copied().collect());
 }
 
 fn written() -> Vec<u8> {

@@ -8,7 +8,7 @@ use std::ops::Range;
 use serde::Deserialize;
 
 use crate::error::{Mistake, ScenarioError};
-use crate::expect::PROMISES;
+use crate::expect::INVARIANTS;
 use crate::parse::translate;
 use crate::scenario::Scenario;
 use crate::words::nearest;
@@ -159,8 +159,8 @@ impl Lesson {
             return Some(("title", Mistake::new("the lesson changes no line", "add a table [[changes]]")));
         }
         match (&self.invariant, &self.expectation) {
-            (Some(invariant), None) if !PROMISES.contains(&invariant.as_str()) => {
-                let meant = nearest(invariant, PROMISES.iter().copied()).unwrap_or(PROMISES[0]);
+            (Some(invariant), None) if !INVARIANTS.contains(&invariant.as_str()) => {
+                let meant = nearest(invariant, INVARIANTS.iter().copied()).unwrap_or(INVARIANTS[0]);
                 let mistake = Mistake::new(
                     format!("no invariant is called \"{invariant}\""),
                     format!("did you mean \"{meant}\"?"),
@@ -255,6 +255,6 @@ mod tests {
         assert_eq!(invariant, (true, "no invariant is called \"acked records stay\"".into()));
         assert_eq!(refusal("'acks = \"1\"'", "'acks = 1'"), (true, "this text occurs 0 times in the scenario".into()));
         let (_, of_choices) = refusal("'acks = \"all\"'", "'acks = \"most\"'");
-        assert_eq!(of_choices, "\"most\" is no promise that a broker can give");
+        assert_eq!(of_choices, "\"most\" is not a valid acks value");
     }
 }

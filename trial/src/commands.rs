@@ -26,7 +26,7 @@ use evidence::History;
 use miette::{IntoDiagnostic, WrapErr, miette};
 use model::Bug;
 use reports::{Finding, Run};
-use scenarios::{Scenario, ScenarioError, Setting, Span, Tale};
+use scenarios::{Scenario, ScenarioError, ScenarioFile, Setting, Span};
 
 /// How a command ends. A later one outweighs an earlier one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -135,15 +135,20 @@ fn read_with_parser(
         text = setting.apply(&shown, &text)?;
         shown = format!("{name} with --set");
     }
-    Ok(NamedScenario { source: name.to_owned(), scenario: parse(&shown, &text)? })
+    let scenario = parse(&shown, &text)?;
+    // Built-in scenarios use unsafe timeouts on purpose.
+    if path.exists() || !settings.is_empty() {
+        scenario.config_warnings(&shown, &text).iter().for_each(|warning| eprintln!("warning: {warning}"));
+    }
+    Ok(NamedScenario { source: name.to_owned(), scenario })
 }
 
 /// Offers the nearest name, and the others of its theme.
 fn no_such_scenario(text: &str) -> miette::Report {
     let likeness = |name: &str| strsim::normalized_damerau_levenshtein(text, name);
     let nearest = scenarios::catalogue().iter().max_by(|a, b| likeness(a.name()).total_cmp(&likeness(b.name())));
-    // Whoever names a theme means one of its scenarios.
-    let theme = |entry: &Tale| entry.path.split('/').next().unwrap_or_default();
+    // If the text starts with a theme, offer the scenarios of that theme.
+    let theme = |entry: &ScenarioFile| entry.path.split('/').next().unwrap_or_default();
     let named = text.split('/').next().unwrap_or_default();
     let of = scenarios::catalogue()
         .iter()

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::process::Command;
 
-use scenarios::{Profile, Tale, catalogue, random};
+use scenarios::{Profile, ScenarioFile, catalogue, random};
 use trial::Options;
 
 /// The first tale of each theme: they differ in what of the broker they use. `trial run --twice 'scenarios/*/*.toml'` compares all.
-fn one_of_each_theme() -> impl Iterator<Item = &'static Tale> {
+fn one_of_each_theme() -> impl Iterator<Item = &'static ScenarioFile> {
     let mut themes = BTreeSet::new();
     catalogue().iter().filter(move |tale| themes.insert(tale.path.split('/').next()))
 }

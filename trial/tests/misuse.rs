@@ -156,17 +156,24 @@ fn results_that_cannot_be_merged() {
 #[test]
 fn a_setting_that_fits_nowhere() {
     let set = |setting: &str, because: &str| refused(&["run", "leader-loses-power", "--set", setting], because);
-    set("cluster.brokers", "sets nothing");
-    set("=5", "is no key");
+    set("cluster.brokers", "is not of the form key=value");
+    set("=5", "is not a valid key");
     set("cluster.brokrs=5", "did you mean `brokers`?");
-    set("cluster.brokers=five", "does not fit here");
+    set("cluster.brokers=five", "unexpected string");
     set("cluster.brokers=500", "write brokers = 1 to 15");
     set("producers.7.rate=1/s", "there is no item 7");
-    set("producers.first.rate=1/s", "write a number, from 0");
+    set("producers.first.rate=1/s", "write a number, starting at 0");
     set("producers.0.rate=fast", "is not a rate");
     set("cluster=3", "cluster is a table");
-    set("format=2", "format 2 is not known here");
+    set("format=2", "unsupported format 2");
     refused(&["run", "leader-loses-power", "--set"], "--set");
+}
+
+#[test]
+fn a_configuration_key_without_effect_gets_a_warning_and_the_scenario_runs() {
+    let output = trial(&["run", "acks-one-loses", "--set", "cluster.config.\"num.io.threads\"=8"]);
+    let error = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success() && error.contains("warning: ") && error.contains("num.io.threads"), "{error}");
 }
 
 #[test]

@@ -93,7 +93,7 @@ fn a_report_has_two_clusters_in_turns_and_an_earlier_run() {
     printed(bench(&["--rounds", "3", "--report", &first, "--name", "a <b> c"]));
 
     let said = printed(bench(&["--rounds", "3", "--report", &second, "--other", &there, "--against", &earlier]));
-    assert!(said.contains(&format!("beside {there}: ")) && said.contains("beside a <b> c: "), "{said}");
+    assert!(said.contains(&format!("vs. {there}: ")) && said.contains("vs. a <b> c: "), "{said}");
     let page = std::fs::read_to_string(format!("{second}/bench.html")).unwrap();
     assert!(page.contains("a &lt;b&gt; c") && !page.contains("<b> c") && page.contains("<svg"), "{page}");
     let saved = std::fs::read_to_string(format!("{second}/bench.json")).unwrap();

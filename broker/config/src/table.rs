@@ -60,12 +60,12 @@ macro_rules! integer {
             from: $from,
             to: $to,
             get: |config| {
-                let get: fn($type) -> i64 = $get;
-                get(config.$($section.)?$field)
+                const GET: fn($type) -> i64 = $get;
+                GET(config.$($section.)?$field)
             },
             set: |config, value| {
-                let set: fn(i64) -> $type = $set;
-                config.$($section.)?$field = set(value);
+                const SET: fn(i64) -> $type = $set;
+                config.$($section.)?$field = SET(value);
             },
         }
     };

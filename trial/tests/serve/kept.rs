@@ -128,7 +128,7 @@ fn acknowledged_records_outlive_a_kill_and_the_cluster_goes_on_at_the_present_ti
     // A loaded machine lets the simulation fall behind; nothing lets it run ahead.
     assert!(before - 60_000 < appended && appended <= after + 100, "{before} {appended} {after}");
     site.stop(served);
-    assert!(!std::fs::read_to_string(site.path("said")).unwrap().contains("did not do as it should"));
+    assert!(!std::fs::read_to_string(site.path("said")).unwrap().contains("misbehaved"));
     assert_replays(&site.path("data"));
 
     let served = site.start("true", &["--data", "data", "--record", "recording"]);
