@@ -142,10 +142,8 @@ impl<'a> Collector<'a> {
             }
             // A client that sleeps by its own schedule has no fault in the trace.
             What::NodePaused | What::NodeResumed if !is_server() => self.push_described(entry, Kind::Step, ""),
-            What::NodeStarted if is_server() => {
-                if !self.started.insert(node) {
-                    self.merge(time, Kind::Restart, "restart of ".into(), node.into());
-                }
+            What::NodeStarted if is_server() && !self.started.insert(node) => {
+                self.merge(time, Kind::Restart, "restart of ".into(), node.into());
             }
             What::NodeStopped { error: Some(_) } => self.push_described(entry, Kind::Failure, ""),
             What::Operator(OperatorStep::DisksInspected { .. }) => {}

@@ -31,12 +31,14 @@ impl Scenario {
 /// The keys of a fault are checked on top of the cluster's.
 fn problems(scenario: &Scenario) -> Vec<(Severity, Found)> {
     let mut config = scenario.cluster.default_config();
-    let mut problems = problems_of(&mut config, &path!["cluster", "config"], &scenario.cluster.config);
+    let path = path!["cluster", "config"];
+    let mut problems = problems_of(&mut config, &path, &scenario.cluster.config);
     for (place, fault) in scenario.faults.iter().enumerate() {
         if let FaultKind::Node(NodeFault::Reconfigure(Reconfigure { with, .. }))
         | FaultKind::Operator(OperatorFault::Roll(Roll { with, .. })) = &fault.kind
         {
-            problems.extend(problems_of(&mut config.clone(), &path!["faults", place, fault.kind.key(), "with"], with));
+            let path = path!["faults", place, fault.kind.key(), "with"];
+            problems.extend(problems_of(&mut config.clone(), &path, with));
         }
     }
     problems
