@@ -1,10 +1,7 @@
 //! `broker serve`: one node, until it is told to stop.
 
-mod discovery;
-
 use std::future::Future;
 use std::path::PathBuf;
-use std::pin::pin;
 use std::thread::available_parallelism;
 use std::time::Duration;
 
@@ -59,7 +56,7 @@ impl Serve {
     pub(crate) fn run(self) -> Result<(), Failure> {
         let Serve { config: file, overrides, listen, data, stop_with_stdin } = self;
         let sources = Sources { overrides, listen, data, ..config_file::sources(file.as_deref())? };
-        let Loaded { mut config, warnings } = sources.read()?;
+        let Loaded { config, warnings } = sources.read()?;
         let directories = config.directories();
         let data = directories.join(", ");
         logging::start(&config);
@@ -77,12 +74,7 @@ impl Serve {
                 .map_err(|error| Failure::failed(format!("cannot use the data directory {error}")))?;
             let open_files_max = host.disk().open_files().limit;
             tracing::info!(workers, open_files_max, "resource limits");
-            let mut stop = pin!(stop_requested(stop_with_stdin)?);
-            tokio::select! {
-                biased;
-                found = discovery::find_voters(&mut config, &host) => found?,
-                () = &mut stop => return Ok(()),
-            }
+            let stop = stop_requested(stop_with_stdin)?;
             let node = config.node_id;
             let ready = |endpoint: &Endpoint| {
                 let line = format!("ready: node {node} serves {endpoint}, its data is in {data}\n");

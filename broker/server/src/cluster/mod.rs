@@ -2,6 +2,7 @@
 
 pub(crate) mod controller_channel;
 pub(crate) mod dialer;
+pub(crate) mod discovery;
 pub(crate) mod errors;
 pub(crate) mod failure_detection;
 pub(crate) mod metadata;

@@ -19,7 +19,7 @@ use self::lifecycle::BrokerState;
 use crate::api::{ListenerScope, Services};
 use crate::cluster::dialer::Dialer;
 use crate::cluster::metadata::{self, Metadata};
-use crate::cluster::{Cluster, failure_detection, own_voter};
+use crate::cluster::{Cluster, discovery, failure_detection, own_voter};
 use crate::coordinator::{self, Coordinators};
 use crate::counters::Counters;
 use crate::disks::data_directory::{self, DataDirectories, DataDirectoryError};
@@ -202,6 +202,7 @@ pub async fn run<H: Host>(
 }
 
 async fn open<H: Host>(config: &mut Config, host: &H, dialer: Dialer<H>) -> Result<Opened<H>, StartError> {
+    discovery::find_voters(config, host, &dialer).await.map_err(StartError::Refused)?;
     let directories = data_directory::open(config, host).await?;
     let listener = listen(host, &config.listener).await?;
     let mut others = Vec::new();

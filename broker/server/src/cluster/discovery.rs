@@ -2,14 +2,13 @@
 
 use std::time::Duration;
 
-use client::Channel;
 use config::{Config, Voter};
 use host::Host;
 use model::{BrokerId, ClusterId, Endpoint};
 use protocol::NO_ERROR;
 use protocol::messages::DescribeClusterRequest;
 
-use crate::failure::Failure;
+use super::dialer::{Dialer, Purpose};
 
 /// The first version of DescribeCluster with an endpoint type, and the type that lists controllers (KIP-919).
 const VERSION: i16 = 1;
@@ -23,33 +22,33 @@ const ROUNDS_PER_WARNING: u64 = 20;
 ///
 /// # Errors
 /// If the cluster that responds conflicts with this node's configuration.
-pub(super) async fn find_voters<H: Host>(config: &mut Config, host: &H) -> Result<(), Failure> {
-    if !config.voters.is_empty() {
+pub(crate) async fn find_voters<H: Host>(config: &mut Config, host: &H, dialer: &Dialer<H>) -> Result<(), String> {
+    if !config.voters.is_empty() || config.quorum_bootstrap_servers.is_empty() {
         return Ok(());
     }
-    let (server, cluster_id, voters) = first_response(config, host).await;
+    let (server, cluster_id, voters) = first_response(config, host, dialer).await;
     if let Some(own) = config.cluster_id.as_ref().filter(|own| **own != cluster_id) {
-        return Err(Failure::failed(format!(
+        return Err(format!(
             "the controller at {server} belongs to cluster {cluster_id}, but cluster.id is {own}: correct \
              cluster.id or controller.quorum.bootstrap.servers"
-        )));
+        ));
     }
     if let Some(voter) = voters.iter().find(|voter| voter.id == config.node_id) {
-        return Err(Failure::failed(format!(
+        return Err(format!(
             "node.id {} is in use by the controller at {}: give this broker another node.id",
             voter.id, voter.endpoint
-        )));
+        ));
     }
     tracing::info!(%server, cluster = %cluster_id, voters = voters.len(), "found the metadata quorum");
     (config.cluster_id, config.voters) = (Some(cluster_id), voters);
     Ok(())
 }
 
-async fn first_response<H: Host>(config: &Config, host: &H) -> (Endpoint, ClusterId, Vec<Voter>) {
+async fn first_response<H: Host>(config: &Config, host: &H, dialer: &Dialer<H>) -> (Endpoint, ClusterId, Vec<Voter>) {
     let mut round = 0;
     loop {
         for server in &config.quorum_bootstrap_servers {
-            match describe_quorum(host, server, config.request_timeout).await {
+            match describe_quorum(dialer, server, config.request_timeout).await {
                 Ok((cluster_id, voters)) => return (server.clone(), cluster_id, voters),
                 Err(error) if round % ROUNDS_PER_WARNING == 0 => tracing::warn!(
                     %server, error,
@@ -64,11 +63,11 @@ async fn first_response<H: Host>(config: &Config, host: &H) -> (Endpoint, Cluste
 }
 
 async fn describe_quorum<H: Host>(
-    host: &H,
+    dialer: &Dialer<H>,
     server: &Endpoint,
     timeout: Duration,
 ) -> Result<(ClusterId, Vec<Voter>), String> {
-    let mut channel = Channel::connect(host, server, "broker-discovery", timeout).await.map_err(|e| e.to_string())?;
+    let mut channel = dialer.connect(Purpose::Broker, server, timeout).await.map_err(|error| error.to_string())?;
     let request = DescribeClusterRequest::default().with_endpoint_type(CONTROLLERS);
     let response = channel.call(VERSION, &request, timeout).await.map_err(|error| error.to_string())?;
     if response.error_code != NO_ERROR {
