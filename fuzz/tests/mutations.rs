@@ -68,22 +68,24 @@ fn change(bytes: &mut Vec<u8>, other: &[u8], chance: &mut ChaCha8Rng) {
 
 #[test]
 fn no_change_to_any_seed_makes_a_parser_panic() {
-    for parser in PARSERS {
-        let seeds = seeds(parser);
-        assert!(!seeds.is_empty(), "{} has seeds", parser.name);
-        for seed in &seeds {
-            show(parser, seed);
+    std::thread::scope(|scope| PARSERS.iter().for_each(|parser| drop(scope.spawn(|| mutate(parser)))));
+}
+
+fn mutate(parser: &Parser) {
+    let seeds = seeds(parser);
+    assert!(!seeds.is_empty(), "{} has seeds", parser.name);
+    for seed in &seeds {
+        show(parser, seed);
+    }
+    let mut chance = ChaCha8Rng::seed_from_u64(1);
+    for _ in 0..ROUNDS {
+        let mut bytes = seeds[below(&mut chance, seeds.len())].clone();
+        bytes.truncate(SEED_BYTES_MAX);
+        let other = &seeds[below(&mut chance, seeds.len())];
+        for _ in 0..=below(&mut chance, 4) {
+            change(&mut bytes, other, &mut chance);
         }
-        let mut chance = ChaCha8Rng::seed_from_u64(1);
-        for _ in 0..ROUNDS {
-            let mut bytes = seeds[below(&mut chance, seeds.len())].clone();
-            bytes.truncate(SEED_BYTES_MAX);
-            let other = &seeds[below(&mut chance, seeds.len())];
-            for _ in 0..=below(&mut chance, 4) {
-                change(&mut bytes, other, &mut chance);
-            }
-            show(parser, &bytes);
-        }
+        show(parser, &bytes);
     }
 }
 

@@ -371,8 +371,10 @@ fn written() -> Vec<u8> {
 #[test]
 fn a_run_that_was_written_is_read_as_it_was() {
     let (run, history) = reports::read(written().as_slice()).unwrap();
-    // Points of this test are none of the program's.
-    assert_eq!(run, Run { points: BTreeMap::new(), ..broken() });
+    // Coverage points that this program does not contain are dropped.
+    let mut expected = broken();
+    expected.points.retain(|name, _| model::coverage::names().contains(name));
+    assert_eq!(run, expected);
     assert_eq!(history.operations.len(), 2);
     assert_eq!(page(&run), page(&broken()));
 }

@@ -1,6 +1,9 @@
 //! The integration tests of `trial`, in one binary so that they are linked once and share the CPUs.
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking")]
 
+#[path = "../src/allocator.rs"]
+#[allow(dead_code, reason = "the tests need only the allocator itself")]
+mod allocator;
 mod campaign;
 mod course;
 mod coverage;
@@ -19,3 +22,6 @@ mod serve;
 mod sources;
 mod throttle;
 mod verdicts;
+
+#[global_allocator]
+static ALLOCATOR: allocator::Mimalloc = allocator::Mimalloc;

@@ -75,7 +75,7 @@ fn arguments_that_make_no_sense() {
     refused(&["run", "leader-loses-power", "--seeds", "0"], "0");
     refused(&["run", "leader-loses-power", "--seed", "minus one"], "minus one");
     refused(&["run", "leader-loses-power", "--plant", "no-such-bug"], "ack-before-replication");
-    refused(&["fuzz", "--for", "a while"], "span");
+    refused(&["fuzz", "--for", "a while"], "is not a duration");
     refused(&["fuzz", "--for", "0s"], "greater than zero");
     refused(&["fuzz", "--profile", "stormy"], "standard");
     refused(&["hurry"], "hurry");
@@ -198,8 +198,8 @@ fn a_scenario_that_contradicts_itself() {
         let text = catalogue_text("leader-loses-power").replacen(from, to, 1);
         refused(&["run", &write(folder.path(), "spoilt.toml", text.as_bytes())], because);
     };
-    spoil("replicas = 3", "replicas = 9", "wants 9 replicas");
-    spoil("[expect]", "[expect]\nallowed = [\"metadata agrees\"]\nbroken = [\"metadata agrees\"]", "both must break");
+    spoil("replicas = 3", "replicas = 9", "has 9 replicas");
+    spoil("[expect]", "[expect]\nallowed = [\"metadata agrees\"]\nbroken = [\"metadata agrees\"]", "is in both");
     let huge = "#".repeat(2 << 20);
     refused(&["run", &write(folder.path(), "huge.toml", huge.as_bytes())], "check that this is a scenario file");
 }

@@ -5,7 +5,8 @@ use model::MetadataVersion;
 use proptest::prelude::*;
 use protocol::messages::*;
 use protocol::{
-    Header, Request, RequestError, Response, decode_request, encode_request, encode_response, refuse_api_versions,
+    Header, Listeners, Request, RequestError, Response, SUPPORTED, decode_request, encode_request, encode_response,
+    refuse_api_versions,
 };
 
 use crate::samples;
@@ -129,7 +130,8 @@ fn an_api_versions_request_that_is_too_new_is_answered_in_version_zero() {
     let parts = encode_response(&header, &response).unwrap();
     let bytes = parts.concat();
     // No tagged fields in the header; error 35; then an array with a plain length, and its first entry: Produce from 0.
-    assert_eq!(bytes[4..14], *b"\0\0\0\x08\0\x23\0\0\0\x2f");
+    let advertised = SUPPORTED.iter().filter(|api| api.listeners != Listeners::Controller).count();
+    assert_eq!(bytes[4..14], [0, 0, 0, 8, 0, 35, 0, 0, 0, u8::try_from(advertised).unwrap()]);
     assert_eq!(bytes[14..20], [0, 0, 0, 0, 0, 12]);
     assert!(matches!(response, Response::ApiVersions(_)));
 }

@@ -252,7 +252,8 @@ fn topic(scenario: &Scenario, place: usize, topic: &Topic) -> Checked {
     }
     if topic.min_insync_replicas == 0 || topic.replicas < topic.min_insync_replicas {
         let (minimum, replicas) = (topic.min_insync_replicas, topic.replicas);
-        let message = format!("topic \"{name}\" needs {minimum} in-sync replicas, but has only {replicas} replicas");
+        let message =
+            format!("topic \"{name}\" needs {minimum} in-sync replicas, but its replication factor is {replicas}");
         let help = format!("write min_insync_replicas = {} (the default is 2)", up_to(replicas));
         return wrong(here("min_insync_replicas"), message, help);
     }

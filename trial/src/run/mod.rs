@@ -172,7 +172,9 @@ fn salvage(failure: sim::Failure, monitor: Monitor) -> sim::Outcome<(Progress, O
 
 #[cfg(test)]
 mod tests {
+    use host::Host;
     use invariants::Outcome;
+    use model::{BrokerId, Event, LeaderEpoch};
     use scenarios::catalogue;
 
     use super::*;
@@ -195,7 +197,12 @@ mod tests {
     #[test]
     fn a_run_that_panics_fails_and_its_trace_is_still_checked() {
         let finished = simulate_steps(async |simulation| {
-            setup::start_cluster(simulation, cluster::plans(&simulation.scenario.cluster)).await?;
+            // Not a real cluster, or the unit tests would compile the whole broker a second time.
+            simulation.world.node("broker 1").start(async |host| {
+                host.witness(Event::VoteCast { epoch: LeaderEpoch(1), candidate: BrokerId(1) });
+                Ok(())
+            });
+            simulation.world.sleep_until(Time::ZERO + Duration::from_secs(1)).await;
             panic!("a bug in a step");
         });
         let [panic] = &finished.run.missed[..] else { panic!("{:?}", finished.run.missed) };

@@ -174,7 +174,7 @@ fn a_folder_that_cannot_be_served_is_left_as_it_is() {
         site.ends(site.serve(arguments), 2, because);
         assert!(std::fs::read(&file).unwrap() == content, "{because}, and it was changed");
     };
-    refused(&whole, &["--data", "data", "--seed", "5"], "of another scenario, seed or address");
+    refused(&whole, &["--data", "data", "--seed", "5"], "different scenario, seed or address");
     refused(&whole, &["--record", "data"], "holds a stored cluster");
     refused(&whole, &["--data", "data/last-session"], "can only be replayed");
     refused(&[], &["--data", "data"], "damaged at byte 0");
@@ -202,7 +202,7 @@ fn a_cluster_that_cannot_be_saved_ends_before_it_acknowledges() {
     let mut response = Vec::new();
     let _end_or_reset = leader.read_to_end(&mut response);
     assert!(response.is_empty());
-    site.ends(served, 2, "cannot be kept");
+    site.ends(served, 2, "cannot be saved");
 
     let _served = site.serve(&["--data", "data"]);
     assert_eq!(values(&site, "orders")[0], "kept");
