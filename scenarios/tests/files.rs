@@ -243,3 +243,13 @@ proptest! {
         }
     }
 }
+
+/// A fault's description names its random stream. If it changes, users' seeds no longer replay their runs.
+#[test]
+fn the_descriptions_of_faults_stay_as_they_are() {
+    let faults = catalogue().iter().flat_map(|file| file.scenario().unwrap().faults);
+    let descriptions: std::collections::BTreeSet<String> = faults.map(|fault| fault.kind.to_string()).collect();
+    for pinned in include_str!("fault_descriptions.txt").lines() {
+        assert!(descriptions.contains(pinned), "no fault of the catalogue is described as {pinned:?} any more");
+    }
+}

@@ -101,7 +101,7 @@ impl Sources {
 }
 
 /// Sets keys on a configuration whose id, addresses and directories the caller has chosen, as the simulator does.
-/// Returns every problem, warnings included.
+/// Returns errors, unsafe settings and keys without effect.
 pub fn apply<'a>(config: &mut Config, settings: impl IntoIterator<Item = (&'a str, Value)>) -> Vec<Problem> {
     let entry =
         |(name, value): (&str, Value)| (name.into(), Entry { name: name.into(), value, origin: Origin::Caller });
@@ -110,7 +110,8 @@ pub fn apply<'a>(config: &mut Config, settings: impl IntoIterator<Item = (&'a st
     let mut problems = set_keys(&mut draft, &mut entries);
     *config = draft.config;
     if problems.iter().all(|problem| problem.severity != Severity::Error) {
-        problems.extend(rules::limits(config, &entries));
+        // Advice about sizes does not apply to a simulation, where tiny segments are the rule.
+        problems.extend(rules::limits(config, &entries).into_iter().filter(|one| one.severity != Severity::Warning));
     }
     problems
 }

@@ -233,8 +233,8 @@ impl fmt::Display for DiskFault {
             }
             DiskFault::Dead(_) => write!(f, "dead disk of {of}"),
             DiskFault::Stalled(_) => write!(f, "stalled disk of {of}"),
-            DiskFault::Slow(slow) => write!(f, "disk of {of} {} times slower", slow.times),
-            DiskFault::Rot(rot) => write!(f, "bit rot in {} sectors of {of}", rot.sectors),
+            DiskFault::Slow(slow) => write!(f, "disk of {of} slower by {} times", slow.times),
+            DiskFault::Rot(rot) => write!(f, "rot in {} sectors of {of}", rot.sectors),
             DiskFault::Unreadable(latent) => write!(f, "{} unreadable sectors of {of}", latent.sectors),
             DiskFault::LostWrites(lies) => write!(f, "{} of writes lost on the disk of {of}", lies.chance),
             DiskFault::MisdirectedWrites(lies) => {

@@ -217,8 +217,8 @@ impl fmt::Display for NetworkFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let way = |direction: &Direction| match direction {
             Direction::Both => "",
-            Direction::In => ", inbound",
-            Direction::Out => ", outbound",
+            Direction::In => ", inward",
+            Direction::Out => ", outward",
         };
         let other = |word, selector: &Option<Selector>| {
             selector.as_ref().map_or(String::new(), |selector| format!(" {word} {selector}"))
@@ -229,7 +229,7 @@ impl fmt::Display for NetworkFault {
             }
             NetworkFault::Bridge(selector) => write!(f, "bridge over {selector}"),
             NetworkFault::Ring(selector) => write!(f, "ring of {selector}"),
-            NetworkFault::Swizzle(swizzle) => write!(f, "swizzle of {}, one every {}", swizzle.of, swizzle.step),
+            NetworkFault::Swizzle(swizzle) => write!(f, "swizzle of {}, one each {}", swizzle.of, swizzle.step),
             NetworkFault::Flap(flap) => {
                 let (to, way) = (other("to", &flap.to), way(&flap.direction));
                 write!(f, "flapping links of {}{to}{way}: up {}, down {}", flap.of, flap.up, flap.down)
@@ -249,10 +249,10 @@ impl fmt::Display for NetworkFault {
                 write!(f, "bandwidth of {}{}: {}", bandwidth.of, other("to", &bandwidth.to), bandwidth.rate)
             }
             NetworkFault::Refuse(requests) => {
-                write!(f, "connection attempts to {} refused{}", requests.of, other("from", &requests.from))
+                write!(f, "requests of {} refused{}", requests.of, other("from", &requests.from))
             }
             NetworkFault::Ignore(requests) => {
-                write!(f, "connection attempts to {} dropped{}", requests.of, other("from", &requests.from))
+                write!(f, "requests of {} lost{}", requests.of, other("from", &requests.from))
             }
             NetworkFault::Reset(lost) => write!(f, "reset of connections of {}{}", lost.of, other("with", &lost.to)),
             NetworkFault::HalfOpen(lost) => {

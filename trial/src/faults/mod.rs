@@ -491,7 +491,7 @@ impl Faults {
 }
 
 /// The label of a fault's random stream. It depends on the fault's kind and not on its position, so that it survives
-/// shrinking.
+/// shrinking. Rewording a kind's description would change the run of every seed, so a test of `scenarios` pins them.
 fn label(faults: &[Fault], index: usize) -> String {
     let kind = faults[index].kind.to_string();
     let twins = faults[..index].iter().filter(|other| other.kind.to_string() == kind).count();
