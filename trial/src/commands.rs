@@ -4,6 +4,7 @@
 //! run/        run a scenario and show the result: run, report, compare, check
 //! campaign/   search many runs for failures, in worker processes: fuzz, hunt, shrink
 //! serve/      a simulated cluster for external clients: serve, replay, fault, heal, status
+//! conform/    compare a broker with Apache Kafka
 //! course/     the lessons: lesson, site
 //! bench/      the speed of the simulator
 //! ```
@@ -11,6 +12,7 @@
 pub(crate) mod bench;
 pub(crate) mod campaign;
 pub(crate) mod catalogue;
+pub(crate) mod conform;
 pub(crate) mod course;
 mod coverage;
 pub(crate) mod new;

@@ -6,6 +6,7 @@
 //!
 //! ```text
 //! assert, shrink, serve   the entry points above
+//! subject                 one node, for the comparison with Apache Kafka
 //! run                     one run: setup, drive, recover, judge
 //! results                 what is computed from a finished run
 //! faults                  node, network, disk and clock faults, and the operator
@@ -25,6 +26,7 @@ mod results;
 mod run;
 pub mod serve;
 mod shrink;
+mod subject;
 mod view;
 mod workload;
 
@@ -35,5 +37,6 @@ pub use results::reason::Reason;
 pub use results::records::Records;
 pub use run::{Options, quoted, run};
 pub use shrink::{Failure, Seen, ShrinkLimits, Small, shrink};
+pub use subject::SimulatedBroker;
 
 model::links_all_points!();

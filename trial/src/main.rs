@@ -7,7 +7,7 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
 
-use self::commands::{Exit, bench, campaign, catalogue, course, new, run, serve};
+use self::commands::{Exit, bench, campaign, catalogue, conform, course, new, run, serve};
 
 #[global_allocator]
 static ALLOCATOR: allocator::Mimalloc = allocator::Mimalloc;
@@ -32,6 +32,8 @@ enum Command {
     Shrink(campaign::shrink::Arguments),
     /// Plant known bugs in the broker, and count the random scenarios needed to find each
     Hunt(campaign::hunt::Arguments),
+    /// Compare a broker with Apache Kafka, by sending both the same generated requests
+    Conform(conform::Arguments),
     /// Serve a simulated cluster to real clients, with the faults of a scenario
     Serve(serve::Serve),
     /// Replay the recording of a served cluster, without its clients
@@ -87,6 +89,7 @@ fn main() -> ExitCode {
         Some(Command::Fuzz(arguments)) => campaign::fuzz::fuzz(arguments),
         Some(Command::Shrink(arguments)) => campaign::shrink::shrink(arguments),
         Some(Command::Hunt(arguments)) => campaign::hunt::hunt(arguments),
+        Some(Command::Conform(arguments)) => conform::conform(arguments),
         Some(Command::Serve(arguments)) => serve::serve(arguments),
         Some(Command::Replay(arguments)) => serve::replay(arguments),
         Some(Command::Fault(arguments)) => serve::client::fault(arguments),

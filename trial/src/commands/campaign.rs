@@ -3,6 +3,6 @@
 pub(crate) mod fuzz;
 mod guided_search;
 pub(crate) mod hunt;
-mod interrupt;
+pub(crate) mod interrupt;
 pub(crate) mod shrink;
 pub(crate) mod worker;

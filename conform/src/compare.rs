@@ -1,0 +1,222 @@
+//! Compares the subject's replies with the reference's, field by field.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Value, json};
+
+use crate::intended::Intended;
+use crate::program::{Program, Reply, Step};
+use crate::report::printable;
+use crate::session::identity;
+use crate::wire::schema::{Field, Kind};
+use crate::wire::{NO_ERROR, error_codes, is_error_field};
+
+/// The place of a difference in the whole response, such as a closed connection.
+pub(crate) const RESPONSE: &str = "(response)";
+/// The place of a difference in how long a response was held back.
+pub(crate) const WAITED: &str = "(requests sent while it waited)";
+pub(crate) const ABSENT: &str = "(absent)";
+const PRESENT: &str = "(present)";
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Difference {
+    /// The index of the request.
+    pub step: usize,
+    pub api: &'static str,
+    /// Such as `topics[$topic0].partitions[1].error_code`.
+    pub path: String,
+    pub reference: Value,
+    pub subject: Value,
+    /// The error that both report for the struct around the field, if any.
+    pub beside_error: Option<String>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Comparison {
+    /// Those that are not intended.
+    pub differences: Vec<Difference>,
+    /// The indexes of the intended differences that occurred.
+    pub intended: BTreeSet<usize>,
+    /// The indexes of the requests that were judged. Left out are those whose response varies between runs of the
+    /// reference, and all that follow a difference in state.
+    pub judged: Vec<usize>,
+}
+
+pub fn compare(program: &Program, expected: &[Reply], actual: &[Reply], intended: &Intended) -> Comparison {
+    let mut comparison = Comparison::default();
+    for (index, (step, (expected, actual))) in program.steps.iter().zip(expected.iter().zip(actual)).enumerate() {
+        if expected.body == Reply::VARIES {
+            continue;
+        }
+        comparison.judged.push(index);
+        let differences = differences(index, step, expected, actual);
+        let has_diverged = actual.body == Reply::UNREACHABLE
+            || !step.is_read_only() && differences.iter().any(Difference::implies_other_state);
+        for difference in differences {
+            match intended.entry_for(step, &difference) {
+                Some(entry) => _ = comparison.intended.insert(entry),
+                None => comparison.differences.push(difference),
+            }
+        }
+        if has_diverged {
+            break;
+        }
+    }
+    comparison
+}
+
+impl Difference {
+    /// The same for differences that probably have the same cause.
+    pub fn signature(&self) -> String {
+        let field = self.field();
+        let is_exact = is_error_field(field) || field == RESPONSE;
+        let class = |value: &Value| match value {
+            Value::String(text) if is_exact || text == ABSENT => text.clone(),
+            Value::Null => "null".to_owned(),
+            _ => "a value".to_owned(),
+        };
+        let beside = self.beside_error.as_ref().map_or(String::new(), |error| format!(" beside {error}"));
+        let (path, reference, subject) = (self.general_path(), class(&self.reference), class(&self.subject));
+        printable(&format!("{} {path}{beside}: {reference} / {subject}", self.api))
+    }
+
+    /// The path without what identifies a topic, a partition or a member. Names of settings and APIs stay.
+    fn general_path(&self) -> String {
+        let mut parts = self.path.split('[');
+        let first = parts.next().unwrap_or_default().to_owned();
+        parts.fold(first, |path, part| {
+            let is_fixed = ["configs", "api_keys", "features"].iter().any(|list| path.ends_with(list));
+            format!("{path}[{}", if is_fixed { part } else { part.find(']').map_or(part, |end| &part[end..]) })
+        })
+    }
+
+    /// The last name in the path.
+    pub(crate) fn field(&self) -> &str {
+        let last = self.path.rsplit(']').find(|part| !part.is_empty()).unwrap_or_default();
+        last.split('[').next().and_then(|names| names.rsplit('.').next()).unwrap_or_default()
+    }
+
+    fn implies_other_state(&self) -> bool {
+        match self.field() {
+            RESPONSE | WAITED => true,
+            field if is_error_field(field) => self.reference == NO_ERROR || self.subject == NO_ERROR,
+            _ if self.path.contains("configs") || self.beside_error.is_some() => false,
+            field => !["error_message", "protocol_type", "protocol_name"].contains(&field),
+        }
+    }
+}
+
+fn differences(index: usize, step: &Step, expected: &Reply, actual: &Reply) -> Vec<Difference> {
+    let mut walk = Walk { step: index, api: step.api.name, found: Vec::new() };
+    if !expected.body.is_object() || !actual.body.is_object() {
+        let summary = |body: &Value| match error_codes(body).into_iter().find(|code| *code != NO_ERROR) {
+            _ if !body.is_object() => body.clone(),
+            code => json!(code.unwrap_or(NO_ERROR)),
+        };
+        walk.values(RESPONSE, &summary(&expected.body), &summary(&actual.body), None);
+    } else if expected.waited != actual.waited {
+        walk.values(WAITED, &json!(expected.waited), &json!(actual.waited), None);
+    } else {
+        walk.structs("", &step.api.response, &expected.body, &actual.body, None);
+    }
+    walk.found
+}
+
+struct Walk {
+    step: usize,
+    api: &'static str,
+    found: Vec<Difference>,
+}
+
+impl Walk {
+    fn structs(&mut self, path: &str, fields: &[Field], expected: &Value, actual: &Value, error: Option<&str>) {
+        let path_of = |field: &Field| join(path, field.name);
+        let mut error = error;
+        if let Some(field) = fields.iter().find(|field| matches!(field.name, "error_code" | "partition_error_code")) {
+            let (expected, actual) = (field.value_in(expected), field.value_in(actual));
+            // Whatever else differs here follows from that.
+            if expected != actual {
+                return self.values(&path_of(field), expected, actual, None);
+            }
+            error = expected.as_str().filter(|code| *code != NO_ERROR).or(error);
+        }
+        let stable_end = expected["last_stable_offset"].as_i64();
+        for field in fields {
+            let (expected, actual) = (field.value_in(expected), field.value_in(actual));
+            match (field.kind, expected, actual) {
+                _ if expected == actual => {}
+                // A fetch may end after any batch, such as at the end of a segment, but may not go on for too long.
+                (Kind::Records, Value::Array(expected), Value::Array(actual))
+                    if !expected.is_empty()
+                        && !actual.is_empty()
+                        && actual
+                            .iter()
+                            .skip(expected.len())
+                            .all(|batch| batch["last_offset"].as_i64() < stable_end) =>
+                {
+                    let shared = expected.len().min(actual.len());
+                    self.values(&path_of(field), &json!(expected[..shared]), &json!(actual[..shared]), error);
+                }
+                (Kind::Struct, Value::Array(expected), Value::Array(actual)) => {
+                    self.lists(&path_of(field), &field.fields, [expected, actual], error);
+                }
+                (Kind::Struct, Value::Object(_), Value::Object(_)) => {
+                    self.structs(&path_of(field), &field.fields, expected, actual, error);
+                }
+                _ => self.values(&path_of(field), expected, actual, error),
+            }
+        }
+    }
+
+    /// Pairs the elements by their identity.
+    fn lists(&mut self, path: &str, fields: &[Field], lists: [&Vec<Value>; 2], error: Option<&str>) {
+        let mut by_identity: BTreeMap<String, [Vec<&Value>; 2]> = BTreeMap::new();
+        for (side, list) in lists.into_iter().enumerate() {
+            list.iter().for_each(|item| by_identity.entry(identity(fields, item)).or_default()[side].push(item));
+        }
+        for (identity, [expected, actual]) in by_identity {
+            let path = format!("{path}[{}]", identity.replace(['[', ']'], "_"));
+            if expected.len() == actual.len() {
+                expected.iter().zip(actual).for_each(|(one, other)| self.structs(&path, fields, one, other, error));
+                continue;
+            }
+            let [expected, actual] = [expected, actual].map(|items| match items.len() {
+                0 => json!(ABSENT),
+                1 => json!(PRESENT),
+                count => json!(format!("({count} times)")),
+            });
+            self.values(&path, &expected, &actual, error);
+        }
+    }
+
+    /// Values without a schema, such as batches.
+    fn values(&mut self, path: &str, expected: &Value, actual: &Value, error: Option<&str>) {
+        let absent = json!(ABSENT);
+        match (expected, actual) {
+            _ if expected == actual || expected == Reply::VARIES => {}
+            (Value::Object(one), Value::Object(other)) => {
+                for name in one.keys().chain(other.keys()).collect::<BTreeSet<_>>() {
+                    let [expected, actual] = [one, other].map(|object| object.get(name).unwrap_or(&absent));
+                    self.values(&join(path, name), expected, actual, error);
+                }
+            }
+            (Value::Array(one), Value::Array(other)) if one.len() == other.len() && one[0].is_object() => {
+                for (index, (expected, actual)) in one.iter().zip(other).enumerate() {
+                    self.values(&format!("{path}[{index}]"), expected, actual, error);
+                }
+            }
+            _ => self.found.push(Difference {
+                step: self.step,
+                api: self.api,
+                path: path.to_owned(),
+                reference: expected.clone(),
+                subject: actual.clone(),
+                beside_error: error.map(str::to_owned),
+            }),
+        }
+    }
+}
+
+pub(crate) fn join(path: &str, name: &str) -> String {
+    if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") }
+}

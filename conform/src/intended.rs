@@ -1,0 +1,161 @@
+//! The differences from the reference that are accepted, each with its reason. `intended.toml` has ours.
+
+use std::collections::BTreeMap;
+use std::fmt::Write;
+
+use serde::Deserialize;
+use serde_json::Value;
+use thiserror::Error;
+
+use crate::compare::{Difference, RESPONSE, WAITED};
+use crate::program::Step;
+use crate::report::plain;
+use crate::wire::{NO_ERROR, find, is_error_field, schema};
+
+/// What a client reads or acts on. An entry may excuse a difference in these only beside an error, or for requests with
+/// a given value.
+const DATA: &[&str] = &[
+    RESPONSE,
+    WAITED,
+    "offset",
+    "base_offset",
+    "committed_offset",
+    "high_watermark",
+    "last_stable_offset",
+    "aborted_transactions",
+    "assignment",
+    "key",
+    "records",
+];
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Intended {
+    #[serde(default, rename = "difference")]
+    entries: Vec<Entry>,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Entry {
+    /// What the subject does, in a sentence.
+    what: String,
+    reason: String,
+    /// Why no standard client fails, stalls or sees other data.
+    clients: String,
+    apis: Vec<String>,
+    /// Patterns of paths, in which `*` stands for any text.
+    fields: Vec<String>,
+    /// Patterns of the two values. Without any, every value matches.
+    #[serde(default)]
+    reference: Vec<String>,
+    #[serde(default)]
+    subject: Vec<String>,
+    /// Only where both report the same error.
+    #[serde(default)]
+    beside_error: bool,
+    /// Only for requests that have, at any depth, each of these fields with a value that matches one of its patterns.
+    #[serde(default)]
+    request: BTreeMap<String, Vec<String>>,
+}
+
+#[derive(Debug, Error)]
+pub enum IntendedError {
+    #[error("{0}")]
+    Syntax(#[from] toml::de::Error),
+    #[error("difference {number}: {message}")]
+    Entry { number: usize, message: String },
+}
+
+impl Intended {
+    /// How Trial's broker differs from Apache Kafka.
+    ///
+    /// # Panics
+    /// Never: a test parses the file.
+    pub fn ours() -> Intended {
+        Intended::parse(include_str!("../intended.toml")).unwrap_or_else(|error| panic!("intended.toml: {error}"))
+    }
+
+    /// # Errors
+    /// If the text is not valid, or an entry lacks its reasons.
+    pub fn parse(text: &str) -> Result<Intended, IntendedError> {
+        let intended: Intended = toml::from_str(text)?;
+        for (number, entry) in (1..).zip(&intended.entries) {
+            entry.check().map_err(|message| IntendedError::Entry { number, message })?;
+        }
+        Ok(intended)
+    }
+
+    /// What each entry says that the subject does.
+    pub fn descriptions(&self) -> impl Iterator<Item = &str> {
+        self.entries.iter().map(|entry| entry.what.as_str())
+    }
+
+    /// The entries as a Markdown table.
+    pub fn to_markdown(&self) -> String {
+        let mut table = "| APIs | difference | reason | effect on clients |\n|---|---|---|---|\n".to_owned();
+        for entry in &self.entries {
+            let cell = |text: &String| text.split_whitespace().collect::<Vec<_>>().join(" ").replace('|', "\\|");
+            let cells = [&entry.apis.join(", "), &entry.what, &entry.reason, &entry.clients].map(cell);
+            let _infallible = writeln!(table, "| {} |", cells.join(" | "));
+        }
+        table
+    }
+
+    pub(crate) fn entry_for(&self, step: &Step, difference: &Difference) -> Option<usize> {
+        self.entries.iter().position(|entry| entry.matches(step, difference) && entry.may_excuse(difference))
+    }
+}
+
+impl Entry {
+    fn check(&self) -> Result<(), String> {
+        if [&self.what, &self.reason, &self.clients].iter().any(|text| text.trim().is_empty()) {
+            return Err("`what`, `reason` and `clients` must not be empty".into());
+        }
+        if self.apis.is_empty() || self.fields.is_empty() {
+            return Err("`apis` and `fields` must not be empty".into());
+        }
+        match self.apis.iter().find(|name| schema::api(name).is_none()) {
+            Some(unknown) => Err(format!("unknown API {unknown}; use a name such as OffsetFetch")),
+            None => Ok(()),
+        }
+    }
+
+    fn matches(&self, step: &Step, difference: &Difference) -> bool {
+        let any = |patterns: &[String], value: &Value| {
+            patterns.is_empty() || patterns.iter().any(|pattern| is_match(pattern, &plain(value)))
+        };
+        let is_requested = |(field, patterns): (&String, &Vec<String>)| {
+            let mut request = step.request.clone();
+            schema::complete(&step.api.request, step.layout(), &mut request);
+            request["version"] = step.version.into();
+            find(&request, &|name| name == field).into_iter().any(|value| any(patterns, value))
+        };
+        self.apis.iter().any(|api| api == difference.api)
+            && self.fields.iter().any(|pattern| is_match(pattern, &difference.path))
+            && any(&self.reference, &difference.reference)
+            && any(&self.subject, &difference.subject)
+            && (!self.beside_error || difference.beside_error.is_some())
+            && self.request.iter().all(is_requested)
+    }
+
+    /// A request that fails only on the subject, or returns other data, is excused only by an entry that says which
+    /// requests it means: such requests must be ones that no standard client sends.
+    fn may_excuse(&self, difference: &Difference) -> bool {
+        let field = difference.field();
+        let fails_only_here = is_error_field(field) && difference.reference == NO_ERROR;
+        let is_data = DATA.contains(&field) || difference.path.contains("records[");
+        !self.request.is_empty() || !(fails_only_here || is_data && difference.beside_error.is_none())
+    }
+}
+
+fn is_match(pattern: &str, text: &str) -> bool {
+    let mut parts = pattern.split('*');
+    let Some(mut rest) = parts.next().and_then(|first| text.strip_prefix(first)) else { return false };
+    let Some(last) = parts.next_back() else { return rest.is_empty() };
+    for part in parts {
+        let Some((_, after)) = rest.split_once(part) else { return false };
+        rest = after;
+    }
+    rest.ends_with(last)
+}

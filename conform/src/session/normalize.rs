@@ -1,0 +1,250 @@
+//! Removes from a response what may legally differ between brokers, and replaces names and ids with their symbols.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Value, json};
+
+use crate::program::symbols::Symbols;
+use crate::program::{Program, Step, scope};
+use crate::wire::schema::{self, Entity, Field, Kind};
+use crate::wire::{NO_ERROR, ZERO_UUID, find, items};
+
+/// Describe the machine or its past, or are written for people.
+const IGNORED: &[&str] = &[
+    "throttle_time_ms",
+    "rack",
+    "client_host",
+    "log_dir",
+    "documentation",
+    "batch_index_error_message",
+    "finalized_features_epoch",
+    "replica_directory_id",
+    "listeners",
+];
+/// Of these, only whether they are set is compared.
+const SET_OR_NOT: &[&str] = &["host", "port", "cluster_id", "partition_size", "total_bytes", "usable_bytes"];
+/// The same, for the state of the metadata log.
+const QUORUM: &[&str] =
+    &["leader_epoch", "high_watermark", "log_end_offset", "last_fetch_timestamp", "last_caught_up_timestamp"];
+/// Arrays whose order has a meaning.
+const ORDERED: &[&str] = &["replica_nodes", "replicas", "synonyms"];
+/// The fields that identify an element of an array, best first.
+const IDENTITY: &[&str] = &[
+    "name",
+    "topic",
+    "topic_name",
+    "topic_id",
+    "group_id",
+    "transactional_id",
+    "member_id",
+    "key",
+    "feature",
+    "resource_name",
+    "api_key",
+    "producer_id",
+    "partition_index",
+    "partition",
+    "partition_id",
+    "index",
+];
+const MINUTE_MS: i64 = 60_000;
+const MONTH_MS: u64 = 30 * 24 * 3_600_000;
+/// Longer strings are shown as their beginning and their length.
+const SHOWN_BYTES_MAX: usize = 200;
+
+pub(super) struct Normalizer<'a> {
+    symbols: &'a Symbols,
+    /// The symbol of each id that a response has bound, by the kind of id and its JSON text.
+    labels: BTreeMap<(&'static str, String), String>,
+    /// The JSON text of each name and id in the requests.
+    sent: BTreeSet<String>,
+    /// Which member gets which partition is up to the assignor.
+    has_several_members: bool,
+}
+
+impl<'a> Normalizer<'a> {
+    pub(super) fn new(program: &Program, requests: &[Value], symbols: &'a Symbols) -> Normalizer<'a> {
+        let mut labels = BTreeMap::new();
+        for (owner, ids) in &symbols.ids {
+            let kind = ["member", "producer", "session"].into_iter().find(|kind| owner.starts_with(kind));
+            let owner = &owner[..owner.floor_char_boundary(20)];
+            for (number, id) in (1..).zip(ids) {
+                let label = if number == 1 { format!("@{owner}.id") } else { format!("@{owner}.id#{number}") };
+                labels.entry((kind.unwrap_or("topic"), id.to_string())).or_insert(label);
+            }
+        }
+        let mut sent = BTreeSet::new();
+        for (step, request) in program.steps.iter().zip(requests) {
+            scope::each_field(step, request, &mut |field, value, object| {
+                if id_kind(field).is_some() || scope::entity(field, object).is_some() {
+                    sent.insert(value.to_string());
+                }
+            });
+            sent.extend(find(request, &|name| name == "producer_id").iter().map(|id| id.to_string()));
+        }
+        let members = symbols.ids.iter().filter(|(owner, _)| owner.starts_with("member"));
+        let has_consumer_group = program.steps.iter().any(|step| step.api.name == "ConsumerGroupHeartbeat");
+        let has_several_members = has_consumer_group && members.map(|(_, ids)| ids.len()).sum::<usize>() > 1;
+        Normalizer { symbols, labels, sent, has_several_members }
+    }
+
+    pub(super) fn normalize(&self, step: &Step, response: &mut Value) {
+        // Before any name is replaced, and to save the work for a long list.
+        schema::visit(&step.api.response, response, &mut |fields, object| self.drop_foreign(fields, object));
+        schema::visit(&step.api.response, response, &mut |fields, object| {
+            let has_failed = object.get("error_code").is_some_and(|code| code != NO_ERROR);
+            let Value::Object(object) = object else { return };
+            for field in fields {
+                let Some(value) = object.get_mut(field.name) else { continue };
+                let is_ignored = IGNORED.contains(&field.name) || field.name == "error_message" && has_failed;
+                if !is_ignored && *value != field.default {
+                    self.field(step, field, value);
+                }
+                if is_ignored || *value == field.default {
+                    object.remove(field.name);
+                }
+            }
+        });
+    }
+
+    /// Removes the topics, groups and transactions of others from lists.
+    fn drop_foreign(&self, fields: &[Field], object: &mut Value) {
+        for list in fields.iter().filter(|field| field.is_array && field.kind == Kind::Struct) {
+            let Some(Value::Array(items)) = object.get_mut(list.name) else { continue };
+            items.retain(|item| {
+                let mut names = list.fields.iter().filter(|field| scope::entity(field, item).is_some());
+                names.all(|field| match &item[field.name] {
+                    name @ Value::String(text) => {
+                        text.is_empty() && field.entity == Some(Entity::Topic)
+                            || text.starts_with(&self.symbols.prefix)
+                            || self.sent.contains(&name.to_string())
+                    }
+                    _ => true,
+                })
+            });
+        }
+    }
+
+    /// The structs within `value` have been normalized already.
+    fn field(&self, step: &Step, field: &Field, value: &mut Value) {
+        let is_masked = SET_OR_NOT.contains(&field.name)
+            || field.name == "coordinator_epoch"
+            || step.api.name == "DescribeQuorum" && QUORUM.contains(&field.name);
+        match (field.name, &mut *value) {
+            (_, Value::Null) => {}
+            (_, Value::Number(number)) if is_masked && number.as_i64() == Some(-1) => {}
+            ("coordinator_epoch", _) => *value = json!(0),
+            _ if is_masked => *value = json!("(set)"),
+            ("error_message", Value::String(text)) if !text.is_empty() => *value = json!("(set)"),
+            ("api_key", Value::Number(key)) => {
+                let api = key.as_i64().and_then(|key| schema::api_by_key(key as i16));
+                *value = api.map_or(value.clone(), |api| json!(api.name));
+            }
+            ("topic_partitions", _) if self.has_several_members => *value = partition_count(value),
+            ("assignment" | "member_assignment", Value::Object(_)) if field.kind == Kind::Bytes => {
+                self.untyped("", value);
+                if let Some(topics) = value["assignment"].get_mut("assigned_partitions") {
+                    sort_assignment(topics);
+                    if self.has_several_members {
+                        *topics = partition_count(topics);
+                    }
+                }
+            }
+            (_, Value::Array(items)) if field.is_array => {
+                if field.kind != Kind::Struct {
+                    items.iter_mut().for_each(|item| self.scalar(field, item));
+                }
+                if !ORDERED.contains(&field.name) {
+                    items.sort_by_cached_key(|item| (identity(&field.fields, item), item.to_string()));
+                }
+            }
+            _ if field.kind == Kind::Struct => {}
+            _ => self.scalar(field, value),
+        }
+    }
+
+    fn scalar(&self, field: &Field, value: &mut Value) {
+        let broker_id = self.symbols.broker_id;
+        let is_broker_id = field.entity == Some(Entity::BrokerId) && *value == broker_id
+            || field.name == "resource_name" && *value == broker_id.to_string();
+        match id_kind(field) {
+            _ if is_broker_id => *value = json!("@broker"),
+            Some(kind) => self.id(kind, value),
+            None => self.untyped(field.name, value),
+        }
+    }
+
+    fn id(&self, kind: &'static str, value: &mut Value) {
+        let text = value.to_string();
+        match self.labels.get(&(kind, text.clone())) {
+            Some(label) => *value = json!(label),
+            None if *value == -1 || *value == "" || *value == ZERO_UUID || self.sent.contains(&text) => {
+                self.untyped("", value);
+            }
+            None => *value = json!(format!("(another {kind} id)")),
+        }
+    }
+
+    /// A value for which the schema says no more than its name, such as a batch.
+    fn untyped(&self, name: &str, value: &mut Value) {
+        match value {
+            Value::Number(_) if name == "producer_id" => self.id("producer", value),
+            Value::Number(number) if name.contains("timestamp") || name.ends_with("time_ms") => {
+                let Some(time_ms) = number.as_i64() else { return };
+                let (start_ms, base_ms) = (self.symbols.start_ms, self.symbols.time_ms());
+                if (start_ms - 5 * MINUTE_MS..start_ms + 30 * MINUTE_MS).contains(&time_ms) {
+                    *value = json!("(now)");
+                } else if time_ms.abs_diff(base_ms) < MONTH_MS {
+                    *value = json!(format!("@time{:+}", time_ms - base_ms));
+                }
+            }
+            Value::String(text) => {
+                let length = text.len();
+                *text = text.replace(&self.symbols.prefix, "$");
+                if length > SHOWN_BYTES_MAX {
+                    *text = format!("{}... ({length} bytes)", &text[..text.floor_char_boundary(16)]);
+                }
+            }
+            Value::Array(items) => items.iter_mut().for_each(|item| self.untyped(name, item)),
+            Value::Object(fields) => fields.iter_mut().for_each(|(name, of)| self.untyped(name, of)),
+            _ => {}
+        }
+    }
+}
+
+/// Which kind of id a broker chooses for this field, if any.
+fn id_kind(field: &Field) -> Option<&'static str> {
+    match field.name {
+        "topic_id" => Some("topic"),
+        "member_id" | "leader" => Some("member"),
+        "session_id" => Some("session"),
+        _ => (field.entity == Some(Entity::ProducerId)).then_some("producer"),
+    }
+}
+
+/// What identifies a normalized element of an array of structs with these fields: its name, id or number.
+pub(crate) fn identity(fields: &[Field], element: &Value) -> String {
+    let mut candidates = IDENTITY.iter().filter_map(|name| fields.iter().find(|field| field.name == *name));
+    let found = candidates.find_map(|field| match field.value_in(element) {
+        Value::String(text) if text.is_empty() || text == ZERO_UUID => None,
+        Value::String(text) => Some(text.clone()),
+        Value::Number(number) => Some(number.to_string()),
+        _ => None,
+    });
+    found.unwrap_or_default()
+}
+
+fn partition_count(topics: &Value) -> Value {
+    match items(topics).iter().map(|topic| items(&topic["partitions"]).len()).sum::<usize>() {
+        0 => json!([]),
+        count => json!(format!("({count} partitions)")),
+    }
+}
+
+fn sort_assignment(topics: &mut Value) {
+    let Value::Array(topics) = topics else { return };
+    for partitions in topics.iter_mut().filter_map(|topic| topic.get_mut("partitions")?.as_array_mut()) {
+        partitions.sort_by_key(Value::as_i64);
+    }
+    topics.sort_by_cached_key(Value::to_string);
+}

@@ -1,0 +1,96 @@
+//! The start and the end of a session.
+
+use host::Host;
+use model::Endpoint;
+use serde_json::{Value, json};
+
+use super::{Error, Leftovers, PREFIX, Session};
+use crate::wire::{Versions, error_codes, has_no_error, items};
+
+impl<H: Host> Session<H> {
+    /// Checks that the cluster has one broker, and waits until it coordinates groups and transactions.
+    ///
+    /// # Errors
+    /// If it cannot be reached, has several brokers, or does not create a topic.
+    pub async fn open(host: H, endpoint: Endpoint) -> Result<Session<H>, Error> {
+        let prefix = format!("{PREFIX}{:08x}", host.entropy() as u32);
+        let mut session = Session {
+            host,
+            endpoint,
+            connection: None,
+            versions: Versions::all(),
+            broker_id: 0,
+            auto_creates_topics: false,
+            prefix,
+            programs: 0,
+            barriers: 0,
+            leftovers: Leftovers::default(),
+        };
+        let response = session.call("ApiVersions", json!({})).await?;
+        session.versions = Versions::advertised(&response);
+        if ["Metadata", "CreateTopics", "DeleteTopics"].iter().any(|api| session.versions.of(api).is_none()) {
+            return Err(session.unsuitable("it is not a Kafka broker's plaintext listener for clients"));
+        }
+        session.find_broker().await?;
+        session.create_barrier_topic().await?;
+        session.start_coordinators().await?;
+        Ok(session)
+    }
+
+    /// Deletes the session's own topic.
+    ///
+    /// # Errors
+    /// If the broker cannot be reached.
+    pub async fn close(&mut self) -> Result<(), Error> {
+        self.delete_topics(&[self.prefix.clone()]).await
+    }
+
+    async fn find_broker(&mut self) -> Result<(), Error> {
+        let has_brokers = |response: &Value| !items(&response["brokers"]).is_empty();
+        let response = self.poll("Metadata", json!({ "topics": [] }), has_brokers).await?;
+        let [broker] = items(&response["brokers"]) else {
+            let count = items(&response["brokers"]).len();
+            return Err(self.unsuitable(format!("the cluster has {count} brokers; compare clusters of one broker")));
+        };
+        self.broker_id = broker["node_id"].as_i64().unwrap_or_default();
+        let key = "auto.create.topics.enable";
+        let resource = json!({ "resource_type": 4, "resource_name": self.broker_id, "configuration_keys": [key] });
+        let response = self.call("DescribeConfigs", json!({ "resources": [resource] })).await?;
+        self.auto_creates_topics = response["results"][0]["configs"][0]["value"] == "true";
+        Ok(())
+    }
+
+    async fn create_barrier_topic(&mut self) -> Result<(), Error> {
+        let topic = json!({ "name": self.prefix, "num_partitions": 1, "replication_factor": 1 });
+        // A broker that has just started may not have registered yet.
+        let response = self.poll("CreateTopics", json!({ "topics": [topic] }), has_no_error).await?;
+        match error_codes(&response).first() {
+            Some(_) if has_no_error(&response) => Ok(()),
+            code => {
+                Err(self.unsuitable(format!("CreateTopics failed with {}", code.unwrap_or(&"a closed connection"))))
+            }
+        }
+    }
+
+    async fn start_coordinators(&mut self) -> Result<(), Error> {
+        let name = self.prefix.clone();
+        let find = |key_type: i8| json!({ "key": name, "coordinator_keys": [name], "key_type": key_type });
+        let requests = [
+            ("FindCoordinator", find(0)),
+            ("FindCoordinator", find(1)),
+            ("InitProducerId", json!({ "transactional_id": null })),
+        ];
+        for (api, request) in requests {
+            let response = self.poll(api, request, has_no_error).await?;
+            if !has_no_error(&response) {
+                let (codes, remedy) = (error_codes(&response).join(", "), "give its internal topics one replica");
+                return Err(self.unsuitable(format!("{api} keeps failing with {codes}; {remedy}")));
+            }
+        }
+        self.barrier().await?;
+        // Lists succeed once every partition of the internal topic has been loaded.
+        self.poll("ListGroups", json!({}), has_no_error).await?;
+        self.poll("ListTransactions", json!({ "producer_id_filters": [-2] }), has_no_error).await?;
+        Ok(())
+    }
+}

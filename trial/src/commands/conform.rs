@@ -1,0 +1,123 @@
+//! `trial conform`: sends the same programs to a reference broker and a subject, and reports how they differ.
+
+mod campaign;
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::Args;
+use clap::builder::{PathBufValueParser, TypedValueParser};
+use conform::{Case, Intended, Options, Remote, Theme, Versions, read_cases};
+use miette::{IntoDiagnostic, WrapErr, bail, miette};
+use model::Endpoint;
+use trial::SimulatedBroker;
+
+use self::campaign::{Campaign, Programs};
+use super::{Exit, folder, parse_span, print_stderr, read_text};
+
+const PROGRAMS_DEFAULT: u64 = 100;
+
+#[derive(Args)]
+pub(crate) struct Arguments {
+    /// Saved programs to run instead of new ones. Without --reference, the saved responses are the reference
+    #[arg(value_name = "FILE", conflicts_with_all = ["seed", "programs", "time", "theme"])]
+    files: Vec<PathBuf>,
+    /// The broker that is taken to be right, alone in its cluster. `compat/apache-kafka` starts one
+    #[arg(long, value_name = "HOST:PORT", required_unless_present = "files")]
+    reference: Option<Endpoint>,
+    /// The broker to check, alone in its cluster [default: Trial's broker, in the simulator]
+    #[arg(long, value_name = "HOST:PORT")]
+    subject: Option<Endpoint>,
+    /// The seed of the first program
+    #[arg(long, value_name = "S", default_value_t = 1)]
+    seed: u64,
+    /// The number of programs [default: 100]
+    #[arg(long, value_name = "N", conflicts_with = "time", value_parser = clap::value_parser!(u64).range(1..))]
+    programs: Option<u64>,
+    /// Run for this long instead, such as 10min
+    #[arg(long = "for", value_name = "SPAN", value_parser = parse_span)]
+    time: Option<Duration>,
+    /// Only programs about these: records, idempotence, transactions, offsets, classic-groups, consumer-groups,
+    /// migration, topics, configs, cluster
+    #[arg(long, value_name = "THEME", value_delimiter = ',')]
+    theme: Vec<Theme>,
+    /// The clusters hold nothing of value: also send requests that reach beyond the programs' own topics and groups
+    #[arg(long)]
+    disposable: bool,
+    /// The differences to accept [default: Trial's, for the simulator; none for a --subject]
+    #[arg(long, value_name = "FILE")]
+    intended: Option<PathBuf>,
+    /// Save the programs with the reference's responses, to run them later without the reference
+    #[arg(long, value_name = "FILE", requires = "reference")]
+    record: Option<PathBuf>,
+    /// How many programs run at the same time
+    #[arg(long, value_name = "J", default_value_t = 6, value_parser = clap::value_parser!(u64).range(1..=64))]
+    jobs: u64,
+    /// The folder for the programs that show a difference, and for the coverage table
+    #[arg(long, value_name = "DIR", default_value = "runs/conform", value_parser = PathBufValueParser::new().try_map(folder))]
+    out: PathBuf,
+}
+
+pub(crate) fn conform(arguments: &Arguments) -> miette::Result<Exit> {
+    let intended = match (&arguments.intended, &arguments.subject) {
+        (Some(path), _) => {
+            let intended = Intended::parse(&read_text(path)?).into_diagnostic();
+            intended.wrap_err_with(|| format!("cannot read {}", path.display()))?
+        }
+        (None, None) => Intended::ours(),
+        (None, Some(_)) => Intended::default(),
+    };
+    let cases = read_files(arguments)?;
+    let versions = shared_versions(arguments)?;
+    let programs = if arguments.files.is_empty() {
+        let mut options = Options { is_disposable: arguments.disposable, ..Options::new(versions) };
+        if !arguments.theme.is_empty() {
+            options.themes.clone_from(&arguments.theme);
+        }
+        let count = arguments.programs.unwrap_or(if arguments.time.is_some() { u64::MAX } else { PROGRAMS_DEFAULT });
+        Programs::Generated { options, first_seed: arguments.seed, count }
+    } else {
+        Programs::Saved(cases)
+    };
+    Campaign::new(arguments, intended, programs).run()
+}
+
+fn read_files(arguments: &Arguments) -> miette::Result<Vec<Case>> {
+    let has_real_cluster = arguments.reference.is_some() || arguments.subject.is_some();
+    let mut all = Vec::new();
+    for path in &arguments.files {
+        let cases =
+            read_cases(&read_text(path)?).map_err(|error| miette!("cannot read {}: {error}", path.display()))?;
+        for case in &cases {
+            let place = format!("program {:?} of {}", case.name, path.display());
+            if case.expected.is_none() && arguments.reference.is_none() {
+                bail!(help = "name a broker to compare with: --reference HOST:PORT", "{place} has no saved responses");
+            }
+            if has_real_cluster && !arguments.disposable && case.program.is_cluster_wide() {
+                bail!(
+                    help = "pass --disposable if the clusters hold nothing of value",
+                    "{place} has requests that reach beyond its own topics and groups"
+                );
+            }
+        }
+        all.extend(cases);
+    }
+    Ok(all)
+}
+
+/// Checks both brokers, and returns the versions that both serve.
+fn shared_versions(arguments: &Arguments) -> miette::Result<Versions> {
+    let describe = |endpoint: &Option<Endpoint>| {
+        let remote = endpoint.as_ref().map(Remote::open).transpose().into_diagnostic()?;
+        Ok::<_, miette::Report>(remote.map(|remote| (remote.versions().clone(), remote.auto_creates_topics())))
+    };
+    let (reference, reference_auto_creates) = describe(&arguments.reference)?.unwrap_or((Versions::all(), true));
+    let (subject, subject_auto_creates) = match describe(&arguments.subject)? {
+        Some(described) => described,
+        None => (SimulatedBroker.versions().into_diagnostic()?, true),
+    };
+    if reference_auto_creates != subject_auto_creates {
+        print_stderr("warning: auto.create.topics.enable is true on only one side; expect differences in Metadata");
+    }
+    Ok(reference.shared_with(&subject))
+}

@@ -1,0 +1,83 @@
+//! Our broker in the simulator, as the subject of a comparison with Apache Kafka.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::time::Duration;
+
+use conform::{Broker, Error, Pace, Program, Reply, Session, Versions};
+use host::Host;
+use model::Endpoint;
+use scenarios::Cluster;
+use server::Config;
+use sim::SimHost;
+
+use crate::cluster::{self, Plan};
+use crate::nodes::Nodes;
+use crate::workload::tasks;
+
+/// Far longer than a program in which every request times out.
+const RUN_MAX: Duration = Duration::from_secs(3_000);
+/// Until the broker listens.
+const STARTUP: Duration = Duration::from_millis(500);
+
+/// Runs each program against a new cluster of one node, configured as `compat/apache-kafka` configures Kafka.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct SimulatedBroker;
+
+impl SimulatedBroker {
+    /// # Errors
+    /// If the broker does not start.
+    pub fn versions(self) -> Result<Versions, Error> {
+        simulate(|session| async move { Ok(session.versions().clone()) })
+    }
+}
+
+impl Broker for SimulatedBroker {
+    /// Simulated time costs nothing, so the pace is always careful.
+    fn run(&mut self, program: &Program, _: Pace) -> Result<Vec<Reply>, Error> {
+        let program = program.clone();
+        simulate(move |mut session| {
+            let program = program.clone();
+            async move { session.run(&program, Pace::Careful).await }
+        })
+    }
+}
+
+fn simulate<T, F>(task: impl Fn(Session<SimHost>) -> F + Clone + Send + Sync + 'static) -> Result<T, Error>
+where
+    T: Send + 'static,
+    F: Future<Output = Result<T, Error>> + Send + 'static,
+{
+    let (plan, endpoint) = plan();
+    let address = endpoint.clone();
+    let client = move |host: SimHost| {
+        let (task, address) = (task.clone(), address.clone());
+        async move {
+            host.sleep(STARTUP).await;
+            task(Session::open(host, address).await?).await
+        }
+    };
+    #[allow(clippy::disallowed_methods, reason = "a panic of the broker shows in the replies, which say where it died")]
+    let outcome = sim::run(sim::Options { keep_trace: false, ..sim::Options::new(1) }, async move |world| {
+        let mut nodes = Nodes::new(world.clone());
+        nodes.start_server(&plan);
+        tasks::run(&world, "conform", RUN_MAX, client).await
+    });
+    let failed = |reason: String| Error::Unreachable { endpoint: endpoint.clone(), reason };
+    outcome
+        .map_err(|failure| failed(failure.to_string()))?
+        .value
+        .ok_or_else(|| failed("the program did not end".into()))?
+}
+
+/// The node, and its listener for clients.
+fn plan() -> (Plan, Endpoint) {
+    let mut plans = cluster::plans(&Cluster { brokers: 1, ..Cluster::default() });
+    let endpoint = cluster::open_outside(&mut plans, &[SocketAddr::from((Ipv4Addr::LOCALHOST, 9092))]).remove(0);
+    let mut plan = plans.remove(0);
+    // Scenarios shorten the timeouts of groups, which clients can see.
+    let simulated = std::mem::replace(&mut plan.config.groups, Config::default().groups);
+    let groups = &mut plan.config.groups;
+    (groups.partitions, groups.replication_factor) = (simulated.partitions, simulated.replication_factor);
+    groups.initial_rebalance_delay = Duration::ZERO;
+    (plan, endpoint)
+}
