@@ -71,7 +71,7 @@ impl Difference {
         let field = self.field();
         let is_exact = is_error_field(field) || field == RESPONSE;
         let class = |value: &Value| match value {
-            Value::String(text) if is_exact || text == ABSENT => text.clone(),
+            Value::String(text) if is_exact || [ABSENT, PRESENT].contains(&text.as_str()) => text.clone(),
             Value::Null => "null".to_owned(),
             _ => "a value".to_owned(),
         };
@@ -91,7 +91,7 @@ impl Difference {
     }
 
     /// The last name in the path.
-    pub(crate) fn field(&self) -> &str {
+    pub fn field(&self) -> &str {
         let last = self.path.rsplit(']').find(|part| !part.is_empty()).unwrap_or_default();
         last.split('[').next().and_then(|names| names.rsplit('.').next()).unwrap_or_default()
     }

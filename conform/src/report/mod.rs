@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::compare::{ABSENT, RESPONSE, WAITED, join};
 use crate::judge::Finding;
 use crate::program::{CLIENT_ID, Reply, Step};
-use crate::session::identity;
+use crate::session::{identity, is_ignored};
 use crate::wire::schema::{Field, Kind};
 use crate::wire::{NO_ERROR, error_codes};
 
@@ -38,6 +38,9 @@ pub fn explain(finding: &Finding) -> String {
             paths.insert(place.min(paths.len()), path);
         }
     }
+    // An empty list on one side shows as the absence of the other side's elements.
+    let is_list = |path: &String| sides.iter().flatten().any(|(other, _)| other.starts_with(&format!("{path}[")));
+    paths.retain(|path| !sides.iter().flatten().any(|row| row.0 == **path && row.1 == json!([]) && is_list(path)));
     let at = paths.iter().position(|path| path.starts_with(&difference.path)).unwrap_or(0);
     let first = at.saturating_sub(ROWS_MAX / 2).min(paths.len().saturating_sub(ROWS_MAX));
     let shown = &paths[first..paths.len().min(first + ROWS_MAX)];
@@ -117,7 +120,7 @@ fn struct_rows(path: &str, fields: &[Field], version: i16, object: &Value, rows:
             (Kind::Struct, value @ Value::Object(_)) if *value != field.default => {
                 struct_rows(&path, &field.fields, version, value, rows);
             }
-            (_, value) if *value == field.default && (field.tag.is_some() || field.name == "throttle_time_ms") => {}
+            (_, value) if *value == field.default && (field.tag.is_some() || is_ignored(field, object)) => {}
             (_, value) => value_rows(path, value, rows),
         }
     }

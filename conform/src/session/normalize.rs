@@ -92,15 +92,15 @@ impl<'a> Normalizer<'a> {
         // Before any name is replaced, and to save the work for a long list.
         schema::visit(&step.api.response, response, &mut |fields, object| self.drop_foreign(fields, object));
         schema::visit(&step.api.response, response, &mut |fields, object| {
-            let has_failed = object.get("error_code").is_some_and(|code| code != NO_ERROR);
-            let Value::Object(object) = object else { return };
             for field in fields {
+                let is_ignored = is_ignored(field, object);
                 let Some(value) = object.get_mut(field.name) else { continue };
-                let is_ignored = IGNORED.contains(&field.name) || field.name == "error_message" && has_failed;
                 if !is_ignored && *value != field.default {
                     self.field(step, field, value);
                 }
-                if is_ignored || *value == field.default {
+                if (is_ignored || *value == field.default)
+                    && let Value::Object(object) = object
+                {
                     object.remove(field.name);
                 }
             }
@@ -210,6 +210,12 @@ impl<'a> Normalizer<'a> {
             _ => {}
         }
     }
+}
+
+/// Whether this field of `object` is left out of the comparison.
+pub(crate) fn is_ignored(field: &Field, object: &Value) -> bool {
+    let has_failed = || object.get("error_code").is_some_and(|code| code != NO_ERROR);
+    IGNORED.contains(&field.name) || field.name == "error_message" && has_failed()
 }
 
 /// Which kind of id a broker chooses for this field, if any.

@@ -41,6 +41,9 @@ pub(crate) struct Arguments {
     /// migration, topics, configs, cluster
     #[arg(long, value_name = "THEME", value_delimiter = ',')]
     theme: Vec<Theme>,
+    /// Report only differences in the responses of these APIs, such as Fetch,ListOffsets
+    #[arg(long, value_name = "API", value_delimiter = ',', value_parser = parse_api)]
+    only: Vec<String>,
     /// The clusters hold nothing of value: also send requests that reach beyond the programs' own topics and groups
     #[arg(long)]
     disposable: bool,
@@ -80,6 +83,10 @@ pub(crate) fn conform(arguments: &Arguments) -> miette::Result<Exit> {
         Programs::Saved(cases)
     };
     Campaign::new(arguments, intended, programs).run()
+}
+
+fn parse_api(name: &str) -> Result<String, &'static str> {
+    Versions::all().of(name).map(|_| name.to_owned()).ok_or("expected the name of an API, such as OffsetFetch")
 }
 
 fn read_files(arguments: &Arguments) -> miette::Result<Vec<Case>> {

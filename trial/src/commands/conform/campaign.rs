@@ -1,7 +1,7 @@
 //! Runs programs on several threads. The first difference of each kind is confirmed, shrunk and saved; later ones are
 //! counted.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use conform::{
@@ -155,10 +155,16 @@ impl<'a> Campaign<'a> {
         }
         drop(state);
 
-        // The first of each kind. Differences in one response often have one cause, so only the first counts.
+        let only = &self.arguments.only;
         let mut kinds: BTreeMap<String, &Difference> = BTreeMap::new();
-        for differences in comparison.differences.chunk_by(|one, next| one.step == next.step) {
-            kinds.entry(differences[0].signature()).or_insert(&differences[0]);
+        let mut fields = BTreeSet::new();
+        for difference in
+            comparison.differences.iter().filter(|of| only.is_empty() || only.iter().any(|api| api == of.api))
+        {
+            // The same field of another setting or partition probably differs for the same reason.
+            if fields.insert((difference.step, difference.field())) {
+                kinds.entry(difference.signature()).or_insert(difference);
+            }
         }
         for (signature, difference) in kinds {
             let count = *self.state.lock().kinds.entry(signature.clone()).and_modify(|count| *count += 1).or_insert(1);
