@@ -32,5 +32,6 @@ pub use program::{Program, Reply, Step};
 pub use remote::Remote;
 pub use report::coverage::Coverage;
 pub use report::explain;
+pub use session::under_faults::ProgramClient;
 pub use session::{Error, Pace, Session};
 pub use wire::{Versions, decode_response};

@@ -38,6 +38,8 @@ pub enum ChangeKind {
     /// A client of this topic sends valid requests with empty names and with the longest names that the protocol
     /// allows.
     ExtremeRequests(String),
+    /// A client runs the program of this seed, as `trial conform` generates it.
+    RunProgram(u64),
     /// This node votes on the metadata from then on.
     AddVoter(u32),
     /// This node votes no more; it runs on.
@@ -127,6 +129,10 @@ struct ChangeFile {
     /// allows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     extreme_requests: Option<String>,
+    /// A client runs the program of raw requests that `trial conform` generates from this seed, on topics, groups and
+    /// transactional ids of its own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    run_program: Option<u64>,
     /// Adds the node with this number to the voters of the metadata quorum.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     add_voter: Option<u32>,
@@ -162,6 +168,7 @@ impl TryFrom<ChangeFile> for Change {
             file.delete_records.map(ChangeKind::DeleteRecords),
             file.inspect.map(ChangeKind::Inspect),
             file.extreme_requests.map(ChangeKind::ExtremeRequests),
+            file.run_program.map(ChangeKind::RunProgram),
             file.add_voter.map(ChangeKind::AddVoter),
             file.remove_voter.map(ChangeKind::RemoveVoter),
             file.unregister_broker.map(ChangeKind::UnregisterBroker),
@@ -170,8 +177,8 @@ impl TryFrom<ChangeFile> for Change {
         .into_iter()
         .flatten();
         let help = "write one of delete_topic, remake_topic, add_partitions, alter_topic, reassign, cancel_reassignment, \
-                    lift_throttle, elect_preferred, elect_unclean, delete_records, inspect, extreme_requests, add_voter, \
-                    remove_voter, unregister_broker and update_features";
+                    lift_throttle, elect_preferred, elect_unclean, delete_records, inspect, extreme_requests, run_program, \
+                    add_voter, remove_voter, unregister_broker and update_features";
         let kind = kinds.next().ok_or_else(|| WordError::new("the change has no action", help).pack())?;
         if kinds.next().is_some() {
             return Err(WordError::new("the change has more than one action", help).pack());
@@ -197,6 +204,7 @@ impl From<Change> for ChangeFile {
             delete_records: None,
             inspect: None,
             extreme_requests: None,
+            run_program: None,
             add_voter: None,
             remove_voter: None,
             unregister_broker: None,
@@ -216,6 +224,7 @@ impl From<Change> for ChangeFile {
             ChangeKind::DeleteRecords(topic) => file.delete_records = Some(topic),
             ChangeKind::Inspect(topic) => file.inspect = Some(topic),
             ChangeKind::ExtremeRequests(topic) => file.extreme_requests = Some(topic),
+            ChangeKind::RunProgram(seed) => file.run_program = Some(seed),
             ChangeKind::AddVoter(node) => file.add_voter = Some(node),
             ChangeKind::RemoveVoter(node) => file.remove_voter = Some(node),
             ChangeKind::UnregisterBroker(broker) => file.unregister_broker = Some(broker),
@@ -244,7 +253,8 @@ impl Change {
             ChangeKind::Reassign(reassign) => Some(&reassign.topic),
             ChangeKind::AddPartitions(more) => Some(&more.topic),
             ChangeKind::AlterTopic(alter) => Some(&alter.topic),
-            ChangeKind::AddVoter(_)
+            ChangeKind::RunProgram(_)
+            | ChangeKind::AddVoter(_)
             | ChangeKind::RemoveVoter(_)
             | ChangeKind::UnregisterBroker(_)
             | ChangeKind::UpdateFeatures(_)
@@ -292,6 +302,7 @@ impl std::fmt::Display for Change {
             ChangeKind::DeleteRecords(topic) => write!(f, "delete the records of topic {topic}"),
             ChangeKind::Inspect(topic) => write!(f, "describe topic {topic} and the cluster"),
             ChangeKind::ExtremeRequests(topic) => write!(f, "send extreme requests for topic {topic}"),
+            ChangeKind::RunProgram(seed) => write!(f, "run the program of seed {seed}"),
             ChangeKind::AddVoter(node) => write!(f, "add node {node} as a voter"),
             ChangeKind::RemoveVoter(node) => write!(f, "remove node {node} as a voter"),
             ChangeKind::UnregisterBroker(broker) => write!(f, "unregister broker {broker}"),

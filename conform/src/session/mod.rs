@@ -7,13 +7,14 @@
 //! normalize   remove from a response what may legally differ
 //! clean_up    delete what a program created
 //! ```
-//! Only the given address is contacted, never one that a response names.
+//! Only the given address is contacted, never one that a response names. `under_faults` is for the simulator's clusters.
 
 mod clean_up;
 mod execute;
 mod normalize;
 mod prepare;
 mod settle;
+pub(crate) mod under_faults;
 
 use std::time::Duration;
 
@@ -66,6 +67,21 @@ pub struct Session<H: Host> {
 }
 
 impl<H: Host> Session<H> {
+    fn new(host: H, endpoint: Endpoint) -> Session<H> {
+        Session {
+            prefix: format!("{PREFIX}{:08x}", host.entropy() as u32),
+            host,
+            endpoint,
+            connection: None,
+            versions: Versions::all(),
+            broker_id: 0,
+            auto_creates_topics: false,
+            programs: 0,
+            barriers: 0,
+            leftovers: Leftovers::default(),
+        }
+    }
+
     pub fn versions(&self) -> &Versions {
         &self.versions
     }

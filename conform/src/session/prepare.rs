@@ -4,7 +4,7 @@ use host::Host;
 use model::Endpoint;
 use serde_json::{Value, json};
 
-use super::{Error, Leftovers, PREFIX, Session};
+use super::{Error, Session};
 use crate::wire::{Versions, error_codes, has_no_error, items};
 
 impl<H: Host> Session<H> {
@@ -13,19 +13,7 @@ impl<H: Host> Session<H> {
     /// # Errors
     /// If it cannot be reached, has several brokers, or does not create a topic.
     pub async fn open(host: H, endpoint: Endpoint) -> Result<Session<H>, Error> {
-        let prefix = format!("{PREFIX}{:08x}", host.entropy() as u32);
-        let mut session = Session {
-            host,
-            endpoint,
-            connection: None,
-            versions: Versions::all(),
-            broker_id: 0,
-            auto_creates_topics: false,
-            prefix,
-            programs: 0,
-            barriers: 0,
-            leftovers: Leftovers::default(),
-        };
+        let mut session = Session::new(host, endpoint);
         let response = session.call("ApiVersions", json!({})).await?;
         session.versions = Versions::advertised(&response);
         if ["Metadata", "CreateTopics", "DeleteTopics"].iter().any(|api| session.versions.of(api).is_none()) {

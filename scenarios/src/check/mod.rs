@@ -123,7 +123,7 @@ fn change(scenario: &Scenario, place: usize, change: &Change) -> Checked {
         ChangeKind::UpdateFeatures(0) => {
             return wrong(here("update_features"), "metadata.version cannot be 0", "levels start at 1");
         }
-        ChangeKind::UpdateFeatures(_) => return Ok(()),
+        ChangeKind::UpdateFeatures(_) | ChangeKind::RunProgram(_) => return Ok(()),
         ChangeKind::UnregisterBroker(broker) => return is_broker(scenario, here("unregister_broker"), *broker),
     };
     let Some(topic) = change.topic() else { return Ok(()) };

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use evidence::{Entry, OperatorStep, What};
 use invariants::{Violation, Watch};
 use model::{Time, TopicId};
-use scenarios::{Fault, FaultKind, Scenario};
+use scenarios::{ChangeKind, Fault, FaultKind, Scenario};
 use sim::Confined;
 
 use super::{Clients, Options, claims};
@@ -47,10 +47,12 @@ pub(super) struct Observations {
 impl Monitor {
     pub(super) fn new(scenario: &Scenario, options: &Options, clients: Clients) -> Monitor {
         let expectations = claims::expectations(scenario);
+        // Like an external client, it does not announce what it produces and changes.
+        let runs_program = scenario.changes.iter().any(|change| matches!(change.kind, ChangeKind::RunProgram(_)));
         let observations = Observations {
             invariants: match clients {
-                Clients::Simulated => Watch::new(expectations),
-                Clients::External { .. } => Watch::among_strangers(expectations),
+                Clients::Simulated if !runs_program => Watch::new(expectations),
+                Clients::Simulated | Clients::External { .. } => Watch::with_external_clients(expectations),
             },
             reached: Reached::default(),
             violation: None,

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use client::{Admin, ClientConfig, ClientError, Election, LevelUpdate, NewTopic, Resource, TopicPartition};
+use conform::{ProgramClient, Versions};
 use evidence::{OperatorStep, Order, What};
 use host::Host;
 use model::{BrokerId, Endpoint, MetadataVersion, Time};
@@ -44,6 +45,8 @@ impl Changes {
         let changes = Changes::default();
         let listeners: BTreeMap<BrokerId, Endpoint> =
             cluster::plans(&scenario.cluster).into_iter().map(|plan| (plan.id, plan.config.listener)).collect();
+        let replicas = scenario.topics.iter().map(|topic| topic.replicas).max().unwrap_or(1);
+        let replicas = i16::try_from(replicas).unwrap_or(i16::MAX);
         for (place, change) in (1..).zip(&scenario.changes) {
             let name = format!("administrator {place}");
             let mut stream = world.stream(&format!("changes/{place}"));
@@ -77,6 +80,7 @@ impl Changes {
                         admin: &admin,
                         admin_log: &admin_log,
                         listeners: &listeners,
+                        replicas,
                         last_error: &last_error,
                     };
                     match &change.kind {
@@ -134,6 +138,8 @@ struct Administrator<'a> {
     admin: &'a Admin<SimHost>,
     admin_log: &'a AdminLog,
     listeners: &'a BTreeMap<BrokerId, Endpoint>,
+    /// The replication factor for topics that the scenario does not declare.
+    replicas: i16,
     /// What came of the last attempt.
     last_error: &'a LastError,
 }
@@ -174,6 +180,7 @@ impl Administrator<'_> {
             ChangeKind::ElectUnclean(name) => self.elect(name, Election::Unclean).await,
             ChangeKind::Inspect(name) => inspect(admin, name).await,
             ChangeKind::ExtremeRequests(name) => extremes::send(host, self.config, name).await,
+            ChangeKind::RunProgram(seed) => self.run_program(*seed).await,
             ChangeKind::AddVoter(node) => {
                 let node = BrokerId(i32::try_from(*node).unwrap_or(i32::MAX));
                 if let Some(endpoint) = listeners.get(&node) {
@@ -226,6 +233,16 @@ impl Administrator<'_> {
                 Err(error) => *self.last_error.lock() = Some(error.to_string()),
             }
             self.host.sleep(PAUSE).await;
+        }
+    }
+
+    async fn run_program(&self, seed: u64) {
+        let Administrator { host, config, .. } = *self;
+        let mut client = ProgramClient::new(host.clone(), &config.bootstrap, &host.name().replace(' ', "-"));
+        client.run(&conform::generate(seed, &conform::Options::new(Versions::all())), self.replicas).await;
+        while let Err(error) = client.clean_up().await {
+            *self.last_error.lock() = Some(error);
+            host.sleep(PAUSE).await;
         }
     }
 
