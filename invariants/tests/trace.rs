@@ -47,6 +47,7 @@ fn an_ordinary_run_keeps_every_trace_invariant() {
         "logs lie where they were ordered to",
         "retention acts in time",
         "compaction acts in time",
+        "resource use levels off",
         "a lifted throttle holds nobody back",
         "leaders are given back",
         "the metadata have the version that was ordered",

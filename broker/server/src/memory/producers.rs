@@ -18,7 +18,7 @@ const RETRY_TIME: Duration = Duration::from_secs(30);
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct StateBytes {
     pub(crate) producers: usize,
-    /// Only retention frees these, so refusing producers would not help.
+    /// Only retention and compaction free these, so refusing producers would not help.
     pub(crate) aborted: usize,
 }
 

@@ -50,6 +50,9 @@ impl<D: Disk> Compaction<D> {
     /// `Full` if there is no room: the log is compacted, and does not know. Others are final.
     pub async fn keep(self) -> Result<KeptCompaction, StorageError> {
         self.failure.check()?;
+        // The log is about to forget the aborted transactions whose records were removed. A power loss must not bring those back.
+        let synced = self.disk.sync_directory(&self.directory).await;
+        synced.map_err(|error| self.failure.note(&self.directory, &error))?;
         let path = temporary(&self.directory);
         let written = checkpoint::write_temporary(&self.disk, &path, log_start::to_text(self.end).as_bytes()).await;
         written.map_err(|error| self.failure.note_unless_for_want(&path, &error))?;
@@ -71,6 +74,7 @@ impl<D: Disk> Log<D> {
         self.directory_changes += 1;
         self.disk.rename(&from, &to).map_err(|error| self.failure.note_unless_for_want(&to, &error))?;
         self.compacted = Some(kept.end);
+        self.producers.forget_aborted_below(kept.end);
         Ok(())
     }
 

@@ -54,10 +54,13 @@ impl<D: Disk> Log<D> {
         let is_compacted = self.config.cleanup_policy.compacts() && !self.config.planted.has(Bug::CompactionAsleep);
         let (true, Some(point)) = (is_compacted, self.recovery_point) else { return &[] };
         let lag = milliseconds(self.config.min_compaction_lag);
-        let is_old = |latest: Timestamp| lag == 0 || latest.0 <= now.0.saturating_sub(lag);
+        let is_old = |segment: &Segment<D::File>| {
+            let is_young = |latest: Timestamp| now.0.saturating_sub(lag) < latest.0;
+            lag == 0 || segment.end <= self.first_dirty() || !self.latest_time(segment, now).is_some_and(is_young)
+        };
         let may_be = |segment: &Segment<D::File>| {
             let is_committed = segment.end <= below || self.config.planted.has(Bug::CompactUncommitted);
-            segment.base < point.segment && is_committed && is_old(segment.index.latest())
+            segment.base < point.segment && is_committed && is_old(segment)
         };
         let count = self.segments[..self.segments.len() - 1].iter().take_while(|segment| may_be(segment)).count();
         &self.segments[..count]
