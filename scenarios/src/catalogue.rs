@@ -178,6 +178,7 @@ const FILES: &[ScenarioFile] = files![
     "old/numbers-run-out.toml",
     "old/aborted-transactions-are-compacted-away.toml",
     "old/jobs-leave-nothing-behind.toml",
+    "old/producers-expire-across-restarts.toml",
     "operating/grow-to-three-nodes.toml",
     "operating/list-added-voters.toml",
     "operating/replace-a-voters-disk.toml",

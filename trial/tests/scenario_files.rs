@@ -106,6 +106,7 @@ tales! {
     values_replace_each_other: "storage/values-replace-each-other.toml",
     tombstones_wait_for_their_readers: "storage/tombstones-wait-for-their-readers.toml",
     reader_comes_after_the_cleaner: "storage/reader-comes-after-the-cleaner.toml",
+    producers_expire_across_restarts: "old/producers-expire-across-restarts.toml",
     numbers_run_out: "old/numbers-run-out.toml",
     aborted_transactions_are_compacted_away: "old/aborted-transactions-are-compacted-away.toml",
     jobs_leave_nothing_behind: "old/jobs-leave-nothing-behind.toml",

@@ -33,7 +33,8 @@ const FIXED: &[(&str, i64)] = &[
     ("broker.heartbeat.interval.ms", MINUTE_MS / 2),
     ("broker.session.timeout.ms", 2 * MINUTE_MS),
     ("controller.quorum.fetch.timeout.ms", MINUTE_MS),
-    ("replica.fetch.wait.max.ms", MINUTE_MS / 2),
+    // A new leader commits nothing for this long, and groups must still settle in time.
+    ("replica.fetch.wait.max.ms", 8_000),
     ("replica.lag.time.max.ms", 2 * MINUTE_MS),
     ("request.timeout.ms", MINUTE_MS),
     ("log.cleaner.backoff.ms", MINUTE_MS),
@@ -101,7 +102,7 @@ fn job(topic: &'static str) -> impl Strategy<Value = Job> {
     (weighted(0.8, transactions), weighted(0.6, reads), any::<bool>()).prop_map(
         move |(transactions, reads, new_names)| Job {
             topic: topic.into(),
-            every: Range::between(minutes(5), minutes(15)),
+            every: Range::between(minutes(10), minutes(20)),
             transactions: transactions.map(|(count, ..)| count),
             transaction_version: transactions.and_then(|(_, version, _)| version),
             aborts: transactions.map(|(.., percent)| Chance::percent(percent)),

@@ -29,7 +29,7 @@ pub(crate) use self::account::{Account, Charge, Need, Waiting};
 use self::pool::Pool;
 pub(crate) use self::pool::Usage;
 use self::producers::ProducerLimit;
-pub(crate) use self::producers::StateBytes;
+pub(crate) use self::producers::{StateBytes, has_expired};
 use self::spare::SpareBuffers;
 pub(crate) use self::stalls::{STALL_CHECK_INTERVAL, Stalls};
 
