@@ -22,6 +22,7 @@ mod assert;
 mod cluster;
 mod faults;
 mod nodes;
+mod old;
 mod results;
 mod run;
 pub mod serve;
