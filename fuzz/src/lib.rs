@@ -8,6 +8,7 @@
 //! What people write on command lines (seeds, shards, spans, names of bugs) is read by the binary `trial`, and tried there.
 
 mod broker;
+mod conform;
 mod disk;
 mod trial;
 mod wire;
@@ -41,6 +42,8 @@ pub const PARSERS: &[Parser] = &[
     parser("runs", "fuzz/seeds/runs", trial::runs),
     parser("recordings", "fuzz/seeds/recordings", trial::recordings),
     parser("disks", "fuzz/seeds/disks", trial::disks),
+    parser("programs", "fuzz/seeds/programs", conform::programs),
+    parser("replies", "fuzz/seeds/replies", conform::replies),
 ];
 
 /// Shows bytes to the parser of this name.

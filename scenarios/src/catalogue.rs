@@ -237,6 +237,7 @@ const FILES: &[ScenarioFile] = files![
     "clients/laptop-asleep-for-an-hour.toml",
     "clients/memory-runs-short.toml",
     "clients/names-are-empty-or-very-long.toml",
+    "clients/raw-requests-beside-the-workload.toml",
     "clients/producer-returns-as-a-zombie.toml",
     "clients/consumer-paused-through-elections.toml",
     "clients/clients-crash.toml",

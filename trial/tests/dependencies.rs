@@ -51,6 +51,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "host",
             "storage",
             "config",
+            "conform",
             "evidence",
             "scenarios",
             "invariants",

@@ -5,6 +5,7 @@
 #[allow(dead_code, reason = "the tests need only the allocator itself")]
 mod allocator;
 mod campaign;
+mod conform;
 mod course;
 mod coverage;
 mod dependencies;

@@ -217,6 +217,7 @@ tales! {
     successor_waits_for_the_offsets: "transactions/successor-waits-for-the-offsets.toml",
     two_pipelines_have_one_id: "transactions/two-pipelines-have-one-id.toml",
     names_are_empty_or_very_long: "clients/names-are-empty-or-very-long.toml",
+    raw_requests_beside_the_workload: "clients/raw-requests-beside-the-workload.toml",
     memory_runs_short: "clients/memory-runs-short.toml",
     laptop_asleep_for_an_hour: "clients/laptop-asleep-for-an-hour.toml",
     producer_returns_as_a_zombie: "clients/producer-returns-as-a-zombie.toml",

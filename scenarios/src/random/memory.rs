@@ -38,7 +38,9 @@ impl Memory {
         let Memory(Some(budget)) = self else { return };
         scenario.cluster.config.insert("memory.budget.bytes".into(), ConfigValue::Number(budget));
         // A JoinGroup response with the longest member ids is larger than this whole budget, and a broker must send it all the same.
-        scenario.changes.retain(|change| !matches!(change.kind, ChangeKind::ExtremeRequests(_)));
+        scenario
+            .changes
+            .retain(|change| !matches!(change.kind, ChangeKind::ExtremeRequests(_) | ChangeKind::RunProgram(_)));
         // The simulated network delivers a request in one piece; only buggify makes one hold its memory for a while.
         scenario.cluster.buggify = true;
         if let Some(first) = scenario.producers.first().cloned() {

@@ -24,6 +24,7 @@
 //!   slow_transaction  also instead of those: retention overtakes an open transaction
 //!   old               large offsets, epochs and sequence numbers; aborted transactions; ids about to expire
 //!   jobs              transactions that write to a compacted topic
+//!   programs          clients that send generated raw requests
 //!   steady            the profile of that name, which uses none of the above but `old`
 //! ```
 //! A correct cluster must survive every generated scenario: disks sync before a response, and no machine is lost
@@ -49,6 +50,7 @@ mod operator;
 mod pace;
 mod pipelines;
 mod profile;
+mod programs;
 mod quorum;
 mod racks;
 mod rare_settings;
@@ -120,8 +122,15 @@ fn short_scenarios(profile: Profile) -> impl Strategy<Value = Scenario> {
         let features = features::features(profile, &cluster, &topics);
         let last = (single_failure::single_failure(profile), memory::memory(profile), operator::operator(profile));
         let newest = (extremes::extremes(profile, &topics), slow_transaction::slow_transaction(profile));
-        let drawn = (clients, rest, features, last, newest, (old::old(profile), jobs::job(profile)));
-        drawn.prop_map(move |(clients, rest, features, last, newest, (old, job))| {
+        let drawn = (
+            clients,
+            rest,
+            features,
+            last,
+            newest,
+            (old::old(profile), jobs::job(profile), programs::programs(profile)),
+        );
+        drawn.prop_map(move |(clients, rest, features, last, newest, (old, job, programs))| {
             let ((single_failure, memory, operator), (extremes, slow_transaction)) = (last, newest);
             let ((producers, consumers), (faults, quiet, changes, retention)) = (clients, rest);
             let keeps_all = operator.as_ref().is_some_and(operator::Operator::rolls_disks_back);
@@ -155,7 +164,10 @@ fn short_scenarios(profile: Profile) -> impl Strategy<Value = Scenario> {
                 changes::add_to(&mut scenario, changes.into_iter().chain(extremes).collect());
                 match single_failure {
                     Some(single_failure) => single_failure.add_to(&mut scenario),
-                    None => memory.add_to(&mut scenario),
+                    None => {
+                        scenario.changes.extend(programs);
+                        memory.add_to(&mut scenario);
+                    }
                 }
                 old::add_to(&mut scenario, old);
                 jobs::add_to(&mut scenario, job);
@@ -336,6 +348,7 @@ mod tests {
                 ("levels change", changes(|kind| matches!(kind, ChangeKind::UpdateFeatures(_)))),
                 ("nodes are of two releases", count(&|one| one.cluster.config.contains_key("release"))),
                 ("a topic is made again", changes(|kind| matches!(kind, ChangeKind::RemakeTopic(_)))),
+                ("a program is run", changes(|kind| matches!(kind, ChangeKind::RunProgram(_)))),
                 ("all brokers stop in order", count(&|one| one.faults.iter().any(is_stop_of_all))),
                 ("an operator is at work", count(&|one| one.operator_faults().next().is_some())),
                 ("the cluster is old", count(&|one| !one.old.is_new() && !one.expect.levels_off)),
