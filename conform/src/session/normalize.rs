@@ -56,8 +56,9 @@ pub(super) struct Normalizer<'a> {
     symbols: &'a Symbols,
     /// The symbol of each id that a response has bound, by the kind of id and its JSON text.
     labels: BTreeMap<(&'static str, String), String>,
-    /// The JSON text of each name and id in the requests.
-    sent: BTreeSet<String>,
+    /// The JSON text of each id in the requests.
+    sent_ids: BTreeSet<String>,
+    sent_names: BTreeSet<(Entity, String)>,
     /// Which member gets which partition is up to the assignor.
     has_several_members: bool,
 }
@@ -73,19 +74,19 @@ impl<'a> Normalizer<'a> {
                 labels.entry((kind.unwrap_or("topic"), id.to_string())).or_insert(label);
             }
         }
-        let mut sent = BTreeSet::new();
+        let (mut sent_ids, mut sent_names) = (BTreeSet::new(), BTreeSet::new());
         for (step, request) in program.steps.iter().zip(requests) {
-            scope::each_field(step, request, &mut |field, value, object| {
-                if id_kind(field).is_some() || scope::entity(field, object).is_some() {
-                    sent.insert(value.to_string());
-                }
+            scope::each_field(step, request, &mut |field, value, _| {
+                sent_ids.extend(id_kind(field).map(|_| value.to_string()));
             });
-            sent.extend(find(request, &|name| name == "producer_id").iter().map(|id| id.to_string()));
+            // Those in batches.
+            sent_ids.extend(find(request, &|name| name == "producer_id").iter().map(|id| id.to_string()));
+            sent_names.extend(scope::names(step, request));
         }
         let members = symbols.ids.iter().filter(|(owner, _)| owner.starts_with("member"));
         let has_consumer_group = program.steps.iter().any(|step| step.api.name == "ConsumerGroupHeartbeat");
         let has_several_members = has_consumer_group && members.map(|(_, ids)| ids.len()).sum::<usize>() > 1;
-        Normalizer { symbols, labels, sent, has_several_members }
+        Normalizer { symbols, labels, sent_ids, sent_names, has_several_members }
     }
 
     pub(super) fn normalize(&self, step: &Step, response: &mut Value) {
@@ -112,12 +113,11 @@ impl<'a> Normalizer<'a> {
         for list in fields.iter().filter(|field| field.is_array && field.kind == Kind::Struct) {
             let Some(Value::Array(items)) = object.get_mut(list.name) else { continue };
             items.retain(|item| {
-                let mut names = list.fields.iter().filter(|field| scope::entity(field, item).is_some());
-                names.all(|field| match &item[field.name] {
-                    name @ Value::String(text) => {
-                        text.is_empty() && field.entity == Some(Entity::Topic)
-                            || text.starts_with(&self.symbols.prefix)
-                            || self.sent.contains(&name.to_string())
+                list.fields.iter().all(|field| match (scope::entity(field, item), item[field.name].as_str()) {
+                    // The name of a topic that was asked for by its id may be empty.
+                    (Some(Entity::Topic), Some("")) => true,
+                    (Some(entity), Some(name)) => {
+                        name.starts_with(&self.symbols.prefix) || self.sent_names.contains(&(entity, name.to_owned()))
                     }
                     _ => true,
                 })
@@ -178,7 +178,7 @@ impl<'a> Normalizer<'a> {
         let text = value.to_string();
         match self.labels.get(&(kind, text.clone())) {
             Some(label) => *value = json!(label),
-            None if *value == -1 || *value == "" || *value == ZERO_UUID || self.sent.contains(&text) => {
+            None if *value == -1 || *value == "" || *value == ZERO_UUID || self.sent_ids.contains(&text) => {
                 self.untyped("", value);
             }
             None => *value = json!(format!("(another {kind} id)")),
