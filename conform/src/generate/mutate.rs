@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::draft::{Draft, padded};
 use crate::program::symbols::{UNKNOWN_UUID, split_offset};
 use crate::program::{Step, scope};
-use crate::wire::ZERO_UUID;
+use crate::wire::{ZERO_UUID, find};
 use crate::wire::schema::{self, Entity, Field, Kind};
 
 /// Another value would make the response depend on timing or on other programs, or cost the broker dearly. The episodes
@@ -47,9 +47,20 @@ pub(super) fn mutated(draft: &mut Draft, original: &Step) -> Option<Step> {
         }
     });
     schema::minimize(fields, version, &mut step.request);
-    // Without topics it pages through those of all programs.
-    let is_paging = step.api.name == "DescribeTopicPartitions" && step.request.get("topics").is_none();
-    (!is_paging && !scope::is_cluster_wide(&step)).then_some(step)
+    (is_comparable(&step) && !scope::is_cluster_wide(&step)).then_some(step)
+}
+
+fn is_comparable(step: &Step) -> bool {
+    match step.api.name {
+        // Without topics it pages through those of all programs.
+        "DescribeTopicPartitions" => step.request.get("topics").is_some(),
+        // If a member names a protocol twice, Kafka fails to choose one and never responds.
+        "JoinGroup" => {
+            let names = find(&step.request["protocols"], &|field| field == "name");
+            names.iter().enumerate().all(|(index, name)| !names[..index].contains(name))
+        }
+        _ => true,
+    }
 }
 
 fn other_value(draft: &mut Draft, field: &Field, version: i16, value: &Value) -> Value {
