@@ -361,6 +361,12 @@ bugs! {
     RetentionByAgeAsleep = "retention-by-age-asleep", had: "a background task that has died", breaks: "disks fill up, and records are kept for longer than allowed";
     /// A broker applies a topic's new log settings only when it restarts.
     LogSettingsWaitForRestart = "log-settings-wait-for-restart", had: "many servers, by design", breaks: "disks fill up, or records are deleted that should stay";
+    /// Compaction keeps every transaction marker.
+    MarkersNeverRemoved = "markers-never-removed", had: "an earlier release of this broker", breaks: "a compacted log grows with every transaction, and its coordinator loads ever more slowly";
+    /// Compaction removes a transaction marker although a replica is out of sync.
+    MarkerRemovedBeforeReplicated = "marker-removed-before-replicated", had: "Kafka, whose cleaner waits only for delete.retention.ms", breaks: "a replica that was down for longer never learns that a transaction was aborted, and serves its records";
+    /// The log cleaner picks the dirtiest log again and again, although an open transaction keeps it from compacting that log.
+    TransactionStopsCleaner = "transaction-stops-cleaner", had: "an earlier release of this broker", breaks: "no log of the broker is compacted while one transaction is open";
     /// The log cleaner never runs.
     CompactionAsleep = "compaction-asleep", had: "Kafka, where an error stopped the log cleaner thread (KAFKA-3894 and others)", breaks: "disks fill up, and a restart reads everything";
     /// A broker keeps applying a replication throttle after it was removed.

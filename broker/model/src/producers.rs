@@ -207,6 +207,11 @@ impl Producers {
         self.transactions.begin_at(start);
     }
 
+    /// Compaction has removed the records of the aborted transactions whose markers are below `end`.
+    pub fn forget_aborted_below(&mut self, end: Offset) {
+        self.transactions.begin_at(end);
+    }
+
     /// Takes note of a batch of a producer, as far as its sequence goes.
     pub fn note(&mut self, stamp: &ProducerStamp, base: Offset, end: Offset) {
         let producer = self.known.entry(stamp.id).or_insert_with(|| Producer::new(stamp.epoch));

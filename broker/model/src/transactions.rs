@@ -129,7 +129,7 @@ impl Transactions {
     }
 
     pub fn is_empty(&self) -> bool {
-        self.open.is_empty() && self.markers.is_empty()
+        self.open.is_empty() && self.markers.is_empty() && self.aborted.iter().next().is_none()
     }
 
     /// True if something is known of a batch that lies at or above `end`.

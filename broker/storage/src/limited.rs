@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use host::{Disk, File, FileRange};
-use model::{Offset, batches};
+use model::{BatchHeader, Ended, Offset, batches};
 
 use crate::walk::{HEADER_CHUNK, Walk};
 use crate::{Log, ReadLimits, Records, StorageError};
@@ -65,6 +65,23 @@ impl<D: Disk> Log<D> {
             walk.step(&header);
         }
         Ok(offsets)
+    }
+
+    /// The aborted transactions that overlap the batches which [`Log::read_records`] returned for `from..below`.
+    ///
+    /// A producer snapshot can bring back one whose marker compaction has removed since. It is left out: without the marker, a consumer
+    /// would skip the producer's later transactions too.
+    ///
+    /// # Errors
+    /// As for [`Log::read`].
+    pub fn aborted_among(&self, records: &Records, from: Offset, below: Offset) -> Result<Vec<Ended>, StorageError> {
+        let read = self.offsets_of(records, from, below)?;
+        let aborted = self.producers.transactions().aborted_in(read.start.max(from), read.end.min(below)).copied();
+        // A part of a file has no empty batch, so none of its markers is missing.
+        let Records::InMemory(bytes) = records else { return Ok(aborted.collect()) };
+        let headers = batches(bytes).map_while(Result::ok).map(|(header, _)| header);
+        let markers: Vec<Offset> = headers.filter(BatchHeader::is_control).map(|header| header.base_offset).collect();
+        Ok(aborted.filter(|ended| read.end <= ended.marker || markers.binary_search(&ended.marker).is_ok()).collect())
     }
 
     /// The consecutive batches with records from the first one at or after `from`.

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use host::{Disk, File};
 use model::{BatchHeader, Bug, Epochs, LeaderEpoch, Offset, Producers, Timestamp, batches};
 
+use crate::compaction::ExpiringMarkers;
 use crate::error::Failure;
 use crate::producer_snapshot::Snapshot;
 use crate::recent::RecentBatches;
@@ -48,6 +49,8 @@ pub struct Log<D: Disk> {
     pub(crate) rewrites: u64,
     /// Up to where it is compacted, as its checkpoint says.
     pub(crate) compacted: Option<Offset>,
+    /// What the last compaction since the log was opened has left.
+    pub(crate) expiring_markers: ExpiringMarkers,
     pub(crate) syncs_begun: u64,
     pub(crate) recent: Option<Arc<RecentBatches>>,
     /// False while it is being begun anew: nothing may be appended.
@@ -95,6 +98,7 @@ impl<D: Disk> Log<D> {
             surplus_dropped: 0,
             rewrites: 0,
             compacted,
+            expiring_markers: ExpiringMarkers::default(),
             syncs_begun: 0,
             recent: None,
             is_settled: recovery.begun_anew.is_none(),

@@ -41,7 +41,7 @@ impl<D: Disk> Log<D> {
     }
 
     /// When the newest records of a segment were written, as far as anybody can say.
-    fn latest_time(&self, segment: &Segment<D::File>, now: Timestamp) -> Option<Timestamp> {
+    pub(crate) fn latest_time(&self, segment: &Segment<D::File>, now: Timestamp) -> Option<Timestamp> {
         let told = segment.index.latest();
         if self.may_be_true(told, now) { Some(told) } else { segment.file.modified() }
     }

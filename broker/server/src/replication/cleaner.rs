@@ -1,14 +1,15 @@
 //! The log cleaner: compacts this node's logs one at a time, the dirtiest first (`log.cleaner.*`).
 //!
 //! It reads and writes in small steps and pauses after each, for as long as `log.cleaner.io.max.bytes.per.second`
-//! requires, so that it does not slow down other I/O. A log with invalid records is skipped until restart.
+//! requires, so that it does not slow down other I/O. A log with invalid records is skipped until restart. One whose
+//! compaction is aborted waits for `log.cleaner.backoff.ms`, and the others are compacted meanwhile.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use host::{Host, buggify};
-use model::PartitionId;
+use model::{Bug, PartitionId, Time};
 use storage::{Step, StorageError};
 
 use super::ReplicaManager;
@@ -41,35 +42,38 @@ struct Stats {
 }
 
 pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>) {
-    let mut uncleanable: BTreeSet<PartitionId> = BTreeSet::new();
+    let (host, mut uncleanable) = (&replicas.host, BTreeSet::new());
+    let mut retry_at: BTreeMap<PartitionId, Time> = BTreeMap::new();
     loop {
-        let dirtiest = dirtiest(&replicas, &uncleanable);
+        uncleanable.retain(|&id| replicas.partition(id).is_some());
+        retry_at.retain(|_, at| host.now() < *at);
+        let dirtiest = dirtiest(&replicas, |id| uncleanable.contains(&id) || retry_at.contains_key(&id));
         let ratio = dirtiest.as_ref().map(|(due, _)| due.dirty_ratio());
-        replicas.counters.cleaner.record_check(replicas.host.now(), ratio, uncleanable.len());
-        let outcome = match dirtiest {
-            Some((_, partition)) => {
-                let outcome = compact(&replicas, &partition).await;
-                if outcome == Outcome::Uncleanable {
-                    uncleanable.insert(partition.id);
-                }
-                outcome
-            }
-            None => Outcome::Aborted,
+        replicas.counters.cleaner.record_check(host.now(), ratio, uncleanable.len());
+        let backoff = replicas.config.cleaner_backoff;
+        let Some((_, partition)) = dirtiest else {
+            host.sleep(backoff).await;
+            continue;
         };
-        if outcome != Outcome::Done {
-            replicas.host.sleep(replicas.config.cleaner_backoff).await;
+        match compact(&replicas, &partition).await {
+            Outcome::Done => {}
+            Outcome::Aborted if host.planted().has(Bug::TransactionStopsCleaner) => host.sleep(backoff).await,
+            Outcome::Aborted => _ = retry_at.insert(partition.id, host.now() + backoff),
+            Outcome::Uncleanable => _ = uncleanable.insert(partition.id),
         }
+        // A compaction can end without having waited for anything.
+        host.sleep(PAUSE_MIN).await;
     }
 }
 
 /// The log that is to be compacted next: one that is overdue, else the one of which the largest part is dirty.
 fn dirtiest<H: Host>(
     replicas: &ReplicaManager<H>,
-    uncleanable: &BTreeSet<PartitionId>,
+    is_left_out: impl Fn(PartitionId) -> bool,
 ) -> Option<(storage::Due, Arc<Partition<H>>)> {
     let now = replicas.host.wall_clock();
     // It would come by the same damage again and again.
-    let is_skipped = |id| uncleanable.contains(&id) || replicas.failed.is_damaged(id);
+    let is_skipped = |id| is_left_out(id) || replicas.failed.is_damaged(id);
     let partitions = replicas.partitions().into_iter().filter(|partition| !is_skipped(partition.id));
     let due = partitions.filter_map(|partition| match partition.compaction_due(now) {
         Ok(due) => due.map(|due| (due, partition)),
@@ -123,6 +127,9 @@ async fn run_compaction<H: Host>(
     let host = &replicas.host;
     let begun = partition.begin_compaction(host.wall_clock(), replicas.config.cleaner_key_bytes_max);
     let Some(mut compacting) = begun else { return Ok(Outcome::Aborted) };
+    if !is_fully_replicated(replicas, partition.id) && !host.planted().has(Bug::MarkerRemovedBeforeReplicated) {
+        compacting.keep_markers();
+    }
     loop {
         if partition.is_removed() {
             return Ok(Outcome::Aborted);
@@ -156,6 +163,12 @@ async fn run_compaction<H: Host>(
     replicas.counters.cleaner.runs.add(1);
     model::reached!("a log was compacted");
     Ok(Outcome::Done)
+}
+
+/// True if every replica is in sync, and so has all that is committed.
+fn is_fully_replicated<H: Host>(replicas: &ReplicaManager<H>, id: PartitionId) -> bool {
+    let image = replicas.cluster.image();
+    image.partition(id).is_some_and(|state| state.replicas.iter().all(|replica| state.in_sync.contains(replica)))
 }
 
 /// How long to pause after reading `bytes`.

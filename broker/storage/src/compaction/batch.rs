@@ -6,9 +6,11 @@
 //! which nothing goes keeps its own bytes, and is not compressed again.
 
 use compression::{Compression, Level};
-use model::{BatchHeader, Bug, Ended, Epochs, Offset, Planted, Timestamp};
+use model::{BatchHeader, Bug, Epochs, Offset, Planted, Timestamp};
 
 use super::keys::Keys;
+use super::producers::LastBatches;
+use super::transactions::Aborted;
 use crate::records::{RawRecord, plain_records, records};
 
 /// What a compaction goes by.
@@ -19,7 +21,16 @@ pub(super) struct Rules<'a> {
     pub(super) now: Timestamp,
     pub(super) delete_retention_ms: i64,
     pub(super) planted: Planted,
-    pub(super) aborted: &'a [Ended],
+    pub(super) aborted: &'a Aborted,
+    pub(super) last_batches: &'a LastBatches,
+    pub(super) keeps_markers: bool,
+}
+
+impl Rules<'_> {
+    /// The delete horizon of a batch that gets one now.
+    pub(super) fn horizon(&self) -> Timestamp {
+        Timestamp(self.now.0.saturating_add(self.delete_retention_ms))
+    }
 }
 
 /// A batch after compaction.
@@ -59,7 +70,7 @@ pub(super) fn compact(header: &BatchHeader, batch: &[u8], rules: &Rules<'_>) -> 
     if kept.is_empty() {
         return Ok(Compacted::Emptied);
     }
-    let horizon = needs_horizon.then(|| Timestamp(rules.now.0.saturating_add(rules.delete_retention_ms)));
+    let horizon = needs_horizon.then(|| rules.horizon());
     let offsets = kept.iter().map(|record| header.base_offset.plus(record.offset_delta)).collect();
     Ok(Compacted::Rewritten { bytes: encode(header, &kept, horizon), kept: offsets })
 }

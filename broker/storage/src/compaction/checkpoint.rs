@@ -8,7 +8,7 @@ use std::io;
 use host::Disk;
 use model::Offset;
 
-use super::Compaction;
+use super::{Compaction, ExpiringMarkers};
 use crate::{Log, StorageError, checkpoint, log_start};
 
 pub(crate) const FILE_NAME: &str = "cleaner-offset-checkpoint";
@@ -18,6 +18,7 @@ pub(crate) const FILE_NAME: &str = "cleaner-offset-checkpoint";
 #[must_use = "pass the result back to the log"]
 pub struct KeptCompaction {
     end: Offset,
+    expiring: ExpiringMarkers,
     truncations: u64,
 }
 
@@ -50,10 +51,13 @@ impl<D: Disk> Compaction<D> {
     /// `Full` if there is no room: the log is compacted, and does not know. Others are final.
     pub async fn keep(self) -> Result<KeptCompaction, StorageError> {
         self.failure.check()?;
+        // The log is about to forget the aborted transactions whose records were removed. A power loss must not bring those back.
+        let synced = self.disk.sync_directory(&self.directory).await;
+        synced.map_err(|error| self.failure.note(&self.directory, &error))?;
         let path = temporary(&self.directory);
         let written = checkpoint::write_temporary(&self.disk, &path, log_start::to_text(self.end).as_bytes()).await;
         written.map_err(|error| self.failure.note_unless_for_want(&path, &error))?;
-        Ok(KeptCompaction { end: self.end, truncations: self.truncations })
+        Ok(KeptCompaction { end: self.end, expiring: self.passed.expiring, truncations: self.truncations })
     }
 }
 
@@ -71,6 +75,8 @@ impl<D: Disk> Log<D> {
         self.directory_changes += 1;
         self.disk.rename(&from, &to).map_err(|error| self.failure.note_unless_for_want(&to, &error))?;
         self.compacted = Some(kept.end);
+        self.expiring_markers = kept.expiring;
+        self.producers.forget_aborted_below(kept.end);
         Ok(())
     }
 

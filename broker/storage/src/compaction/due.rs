@@ -11,7 +11,7 @@ use crate::{Log, StorageError};
 /// A log that may be compacted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Due {
-    /// Bytes that were never compacted, of those that may be.
+    /// Bytes that were never compacted, of those that may be, and those of expired markers.
     pub dirty_bytes: u64,
     /// Bytes of those, and of those that were.
     pub bytes: u64,
@@ -44,7 +44,9 @@ impl<D: Disk> Log<D> {
             }
             None => false,
         };
-        let due = Due { dirty_bytes: bytes(&segments[clean..]), bytes: bytes(segments), is_overdue };
+        // As clean bytes they would postpone the next compaction, which would then leave even more markers.
+        let expired_bytes = self.expiring_markers.expired_bytes(now).min(bytes(&segments[..clean]));
+        let due = Due { dirty_bytes: bytes(&segments[clean..]) + expired_bytes, bytes: bytes(segments), is_overdue };
         Ok(Some(due).filter(|due| is_overdue || self.config.min_cleanable_dirty_ratio <= due.dirty_ratio()))
     }
 
@@ -54,10 +56,13 @@ impl<D: Disk> Log<D> {
         let is_compacted = self.config.cleanup_policy.compacts() && !self.config.planted.has(Bug::CompactionAsleep);
         let (true, Some(point)) = (is_compacted, self.recovery_point) else { return &[] };
         let lag = milliseconds(self.config.min_compaction_lag);
-        let is_old = |latest: Timestamp| lag == 0 || latest.0 <= now.0.saturating_sub(lag);
+        let is_old = |segment: &Segment<D::File>| {
+            let is_young = |latest: Timestamp| now.0.saturating_sub(lag) < latest.0;
+            lag == 0 || segment.end <= self.first_dirty() || !self.latest_time(segment, now).is_some_and(is_young)
+        };
         let may_be = |segment: &Segment<D::File>| {
             let is_committed = segment.end <= below || self.config.planted.has(Bug::CompactUncommitted);
-            segment.base < point.segment && is_committed && is_old(segment.index.latest())
+            segment.base < point.segment && is_committed && is_old(segment)
         };
         let count = self.segments[..self.segments.len() - 1].iter().take_while(|segment| may_be(segment)).count();
         &self.segments[..count]

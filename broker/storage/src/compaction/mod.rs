@@ -14,8 +14,8 @@
 //! point a start finds either what was there, or what is new up to the next file that was not removed, as after a truncation. Which
 //! part was compacted is known only once all of it was, and in the same directory later than the renames: `cleaner-offset-checkpoint`.
 //!
-//! What stays although its key goes on: the last batches of each producer, as empty ones, since they tell its sequence; the markers of
-//! transactions; and what was aborted, which takes no part: readers pass over it.
+//! The last batches of each producer stay until it expires, as empty ones if their records go: see `producers`. Aborted records and
+//! markers go as in Kafka: see `transactions`.
 
 mod batch;
 mod checkpoint;
@@ -25,12 +25,13 @@ mod placeholder;
 mod producers;
 mod rewrite;
 mod swap;
+mod transactions;
 
 use std::collections::VecDeque;
 use std::ops::Range;
 
 use host::{Disk, File};
-use model::{BatchHeader, Ended, Epochs, Offset, Timestamp};
+use model::{BatchHeader, Bug, Epochs, Offset, Timestamp};
 
 pub use checkpoint::KeptCompaction;
 pub(crate) use checkpoint::{FILE_NAME as CHECKPOINT, read as read_checkpoint};
@@ -39,10 +40,12 @@ pub use placeholder::fit_to_end;
 pub use rewrite::RewrittenBatch;
 pub(crate) use rewrite::SUFFIX as UNFINISHED;
 pub use swap::{PendingSwap, Swap};
+pub(crate) use transactions::ExpiringMarkers;
 
 use self::keys::Keys;
 use self::producers::LastBatches;
 use self::rewrite::Rewrite;
+use self::transactions::{Aborted, Passed};
 use crate::error::Failure;
 use crate::records::plain_records;
 use crate::segment::Segment;
@@ -79,7 +82,9 @@ pub struct Compaction<D: Disk> {
     end: Offset,
     keys: Keys,
     last_batches: LastBatches,
-    aborted: Vec<Ended>,
+    aborted: Aborted,
+    passed: Passed,
+    keeps_markers: bool,
     /// Which source is being read for its keys, and from which byte on. None once all are known.
     reading: Option<(usize, u64)>,
     /// Sources that are to become one file each.
@@ -118,8 +123,10 @@ impl<D: Disk> Log<D> {
             first_dirty,
             end,
             keys: Keys::new(key_bytes_max),
-            last_batches: LastBatches::default(),
-            aborted: self.producers.transactions().aborted_in(Offset::ZERO, end).copied().collect(),
+            last_batches: LastBatches::of(&self.producers),
+            aborted: Aborted::new(self.producers.transactions().aborted_in(Offset::ZERO, end)),
+            passed: Passed::default(),
+            keeps_markers: self.config.planted.has(Bug::MarkersNeverRemoved),
             reading: Some((0, 0)),
             groups: VecDeque::new(),
             rewrite: None,
@@ -148,6 +155,12 @@ impl<F: File> Source<F> {
 }
 
 impl<D: Disk> Compaction<D> {
+    /// Leaves every transaction marker as it is. A replica that lacks one may have records of its transaction, and would never learn
+    /// whether they count.
+    pub fn keep_markers(&mut self) {
+        self.keeps_markers = true;
+    }
+
     /// Does a little. Never waits.
     ///
     /// # Errors
@@ -175,8 +188,10 @@ impl<D: Disk> Compaction<D> {
             delete_retention_ms: i64::try_from(self.config.delete_retention.as_millis()).unwrap_or(i64::MAX),
             planted: self.config.planted,
             aborted: &self.aborted,
+            last_batches: &self.last_batches,
+            keeps_markers: self.keeps_markers,
         };
-        let (bytes, is_done) = rewrite.advance(&self.sources, self.end, &rules, &self.last_batches)?;
+        let (bytes, is_done) = rewrite.advance(&self.sources, self.end, &rules, &mut self.passed)?;
         rewrite.flush().map_err(|error| self.write_failed(rewrite.temporary(), &error))?;
         let rewritten = rewrite.take_rewritten();
         if !is_done || !rewritten.is_empty() {
@@ -213,7 +228,7 @@ impl<D: Disk> Compaction<D> {
                 self.reading = Some((source, position));
                 return Ok(position - from);
             }
-            if self.first_dirty <= header.base_offset && is_open_to_compaction(&header, &self.aborted) {
+            if self.first_dirty <= header.base_offset && !header.is_control() && !self.aborted.holds(&header) {
                 let batch = walk.batch(&header).map_err(|error| refused(path, position, error))?;
                 verified(path, position, batch)?;
                 let unreadable = |reason| StorageError::Uncompactable { file: path.clone(), position, reason };
@@ -256,14 +271,6 @@ impl<D: Disk> Compaction<D> {
             _ => self.failure.note(path, error),
         }
     }
-}
-
-/// Markers stay, and what was aborted.
-fn is_open_to_compaction(header: &BatchHeader, aborted: &[Ended]) -> bool {
-    let is_aborted = |ended: &Ended| {
-        ended.producer.0 == header.producer_id && (ended.first..ended.marker).contains(&header.base_offset)
-    };
-    !(header.is_control() || header.is_transactional() && aborted.iter().any(is_aborted))
 }
 
 /// What is read is checked before anybody goes by it.

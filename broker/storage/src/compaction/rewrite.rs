@@ -4,12 +4,12 @@ use std::io;
 use std::ops::Range;
 
 use host::{Disk, File};
-use model::{BatchHeader, LeaderEpoch, Offset};
+use model::{BatchHeader, LeaderEpoch, Marker, Offset};
 
 use super::batch::{Compacted, Rules, compact};
 use super::placeholder::Placeholder;
-use super::producers::LastBatches;
-use super::{STEP_BYTES, Source, is_open_to_compaction, verified};
+use super::transactions::{Passed, Remains, with_horizon};
+use super::{STEP_BYTES, Source, verified};
 use crate::segment::Segment;
 use crate::walk::{WHOLE_CHUNK, Walk, refused};
 use crate::{LogConfig, StorageError};
@@ -44,6 +44,7 @@ pub(super) struct Rewrite<F: File> {
     placeholder: Option<Placeholder>,
     is_changed: bool,
     rewritten: Vec<RewrittenBatch>,
+    last_removed_marker: Option<Offset>,
 }
 
 impl<F: File> Rewrite<F> {
@@ -77,6 +78,7 @@ impl<F: File> Rewrite<F> {
             placeholder: None,
             is_changed: false,
             rewritten: Vec::new(),
+            last_removed_marker: None,
         })
     }
 
@@ -86,7 +88,7 @@ impl<F: File> Rewrite<F> {
         sources: &[Source<F>],
         end: Offset,
         rules: &Rules<'_>,
-        last_batches: &LastBatches,
+        passed: &mut Passed,
     ) -> Result<(u64, bool), StorageError> {
         if self.source == self.group.end {
             return Ok((0, true));
@@ -115,11 +117,13 @@ impl<F: File> Rewrite<F> {
                 let reason = format!("the batch has leader epoch {}, expected {epoch}", header.leader_epoch);
                 return Err(StorageError::Corrupt { file: path.clone(), position, reason });
             }
-            if header.base_offset < end && is_open_to_compaction(&header, rules.aborted) {
-                let unreadable = |reason| StorageError::Uncompactable { file: path.clone(), position, reason };
-                self.take(&header, batch, rules, last_batches).map_err(unreadable)?;
-            } else {
+            if end <= header.base_offset {
                 self.put(&header, batch);
+            } else if header.is_control() {
+                self.take_control(&header, batch, rules, passed);
+            } else {
+                let unreadable = |reason| StorageError::Uncompactable { file: path.clone(), position, reason };
+                passed.note(&header, self.take(&header, batch, rules).map_err(unreadable)?);
             }
             walk.step(&header);
         }
@@ -130,19 +134,17 @@ impl<F: File> Rewrite<F> {
         Ok((read, self.source == self.group.end))
     }
 
-    fn take(
-        &mut self,
-        header: &BatchHeader,
-        batch: &[u8],
-        rules: &Rules<'_>,
-        last_batches: &LastBatches,
-    ) -> Result<(), String> {
-        let is_of_producer = last_batches.holds(header);
-        if header.record_count == 0 && is_of_producer {
-            self.put(header, batch);
-            return Ok(());
-        }
-        let compacted = if header.record_count == 0 { Compacted::Emptied } else { compact(header, batch, rules)? };
+    fn take(&mut self, header: &BatchHeader, batch: &[u8], rules: &Rules<'_>) -> Result<Remains, String> {
+        let is_of_producer = rules.last_batches.holds(header);
+        let compacted = match header.record_count {
+            0 if is_of_producer => Compacted::AsItWas,
+            0 => Compacted::Emptied,
+            _ if rules.aborted.holds(header) => {
+                model::reached!("compaction removed aborted records");
+                Compacted::Emptied
+            }
+            _ => compact(header, batch, rules)?,
+        };
         match compacted {
             Compacted::AsItWas => self.put(header, batch),
             Compacted::Rewritten { bytes, kept } => self.put_changed(header, &bytes, kept),
@@ -150,9 +152,30 @@ impl<F: File> Rewrite<F> {
                 model::reached!("an empty batch was kept for its producer's sequence");
                 self.put_changed(header, &header.emptied().encode(&[]), Vec::new());
             }
-            Compacted::Emptied => self.hold(header),
+            Compacted::Emptied => {
+                self.hold(header);
+                return Ok(Remains::Removed);
+            }
         }
-        Ok(())
+        Ok(Remains::Kept)
+    }
+
+    fn take_control(&mut self, header: &BatchHeader, batch: &[u8], rules: &Rules<'_>, passed: &mut Passed) {
+        let remains = passed.end(header);
+        let is_needed = remains == Remains::Kept || rules.keeps_markers || rules.last_batches.holds(header);
+        if is_needed || Marker::of(header, batch).is_none() {
+            self.put(header, batch);
+        } else if !header.has_delete_horizon() {
+            passed.expiring.add(header, rules.horizon());
+            self.put_changed(header, &with_horizon(header, batch, rules.horizon()), vec![header.base_offset]);
+        } else if remains == Remains::None && header.base_timestamp <= rules.now {
+            model::reached!("compaction removed a transaction marker");
+            self.last_removed_marker = Some(header.base_offset);
+            self.hold(header);
+        } else {
+            passed.expiring.add(header, header.base_timestamp);
+            self.put(header, batch);
+        }
     }
 
     /// Lets a placeholder stand for a batch.
@@ -234,6 +257,10 @@ impl<F: File> Rewrite<F> {
 
     pub(super) fn temporary(&self) -> &str {
         &self.temporary
+    }
+
+    pub(super) fn last_removed_marker(&self) -> Option<Offset> {
+        self.last_removed_marker
     }
 
     /// True if the new file is not the same as the old one.

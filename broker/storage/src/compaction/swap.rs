@@ -24,6 +24,7 @@ pub struct Swap<F: File> {
     temporary: String,
     /// Base and length of the files that it stands for.
     replaced: Vec<(Offset, u64)>,
+    last_removed_marker: Option<Offset>,
     truncations: u64,
 }
 
@@ -33,9 +34,14 @@ pub(super) fn pending<D: Disk>(
     failure: Failure,
     truncations: u64,
 ) -> PendingSwap<D> {
+    let last_removed_marker = rewrite.last_removed_marker();
     let (segment, temporary, group) = rewrite.into_parts();
     let replaced = sources[group].iter().map(|source| (source.base, source.length)).collect();
-    PendingSwap { swap: Swap { segment, temporary, replaced, truncations }, failure, is_planted: false }
+    PendingSwap {
+        swap: Swap { segment, temporary, replaced, last_removed_marker, truncations },
+        failure,
+        is_planted: false,
+    }
 }
 
 impl<D: Disk> PendingSwap<D> {
@@ -73,7 +79,7 @@ impl<D: Disk> Log<D> {
     /// `Full` if there is no space to rename the file: the log keeps the old ones. Others are final.
     pub fn swap(&mut self, swap: Swap<D::File>) -> Result<bool, StorageError> {
         self.may_change()?;
-        let Swap { mut segment, temporary, replaced, truncations } = swap;
+        let Swap { mut segment, temporary, replaced, last_removed_marker, truncations } = swap;
         let first = self.segments.partition_point(|known| known.base < segment.base);
         let range = first..first + replaced.len();
         let is_as_read = self.segments.get(range.clone()).is_some_and(|segments| {
@@ -88,6 +94,10 @@ impl<D: Disk> Log<D> {
             segment.end == self.segments[range.end].base,
             "a compacted segment must end where the next segment starts"
         );
+        // State that is rebuilt from such a snapshot would have the marker's transaction open for ever.
+        if let Some(marker) = last_removed_marker {
+            self.remove_snapshots_below(marker.plus(1))?;
+        }
         self.remove_indexes_of(range.clone())?;
         self.directory_changes += 1;
         self.rewrites += 1;

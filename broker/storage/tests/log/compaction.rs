@@ -190,7 +190,6 @@ impl Everything {
     }
 }
 
-/// Does one step; false when there is none any more.
 /// A consumer gets every record, and with each answer one at least, unless nothing is left but to come to the end.
 fn check_consumer(log: &Log<MemoryDisk>, found: &[(i64, Keyed)]) -> Result<(), TestCaseError> {
     let (mut from, mut read) = (log.start(), Vec::new());
@@ -214,7 +213,8 @@ fn consumed(log: &Log<MemoryDisk>, from: Offset, bytes_max: usize) -> Bytes {
     }
 }
 
-fn advance(log: &mut Log<MemoryDisk>, compaction: &mut Option<Compaction<MemoryDisk>>) -> bool {
+/// Does one step; false when there is none any more.
+pub(crate) fn advance(log: &mut Log<MemoryDisk>, compaction: &mut Option<Compaction<MemoryDisk>>) -> bool {
     let Some(mut running) = compaction.take() else { return false };
     match running.step() {
         Ok(Step::Worked { .. }) => *compaction = Some(running),

@@ -3,6 +3,7 @@
 
 mod batch;
 mod clean_shutdown;
+mod compacted_transactions;
 mod compaction;
 mod disk;
 mod full_disk;

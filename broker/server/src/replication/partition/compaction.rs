@@ -1,7 +1,7 @@
 //! A partition's side of log compaction. Everything but the swap of files happens outside its lock.
 
 use host::Host;
-use model::{Event, Timestamp};
+use model::{Bug, Event, Timestamp};
 use storage::{Compaction, Due, KeptCompaction, RewrittenBatch, Step, StorageError, Swap};
 use tokio::sync::OwnedMutexGuard;
 
@@ -15,6 +15,10 @@ pub(crate) struct Compacting<H: Host> {
 }
 
 impl<H: Host> Compacting<H> {
+    pub(crate) fn keep_markers(&mut self) {
+        self.compaction.keep_markers();
+    }
+
     pub(crate) fn step(&mut self) -> Result<Step<H::Disk>, StorageError> {
         self.compaction.step()
     }
@@ -28,7 +32,10 @@ impl<H: Host> Partition<H> {
     /// Whether compacting its log is worth it at the wall-clock time `now`.
     pub(crate) fn compaction_due(&self, now: Timestamp) -> Result<Option<Due>, PartitionError> {
         let state = self.state.lock();
-        Ok(state.log.compaction_due(now, state.replica.high_watermark())?)
+        let high_watermark = state.replica.high_watermark();
+        let ignores_transactions = self.host.planted().has(Bug::TransactionStopsCleaner);
+        let below = if ignores_transactions { high_watermark } else { state.log.stable_end(high_watermark) };
+        Ok(state.log.compaction_due(now, below)?)
     }
 
     /// Starts to compact the log, if there is anything to do and the partition is not removed.

@@ -142,8 +142,7 @@ impl<H: Host> Partition<H> {
         if planted.has(Bug::AbortedUnlisted) || known.aborted_in(range.start, range.end).next().is_none() {
             return Ok(Vec::new());
         }
-        let read = log.offsets_of(records, range.start, range.end)?;
-        let aborted = known.aborted_in(read.start.max(range.start), read.end.min(range.end));
+        let aborted = log.aborted_among(records, range.start, range.end)?.into_iter();
         let is_listed = |first: Offset| range.start <= first || !planted.has(Bug::AbortedListedByBeginning);
         Ok(aborted.map(|ended| (ended.producer, ended.first)).filter(|(_, first)| is_listed(*first)).collect())
     }
