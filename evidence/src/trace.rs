@@ -102,6 +102,18 @@ pub enum What {
         clock: Timestamp,
         segments: Vec<StoredSegment>,
     },
+    /// The replicas of this partition begin with an old log, whose batches are not in the trace.
+    LogImported {
+        topic: String,
+        index: i32,
+        start: Offset,
+        end: Offset,
+    },
+    /// The bytes in each directory on this node's disk. The measurement is repeated `remaining` more times, at equal intervals.
+    DiskMeasured {
+        directories: Vec<(String, u64)>,
+        remaining: u32,
+    },
     /// The cluster is asked for this, once or again.
     Ordered {
         id: u32,

@@ -132,6 +132,7 @@ pub(crate) fn invariants(expectations: &Expectations) -> Vec<Box<dyn Invariant>>
         Box::<admin::LogsLieWhereOrdered>::default(),
         Box::<storage::RetentionActsInTime>::default(),
         Box::<storage::CompactionActsInTime>::default(),
+        Box::<storage::ResourceUseLevelsOff>::default(),
         Box::<admin::LevelsAreAsOrdered>::default(),
         Box::<admin::NodesComeAndGoAsOrdered>::default(),
         Box::<replication::OneFailureStaysOneFailure>::default(),

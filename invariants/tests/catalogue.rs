@@ -180,6 +180,7 @@ const PAIRS: &[Pair] = &[
     ("one failure stays one failure", || ordered::grown_after(16), || ordered::grown_after(1)),
     ("batches are compressed as ordered", || ordered::packed(0), || ordered::packed(4)),
     ("nothing but a fault holds up commits", || ordered::committed_after(3), || ordered::committed_after(0)),
+    ("resource use levels off", || measures(|hour| 5_000 * hour), || measures(|hour| 5_000 * hour.min(3))),
     ("accounted memory stays within its budget", || uses_memory(65_537), || uses_memory(65_536)),
     ("what waits is answered", || owes(3), || owes(0)),
     (
@@ -198,6 +199,14 @@ fn knows_committed(to: i64) -> TraceBuilder {
 
 fn uses_memory(peak: u64) -> TraceBuilder {
     TraceBuilder::begin().says(1, Event::MemoryUsed { peak, budget: 65_536, waits: 0 })
+}
+
+/// Sixteen measurements of a directory.
+fn measures(bytes: fn(u64) -> u64) -> TraceBuilder {
+    (0..16).fold(TraceBuilder::begin(), |builder, hour: u32| {
+        let directories = vec![("data/orders-0".to_owned(), bytes(hour.into()))];
+        builder.what(1, What::DiskMeasured { directories, remaining: 15 - hour })
+    })
 }
 
 fn compared(are_equal: bool) -> TraceBuilder {

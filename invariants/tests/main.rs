@@ -3,6 +3,7 @@
 
 mod catalogue;
 mod cluster;
+mod compacted_transactions;
 mod convergence;
 mod model;
 mod obvious;

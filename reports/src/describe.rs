@@ -87,6 +87,13 @@ pub(crate) fn describe(entry: &Entry, names: &Names) -> Description {
         What::LogKept { directory, segments, .. } => {
             Description::new('=', Flow, format!("has {directory} on disk, in {} segments", segments.len()))
         }
+        What::LogImported { topic, index, start, end } => {
+            Description::new('=', Flow, format!("{topic}/{index} begins with an old log of offsets {start}..{end}"))
+        }
+        What::DiskMeasured { directories, .. } => {
+            let bytes: u64 = directories.iter().map(|(_, bytes)| bytes).sum();
+            Description::new('=', Flow, format!("has {bytes} bytes on disk"))
+        }
         What::Ordered { id, .. } => Description::new(':', Flow, format!("admin request {id} is sent")),
         What::OrderDone { id } => Description::new(':', Flow, format!("admin request {id} is completed")),
         What::Note { text } => Description::new(':', Narration, text),
@@ -358,6 +365,8 @@ fn broker_event(event: &Event, names: &Names) -> Description {
             Flow,
             format!("has used up to {peak} of {budget} bytes of memory; connections waited {waits} times"),
         ),
+        Event::StateMeasured { bytes } => Description::new('w', Flow, format!("has {bytes} bytes of producer state")),
+        Event::CompactionEnded { partition } => Description::new('=', Flow, "ends a compaction").on(*partition),
         Event::HeldBack { partition, replica, .. } => {
             Description::new('=', Flow, format!("throttles broker {replica}")).on(*partition)
         }

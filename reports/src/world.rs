@@ -86,6 +86,8 @@ impl World {
             | What::LogStored { .. }
             | What::LogFlawed { .. }
             | What::LogKept { .. }
+            | What::LogImported { .. }
+            | What::DiskMeasured { .. }
             | What::Ordered { .. }
             | What::OrderDone { .. }
             | What::Note { .. } => {}

@@ -35,6 +35,10 @@ pub struct Expect {
     /// The maximum number of records that a consumer receives out of their producer's order.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub out_of_order_at_most: Option<u64>,
+    /// The workload is constant, so disk use, accounted memory and the logs of coordinators must stop growing within
+    /// the first quarter of the run.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub levels_off: bool,
     /// The names of the invariants that the run must violate. A violation that the claims allow counts too.
     #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "invariants")]
     pub broken: Vec<String>,
@@ -292,6 +296,7 @@ pub const INVARIANTS: &[&str] = &[
     "logs lie where they were ordered to",
     "retention acts in time",
     "compaction acts in time",
+    "resource use levels off",
     "a lifted throttle holds nobody back",
     "leaders are given back",
     "the metadata have the version that was ordered",

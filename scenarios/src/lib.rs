@@ -18,6 +18,8 @@ mod error;
 mod expect;
 mod fault;
 mod group;
+mod job;
+mod old;
 mod parse;
 mod pipeline;
 mod quiet;
@@ -41,6 +43,8 @@ pub use fault::{
     OperatorFault, Reconfigure, Requests, Roll, Sectors, Slow, SlowDisk, Swizzle, Taken, Unmounted, When, Wiped,
 };
 pub use group::{Commits, Group, GroupProtocol};
+pub use job::Job;
+pub use old::Old;
 pub use pipeline::Pipeline;
 pub use quiet::Quiet;
 pub use random::{Profile, random, scenarios};

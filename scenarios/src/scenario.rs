@@ -12,6 +12,8 @@ use crate::cluster::{Cluster, Topic};
 use crate::expect::{Claims, Expect};
 use crate::fault::{Fault, FaultKind, OperatorFault};
 use crate::group::Group;
+use crate::job::Job;
+use crate::old::Old;
 use crate::pipeline::Pipeline;
 use crate::quiet::Quiet;
 use crate::words::{Range, Selector, WordError};
@@ -36,6 +38,8 @@ pub struct Scenario {
     pub seed: Option<u64>,
     #[serde(default)]
     pub cluster: Cluster,
+    #[serde(default, skip_serializing_if = "Old::is_new")]
+    pub old: Old,
     /// Consecutive phases, from the start of the run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub phases: Vec<Phase>,
@@ -47,6 +51,8 @@ pub struct Scenario {
     pub consumers: Vec<Consumer>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pipelines: Vec<Pipeline>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub jobs: Vec<Job>,
     /// Consumer groups whose settings differ from the defaults.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub groups: Vec<Group>,

@@ -86,6 +86,12 @@ pub(crate) fn configuration(cluster: &Cluster) -> BTreeMap<String, String> {
     if config.groups.replication_factor.is_none() {
         asked.push(("offsets.topic.replication.factor", 0));
     }
+    if config.cleaner_bytes_per_second_max != Config::default().cleaner_bytes_per_second_max {
+        asked.push(("log.cleaner.io.max.bytes.per.second", config.cleaner_bytes_per_second_max.into()));
+    }
+    if Config::default().replica_fetch_wait_max < config.replica_fetch_wait_max {
+        asked.push(("replica.fetch.wait.max.ms", config.replica_fetch_wait_max.as_millis()));
+    }
     if config.auto_leader_rebalance {
         let every = u128::from(config.leader_imbalance_check_interval.as_secs());
         asked.push(("leader.imbalance.check.interval.seconds", every));

@@ -21,6 +21,7 @@ mod assert;
 mod cluster;
 mod faults;
 mod nodes;
+mod old;
 mod results;
 mod run;
 pub mod serve;

@@ -388,6 +388,10 @@ pub enum Event {
         now: Timestamp,
         delete_retention_ms: i64,
     },
+    /// A compaction is complete, whether or not it changed a file.
+    CompactionEnded {
+        partition: PartitionId,
+    },
     /// After a start, the indexes and leader epochs of a log were compared with its batches.
     IndexesCompared {
         partition: PartitionId,
@@ -421,6 +425,10 @@ pub enum Event {
         peak: u64,
         budget: u64,
         waits: u64,
+    },
+    /// The producer state and the aborted transactions of all partitions take this much memory from now on.
+    StateMeasured {
+        bytes: u64,
     },
     /// A throttle has let pass all that it may for now, and this replica is left out: by its leader, or by itself. This node goes by this
     /// state of the partition.

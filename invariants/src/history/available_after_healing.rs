@@ -49,7 +49,11 @@ impl Calm {
             What::Witnessed(event) => {
                 matches!(event, Event::PartitionChanged { .. } | Event::TopicMade { .. } | Event::TopicRemoved { .. })
             }
-            What::Client { .. } | What::LogStored { .. } | What::LogFlawed { .. } | What::LogKept { .. } => false,
+            What::Client { .. }
+            | What::LogStored { .. }
+            | What::LogFlawed { .. }
+            | What::LogKept { .. }
+            | What::DiskMeasured { .. } => false,
             _ => true,
         };
         if is_unrest && self.unrest.last() != Some(&entry.time) {
@@ -80,6 +84,8 @@ impl Calm {
             | What::LogStored { .. }
             | What::LogFlawed { .. }
             | What::LogKept { .. }
+            | What::LogImported { .. }
+            | What::DiskMeasured { .. }
             | What::Ordered { .. }
             | What::OrderDone { .. }
             | What::Note { .. } => return,

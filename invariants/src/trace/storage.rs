@@ -1,6 +1,7 @@
 //! Invariants of storage: recovery, indexes, retention, compaction and deletion.
 
 mod batches_are_packed_as_ordered;
+mod compacted_transactions;
 mod compaction_acts_in_time;
 mod compaction_keeps_the_last;
 mod damage_stays_with_its_log;
@@ -10,6 +11,7 @@ mod indexes_equal_a_scan;
 mod offsets_keep_their_order;
 mod readers_get_past_what_is_gone;
 mod recovery_keeps_synced;
+mod resource_use_levels_off;
 mod retention_acts_in_time;
 mod retention_takes_what_it_may;
 
@@ -24,6 +26,7 @@ pub(super) use indexes_equal_a_scan::IndexesEqualAScan;
 pub(super) use offsets_keep_their_order::OffsetsKeepTheirOrder;
 pub(super) use readers_get_past_what_is_gone::ReadersGetPastWhatIsGone;
 pub(super) use recovery_keeps_synced::RecoveryKeepsSynced;
+pub(super) use resource_use_levels_off::ResourceUseLevelsOff;
 pub(super) use retention_acts_in_time::RetentionActsInTime;
 pub(crate) use retention_takes_what_it_may::NAME as RETENTION;
 pub(super) use retention_takes_what_it_may::RetentionTakesWhatItMay;

@@ -75,6 +75,8 @@ pub(crate) struct World {
     pub(crate) troubled: BTreeSet<(PartitionId, NodeId)>,
     /// The replicas on each node's disk when the operator last saved it.
     saved: BTreeMap<NodeId, BTreeMap<PartitionId, Replica>>,
+    /// The start and end offsets of the old logs that the run began with, by topic name and partition.
+    imported: BTreeMap<(String, i32), (Offset, Offset)>,
     pub(crate) orders: Orders,
     pub(crate) kept: Vec<Kept>,
     pub(crate) doomed: Vec<Doomed>,
@@ -117,6 +119,12 @@ impl World {
     /// True if this topic was deleted: a node that was down then drops its log at its next start, and says no word.
     pub(crate) fn is_removed(&self, topic: TopicId) -> bool {
         self.removed.contains(&topic)
+    }
+
+    /// True if the run began with a log of this partition that had these offsets.
+    pub(crate) fn is_imported(&self, partition: PartitionId, start: Offset, end: Offset) -> bool {
+        let name = self.topic_names.get(&partition.topic);
+        name.is_some_and(|name| self.imported.get(&(name.clone(), partition.index)) == Some(&(start, end)))
     }
 
     /// True if all that this node ever did is in the trace.

@@ -75,6 +75,8 @@ pub(super) fn lives(entries: &[Entry], names: &Names, end: Time) -> BTreeMap<usi
             | What::LogStored { .. }
             | What::LogFlawed { .. }
             | What::LogKept { .. }
+            | What::LogImported { .. }
+            | What::DiskMeasured { .. }
             | What::Ordered { .. }
             | What::OrderDone { .. }
             | What::Note { .. } => continue,

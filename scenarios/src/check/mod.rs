@@ -42,6 +42,8 @@ macro_rules! path {
 // After the macro, which it uses.
 mod configuration;
 mod fault;
+mod job;
+mod old;
 mod operator;
 mod pipeline;
 
@@ -61,6 +63,7 @@ fn check(scenario: &Scenario, needs_work: bool) -> Checked {
     if needs_work {
         work(scenario)?;
     }
+    old::check(scenario)?;
     phases(scenario)?;
     for (place, one) in scenario.topics.iter().enumerate() {
         topic(scenario, place, one)?;
@@ -73,6 +76,9 @@ fn check(scenario: &Scenario, needs_work: bool) -> Checked {
     }
     for (place, one) in scenario.pipelines.iter().enumerate() {
         pipeline::pipeline(scenario, place, one)?;
+    }
+    for (place, one) in scenario.jobs.iter().enumerate() {
+        job::check(scenario, place, one)?;
     }
     let names: BTreeSet<&str> = scenario.consumers.iter().filter_map(|one| one.group.as_deref()).collect();
     for (place, group) in scenario.groups.iter().enumerate() {
@@ -96,7 +102,8 @@ fn work(scenario: &Scenario) -> Checked {
     if scenario.topics.is_empty() {
         return wrong(path![], "the scenario has no topic", "add a [[topics]] with a name");
     }
-    if scenario.producers.is_empty() && scenario.consumers.is_empty() && scenario.pipelines.is_empty() {
+    let Scenario { producers, consumers, pipelines, jobs, .. } = scenario;
+    if producers.is_empty() && consumers.is_empty() && pipelines.is_empty() && jobs.is_empty() {
         return wrong(path![], "the scenario has no client", "add a [[producers]] or a [[consumers]]");
     }
     Ok(())

@@ -13,6 +13,6 @@ pub(super) fn extremes(profile: Profile, topics: &[Topic]) -> BoxedStrategy<Opti
     let change = move |at| Change { at, kind: ChangeKind::ExtremeRequests(topic.clone()) };
     match profile {
         Profile::Standard | Profile::Long => weighted(0.03, span(CHANGES_FROM, CHANGES_TO).prop_map(change)).boxed(),
-        Profile::Calm | Profile::Nodes | Profile::Network | Profile::Disk => Just(None).boxed(),
+        Profile::Calm | Profile::Nodes | Profile::Network | Profile::Disk | Profile::Steady => Just(None).boxed(),
     }
 }

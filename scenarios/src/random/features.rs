@@ -113,7 +113,9 @@ pub(super) fn features(profile: Profile, cluster: &Cluster, topics: &[Topic]) ->
             });
             drawn.boxed()
         }
-        Profile::Calm | Profile::Nodes | Profile::Network | Profile::Disk => Just(Features::default()).boxed(),
+        Profile::Calm | Profile::Nodes | Profile::Network | Profile::Disk | Profile::Steady => {
+            Just(Features::default()).boxed()
+        }
     }
 }
 

@@ -22,6 +22,9 @@
 //!   extremes          a client with empty and very long names
 //!   operator          one procedure or mistake of an operator, instead of `changes` and the four above
 //!   slow_transaction  also instead of those: retention overtakes an open transaction
+//!   old               large offsets, epochs and sequence numbers; aborted transactions; ids about to expire
+//!   jobs              transactions that write to a compacted topic
+//!   steady            the profile of that name, which uses none of the above but `old`
 //! ```
 //! A correct cluster must survive every generated scenario: disks sync before a response, and no machine is lost
 //! permanently.
@@ -39,7 +42,9 @@ mod faults;
 mod features;
 mod groups;
 mod handover;
+mod jobs;
 mod memory;
+mod old;
 mod operator;
 mod pace;
 mod pipelines;
@@ -53,6 +58,7 @@ mod retention;
 mod short_timers;
 mod single_failure;
 mod slow_transaction;
+mod steady;
 mod stops;
 mod topic_recreation;
 mod unclean_election;
@@ -67,8 +73,9 @@ use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 
 pub use self::profile::Profile;
 use crate::change::{AlterTopic, Change, ChangeKind};
-use crate::cluster::{Cluster, ConfigValue, Topic};
+use crate::cluster::{Cluster, ConfigValue, RELEASE, Topic};
 use crate::expect::{Claims, Expect};
+use crate::old::Old;
 use crate::quiet::Quiet;
 use crate::scenario::{Format, Scenario};
 use crate::words::{Range, Selector};
@@ -96,6 +103,11 @@ pub fn random(seed: u64, profile: Profile) -> Scenario {
 
 /// Scenarios of a profile, for property tests of one's own: `proptest! { fn holds(scenario in scenarios(Profile::Standard)) { … } }`.
 pub fn scenarios(profile: Profile) -> impl Strategy<Value = Scenario> {
+    if profile == Profile::Steady { steady::scenarios().boxed() } else { short_scenarios(profile).boxed() }
+}
+
+/// Scenarios of a minute at most.
+fn short_scenarios(profile: Profile) -> impl Strategy<Value = Scenario> {
     (cluster::clusters(), clients::topics()).prop_flat_map(move |(cluster, topics)| {
         let clients = (clients::producers(&topics), clients::consumers(&topics));
         // What comes last moves no other draw.
@@ -108,7 +120,8 @@ pub fn scenarios(profile: Profile) -> impl Strategy<Value = Scenario> {
         let features = features::features(profile, &cluster, &topics);
         let last = (single_failure::single_failure(profile), memory::memory(profile), operator::operator(profile));
         let newest = (extremes::extremes(profile, &topics), slow_transaction::slow_transaction(profile));
-        (clients, rest, features, last, newest).prop_map(move |(clients, rest, features, last, newest)| {
+        let drawn = (clients, rest, features, last, newest, (old::old(profile), jobs::job(profile)));
+        drawn.prop_map(move |(clients, rest, features, last, newest, (old, job))| {
             let ((single_failure, memory, operator), (extremes, slow_transaction)) = (last, newest);
             let ((producers, consumers), (faults, quiet, changes, retention)) = (clients, rest);
             let keeps_all = operator.as_ref().is_some_and(operator::Operator::rolls_disks_back);
@@ -116,6 +129,8 @@ pub fn scenarios(profile: Profile) -> impl Strategy<Value = Scenario> {
             let mut scenario = Scenario {
                 groups: Vec::new(),
                 pipelines: Vec::new(),
+                jobs: Vec::new(),
+                old: Old::default(),
                 title: format!("A random scenario of the {profile} profile"),
                 teaches: "The invariants hold under any combination of faults.".into(),
                 format: Format,
@@ -142,6 +157,8 @@ pub fn scenarios(profile: Profile) -> impl Strategy<Value = Scenario> {
                     Some(single_failure) => single_failure.add_to(&mut scenario),
                     None => memory.add_to(&mut scenario),
                 }
+                old::add_to(&mut scenario, old);
+                jobs::add_to(&mut scenario, job);
             }
             if profile == Profile::Long {
                 pace::stretch(&mut scenario);
@@ -155,8 +172,18 @@ pub fn scenarios(profile: Profile) -> impl Strategy<Value = Scenario> {
 fn changes(profile: Profile, cluster: &Cluster, topics: &[Topic]) -> BoxedStrategy<Vec<Change>> {
     match profile {
         Profile::Standard | Profile::Long => changes::changes(cluster.brokers, topics),
-        Profile::Calm | Profile::Nodes | Profile::Network | Profile::Disk => Just(Vec::new()).boxed(),
+        Profile::Calm | Profile::Nodes | Profile::Network | Profile::Disk | Profile::Steady => Just(Vec::new()).boxed(),
     }
+}
+
+/// True if some node runs at a `metadata.version` that may have no transactions.
+fn has_earlier_release(scenario: &Scenario) -> bool {
+    let changes_level = |change: &Change| matches!(change.kind, ChangeKind::UpdateFeatures(_));
+    scenario.cluster.config.contains_key(RELEASE) || scenario.changes.iter().any(changes_level)
+}
+
+fn has_small_budget(scenario: &Scenario) -> bool {
+    scenario.cluster.config.contains_key("memory.budget.bytes")
 }
 
 /// A topic is told these settings.
@@ -215,7 +242,7 @@ mod tests {
 
     #[test]
     fn every_kind_of_a_profile_is_drawn_and_none_is_always_there() {
-        for profile in Profile::ALL {
+        for profile in Profile::ALL.iter().filter(|profile| **profile != Profile::Steady) {
             let mut with: BTreeMap<&str, usize> = BTreeMap::new();
             for seed in 0..1_200 {
                 let Scenario { faults, cluster, .. } = random(seed, *profile);
@@ -311,6 +338,7 @@ mod tests {
                 ("a topic is made again", changes(|kind| matches!(kind, ChangeKind::RemakeTopic(_)))),
                 ("all brokers stop in order", count(&|one| one.faults.iter().any(is_stop_of_all))),
                 ("an operator is at work", count(&|one| one.operator_faults().next().is_some())),
+                ("the cluster is old", count(&|one| !one.old.is_new() && !one.expect.levels_off)),
                 ("a quorum is replaced whole", count(&|one| one.cluster.controllers == 6)),
             ]
         };

@@ -8,7 +8,6 @@ use proptest::sample::select;
 use proptest::strategy::BoxedStrategy;
 
 use super::pace::{Pace, repeated, span};
-use crate::change::{Change, ChangeKind};
 use crate::cluster::Topic;
 use crate::fault::{Fault, FaultKind, NodeFault};
 use crate::group::GroupProtocol;
@@ -88,9 +87,7 @@ pub(super) fn pipelines() -> BoxedStrategy<Pipelines> {
 impl Pipelines {
     pub(super) fn add_to(self, scenario: &mut Scenario) {
         let Some(Drawn { plan, partitions, deaths, standstills, aim, helps, last_hour }) = self.0 else { return };
-        // Nodes of the first release know no transactions.
-        let is_old = |change: &Change| matches!(change.kind, ChangeKind::UpdateFeatures(_));
-        if scenario.cluster.config.contains_key("release") || scenario.changes.iter().any(is_old) {
+        if super::has_earlier_release(scenario) {
             return;
         }
         let is_lost = |topic: &&Topic| {

@@ -19,11 +19,20 @@ pub enum Profile {
     Network,
     /// Disks that fail.
     Disk,
+    /// A constant workload for two days, with a restart every few hours. Resource use must level off.
+    Steady,
 }
 
 impl Profile {
-    pub const ALL: &'static [Profile] =
-        &[Profile::Standard, Profile::Long, Profile::Calm, Profile::Nodes, Profile::Network, Profile::Disk];
+    pub const ALL: &'static [Profile] = &[
+        Profile::Standard,
+        Profile::Long,
+        Profile::Calm,
+        Profile::Nodes,
+        Profile::Network,
+        Profile::Disk,
+        Profile::Steady,
+    ];
 
     /// The word for it on command lines.
     pub fn name(self) -> &'static str {
@@ -34,6 +43,7 @@ impl Profile {
             Profile::Nodes => "nodes",
             Profile::Network => "network",
             Profile::Disk => "disk",
+            Profile::Steady => "steady",
         }
     }
 }

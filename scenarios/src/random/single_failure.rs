@@ -35,7 +35,7 @@ pub(super) fn single_failure(profile: Profile) -> BoxedStrategy<Option<SingleFai
     ];
     match profile {
         Profile::Standard | Profile::Long => weighted(0.1, drawn).boxed(),
-        Profile::Calm | Profile::Nodes | Profile::Network | Profile::Disk => Just(None).boxed(),
+        Profile::Calm | Profile::Nodes | Profile::Network | Profile::Disk | Profile::Steady => Just(None).boxed(),
     }
 }
 

@@ -41,7 +41,9 @@ pub(super) fn slow_transaction(profile: Profile) -> BoxedStrategy<Option<SlowTra
     match profile {
         Profile::Standard => weighted(0.02, drawn).boxed(),
         // A long run would move the faults past the first transaction.
-        Profile::Long | Profile::Calm | Profile::Nodes | Profile::Network | Profile::Disk => Just(None).boxed(),
+        Profile::Long | Profile::Calm | Profile::Nodes | Profile::Network | Profile::Disk | Profile::Steady => {
+            Just(None).boxed()
+        }
     }
 }
 

@@ -26,14 +26,16 @@ const HABITS: &[&str] = &[
     "group",
     "rack",
     "compression",
+    "reads",
+    "new_names",
 ];
 
 pub(super) fn fewer(table: &Table) -> Vec<Table> {
     let mut tables = Vec::new();
-    for list in ["pipelines", "consumers", "producers"] {
+    for list in ["jobs", "pipelines", "consumers", "producers"] {
         tables.extend(without_parts(table, list));
     }
-    for list in ["producers", "consumers", "pipelines"] {
+    for list in ["producers", "consumers", "pipelines", "jobs"] {
         tables.extend(with_items_changed(table, list, simpler));
     }
     tables

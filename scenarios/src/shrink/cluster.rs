@@ -10,6 +10,7 @@ const BROKERS: i64 = 3;
 pub(super) fn smaller(table: &Table) -> Vec<Table> {
     let mut tables = fewer_topics(table);
     tables.extend(one_partition(table));
+    tables.extend(younger(table));
     let Some(cluster) = table.get("cluster").and_then(Value::as_table) else { return tables };
     let mut clusters: Vec<Table> = ["controllers", "voters", "log_dirs", "config", "racks"]
         .iter()
@@ -23,6 +24,13 @@ pub(super) fn smaller(table: &Table) -> Vec<Table> {
     }
     tables.extend(clusters.into_iter().map(|cluster| with(table, "cluster", Value::Table(cluster))));
     tables
+}
+
+/// A new cluster, or one that is old in one way less.
+fn younger(table: &Table) -> Vec<Table> {
+    let Some(old) = table.get("old").and_then(Value::as_table) else { return Vec::new() };
+    let less = old.keys().filter_map(|key| drop_key(old, key)).map(|old| with(table, "old", Value::Table(old)));
+    drop_key(table, "old").into_iter().chain(less).collect()
 }
 
 /// Without one of the topics: with all that speaks of it gone, or turned to the first partition of another topic.
@@ -41,7 +49,7 @@ fn fewer_topics(table: &Table) -> Vec<Table> {
 /// Without the clients and faults of a topic.
 fn without_mentions(table: &Table, gone: &str) -> Table {
     let mut table = table.clone();
-    for list in ["producers", "consumers", "faults"] {
+    for list in ["producers", "consumers", "jobs", "faults"] {
         let mentions = |item: &Value| any_text(item, &|text| text == gone || text.contains(&format!(" {gone}/")));
         let left = items(&table, list).iter().filter_map(|item| {
             let mut item = item.clone();
@@ -58,7 +66,7 @@ fn without_mentions(table: &Table, gone: &str) -> Table {
 /// Whatever speaks of a topic speaks of another one, of whose partitions the first is always there.
 fn turned(table: &Table, from: &str, to: &str) -> Table {
     let mut table = table.clone();
-    for list in ["producers", "consumers", "faults"] {
+    for list in ["producers", "consumers", "jobs", "faults"] {
         let turned = items(&table, list).iter().map(|item| {
             let mut item = map_text(item, &|text| if text == from { to.to_owned() } else { first_of(text, from, to) });
             if let Some(topics) = item.get_mut("topics").and_then(Value::as_array_mut) {

@@ -61,7 +61,12 @@ impl Step {
             Step::Cluster => cluster::smaller(&table),
             Step::Words => words::simpler(&table),
         };
-        let read = tables.into_iter().filter_map(read);
+        let read = tables.into_iter().filter_map(read).map(|mut candidate| {
+            // With less time or longer retention, even a correct cluster is still growing at the end.
+            candidate.expect.levels_off &= candidate.length() == scenario.length()
+                && (&candidate.cluster.config, &candidate.changes) == (&scenario.cluster.config, &scenario.changes);
+            candidate
+        });
         read.filter(|candidate| candidate != scenario).collect()
     }
 }

@@ -2,6 +2,7 @@
 //!
 //! A node is addressed by its index in [`Nodes`], called `member`.
 
+pub(crate) mod disk_use;
 pub(crate) mod stored_logs;
 
 use std::collections::{BTreeMap, BTreeSet};

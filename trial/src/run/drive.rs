@@ -5,6 +5,7 @@ use std::sync::Arc;
 use evidence::{Order, What};
 use model::Time;
 use scenarios::Fault;
+use sim::Node;
 use tokio::sync::watch;
 
 use super::Simulation;
@@ -12,7 +13,7 @@ use super::setup::ReadyCluster;
 use crate::cluster;
 use crate::faults::Faults;
 use crate::faults::operator::Operator;
-use crate::nodes::Nodes;
+use crate::nodes::{Nodes, disk_use};
 use crate::results::WORKLOAD_BEGINS;
 use crate::view::ClusterView;
 use crate::workload::WorkloadContext;
@@ -20,6 +21,7 @@ use crate::workload::admin_log::{self, AdminLog};
 use crate::workload::changes::Changes;
 use crate::workload::clients::ClientStarter;
 use crate::workload::consumer::EndOffsets;
+use crate::workload::job;
 use crate::workload::phases::Windows;
 
 /// A cluster under its workload and its faults.
@@ -33,6 +35,7 @@ pub(crate) struct Workload {
     pub(super) consumer_ends: watch::Sender<EndOffsets>,
     /// The same for each pipeline of the scenario.
     pub(super) pipeline_ends: Vec<watch::Sender<EndOffsets>>,
+    pub(super) jobs: Vec<Node>,
     start: Time,
     end: Time,
 }
@@ -71,9 +74,13 @@ impl Workload {
         starter.producers();
         let (readers, sleepers) = starter.consumers(&consumer_ends);
         let pipeline_ends = starter.pipelines();
+        let jobs = job::start_all(world, scenario, &context, end);
+        if scenario.expect.levels_off {
+            world.spawn(disk_use::measure(nodes.clone(), scenario.length()));
+        }
         sleepers.into_iter().for_each(|sleeper| faults.add_sleeper(sleeper, &nodes));
         (progress.workload, progress.readers) = (Some((start, end)), readers);
-        Workload { nodes, faults, operator, changes, context, consumer_ends, pipeline_ends, start, end }
+        Workload { nodes, faults, operator, changes, context, consumer_ends, pipeline_ends, jobs, start, end }
     }
 
     /// Injects each fault when it is due, until the scenario's time is up.

@@ -29,9 +29,9 @@ use sim::{WORLD_EPOCH, World};
 use self::drive::Workload;
 pub use self::judge::quoted;
 use self::monitor::{Monitor, Observations};
-use crate::cluster;
 use crate::results::{Finished, bounds};
 use crate::workload::clients::Readers;
+use crate::{cluster, old};
 
 /// Added to the time limit, for the short waits between the steps.
 const SLACK: Duration = Duration::from_secs(60);
@@ -140,7 +140,7 @@ impl Simulation {
 }
 
 fn time_limit(scenario: &Scenario) -> Duration {
-    setup::STARTUP_MAX + scenario.length() + recover::duration_max(scenario) + SLACK
+    setup::STARTUP_MAX + old::duration_max(scenario) + scenario.length() + recover::duration_max(scenario) + SLACK
 }
 
 fn sim_options(scenario: &Scenario, seed: u64, options: &Options, clients: Clients, monitor: Monitor) -> sim::Options {

@@ -17,8 +17,8 @@ use super::degraded::{self, Conditions};
 use super::drive::Workload;
 use crate::faults::{operator, restart_if_failed};
 use crate::nodes::{Role, stored_logs};
-use crate::workload::clients;
 use crate::workload::tasks::{self, Probed, ReadAll, end_offsets, probe, read_all};
+use crate::workload::{clients, job};
 
 /// How long the cluster may take to converge, unless the scenario sets `quiet.within`.
 const CONVERGENCE_DEFAULT: Duration = Duration::from_secs(60);
@@ -38,7 +38,7 @@ const IDLE_WITH_GROUPS: Duration = Duration::from_secs(18);
 
 /// The share of a run's time limit that is set aside for this step.
 pub(super) fn duration_max(scenario: &Scenario) -> Duration {
-    operator::FINISHING_MAX + IN_FLIGHT_MAX + 2 * convergence_max(scenario) + 2 * READING_MAX
+    operator::FINISHING_MAX + 2 * IN_FLIGHT_MAX + 2 * convergence_max(scenario) + 2 * READING_MAX
 }
 
 /// Runs the whole step. A failed check is recorded and the next one follows, unless it depends on the first.
@@ -82,6 +82,7 @@ async fn converge(simulation: &mut Simulation, workload: &mut Workload, conditio
     let is_producer = |role: Role| matches!(role, Role::Producer(_));
     clients::wait_for(&workload.nodes, is_producer, IN_FLIGHT_MAX).await;
     clients::end(&workload.nodes, is_producer, recorder);
+    job::end_all(world, &workload.jobs, IN_FLIGHT_MAX).await;
     if let Some(broken) = broken {
         let converged = wait_for_convergence(simulation, workload, &broken).await;
         simulation.progress.missed.extend(converged.err());

@@ -10,6 +10,7 @@ use super::Simulation;
 use crate::cluster::{self, Plan};
 use crate::faults::operator;
 use crate::nodes::Nodes;
+use crate::old::{self, OldLogs};
 use crate::workload::tasks::{self, create_topics};
 
 /// How long the cluster may take to form and to create its topics.
@@ -29,13 +30,13 @@ pub(crate) async fn start_cluster(simulation: &mut Simulation, mut plans: Vec<Pl
     operator::prepare(&mut plans, scenario);
     let late = scenario.late_brokers();
     for plan in &plans {
+        let member = nodes.add_server(plan);
         if late.contains(&plan.id.0.unsigned_abs()) {
-            let member = nodes.add_server(plan);
             nodes.hold(member);
-        } else {
-            nodes.start_server(plan);
         }
     }
+    let old_logs = OldLogs::write(&nodes, scenario).await?;
+    nodes.servers().for_each(|member| nodes.start_if_down(member));
     let mut bootstrap = cluster::bootstrap(&plans);
     bootstrap.extend(operator::later_addresses(&bootstrap, scenario));
 
@@ -46,5 +47,6 @@ pub(crate) async fn start_cluster(simulation: &mut Simulation, mut plans: Vec<Pl
         .ok_or_else(|| format!("the cluster did not start and create its topics within {} s", STARTUP_MAX.as_secs()))?;
     topics.iter().for_each(|(name, info)| monitor.name_topic(name, info.id));
     progress.topics.clone_from(&topics);
+    old::finish(&nodes, scenario, &bootstrap, old_logs).await?;
     Ok(ReadyCluster { nodes, bootstrap, topics })
 }

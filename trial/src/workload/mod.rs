@@ -7,6 +7,7 @@ pub(crate) mod changes;
 pub(crate) mod clients;
 pub(crate) mod consumer;
 pub(crate) mod extremes;
+pub(crate) mod job;
 mod member;
 pub(crate) mod phases;
 pub(crate) mod pipeline;

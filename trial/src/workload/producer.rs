@@ -18,6 +18,7 @@ use sim::{SimHost, Stream};
 
 use super::{Identity, WorkloadContext, sleep_until};
 use crate::nodes::ClientStatus;
+use crate::old::OldProducer;
 
 /// One send in so many is of several records.
 const BURST_ODDS: u64 = 10;
@@ -48,6 +49,8 @@ pub(crate) struct ProducerTask {
     /// Which producer of the run, from 1; no two have the same.
     pub(crate) number: u32,
     pub(crate) plan: scenarios::Producer,
+    /// What its first process continues.
+    pub(crate) old: Option<OldProducer>,
     pub(crate) from: Time,
     pub(crate) to: Time,
     /// Chance of this producer alone, from its beginning at each start.
@@ -71,6 +74,11 @@ impl ProducerTask {
         sleep_until(&host, self.from).await;
         let topic: Arc<str> = self.plan.topic.as_str().into();
         let producer = client::Producer::new(host.clone(), self.config(&host));
+        if let Some(old) = self.old.filter(|_| self.counter.load(Ordering::Relaxed) == 0) {
+            let partitions = self.context.topics.get(&self.plan.topic).map_or(0, |topic| topic.partitions.len());
+            let sequence = |index| (client::TopicPartition::new(&topic, index), old.next_sequence);
+            producer.resume(old.id, old.epoch, (0..partitions as i32).map(sequence).collect());
+        }
         let interval = self.plan.rate.interval();
         let mut due = self.from.max(host.world_time());
         while due < self.to {

@@ -224,6 +224,12 @@ impl<H: Host> Producer<H> {
         }
     }
 
+    /// Continues an idempotent producer that has written before, with the next sequence number of each of its partitions. Call it before
+    /// the first record.
+    pub fn resume(&self, id: model::ProducerId, epoch: i16, next_sequences: Vec<(crate::TopicPartition, i32)>) {
+        let _ = self.commands.send(Command::Resume(Identity { id, epoch }, next_sequences));
+    }
+
     /// From now on its batches are those of this producer, and begin at zero.
     fn go_on_as(&self, identity: Identity) {
         // An error means that the sender is gone, and then nothing is written any more.

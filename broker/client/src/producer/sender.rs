@@ -27,6 +27,7 @@ const COMMANDS_AT_ONCE: usize = 1024;
 pub(super) enum Command {
     Submit(Submitted),
     GoOnAs(Identity),
+    Resume(Identity, Vec<(TopicPartition, i32)>),
     /// The next transaction begins.
     GoOn,
     /// Sends what lingers, and answers once nothing waits any more.
@@ -187,6 +188,11 @@ impl<H: Host> Sender<H> {
                     sequences.go_on_as(identity);
                 }
                 self.begin_transaction();
+            }
+            Command::Resume(identity, next) => {
+                if let Some(sequences) = &mut self.sequences {
+                    sequences.resume(identity, next);
+                }
             }
             Command::GoOn => self.begin_transaction(),
             Command::Flush(reply) => self.flushes.push(reply),

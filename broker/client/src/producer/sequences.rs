@@ -69,6 +69,12 @@ impl Sequences {
         *self = Sequences { identity: Some(identity), lines: BTreeMap::new() };
     }
 
+    /// Continues where an earlier process of this producer has stopped.
+    pub(super) fn resume(&mut self, identity: Identity, next: Vec<(TopicPartition, i32)>) {
+        let line = |(partition, next)| (partition, Line { identity, next, known_to: None, broken: None });
+        *self = Sequences { identity: Some(identity), lines: next.into_iter().map(line).collect() };
+    }
+
     /// The brokers do not know this producer any more: it must become another.
     pub(super) fn forget_identity(&mut self) {
         self.identity = None;

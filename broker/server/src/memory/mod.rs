@@ -29,7 +29,7 @@ pub(crate) use self::account::{Account, Charge, Need, Waiting};
 use self::pool::Pool;
 pub(crate) use self::pool::Usage;
 use self::producers::ProducerLimit;
-pub(crate) use self::producers::StateBytes;
+pub(crate) use self::producers::{StateBytes, has_expired};
 use self::spare::SpareBuffers;
 pub(crate) use self::stalls::{STALL_CHECK_INTERVAL, Stalls};
 
@@ -42,6 +42,8 @@ pub(crate) struct Memory {
     pool: Mutex<Pool>,
     /// A copy of what the pool has in use, for decisions that need no lock.
     used: AtomicUsize,
+    /// What the state of all partitions took at the last tick.
+    state_bytes: AtomicUsize,
     /// Notified when a connection begins to wait.
     shortage: Notify,
     pub(crate) producers: ProducerLimit,
@@ -55,6 +57,7 @@ impl Memory {
             planted,
             pool: Mutex::new(Pool::new(limit, planted)),
             used: AtomicUsize::new(0),
+            state_bytes: AtomicUsize::new(0),
             shortage: Notify::new(),
             producers: ProducerLimit::new(limit),
             buffers: SpareBuffers::default(),
@@ -90,6 +93,10 @@ impl Memory {
     /// Called regularly with what the producer state of all partitions takes.
     pub(crate) fn tick(&self, host: &impl Host, state: StateBytes) {
         self.set_state(host.now(), state);
+        let bytes = state.producers + state.aborted;
+        if self.state_bytes.swap(bytes, Ordering::Relaxed) != bytes {
+            host.witness(Event::StateMeasured { bytes: bytes as u64 });
+        }
         if let Some(used) = self.report() {
             host.witness(used);
         }

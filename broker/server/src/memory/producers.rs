@@ -4,7 +4,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use model::Time;
+use model::{Time, Timestamp};
 use parking_lot::Mutex;
 
 /// Replaces a longer `producer.id.expiration.ms` when the state nears its limit. Well above the time for which clients retry a batch
@@ -14,11 +14,20 @@ const SHORT_EXPIRATION: Duration = Duration::from_secs(15 * 60);
 /// How long a refused first batch has to come again before the batches behind it may overtake it.
 const RETRY_TIME: Duration = Duration::from_secs(30);
 
+/// Whether a producer has expired that this process has seen `idle` for so long, and whose last record has the timestamp `last`.
+///
+/// The timestamp counts too, or a broker that restarts more often than `expiration` would keep every producer for ever. It does not count
+/// alone, because a producer of old events may still be retrying.
+pub(crate) fn has_expired(idle: Duration, last: Timestamp, now: Timestamp, expiration: Duration) -> bool {
+    let age = Duration::from_millis(u64::try_from(now.0.saturating_sub(last.0)).unwrap_or(0));
+    expiration <= idle || SHORT_EXPIRATION <= idle && expiration <= age
+}
+
 /// Estimated memory of what logs know about their producers.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct StateBytes {
     pub(crate) producers: usize,
-    /// Only retention frees these, so refusing producers would not help.
+    /// Only retention and compaction free these, so refusing producers would not help.
     pub(crate) aborted: usize,
 }
 

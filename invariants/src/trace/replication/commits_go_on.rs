@@ -3,6 +3,9 @@
 //!
 //! Asked while no fault goes on, and none did for [`RECOVERY`], of a leader that has enough replicas in sync. Whoever begins to lead or to
 //! follow begins anew.
+//!
+//! As in Kafka, a follower adds a partition only to its next fetch. So a scenario that raises `replica.fetch.wait.max.ms` allows a pause
+//! that is longer by as much.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map;
@@ -52,7 +55,9 @@ impl CommitsGoOn {
         }
         self.judged += 1;
         let pause = now.since(since.max(self.calm_from));
-        if pause <= PAUSE_MAX {
+        let fetch_wait =
+            || world.orders.configured("replica.fetch.wait.max.ms")?.parse().ok().map(Duration::from_millis);
+        if pause <= PAUSE_MAX || fetch_wait().is_some_and(|wait| pause <= PAUSE_MAX + wait) {
             return Ok(());
         }
         Err(format!(

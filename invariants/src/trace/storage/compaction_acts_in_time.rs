@@ -5,12 +5,15 @@
 //! `log.cleaner.backoff.ms` and [`SLACK`]: whatever `min.cleanable.dirty.ratio` is, all of it is dirty.
 //!
 //! Not asked of a log that the world or its broker's disk did harm to, nor where a transaction is open or `min.compaction.lag.ms` is set.
+//!
+//! Also broken if a leader's first compaction of a log without transactions finds several segments that were committed that long ago,
+//! although there was no fault meanwhile and its cleaner compacted nothing else: another log has held it up.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use evidence::{Entry, What};
-use model::{Event, PartitionId, Time};
+use model::{Event, Offset, PartitionId, Time, Timestamp};
 
 use crate::trace::{Invariant, NodeId, World};
 
@@ -26,7 +29,62 @@ const FILE_BYTES_MIN: u64 = 512;
 #[derive(Clone, Default)]
 pub(crate) struct CompactionActsInTime {
     compacted: BTreeSet<(PartitionId, NodeId)>,
+    /// Logs whose first compaction has replaced a segment, or has ended.
+    begun: BTreeSet<(PartitionId, NodeId)>,
+    /// When each node last did either.
+    busy_at: BTreeMap<NodeId, Time>,
+    /// The last long time in which each node did neither.
+    idle: BTreeMap<NodeId, (Time, Time)>,
+    late: BTreeMap<(PartitionId, NodeId), Late>,
+    faults: BTreeSet<u32>,
+    fault_ended_at: Time,
     judged: u64,
+}
+
+/// The first compaction of a log, after its cleaner has been idle for too long.
+#[derive(Clone)]
+struct Late {
+    began: Timestamp,
+    /// The high watermark when the cleaner should have begun.
+    committed: Offset,
+    /// Segments below it that were replaced so far.
+    files: usize,
+}
+
+fn backoff(world: &World) -> Option<Duration> {
+    world.orders.configured("log.cleaner.backoff.ms")?.parse().ok().map(Duration::from_millis)
+}
+
+/// Since when the settings of a topic have let the cleaner compact all its full segments.
+fn compacted_since(world: &World, topic: &str) -> Option<Time> {
+    let (policies, since) = world.orders.setting(topic, "cleanup.policy")?;
+    let lags = world.orders.setting(topic, "min.compaction.lag.ms");
+    let may_wait = lags.is_some_and(|(lags, _)| lags.iter().any(|lag| *lag != "0"));
+    (policies.iter().all(|policy| policy.contains("compact")) && !may_wait).then_some(since)
+}
+
+impl CompactionActsInTime {
+    fn note_work(&mut self, node: NodeId, now: Time, world: &World) {
+        let before = self.busy_at.insert(node, now).unwrap_or(Time::ZERO);
+        if backoff(world).is_some_and(|backoff| backoff + SLACK < now.since(before)) {
+            self.idle.insert(node, (before, now));
+        }
+    }
+
+    /// What was committed a backoff and [`SLACK`] before the node's idle time ended, if nothing kept it from compacting that.
+    fn committed_while_idle(&self, partition: PartitionId, node: NodeId, world: &World) -> Option<Offset> {
+        let (replica, &(idle_from, idle_to)) = (world.replica(partition, node)?, self.idle.get(&node)?);
+        let since = compacted_since(world, world.topic_names().get(&partition.topic)?)?;
+        let free_since = since.max(idle_from).max(self.fault_ended_at).max(replica.took_its_part_at).min(idle_to);
+        let wait = idle_to.since(free_since).checked_sub(backoff(world)? + SLACK)?;
+        let is_excused = !self.faults.is_empty()
+            || replica.leading.is_none()
+            || replica.is_hurt
+            || !replica.transactions.is_empty()
+            || world.troubled.iter().any(|(_, troubled)| *troubled == node)
+            || world.orders.configured("log.cleaner.io.max.bytes.per.second").is_some();
+        (!is_excused).then_some(world.partition(partition)?.high_watermark_at(free_since + wait))
+    }
 }
 
 impl Invariant for CompactionActsInTime {
@@ -38,30 +96,52 @@ impl Invariant for CompactionActsInTime {
         true
     }
 
-    fn observe(&mut self, entry: &Entry, node: NodeId, _: &World) -> Result<(), String> {
-        if let What::Witnessed(Event::Compacted { partition, .. }) = &entry.what {
-            self.judged += 1;
-            self.compacted.insert((*partition, node));
+    fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
+        match entry.what {
+            What::FaultBegan { id, .. } => _ = self.faults.insert(id),
+            What::FaultEnded { id } => {
+                self.faults.remove(&id);
+                self.fault_ended_at = entry.time;
+            }
+            What::Witnessed(Event::CompactionEnded { partition }) => {
+                self.begun.insert((partition, node));
+                self.note_work(node, entry.time, before);
+            }
+            What::Witnessed(Event::Compacted { partition, to, now: began, .. }) => {
+                self.judged += 1;
+                self.compacted.insert((partition, node));
+                self.note_work(node, entry.time, before);
+                if self.begun.insert((partition, node))
+                    && let Some(committed) = self.committed_while_idle(partition, node, before)
+                {
+                    self.late.insert((partition, node), Late { began, committed, files: 0 });
+                }
+                let late = self.late.get_mut(&(partition, node));
+                let Some(late) = late.filter(|late| late.began == began && to <= late.committed) else { return Ok(()) };
+                late.files += 1;
+                if FILES_MIN <= late.files {
+                    let (words, name) = (before.words(partition), before.name(node));
+                    return Err(format!(
+                        "{words}: the cleaner of {name} was idle, although the log had {FILES_MIN} segments to compact"
+                    ));
+                }
+            }
+            _ => {}
         }
         Ok(())
     }
 
     fn at_end(&self, world: &World) -> Result<(), String> {
-        let backoff = world.orders.configured("log.cleaner.backoff.ms").and_then(|backoff| backoff.parse().ok());
-        let Some(backoff) = backoff.map(Duration::from_millis) else { return Ok(()) };
+        let Some(backoff) = backoff(world) else { return Ok(()) };
         for kept in &world.kept {
             let Some(partition) = kept.partition else { continue };
             let (Some(state), Some(replica)) = (world.partition(partition), world.replica(partition, kept.node)) else {
                 continue;
             };
-            let Some((policies, since)) = world.orders.setting(&kept.name.0, "cleanup.policy") else { continue };
-            let lags = world.orders.setting(&kept.name.0, "min.compaction.lag.ms");
-            let may_wait = lags.is_some_and(|(lags, _)| lags.iter().any(|lag| *lag != "0"));
+            let Some(since) = compacted_since(world, &kept.name.0) else { continue };
             let last_change = state.advances.last().map_or(Time::ZERO, |(at, _)| *at);
-            let is_due = policies.iter().all(|policy| policy.contains("compact"))
-                && backoff + SLACK < world.now.since(last_change.max(since));
-            let is_excused = may_wait
-                || replica.is_hurt
+            let is_due = backoff + SLACK < world.now.since(last_change.max(since));
+            let is_excused = replica.is_hurt
                 || world.troubled.contains(&(partition, kept.node))
                 || replica.transactions.told().is_none_or(|told| !told.open.is_empty());
             let files = kept.segments.iter().filter(|segment| FILE_BYTES_MIN <= segment.bytes).count();

@@ -5,6 +5,10 @@
 //! compaction first kept it, by the wall clocks of those who compacted. Also if (d) it keeps a record that was never at its offset.
 //! What one node took rightly, others may take at any time. Records whose keys nobody told prove nothing.
 //!
+//! Aborted records may go at any time, and neither they nor those of an open transaction supersede anything. A marker must stay (e)
+//! while a record of its transaction is left, (f) for as long as a tombstone, and (g) until every replica that has a batch of its
+//! transaction has the marker too.
+//!
 //! Leaders of different epochs may write different records at one offset. The one that counts is in the committed log, and need not be
 //! the later one: a leader can be replaced before it replicates anything. After an unclean election more than one may have been
 //! committed, so records at or before such an offset prove nothing.
@@ -12,8 +16,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use evidence::{Entry, What};
-use model::{Event, KeySent, LeaderEpoch, Offset, PartitionId, Timestamp};
+use model::{Event, KeySent, LeaderEpoch, Offset, PartitionId, ProducerId, Timestamp};
 
+use super::compacted_transactions::{Outcome, Transactions};
 use crate::trace::shadow::Shadow;
 use crate::trace::{Invariant, NodeId, World};
 
@@ -40,17 +45,22 @@ struct Kept {
 struct Keys {
     /// By offset, then epoch.
     records: Vec<Record>,
-    /// Of each key, where its records are.
-    places: BTreeMap<u64, Vec<(Offset, LeaderEpoch)>>,
+    /// Of each key, where its records are, and where their batches begin.
+    places: BTreeMap<u64, Vec<(Offset, LeaderEpoch, Offset)>>,
     /// Leaders of different epochs told of them.
     disputed: BTreeSet<Offset>,
     compactions: Vec<Compaction>,
+    transactions: Transactions,
+    /// Markers that some node removed, and might.
+    removed_markers: BTreeSet<Offset>,
 }
 
 /// A record, as the leader of `epoch` told of it.
 #[derive(Clone)]
 struct Record {
     offset: Offset,
+    /// Of its batch.
+    base: Offset,
     epoch: LeaderEpoch,
     key: KeySent,
     /// Somebody took it, and might.
@@ -74,26 +84,39 @@ struct Committed<'a> {
 }
 
 impl Committed<'_> {
+    fn of(partition: PartitionId, world: &World) -> Committed<'_> {
+        let state = world.partition(partition);
+        Committed {
+            log: state.map(|state| &state.canonical),
+            high_watermark: world.high_watermark(partition),
+            has_given_up: state.is_some_and(|state| state.has_given_up()),
+        }
+    }
+
     /// False if the record at `offset` is known to be from another epoch.
     fn may_hold(&self, offset: Offset, epoch: LeaderEpoch) -> bool {
         self.log.and_then(|log| log.holding(offset)).is_none_or(|batch| batch.epoch == epoch)
     }
+
+    fn holds(&self, offset: Offset, epoch: LeaderEpoch) -> bool {
+        offset < self.high_watermark && self.may_hold(offset, epoch)
+    }
 }
 
 impl Keys {
-    /// The leader of `epoch` wrote a record with this key at `offset`.
-    fn tell(&mut self, offset: Offset, epoch: LeaderEpoch, key: KeySent) {
+    /// The leader of `epoch` wrote a record with this key at `offset`, in the batch that begins at `base`.
+    fn tell(&mut self, base: Offset, offset: Offset, epoch: LeaderEpoch, key: KeySent) {
         let first = self.first_from(offset);
         let rivals = &self.records[first..self.first_from(offset.plus(1))];
         if rivals.iter().any(|rival| rival.epoch != epoch) {
             self.disputed.insert(offset);
         }
-        let place = (offset, epoch);
-        let record = Record { offset, epoch, key, is_gone: false };
+        let place = (offset, epoch, base);
+        let record = Record { offset, base, epoch, key, is_gone: false };
         match rivals.binary_search_by_key(&epoch, |rival| rival.epoch) {
             Ok(at) => {
                 let replaced = std::mem::replace(&mut self.records[first + at], record);
-                self.places.entry(replaced.key.key).or_default().retain(|other| *other != place);
+                self.places.entry(replaced.key.key).or_default().retain(|other| (other.0, other.1) != (offset, epoch));
             }
             Err(at) => self.records.insert(first + at, record),
         }
@@ -111,28 +134,89 @@ impl Keys {
 
     /// Why this record may not be gone at the time `now`, if it may not.
     fn must_stay(&self, record: &Record, now: Timestamp, committed: &Committed<'_>) -> Option<&'static str> {
-        let Record { offset, key: record, .. } = *record;
+        let Record { offset, base, epoch, key: record, .. } = *record;
         if committed.high_watermark <= offset {
             return Some("which is not committed");
         }
+        let outcome = |base, epoch| self.transactions.outcome(base, epoch, |at, epoch| committed.holds(at, epoch));
+        match outcome(base, epoch) {
+            // Its marker may have been lost.
+            _ if committed.has_given_up && self.transactions.writer(base, epoch).is_some() => return None,
+            Outcome::Aborted => return None,
+            Outcome::Open => return Some("whose transaction is open"),
+            Outcome::Counts => {}
+        }
         let of_key = &self.places[&record.key];
-        let later = of_key[of_key.partition_point(|(other, _)| *other <= offset)..].iter();
-        let mut later = later.take_while(|(next, _)| *next < committed.high_watermark);
+        let later = of_key[of_key.partition_point(|(other, ..)| *other <= offset)..].iter();
+        let mut later = later.take_while(|(next, ..)| *next < committed.high_watermark);
+        let counts = |next, epoch, base| committed.may_hold(next, epoch) && outcome(base, epoch) == Outcome::Counts;
         // What an unclean election took from the log may have been committed before.
-        if later.any(|&(next, epoch)| committed.has_given_up || committed.may_hold(next, epoch)) {
+        if later.any(|&(next, epoch, base)| committed.has_given_up || counts(next, epoch, base)) {
             return None;
         }
         if !record.is_tombstone {
             return Some("which is the latest for its key");
         }
+        (!self.is_past_horizon(offset, now)).then_some("which is a tombstone younger than delete.retention.ms")
+    }
+
+    /// True if a compaction passed this offset at least `delete.retention.ms` before `now`.
+    fn is_past_horizon(&self, offset: Offset, now: Timestamp) -> bool {
         let mut passed =
             self.compactions.iter().filter(|compaction| compaction.from <= offset && offset < compaction.to);
-        let is_old = passed.any(|first| first.now.0.saturating_add(first.delete_retention_ms) <= now.0);
-        (!is_old).then_some("which is a tombstone younger than delete.retention.ms")
+        passed.any(|first| first.now.0.saturating_add(first.delete_retention_ms) <= now.0)
+    }
+
+    /// Judges the markers that a batch without records stands for, in a log that begins at `start`.
+    fn remove_markers(
+        &mut self,
+        batch: &Kept,
+        start: Offset,
+        now: Timestamp,
+        committed: &Committed<'_>,
+    ) -> Result<(), (Offset, String)> {
+        let ended = self.transactions.ended_in(batch.base..batch.end, |at, epoch| committed.holds(at, epoch));
+        for (producer, offsets) in ended {
+            let marker = offsets.end;
+            if !self.removed_markers.insert(marker) {
+                continue;
+            }
+            let is_left = |record: &&Record| {
+                let is_own = self.transactions.writer(record.base, record.epoch) == Some(producer);
+                is_own && !record.is_gone && committed.may_hold(record.offset, record.epoch)
+            };
+            let records = &self.records[self.first_from(offsets.start.max(start).min(marker))..self.first_from(marker)];
+            if let Some(record) = records.iter().find(is_left) {
+                return Err((marker, format!("but its transaction still has a record at offset {}", record.offset)));
+            }
+            if !self.is_past_horizon(marker, now) {
+                return Err((marker, "before delete.retention.ms has passed".into()));
+            }
+        }
+        Ok(())
     }
 }
 
 impl CompactionKeepsTheLast {
+    /// The removed marker that should have ended the transaction which this replica has open below `offset`.
+    fn missed_marker(
+        &self,
+        partition: PartitionId,
+        node: NodeId,
+        producer: ProducerId,
+        offset: Offset,
+        world: &World,
+    ) -> Option<Offset> {
+        let keys = self.logs.get(&partition).filter(|keys| !keys.removed_markers.is_empty())?;
+        let replica = world.replica(partition, node).filter(|replica| !replica.is_hurt)?;
+        let last = replica.transactions.last(producer, offset).filter(|last| !last.is_marker())?;
+        let committed = Committed::of(partition, world);
+        let (marker, _) =
+            keys.transactions.next_marker(producer, last.offset, |at, epoch| committed.holds(at, epoch))?;
+        let is_missed = marker < offset && keys.removed_markers.contains(&marker) && replica.start <= last.offset;
+        (is_missed && !committed.has_given_up && replica.transactions.told().is_some()).then_some(marker)
+    }
+
     fn judge(
         &mut self,
         partition: PartitionId,
@@ -141,10 +225,8 @@ impl CompactionKeepsTheLast {
         world: &World,
     ) -> Result<(), String> {
         self.judged += 1;
-        let high_watermark = world.high_watermark(partition);
-        let has_given_up = world.partition(partition).is_some_and(|state| state.has_given_up());
-        let log = world.partition(partition).map(|state| &state.canonical);
-        let committed = Committed { log, high_watermark, has_given_up };
+        let committed = Committed::of(partition, world);
+        let Committed { high_watermark, has_given_up, .. } = committed;
         let name = world.name(node);
         let (from, to, now) = (compaction.from, compaction.to, compaction.now);
         if high_watermark < to {
@@ -152,8 +234,14 @@ impl CompactionKeepsTheLast {
                 "{partition}: {name} compacts {from}..{to}, but the high watermark is {high_watermark}"
             ));
         }
+        let start = world.replica(partition, node).map_or(Offset::ZERO, |replica| replica.start);
         let keys = self.logs.entry(partition).or_default();
         for batch in self.pending.remove(&(partition, node)).unwrap_or_default() {
+            if batch.offsets.is_empty() && !has_given_up {
+                keys.remove_markers(&batch, start, now, &committed).map_err(|(marker, why)| {
+                    format!("{partition}: compaction on {name} removes the marker at offset {marker}, {why}")
+                })?;
+            }
             let mut kept = batch.offsets;
             kept.sort_unstable();
             if let Some(strange) = kept.iter().find(|&&offset| offset < batch.base || batch.end <= offset) {
@@ -184,6 +272,11 @@ impl CompactionKeepsTheLast {
     }
 }
 
+/// None for a follower, which only copies.
+fn leader_epoch(world: &World, partition: PartitionId, node: NodeId) -> Option<LeaderEpoch> {
+    world.replica(partition, node)?.leading
+}
+
 impl Invariant for CompactionKeepsTheLast {
     fn name(&self) -> &'static str {
         NAME
@@ -194,9 +287,29 @@ impl Invariant for CompactionKeepsTheLast {
             What::Witnessed(Event::KeysWritten { partition, epoch, base, keys }) => {
                 let known = self.logs.entry(*partition).or_default();
                 for (delta, key) in (0..).zip(keys) {
-                    known.tell(base.plus(delta), *epoch, *key);
+                    known.tell(*base, base.plus(delta), *epoch, *key);
                 }
                 Ok(())
+            }
+            &What::Witnessed(Event::TransactionAppended { partition, producer, base, .. }) => {
+                if let Some(epoch) = leader_epoch(before, partition, node) {
+                    self.logs.entry(partition).or_default().transactions.note_batch(producer, base, epoch);
+                }
+                Ok(())
+            }
+            &What::Witnessed(Event::TransactionMarked { partition, producer, is_commit, offset, .. }) => {
+                if let Some(epoch) = leader_epoch(before, partition, node) {
+                    let known = self.logs.entry(partition).or_default();
+                    known.transactions.note_marker(producer, offset, epoch, is_commit);
+                }
+                match self.missed_marker(partition, node, producer, offset, before) {
+                    Some(missed) => Err(format!(
+                        "{partition}: {} has a transaction of producer {producer} without its marker at offset \
+                         {missed}, and ends it with the marker at offset {offset}",
+                        before.name(node)
+                    )),
+                    None => Ok(()),
+                }
             }
             What::Witnessed(Event::BatchCompacted { partition, base, end, kept, .. }) => {
                 let batch = Kept { base: *base, end: *end, offsets: kept.clone() };

@@ -49,11 +49,12 @@ impl Invariant for RecoveryKeepsSynced {
                     before.name(node)
                 ))
             }
-            What::Witnessed(Event::Recovered { partition, log_end, .. }) => {
+            What::Witnessed(Event::Recovered { partition, log_start, log_end, .. }) => {
                 self.judged += 1;
                 let name = before.name(node);
                 let Some(replica) = before.replica(partition, node) else {
-                    if log_end <= Offset::ZERO || !before.is_seen_from_start(node) {
+                    let is_imported = before.is_imported(partition, log_start, log_end);
+                    if log_end <= Offset::ZERO || is_imported || !before.is_seen_from_start(node) {
                         return Ok(());
                     }
                     return Err(format!(

@@ -170,7 +170,7 @@ impl Invariant for RetentionTakesWhatItMay {
             What::Witnessed(Event::LogStartAdvanced { partition, to, reason, .. }) => {
                 self.advanced(*partition, *to, *reason, node, before)
             }
-            What::Witnessed(Event::Recovered { partition, log_start, .. }) => {
+            What::Witnessed(Event::Recovered { partition, log_start, log_end, .. }) => {
                 self.judged += 1;
                 // It may have been on disk before its node could say so.
                 let led = self.led.entry(*partition).or_default();
@@ -188,7 +188,7 @@ impl Invariant for RetentionTakesWhatItMay {
                 }
                 let high_watermark = before.high_watermark(*partition);
                 let is_past = high_watermark < *log_start && !has_given_up(*partition, before);
-                if is_past && before.is_seen_from_start(node) {
+                if is_past && before.is_seen_from_start(node) && !before.is_imported(*partition, *log_start, *log_end) {
                     return Err(format!(
                         "{partition}: the log of {} starts at {log_start} after a restart, but the high watermark is \
                          {high_watermark}",

@@ -4,8 +4,11 @@
 //! batches and markers of that log make, one read after the other. With one too many, readers of decided records stand still for ever; with
 //! one too few they read what is undecided or was aborted. Nothing is asked about those that begin below the log's start, nor of a log of
 //! which the world itself destroyed a part on this node.
+//!
+//! Compaction removes the batches of a transaction from the first on. A replica may then know it by a later first offset, and need not
+//! know it once the last batch is gone.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use evidence::{Entry, What};
 use model::{Event, Offset, ProducerId};
@@ -30,13 +33,18 @@ impl Invariant for TransactionsAreWhatTheLogTells {
         let Some(replica) = before.replica(partition, node).filter(|replica| !replica.is_hurt) else { return Ok(()) };
         let Some(told) = replica.transactions.told().filter(|_| before.is_seen_from_start(node)) else { return Ok(()) };
         self.judged += 1;
+        let is_compacted = |offset: Offset| replica.log.holding(offset).is_some_and(|batch| batch.is_compacted());
+        // Only an unclean election can take the marker of a transaction that was compacted.
+        let has_given_up = before.partition(partition).is_some_and(|state| state.has_given_up());
+        let is_reopened =
+            |producer| has_given_up && told.open.get(&producer).is_some_and(|(first, _)| is_compacted(*first));
         let lies_in = |first: &Offset| start <= *first;
         let known: BTreeSet<(ProducerId, Offset)> = open.iter().copied().filter(|(_, first)| lies_in(first)).collect();
         let really =
             told.open.iter().map(|(producer, (first, _))| (*producer, *first)).filter(|(_, first)| lies_in(first));
         let really: BTreeSet<(ProducerId, Offset)> = really.collect();
         let name = before.name(node);
-        if let Some((producer, first)) = known.symmetric_difference(&really).next() {
+        if let Some((producer, first)) = known.symmetric_difference(&really).find(|(id, _)| !is_reopened(*id)) {
             let (says, is) =
                 if known.contains(&(*producer, *first)) { ("open", "not open") } else { ("not open", "open") };
             return Err(format!(
@@ -47,7 +55,21 @@ impl Invariant for TransactionsAreWhatTheLogTells {
         let inside = |list: &[(ProducerId, Offset, Offset)]| -> BTreeSet<(ProducerId, Offset, Offset)> {
             list.iter().copied().filter(|(_, first, _)| lies_in(first)).collect()
         };
-        if let Some((producer, first, marker)) = inside(aborted).symmetric_difference(&inside(&told.aborted)).next() {
+        let firsts = |list: &[(ProducerId, Offset, Offset)]| -> BTreeMap<(ProducerId, Offset), Offset> {
+            list.iter().map(|&(producer, first, marker)| ((producer, marker), first)).collect()
+        };
+        let (known_firsts, real_firsts) = (firsts(aborted), firsts(&told.aborted));
+        let is_explained = |&(producer, _, marker): &(ProducerId, Offset, Offset)| {
+            let Some(&first) = real_firsts.get(&(producer, marker)) else { return false };
+            let Some(last) = replica.transactions.last(producer, marker).map(|last| last.offset) else { return false };
+            let is_gone = |offset| offset < start || is_compacted(offset);
+            match known_firsts.get(&(producer, marker)) {
+                Some(known) => is_gone(first) && (first..=last).contains(known),
+                None => is_gone(last),
+            }
+        };
+        let (known, really) = (inside(aborted), inside(&told.aborted));
+        if let Some((producer, first, marker)) = known.symmetric_difference(&really).find(|one| !is_explained(one)) {
             let says = if aborted.contains(&(*producer, *first, *marker)) { "was" } else { "was not" };
             return Err(format!(
                 "{partition}: according to {name}, the transaction of producer {producer} from offset {first} to \

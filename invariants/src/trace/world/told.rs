@@ -35,6 +35,9 @@ impl World {
             What::Ordered { id, order } => self.orders.ordered(*id, order, entry.time),
             What::OrderDone { id } => self.orders.done(*id, entry.time),
             What::LogKept { directory, topic, clock, segments } => self.keep(node, directory, *topic, *clock, segments),
+            What::LogImported { topic, index, start, end } => {
+                self.imported.insert((topic.clone(), *index), (*start, *end));
+            }
             What::Operator(OperatorStep::DiskSaved) => {
                 let replicas = self.partitions_of(node).map(|(id, replica)| (id, replica.clone())).collect();
                 self.saved.insert(node, replicas);
@@ -50,6 +53,7 @@ impl World {
             | What::QuietEnded
             | What::LogStored { .. }
             | What::LogFlawed { .. }
+            | What::DiskMeasured { .. }
             | What::Note { .. } => {}
         }
     }
@@ -186,6 +190,10 @@ impl World {
                 replica.took_its_part_at = entry.time;
             }
             Event::Recovered { partition, log_start, log_end, .. } => {
+                if self.is_imported(partition, log_start, log_end) {
+                    let state = self.partition_mut(partition);
+                    state.high_watermark = state.high_watermark.max(log_start);
+                }
                 self.partition_mut(partition).let_go.remove(&node);
                 self.replica_mut(partition, node).begins_at(log_start);
                 self.recovered(entry, node, partition, log_end);
@@ -346,6 +354,8 @@ impl World {
             | Event::CompactedRead { .. }
             | Event::Burden { .. }
             | Event::MemoryUsed { .. }
+            | Event::StateMeasured { .. }
+            | Event::CompactionEnded { .. }
             | Event::HeldBack { .. }
             | Event::RoomAgain { .. } => {}
         }

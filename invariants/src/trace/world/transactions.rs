@@ -72,7 +72,12 @@ impl TransactionLog {
 
     /// What a producer has last below `end`.
     pub(crate) fn last(&self, producer: ProducerId, end: Offset) -> Option<&Written> {
-        self.written.iter().rev().find(|written| written.producer == producer && written.offset < end)
+        let below = &self.written[..self.written.partition_point(|written| written.offset < end)];
+        below.iter().rev().find(|written| written.producer == producer)
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.written.is_empty() && !self.is_in_doubt
     }
 }
 

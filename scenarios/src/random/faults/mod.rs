@@ -26,7 +26,8 @@ fn families(profile: Profile) -> Vec<(u32, &'static [Kind])> {
     let (network, seldom) = ((3, network::KINDS), (3, network::SELDOM));
     match profile {
         Profile::Standard | Profile::Long => vec![node, network, seldom, disk, clock],
-        Profile::Calm => vec![],
+        // The steady profile has faults of its own.
+        Profile::Calm | Profile::Steady => vec![],
         Profile::Nodes => vec![node],
         Profile::Network => vec![network, seldom],
         Profile::Disk => vec![disk],
@@ -50,7 +51,7 @@ pub(super) fn faults(profile: Profile, topics: &[Topic]) -> BoxedStrategy<Vec<Fa
             let meeting = (meeting::meeting(topics), vec(one, 0..=2));
             prop_oneof![2 => strewn, 1 => meeting.prop_map(|(meeting, strewn)| [meeting, strewn].concat())].boxed()
         }
-        Profile::Calm | Profile::Nodes | Profile::Network | Profile::Disk => strewn.boxed(),
+        Profile::Calm | Profile::Nodes | Profile::Network | Profile::Disk | Profile::Steady => strewn.boxed(),
     }
 }
 

@@ -90,6 +90,7 @@ impl<H: Host> Partition<H> {
     pub(crate) fn finish_compaction(&self, kept: KeptCompaction) -> Result<(), PartitionError> {
         let mut state = self.state.lock();
         state.log.finish_compaction(kept)?;
+        self.host.witness(Event::CompactionEnded { partition: self.id });
         self.sync_if_needed(&mut state);
         Ok(())
     }

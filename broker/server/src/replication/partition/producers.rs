@@ -8,7 +8,7 @@ use model::{Admission, Bug, Event, Offset, Planted, ProducerId, ProducerStamp, P
 use storage::Log;
 
 use super::{Partition, State, Transaction};
-use crate::memory::StateBytes;
+use crate::memory::{StateBytes, has_expired};
 
 /// How often producers are checked for expiration (`producer.id.expiration.check.interval.ms` in Kafka).
 const PRODUCERS_CHECK_INTERVAL: Duration = Duration::from_secs(600);
@@ -52,10 +52,11 @@ impl<H: Host> Partition<H> {
             activity.insert(id, before.copied().unwrap_or((end, now)));
         }
         let is_writing = |id: &ProducerId| state.log.producers().transactions().open(*id).is_some();
-        let expired: Vec<ProducerId> = activity
-            .iter()
-            .filter(|(id, (_, since))| *since + expiration <= now && !is_writing(id))
-            .map(|(&id, _)| id)
+        let clock = self.host.wall_clock();
+        let expired: Vec<ProducerId> = (state.log.producers().iter().zip(activity.values()))
+            .filter(|((_, known), (_, since))| has_expired(now.since(*since), known.last_timestamp, clock, expiration))
+            .map(|((id, _), _)| id)
+            .filter(|id| !is_writing(id))
             .collect();
         for producer in expired {
             model::reached!("a producer was silent for so long that it was forgotten");

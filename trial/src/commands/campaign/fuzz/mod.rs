@@ -82,7 +82,7 @@ pub(crate) struct Arguments {
     /// The number of processes [default: one per CPU]
     #[arg(long, value_name = "J", value_parser = clap::value_parser!(u64).range(1..=1024))]
     jobs: Option<u64>,
-    /// The fault profile: standard, long (a minute of faults), calm, nodes, network or disk
+    /// The fault profile: standard, long (a minute of faults), calm, nodes, network, disk or steady (two days)
     #[arg(long, value_name = "P", default_value_t = Profile::Standard, value_parser = parse_profile)]
     profile: Profile,
     /// The folder for failures and progress, or a URL such as s3://bucket/fuzz. An interrupted campaign resumes when it
