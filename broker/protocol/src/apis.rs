@@ -40,7 +40,7 @@ macro_rules! for_each_api {
                 [Write TransactionalId, Write Topic];
             AddOffsetsToTxn(AddOffsetsToTxnRequest) 0..=4, Broker, Exclusive, [Write TransactionalId, Read Group];
             EndTxn(EndTxnRequest) 0..=5, Broker, Exclusive, [Write TransactionalId];
-            WriteTxnMarkers(WriteTxnMarkersRequest) 1..=1, Broker, Exclusive, [Alter Cluster];
+            WriteTxnMarkers(WriteTxnMarkersRequest) 1..=2, Broker, Exclusive, [Alter Cluster];
             TxnOffsetCommit(TxnOffsetCommitRequest) 0..=5, Broker, Exclusive,
                 [Write TransactionalId, Read Group, Read Topic];
             DescribeAcls(DescribeAclsRequest) 1..=3, All, Query, [Describe Cluster];
@@ -180,7 +180,7 @@ impl Api {
             ApiKey::FetchSnapshot | ApiKey::BeginQuorumEpoch | ApiKey::EndQuorumEpoch if !newest.has_voters() => {
                 Some(0)
             }
-            ApiKey::DescribeQuorum if !newest.has_voters() => Some(1),
+            ApiKey::DescribeQuorum | ApiKey::WriteTxnMarkers if !newest.has_voters() => Some(1),
             _ => Some(self.max),
         }
     }
@@ -195,7 +195,8 @@ mod tests {
         assert!(SUPPORTED.windows(2).all(|pair| (pair[0].key as i16) < pair[1].key as i16));
         for api in SUPPORTED {
             let valid = api.key.valid_versions();
-            assert!(valid.min <= api.min && api.min <= api.max && api.max <= valid.max, "{:?}", api.key);
+            let max = crate::txn_markers::response_version(api.key as i16, api.max);
+            assert!(valid.min <= api.min && api.min <= api.max && max <= valid.max, "{:?}", api.key);
         }
     }
 }

@@ -72,7 +72,7 @@ pub fn decode_response<R: RequestMessage>(version: i16, frame: Bytes) -> Result<
         return Ok(plain);
     }
     let is_other_version = R::KEY == ApiKey::ApiVersions as i16 && body.bytes().starts_with(&UNSUPPORTED_VERSION);
-    let version = if is_other_version { 0 } else { version };
+    let version = if is_other_version { 0 } else { crate::txn_markers::response_version(R::KEY, version) };
     let response = R::Response::decode(&mut body, version)?;
     if !body.is_empty() {
         return Err(CallFormatError::Trailing);

@@ -26,6 +26,7 @@ pub mod records;
 mod request;
 mod request_message;
 mod response;
+pub mod txn_markers;
 
 pub use api_versions::{api_versions_response, refuse_api_versions};
 pub use apis::{Api, Listeners, Operation, Processing, Resource, SUPPORTED, api};

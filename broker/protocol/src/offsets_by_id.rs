@@ -86,7 +86,10 @@ fn text_or_null(body: &mut Bounded) -> Result<Option<StrBytes>, String> {
 }
 
 /// None where there is no list. No room is made for what has not come.
-fn list<T>(body: &mut Bounded, item: impl Fn(&mut Bounded) -> Result<T, String>) -> Result<Option<Vec<T>>, String> {
+pub(crate) fn list<T>(
+    body: &mut Bounded,
+    item: impl Fn(&mut Bounded) -> Result<T, String>,
+) -> Result<Option<Vec<T>>, String> {
     let Some(count) = number(body)?.checked_sub(1) else { return Ok(None) };
     let mut items = Vec::new();
     for _ in 0..count {
@@ -95,7 +98,7 @@ fn list<T>(body: &mut Bounded, item: impl Fn(&mut Bounded) -> Result<T, String>)
     Ok(Some(items))
 }
 
-fn skip_tags(body: &mut Bounded) -> Result<(), String> {
+pub(crate) fn skip_tags(body: &mut Bounded) -> Result<(), String> {
     for _ in 0..number(body)? {
         let (_tag, size) = (number(body)?, number(body)?);
         body.try_get_bytes(size as usize).map_err(|_| "a field goes past the end")?;
@@ -103,6 +106,6 @@ fn skip_tags(body: &mut Bounded) -> Result<(), String> {
     Ok(())
 }
 
-fn short(error: TryGetError) -> String {
+pub(crate) fn short(error: TryGetError) -> String {
     error.to_string()
 }

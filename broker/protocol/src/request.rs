@@ -101,6 +101,9 @@ pub fn decode_request_as(newest: MetadataVersion, frame: Bytes) -> Result<(Heade
         (None, ApiKey::OffsetFetch) if header.version == offsets_by_id::VERSION => {
             Request::OffsetFetch(offsets_by_id::fetch(&mut body).map_err(malformed)?)
         }
+        (None, ApiKey::WriteTxnMarkers) if header.version == crate::txn_markers::VERSION => {
+            Request::WriteTxnMarkers(crate::txn_markers::decode(&mut body).map_err(malformed)?)
+        }
         (None, key) => decode_body(key, header.version, &mut body)?,
     };
     Ok((header, request))

@@ -35,6 +35,11 @@ macro_rules! plain_codec {
             fetch_plain::decode_response(body, version)
         }
     };
+    (WriteTxnMarkers) => {
+        fn encode_plainly(&self, version: i16, out: &mut Vec<u8>) -> bool {
+            crate::txn_markers::encode(self, version, out)
+        }
+    };
     ($other:ident) => {};
 }
 

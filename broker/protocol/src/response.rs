@@ -82,7 +82,7 @@ pub fn encode_response_around(
     if key as i16 != header.api_key {
         return Err(EncodeError::OtherApi { api_key: header.api_key });
     }
-    let version = header.version;
+    let version = crate::txn_markers::response_version(header.api_key, header.version);
     let failed = |source| EncodeError::Message { api_key: header.api_key, version, source };
     let tagged_fields = usize::from(header_version(response, version) >= 1);
     let mut out = begin_frame();

@@ -175,3 +175,24 @@ proptest! {
         let _ = decode_request(frame.into());
     }
 }
+
+#[test]
+fn a_marker_has_its_transaction_version_from_version_2_on() {
+    use protocol::txn_markers::{transaction_version, with_transaction_version};
+
+    let topic = write_txn_markers_request::WritableTxnMarkerTopic::default().with_name(topic_name("a"));
+    let marker = write_txn_markers_request::WritableTxnMarker::default()
+        .with_producer_id(WireProducerId(7))
+        .with_producer_epoch(3)
+        .with_transaction_result(true)
+        .with_topics(vec![topic.with_partition_indexes(vec![4])])
+        .with_coordinator_epoch(5);
+    let request = WriteTxnMarkersRequest::default().with_markers(vec![with_transaction_version(marker, 2)]);
+    let common = [2, 0, 0, 0, 0, 0, 0, 0, 7, 0, 3, 1, 2, 2, b'a', 2, 0, 0, 0, 4, 0, 0, 0, 0, 5];
+    for (version, rest, expected) in [(1, &[0, 0][..], 0), (2, &[2, 0, 0][..], 2)] {
+        let frame = encode_request(version, 1, &string(""), &request).unwrap().slice(4..);
+        assert_eq!(frame[11..], [&common[..], rest].concat());
+        let (_, Request::WriteTxnMarkers(read)) = decode_request(frame).unwrap() else { panic!("another API") };
+        assert_eq!((read.markers[0].producer_epoch, transaction_version(&read.markers[0])), (3, expected));
+    }
+}

@@ -1,0 +1,89 @@
+//! WriteTxnMarkers 2, which the message library lacks. It adds a transaction version to each marker (KIP-1228).
+//!
+//! The library's struct has no field for it, so it is kept among the unknown tagged fields, under a tag that is never
+//! written. The response is the same as in version 1.
+
+use bytes::{Buf, BufMut, Bytes};
+use proto_kafka::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
+use proto_kafka::messages::{ApiKey, ProducerId, WriteTxnMarkersRequest};
+use proto_kafka::protocol::{Decodable, Encodable};
+
+use crate::bounded::Bounded;
+use crate::offsets_by_id::{list, short, skip_tags};
+
+/// The first version with a transaction version.
+pub const VERSION: i16 = 2;
+/// The version that the library has.
+const PREVIOUS: i16 = 1;
+const TRANSACTION_VERSION_TAG: i32 = -1;
+
+/// The marker's transaction version; 0 in version 1 of the request.
+pub fn transaction_version(marker: &WritableTxnMarker) -> i8 {
+    let field = marker.unknown_tagged_fields.get(&TRANSACTION_VERSION_TAG);
+    field.and_then(|field| field.first()).map_or(0, |byte| byte.cast_signed())
+}
+
+/// Sets the marker's transaction version. Version 1 of the request leaves it out.
+pub fn with_transaction_version(marker: WritableTxnMarker, version: i8) -> WritableTxnMarker {
+    marker.with_unknown_tagged_field(TRANSACTION_VERSION_TAG, Bytes::from(vec![version.cast_unsigned()]))
+}
+
+/// The version in which the library encodes and decodes a response.
+pub(crate) fn response_version(api_key: i16, version: i16) -> i16 {
+    if api_key == ApiKey::WriteTxnMarkers as i16 && version == VERSION { PREVIOUS } else { version }
+}
+
+pub(crate) fn decode(body: &mut Bounded) -> Result<WriteTxnMarkersRequest, String> {
+    let topic = |body: &mut Bounded| WritableTxnMarkerTopic::decode(body, PREVIOUS).map_err(|error| error.to_string());
+    let marker = |body: &mut Bounded| {
+        let marker = WritableTxnMarker::default()
+            .with_producer_id(ProducerId(body.try_get_i64().map_err(short)?))
+            .with_producer_epoch(body.try_get_i16().map_err(short)?)
+            .with_transaction_result(body.try_get_u8().map_err(short)? != 0)
+            .with_topics(list(body, topic)?.ok_or("the topics are null")?)
+            .with_coordinator_epoch(body.try_get_i32().map_err(short)?);
+        let version = body.try_get_i8().map_err(short)?;
+        skip_tags(body)?;
+        Ok(with_transaction_version(marker, version))
+    };
+    let markers = list(body, marker)?.ok_or("the markers are null")?;
+    skip_tags(body)?;
+    Ok(WriteTxnMarkersRequest::default().with_markers(markers))
+}
+
+/// Encodes version 1 or 2. Returns false, and writes nothing, if it cannot.
+pub(crate) fn encode(request: &WriteTxnMarkersRequest, version: i16, out: &mut Vec<u8>) -> bool {
+    if !(PREVIOUS..=VERSION).contains(&version) {
+        return false;
+    }
+    let start = out.len();
+    put_length(out, request.markers.len());
+    for marker in &request.markers {
+        out.put_i64(marker.producer_id.0);
+        out.put_i16(marker.producer_epoch);
+        out.put_u8(marker.transaction_result.into());
+        put_length(out, marker.topics.len());
+        if marker.topics.iter().any(|topic| topic.encode(out, PREVIOUS).is_err()) {
+            out.truncate(start);
+            return false;
+        }
+        out.put_i32(marker.coordinator_epoch);
+        if version == VERSION {
+            out.put_i8(transaction_version(marker));
+        }
+        // No tagged fields, here and at the end.
+        out.put_u8(0);
+    }
+    out.put_u8(0);
+    true
+}
+
+/// The length of a compact array: a varint of the length plus one.
+fn put_length(out: &mut Vec<u8>, length: usize) {
+    let mut number = length + 1;
+    while 0x7f < number {
+        out.put_u8(number as u8 | 0x80);
+        number >>= 7;
+    }
+    out.put_u8(number as u8);
+}
