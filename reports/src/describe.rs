@@ -269,6 +269,17 @@ fn broker_event(event: &Event, names: &Names) -> Description {
             Description::new('x', Flow, "is still leader, and rejects the out-of-order sequence".to_owned())
                 .on(*partition)
         }
+        Event::ProducerFenced { producer, producer_epoch, reason } => {
+            let why = match reason {
+                model::FenceReason::Successor => "another producer has its transactional id",
+                model::FenceReason::Timeout => "its transaction timed out",
+                model::FenceReason::Expiry => "its transactional id expired",
+            };
+            Description::new('x', Flow, format!("fences producer {producer}, epoch {producer_epoch}: {why}"))
+        }
+        Event::ClientFailed { request, error, .. } => {
+            Description::new('x', Transition, format!("gets the fatal error {error} in response to {request}"))
+        }
         Event::ProducerForgotten { partition, producer } => {
             Description::new('p', Flow, format!("expires idle producer {producer}")).on(*partition)
         }

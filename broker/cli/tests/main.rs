@@ -16,6 +16,7 @@ mod requests;
 mod single;
 mod start_and_stop;
 mod support;
+mod transaction_requests;
 mod transactions;
 mod unsimulated;
 mod voters;

@@ -281,6 +281,8 @@ bugs! {
     HeartbeatUnheard = "heartbeat-unheard", had: "implementations that set the session deadline only once", breaks: "live members are removed from a healthy group again and again";
     /// A leader adds a record to its producer's open transaction without comparing the epochs.
     NextTransactionJoins = "next-transaction-joins", had: "Kafka 4.0, in a different form (KAFKA-18575)", breaks: "the first records of a transaction are committed or aborted with the previous transaction";
+    /// A leader accepts a transaction marker that has the same producer epoch as the open transaction.
+    LateMarkerAccepted = "late-marker-accepted", had: "Kafka before 4.2 (KIP-1228)", breaks: "a delayed marker commits or aborts the next transaction in one partition";
     /// A leader accepts the first record of a transaction without verifying the transaction with its coordinator.
     UnverifiedTransaction = "unverified-transaction", had: "Kafka before 3.6 (KIP-890, KAFKA-14402)", breaks: "the transaction hangs in this partition, and read_committed consumers wait forever";
     /// A coordinator writes transaction markers before its decision is committed.

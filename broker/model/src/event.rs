@@ -11,6 +11,36 @@ use crate::{
     ProducerId, Timestamp, TopicId,
 };
 
+/// Why a transaction coordinator takes an epoch away from a producer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum FenceReason {
+    /// InitProducerId came from a producer that does not have this epoch.
+    Successor,
+    /// The transaction exceeded `transaction.timeout.ms`.
+    Timeout,
+    /// The transactional id was unused for `transactional.id.expiration.ms`.
+    Expiry,
+}
+
+/// What a fatal error of a client claims to have happened.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum FatalError {
+    /// The transactional producer has lost its epoch or its transaction. `is_recovering`: the request is the one with
+    /// which it continues after a transaction timeout. `has_lost_requests`: it shares its epoch among transactions,
+    /// and an earlier request to its coordinator got no response, so that may still arrive.
+    Fenced { producer: ProducerId, epoch: i16, is_recovering: bool, has_lost_requests: bool },
+    /// Acknowledged batches of the idempotent producer are missing.
+    OutOfSequence,
+    /// The leader has no state for the idempotent producer.
+    UnknownProducer,
+    /// The broker's configuration or another member of its group excludes this client.
+    Excluded,
+    /// The client does not expect this error in a response to this request.
+    Unexpected,
+}
+
 /// Why a log begins later than it did.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -294,6 +324,18 @@ pub enum Event {
         #[serde(default)]
         keeps_epoch: bool,
         is_commit: bool,
+    },
+    /// A transaction coordinator ends this epoch of a producer, which did not ask for that.
+    ProducerFenced {
+        producer: ProducerId,
+        producer_epoch: i16,
+        reason: FenceReason,
+    },
+    /// A client got an error after which Kafka's Java client or librdkafka cannot continue.
+    ClientFailed {
+        request: String,
+        error: String,
+        kind: FatalError,
     },
     /// What this node knows of the producers of its log, which has `start..end`: `digest` is of all that it tells.
     ProducersKnown {

@@ -25,7 +25,7 @@ pub use bug::OWN_BUGS;
 pub use bug::{Bug, OwnBug, Planted};
 pub use endpoint::Endpoint;
 pub use epochs::{EpochStart, Epochs};
-pub use event::{Event, KeySent, LogStartReason};
+pub use event::{Event, FatalError, FenceReason, KeySent, LogStartReason};
 pub use ids::{
     BrokerEpoch, BrokerId, ClusterId, DirectoryId, LeaderEpoch, Offset, PartitionEpoch, PartitionId, ProducerId,
     SnapshotId, TopicId,

@@ -99,7 +99,7 @@ pub struct Producer {
     /// Its last batches, oldest first; never none.
     #[n(1)]
     pub batches: VecDeque<ProducerBatch>,
-    /// The latest of the last batch.
+    /// The latest timestamp of its last batch or marker.
     #[n(2)]
     pub last_timestamp: Timestamp,
 }
@@ -172,14 +172,13 @@ impl Producers {
     pub fn note_batch(&mut self, header: &BatchHeader, batch: &[u8]) {
         if let Some(stamp) = header.stamp() {
             self.note(&stamp, header.base_offset, header.end_offset());
-            if header.is_transactional() {
-                self.transactions.note(stamp.id, header.base_offset, header.max_timestamp);
-            }
-        } else if let Some(marker) = Marker::of(header, batch) {
+        }
+        if let Some(marker) = Marker::of(header, batch) {
             self.end_transaction(&marker, header.base_offset, header.max_timestamp);
         } else if header.is_transactional() && !header.is_control() {
-            // A coordinator of groups writes for a producer, whose sequences are elsewhere.
-            self.transactions.note(ProducerId(header.producer_id), header.base_offset, header.max_timestamp);
+            // The batches that a group coordinator writes for a producer have no sequence numbers, and so no stamp.
+            let producer = ProducerId(header.producer_id);
+            self.transactions.note(producer, header.producer_epoch, header.base_offset, header.max_timestamp);
         }
     }
 
@@ -189,6 +188,9 @@ impl Producers {
         if self.known.get(&id).is_none_or(|known| known.epoch < epoch) {
             let (first_sequence, last_sequence) = (NO_SEQUENCE, NO_SEQUENCE);
             self.note(&ProducerStamp { id, epoch, first_sequence, last_sequence, timestamp }, offset, offset.plus(1));
+        }
+        if let Some(known) = self.known.get_mut(&id) {
+            known.last_timestamp = timestamp;
         }
         self.transactions.end(marker, offset);
     }
@@ -250,7 +252,8 @@ impl Producers {
 
     /// The latest epoch of a producer.
     pub fn epoch(&self, id: ProducerId) -> Option<i16> {
-        self.known.get(&id).map(|producer| producer.epoch)
+        let of_transaction = self.transactions.open(id).and_then(|open| open.epoch);
+        self.known.get(&id).map(|producer| producer.epoch).max(of_transaction)
     }
 
     /// True if a batch of this producer is known.

@@ -36,6 +36,9 @@ pub struct Open {
     pub first: Offset,
     #[n(1)]
     pub since: Timestamp,
+    /// The producer epoch of its last batch. Snapshots of earlier releases lack it, and these releases ignore it.
+    #[n(2)]
+    pub epoch: Option<i16>,
 }
 
 /// A transaction that is over.
@@ -61,8 +64,8 @@ pub struct LastMarker {
 
 impl Transactions {
     /// Takes note of a transactional batch that is in the log, after all that were noted before.
-    pub fn note(&mut self, producer: ProducerId, base: Offset, time: Timestamp) {
-        self.open.entry(producer).or_insert(Open { first: base, since: time });
+    pub fn note(&mut self, producer: ProducerId, epoch: i16, base: Offset, time: Timestamp) {
+        self.open.entry(producer).or_insert(Open { first: base, since: time, epoch: None }).epoch = Some(epoch);
     }
 
     /// Takes note of a marker.
@@ -158,10 +161,10 @@ mod tests {
     fn three() -> Transactions {
         let mut all = Transactions::default();
         for (offset, producer) in [(0, A), (1, B), (2, C), (3, A)] {
-            all.note(producer, Offset(offset), Timestamp(offset));
+            all.note(producer, 0, Offset(offset), Timestamp(offset));
         }
         all.end(&marker(B, false), Offset(4));
-        all.note(C, Offset(5), Timestamp(5));
+        all.note(C, 0, Offset(5), Timestamp(5));
         all.end(&marker(A, true), Offset(6));
         all
     }
@@ -190,6 +193,18 @@ mod tests {
         let aborted =
             |from, below| all.aborted_in(Offset(from), Offset(below)).map(|one| one.first.0).collect::<Vec<_>>();
         assert_eq!([aborted(0, 7), aborted(4, 5), aborted(5, 7), aborted(0, 1)], [vec![1], vec![1], vec![], vec![]]);
+    }
+
+    #[test]
+    fn an_open_transaction_is_readable_with_and_without_its_epoch() {
+        let open = Open { first: Offset(3), since: Timestamp(9), epoch: Some(2) };
+        let earlier = minicbor::to_vec((open.first, open.since)).unwrap();
+        assert_eq!(minicbor::decode::<Open>(&earlier).unwrap(), Open { epoch: None, ..open });
+
+        #[derive(Debug, PartialEq, Decode)]
+        struct Earlier(#[n(0)] Offset, #[n(1)] Timestamp);
+        let bytes = minicbor::to_vec(open).unwrap();
+        assert_eq!(minicbor::decode::<Earlier>(&bytes).unwrap(), Earlier(open.first, open.since));
     }
 
     #[test]

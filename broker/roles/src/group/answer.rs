@@ -160,6 +160,8 @@ pub enum Refusal {
     RebalanceInProgress,
     #[error("the offset metadata is larger than offset.metadata.max.bytes")]
     OffsetMetadataTooLarge,
+    #[error("a member that uses the consumer protocol must send version 9 of OffsetCommit or a later one")]
+    UnsupportedVersion,
     #[error("a pending transaction may change the offset: retry")]
     UnstableOffset,
     #[error("the group id does not exist")]

@@ -155,8 +155,10 @@ pub struct OffsetCommit {
     pub instance: Option<Name>,
     /// Below zero: of nobody in the group.
     pub generation: i32,
-    /// Said by an old client: the offsets do not outlive this, whoever is in the group.
+    /// Set by an old client, in place of `offsets.retention.minutes`.
     pub retention: Option<Duration>,
+    /// The request's version has the errors that members of the consumer protocol need.
+    pub knows_member_epochs: bool,
     pub partitions: Vec<CommittedPartition>,
 }
 

@@ -430,6 +430,10 @@ impl Consumers {
         }
     }
 
+    pub(super) fn speaks_consumer_protocol(&self, member: &Name) -> bool {
+        self.members.get(member).is_some_and(|member| member.said.classic.is_none())
+    }
+
     fn member_of(&self, instance: &Name) -> Option<Name> {
         let is = |member: &Member| member.said.instance.as_ref() == Some(instance);
         self.members.iter().find(|(_, member)| is(member)).map(|(id, _)| id.clone())

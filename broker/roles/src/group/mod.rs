@@ -197,7 +197,7 @@ impl Groups {
     pub fn replay(&mut self, record: Record) {
         match record {
             Record::Offset { group, topic, partition, committed } => {
-                self.groups.entry(group).or_default().offsets.replay(topic, partition, committed);
+                self.groups.entry(group).or_default().replay_offset(topic, partition, committed);
             }
             Record::Classic { group, state: Some(state) } => {
                 self.groups.entry(group).or_default().classic = Classic::recovered(state);

@@ -3,32 +3,34 @@
 //! An offset is kept while somebody may come back for it: as long as the group has members that read its topic, and for
 //! `offsets.retention.minutes` after the last one left, or after the commit, whichever is later. Of a group without members and offsets nothing is left.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use model::{Bug, Timestamp};
 
 use super::{
-    Answer, Committed, CommittedPartition, Groups, Moment, Name, OffsetCommit, OffsetFetch, Output, Record, Refusal,
+    Answer, Committed, CommittedPartition, Group, Groups, Moment, Name, OffsetCommit, OffsetFetch, Output, Record,
+    Refusal, Settings,
 };
+use crate::limits::NAME_BYTES_MAX;
 
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct Offsets(BTreeMap<Name, BTreeMap<i32, Committed>>);
 
 impl Offsets {
-    pub(super) fn replay(&mut self, topic: Name, partition: i32, committed: Option<Committed>) {
-        match committed {
-            Some(committed) => _ = self.0.entry(topic).or_default().insert(partition, committed),
-            None => _ = self.remove(&topic, partition),
-        }
+    pub(super) fn insert(&mut self, topic: Name, partition: i32, committed: Committed) {
+        self.0.entry(topic).or_default().insert(partition, committed);
     }
 
-    fn remove(&mut self, topic: &Name, partition: i32) -> Option<Committed> {
-        let of_topic = self.0.get_mut(topic)?;
-        let removed = of_topic.remove(&partition);
+    fn get(&self, topic: &Name, partition: i32) -> Option<&Committed> {
+        self.0.get(topic)?.get(&partition)
+    }
+
+    fn remove(&mut self, topic: &Name, partition: i32) {
+        let Some(of_topic) = self.0.get_mut(topic) else { return };
+        of_topic.remove(&partition);
         if of_topic.is_empty() {
             self.0.remove(topic);
         }
-        removed
     }
 
     fn each(&self) -> impl Iterator<Item = (&Name, i32, &Committed)> {
@@ -43,20 +45,53 @@ impl Offsets {
     pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
+}
 
-    /// Lets go whatever `is_over` says of, each with its record.
-    fn let_go(&mut self, group: &Name, out: &mut Vec<Output>, is_over: impl Fn(&Name, i32, &Committed) -> bool) {
-        self.0.retain(|topic, own| {
-            own.retain(|partition, committed| {
-                let is_over = is_over(topic, *partition, committed);
-                if is_over {
-                    let (group, topic, partition) = (group.clone(), topic.clone(), *partition);
-                    out.push(Output::Append(Record::Offset { group, topic, partition, committed: None }));
-                }
-                !is_over
-            });
-            !own.is_empty()
-        });
+impl Group {
+    /// Applies an offset record that is not part of a transaction. A tombstone also deletes staged offsets, which would
+    /// otherwise come back with their marker.
+    pub(super) fn replay_offset(&mut self, topic: Name, partition: i32, committed: Option<Committed>) {
+        match committed {
+            Some(committed) => {
+                self.staged.supersede(&topic, partition);
+                self.offsets.insert(topic, partition, committed);
+            }
+            None => {
+                self.staged.remove(&topic, partition);
+                self.offsets.remove(&topic, partition);
+            }
+        }
+    }
+
+    /// Deletes the committed and staged offsets of a partition, if it has any.
+    fn delete_offset(&mut self, name: &Name, topic: Name, partition: i32, out: &mut Vec<Output>) {
+        if self.offsets.get(&topic, partition).is_some() || self.staged.has(&topic, partition) {
+            self.replay_offset(topic.clone(), partition, None);
+            out.push(Output::Append(Record::Offset { group: name.clone(), topic, partition, committed: None }));
+        }
+    }
+
+    fn delete_topics(&mut self, name: &Name, is_deleted: impl Fn(&Name) -> bool, out: &mut Vec<Output>) {
+        let all = self.offsets.each().map(|(topic, partition, _)| (topic, partition)).chain(self.staged.partitions());
+        let deleted: BTreeSet<_> =
+            all.filter(|(topic, _)| is_deleted(topic)).map(|(topic, partition)| (topic.clone(), partition)).collect();
+        deleted.into_iter().for_each(|(topic, partition)| self.delete_offset(name, topic, partition, out));
+    }
+}
+
+impl CommittedPartition {
+    pub(super) fn to_committed(
+        &self,
+        settings: &Settings,
+        at: Timestamp,
+        expires_at: Option<Timestamp>,
+    ) -> Result<Committed, Refusal> {
+        let CommittedPartition { offset, leader_epoch, ref metadata, .. } = *self;
+        // Despite the name of the key, Kafka counts the UTF-16 units of a Java string.
+        if NAME_BYTES_MAX < metadata.len() || settings.metadata_bytes_max < metadata.encode_utf16().count() {
+            return Err(Refusal::OffsetMetadataTooLarge);
+        }
+        Ok(Committed { offset, leader_epoch, metadata: metadata.clone(), at, expires_at })
     }
 }
 
@@ -68,30 +103,25 @@ impl Groups {
         out: &mut Vec<Output>,
     ) -> Result<Answer, Refusal> {
         let OffsetCommit { group: name, retention, partitions, .. } = commit;
-        let planted = self.settings.planted;
+        let needs_epochs = |group: &Group| group.consumers.speaks_consumer_protocol(&commit.member);
+        if !commit.knows_member_epochs && self.groups.get(name).is_some_and(needs_epochs) {
+            return Err(Refusal::UnsupportedVersion);
+        }
         self.check_committer(moment, commit)?;
-        let metadata_max = self.settings.metadata_bytes_max;
         let after = |duration: std::time::Duration| {
             Timestamp(moment.clock.0.saturating_add(i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)))
         };
-        let expires_at = retention.map(after);
-        let mut results = Vec::with_capacity(partitions.len());
-        for CommittedPartition { topic, partition, offset, leader_epoch, metadata } in partitions {
-            if metadata_max < metadata.len() {
-                results.push(Err(Refusal::OffsetMetadataTooLarge));
-                continue;
+        let (settings, group) = (&self.settings, self.groups.entry(name.clone()).or_default());
+        let results = partitions.iter().map(|requested| {
+            let committed = Some(requested.to_committed(settings, moment.clock, retention.map(after))?);
+            let (topic, partition) = (requested.topic.clone(), requested.partition);
+            group.replay_offset(topic.clone(), partition, committed.clone());
+            if !settings.planted.has(Bug::CommitNotWritten) {
+                out.push(Output::Append(Record::Offset { group: name.clone(), topic, partition, committed }));
             }
-            let (offset, leader_epoch, metadata) = (*offset, *leader_epoch, metadata.clone());
-            let committed = Some(Committed { offset, leader_epoch, metadata, at: moment.clock, expires_at });
-            let offsets = &mut self.groups.entry(name.clone()).or_default().offsets;
-            offsets.replay(topic.clone(), *partition, committed.clone());
-            let (group, topic, partition) = (name.clone(), topic.clone(), *partition);
-            if !planted.has(Bug::CommitNotWritten) {
-                out.push(Output::Append(Record::Offset { group, topic, partition, committed }));
-            }
-            results.push(Ok(()));
-        }
-        Ok(Answer::Committed(results))
+            Ok(())
+        });
+        Ok(Answer::Committed(results.collect()))
     }
 
     /// May whoever commits speak for the group?
@@ -108,18 +138,20 @@ impl Groups {
 
     pub(super) fn fetch(&self, fetch: &OffsetFetch) -> Result<Answer, Refusal> {
         let group = self.groups.get(&fetch.group);
-        if let Some((member, epoch)) = &fetch.by {
-            let group = group.ok_or(Refusal::UnknownMemberId)?;
-            // Members of classic groups name themselves too, as franz-go does, and are not asked for it.
-            if !group.consumers.is_nothing() {
-                group.consumers.check(member, *epoch)?;
+        // Members of classic groups name themselves too, as franz-go does, and are not checked.
+        if let Some((member, epoch)) = &fetch.by
+            && let Some(Group { consumers, .. }) = group.filter(|group| !group.consumers.is_nothing())
+        {
+            if consumers.is_empty() {
+                return Err(Refusal::UnknownMemberId);
             }
+            consumers.check(member, *epoch)?;
         }
         let offsets = group.map(|group| &group.offsets);
         let only_stable = fetch.only_stable && !self.settings.planted.has(Bug::UnstableOffsetsTold);
         let known = |(topic, partition): &(Name, i32)| {
             let is_unstable = only_stable && group.is_some_and(|group| group.staged.has(topic, *partition));
-            let committed = offsets.and_then(|offsets| offsets.0.get(topic)?.get(partition));
+            let committed = offsets.and_then(|offsets| offsets.get(topic, *partition));
             let found = if is_unstable { Err(Refusal::UnstableOffset) } else { Ok(committed.cloned()) };
             (topic.clone(), *partition, found)
         };
@@ -140,6 +172,9 @@ impl Groups {
         partitions: &[(Name, i32)],
         out: &mut Vec<Output>,
     ) -> Result<Answer, Refusal> {
+        if name.is_empty() {
+            return Err(Refusal::InvalidGroupId);
+        }
         let group = self.groups.get_mut(name).ok_or(Refusal::GroupIdNotFound)?;
         if !group.classic.is_empty() && !group.classic.is_of_consumers() {
             return Err(Refusal::NonEmptyGroup);
@@ -150,10 +185,7 @@ impl Groups {
                 results.push(Err(Refusal::GroupSubscribedToTopic));
                 continue;
             }
-            if group.offsets.remove(topic, *partition).is_some() {
-                let (group, topic, partition) = (name.clone(), topic.clone(), *partition);
-                out.push(Output::Append(Record::Offset { group, topic, partition, committed: None }));
-            }
+            group.delete_offset(name, topic.clone(), *partition, out);
             results.push(Ok(()));
         }
         Ok(Answer::OffsetsDeleted(results))
@@ -161,11 +193,10 @@ impl Groups {
 
     pub(super) fn delete(&mut self, moment: Moment<'_>, name: &Name, out: &mut Vec<Output>) -> Result<Answer, Refusal> {
         let group = self.groups.get_mut(name).ok_or(Refusal::GroupIdNotFound)?;
-        // What a transaction has staged would come back with its marker.
-        if !group.is_empty() || !group.staged.is_empty() {
+        if !group.is_empty() {
             return Err(Refusal::NonEmptyGroup);
         }
-        group.offsets.let_go(name, out, |_, _, _| true);
+        group.delete_topics(name, |_| true, out);
         self.end(moment, name, out);
         Ok(Answer::Done)
     }
@@ -186,7 +217,7 @@ impl Groups {
 
     pub(super) fn forget_topics(&mut self, topics: &[Name], out: &mut Vec<Output>) {
         for (name, group) in &mut self.groups {
-            group.offsets.let_go(name, out, |topic, _, _| topics.contains(topic));
+            group.delete_topics(name, |topic| topics.contains(topic), out);
         }
     }
 
@@ -195,19 +226,19 @@ impl Groups {
         let mut ended = Vec::new();
         for (name, group) in &mut self.groups {
             let (is_empty, since) = (group.is_empty(), group.classic.since());
-            let mut offsets = std::mem::take(&mut group.offsets);
-            let before = offsets.each().count();
-            offsets.let_go(name, out, |topic, _, committed| match committed.expires_at {
-                Some(at) => at <= moment.clock,
-                None => {
-                    let idle_since = if is_empty { committed.at.max(since) } else { committed.at };
-                    !group.reads(topic) && retention <= moment.clock.0.saturating_sub(idle_since.0)
-                }
+            let is_expired = |topic: &Name, committed: &Committed| {
+                let idle_since = if is_empty { committed.at.max(since) } else { committed.at };
+                let at = committed.expires_at.unwrap_or(Timestamp(idle_since.0.saturating_add(retention)));
+                at <= moment.clock && !group.reads(topic)
+            };
+            // The tombstone would also delete an offset that an open transaction has staged.
+            let expired = group.offsets.each().filter(|&(topic, partition, committed)| {
+                is_expired(topic, committed) && !group.staged.has(topic, partition)
             });
-            if offsets.each().count() < before {
+            for (topic, partition) in expired.map(|(topic, index, _)| (topic.clone(), index)).collect::<Vec<_>>() {
                 model::reached!("offsets went that nobody had come back for");
+                group.delete_offset(name, topic, partition, out);
             }
-            group.offsets = offsets;
             if is_empty && group.offsets.is_empty() && group.staged.is_empty() && !group.classic.is_awaiting() {
                 ended.push(name.clone());
             }

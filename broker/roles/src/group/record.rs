@@ -73,7 +73,7 @@ pub struct Committed {
     /// Whatever the reader wants to find with it.
     pub metadata: Name,
     pub at: Timestamp,
-    /// Said by an old client: it does not outlive this, whoever is in the group.
+    /// Set by an old client: it expires then, unless the group is subscribed to its topic.
     pub expires_at: Option<Timestamp>,
 }
 

@@ -1,42 +1,71 @@
-//! Offsets that are committed with a producer's transaction (KIP-98): they count once it does.
+//! Offsets that are committed with a producer's transaction (KIP-98): they take effect when it commits.
+//!
+//! Of several offsets for a partition, the one that was written last wins, even if the marker of an earlier one comes
+//! later. Compaction keeps that record too, so the coordinator agrees with its compacted log.
 
 use std::collections::BTreeMap;
 
 use model::{Bug, Marker, Planted, ProducerId};
 
-use super::{
-    Answer, Committed, CommittedPartition, Group, Groups, Moment, Name, OffsetCommit, Output, Record, Refusal,
-};
+use super::{Answer, Committed, Group, Groups, Moment, Name, OffsetCommit, Output, Record, Refusal};
 
-/// What transactions that are open have for a group, by their producers.
+/// The offsets of open transactions, by partition and in the order in which they were written.
 #[derive(Debug, Default, PartialEq)]
-pub(super) struct Staged(BTreeMap<ProducerId, BTreeMap<(Name, i32), Committed>>);
+pub(super) struct Staged(BTreeMap<(Name, i32), Vec<Pending>>);
+
+#[derive(Debug, PartialEq)]
+struct Pending {
+    producer: ProducerId,
+    /// None once a later offset has taken effect. The partition stays unstable until the transaction ends.
+    committed: Option<Committed>,
+}
 
 impl Staged {
     pub(super) fn add(&mut self, producer: ProducerId, topic: Name, partition: i32, committed: Committed) {
-        self.0.entry(producer).or_default().insert((topic, partition), committed);
+        let pending = self.0.entry((topic, partition)).or_default();
+        pending.retain(|earlier| earlier.producer != producer);
+        pending.push(Pending { producer, committed: Some(committed) });
+    }
+
+    /// An offset was committed outside a transaction.
+    pub(super) fn supersede(&mut self, topic: &Name, partition: i32) {
+        let pending = self.0.get_mut(&(topic.clone(), partition));
+        pending.into_iter().flatten().for_each(|earlier| earlier.committed = None);
+    }
+
+    pub(super) fn remove(&mut self, topic: &Name, partition: i32) {
+        self.0.remove(&(topic.clone(), partition));
     }
 
     pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Is there an offset for this partition that may or may not come to count?
+    /// Does an open transaction have an offset for this partition?
     pub(super) fn has(&self, topic: &Name, partition: i32) -> bool {
-        self.0.values().any(|offsets| offsets.contains_key(&(topic.clone(), partition)))
+        self.0.contains_key(&(topic.clone(), partition))
+    }
+
+    pub(super) fn partitions(&self) -> impl Iterator<Item = (&Name, i32)> {
+        self.0.keys().map(|(topic, partition)| (topic, *partition))
     }
 }
 
 impl Group {
     /// True if the group had something staged in that transaction.
     pub(super) fn end_transaction(&mut self, marker: &Marker, planted: Planted) -> bool {
-        let Some(offsets) = self.staged.0.remove(&marker.producer) else { return false };
-        if marker.is_commit || planted.has(Bug::AbortedOffsetsCount) {
-            for ((topic, partition), committed) in offsets {
-                self.offsets.replay(topic, partition, Some(committed));
+        let takes_effect = marker.is_commit || planted.has(Bug::AbortedOffsetsCount);
+        let mut had_offsets = false;
+        self.staged.0.retain(|(topic, partition), pending| {
+            let Some(index) = pending.iter().position(|one| one.producer == marker.producer) else { return true };
+            had_offsets = true;
+            if let Some(committed) = pending.remove(index).committed.filter(|_| takes_effect) {
+                self.offsets.insert(topic.clone(), *partition, committed);
+                pending[..index].iter_mut().for_each(|earlier| earlier.committed = None);
             }
-        }
-        true
+            !pending.is_empty()
+        });
+        had_offsets
     }
 }
 
@@ -50,33 +79,30 @@ impl Groups {
         epoch: i16,
         out: &mut Vec<Output>,
     ) -> Result<Answer, Refusal> {
-        let OffsetCommit { group: name, partitions, .. } = commit;
-        // Clients from before KIP-447 do not say who they are: their producers are fenced instead.
+        // Clients from before KIP-447 do not name a member: their producers are fenced instead.
         let is_named = !commit.member.is_empty() || commit.instance.is_some() || 0 <= commit.generation;
         if is_named {
-            self.check_committer(moment, commit)?;
+            // Producers treat all three errors as fatal.
+            match self.check_committer(moment, commit) {
+                Err(Refusal::StaleMemberEpoch | Refusal::GroupIdNotFound) => return Err(Refusal::IllegalGeneration),
+                // The member has the current generation.
+                Err(Refusal::RebalanceInProgress) => {}
+                checked => checked?,
+            }
         }
-        let metadata_max = self.settings.metadata_bytes_max;
-        let mut results = Vec::with_capacity(partitions.len());
-        for CommittedPartition { topic, partition, offset, leader_epoch, metadata } in partitions {
-            if metadata_max < metadata.len() {
-                results.push(Err(Refusal::OffsetMetadataTooLarge));
-                continue;
+        let (settings, group) = (&self.settings, self.groups.entry(commit.group.clone()).or_default());
+        let results = commit.partitions.iter().map(|requested| {
+            let committed = requested.to_committed(settings, moment.clock, None)?;
+            let (topic, partition) = (requested.topic.clone(), requested.partition);
+            group.staged.add(producer, topic.clone(), partition, committed.clone());
+            if settings.planted.has(Bug::StagedOffsetsCount) {
+                group.offsets.insert(topic.clone(), partition, committed.clone());
             }
-            let (offset, leader_epoch, metadata) = (*offset, *leader_epoch, metadata.clone());
-            let committed = Committed { offset, leader_epoch, metadata, at: moment.clock, expires_at: None };
-            let staged = &mut self.groups.entry(name.clone()).or_default().staged;
-            staged.add(producer, topic.clone(), *partition, committed.clone());
-            if self.settings.planted.has(Bug::StagedOffsetsCount) {
-                let offsets = &mut self.groups.entry(name.clone()).or_default().offsets;
-                offsets.replay(topic.clone(), *partition, Some(committed.clone()));
-            }
-            let (group, topic, partition) = (name.clone(), topic.clone(), *partition);
-            let record = Record::Offset { group, topic, partition, committed: Some(committed) };
+            let record = Record::Offset { group: commit.group.clone(), topic, partition, committed: Some(committed) };
             out.push(Output::Stage { producer, epoch, record });
-            results.push(Ok(()));
-        }
-        Ok(Answer::Committed(results))
+            Ok(())
+        });
+        Ok(Answer::Committed(results.collect()))
     }
 
     /// A transaction is decided that may have staged offsets here.

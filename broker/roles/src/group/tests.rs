@@ -1,5 +1,6 @@
 mod extremes;
 mod migration;
+mod staged;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -369,6 +370,7 @@ fn commit_by(member: &str, generation: i32, offset: i64) -> Ask {
         instance: None,
         generation,
         retention: None,
+        knows_member_epochs: true,
         partitions: vec![committed("here"), CommittedPartition { partition: 1, ..committed("much too long") }],
     })
 }
@@ -570,6 +572,7 @@ fn stage(producer: i64, offset: i64) -> Ask {
         instance: None,
         generation: -1,
         retention: None,
+        knows_member_epochs: true,
         partitions: vec![partition],
     };
     Ask::Stage { commit, producer: ProducerId(producer), epoch: 0 }
@@ -588,7 +591,6 @@ fn offsets_of_a_transaction_count_once_it_is_committed() {
     let fetch = OffsetFetch { group: name("billing"), by: None, only_stable: true, partitions };
     let Ok(Answer::Offsets(offsets)) = world.answer(Ask::Fetch(fetch)) else { panic!("no offsets") };
     assert_eq!(offsets[0].2, Err(Refusal::UnstableOffset));
-    assert_eq!(world.answer(Ask::Delete { group: name("billing") }), Err(Refusal::NonEmptyGroup));
     world.answer(end(1, true)).unwrap();
     assert_eq!((offset_in(&world.groups), offset_in(&world.next_coordinator())), (Some(5), Some(5)));
     world.answer(stage(2, 9)).unwrap();

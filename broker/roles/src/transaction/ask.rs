@@ -26,8 +26,8 @@ pub enum Ask {
         timeout: Duration,
         /// What it was, if it goes on.
         known: Option<(ProducerId, i16)>,
-        /// An id that nobody has, in case it needs one.
-        spare: ProducerId,
+        /// An unused producer id, after [`Refusal::NeedsProducerId`].
+        spare: Option<ProducerId>,
     },
     /// It writes to these partitions.
     Add {
@@ -44,7 +44,7 @@ pub enum Ask {
         is_commit: bool,
         /// It takes a new epoch with each transaction (KIP-890).
         bumps_epoch: bool,
-        spare: ProducerId,
+        spare: Option<ProducerId>,
     },
     Describe {
         id: Name,
@@ -58,9 +58,10 @@ impl Ask {
         matches!(self, Ask::Begin { .. } | Ask::Add { .. } | Ask::End { .. })
     }
 
-    /// May it wait until the transaction before is over?
+    /// May it wait until the previous transaction is complete? An EndTxn that keeps its epoch may not: a delayed copy
+    /// would end the next transaction.
     pub(super) fn may_wait(&self) -> bool {
-        matches!(self, Ask::Begin { .. } | Ask::Add { .. } | Ask::Verify { .. })
+        matches!(self, Ask::Begin { .. } | Ask::Add { .. } | Ask::Verify { .. } | Ask::End { bumps_epoch: true, .. })
     }
 
     /// The transactional id that it is about.
@@ -93,7 +94,7 @@ pub struct Listed {
     pub id: Name,
     pub producer: ProducerId,
     pub status: Status,
-    /// For how many milliseconds it has been open.
+    /// Milliseconds since its last transaction began, whether or not that is still open; none if there was none.
     pub runs_for: Option<i64>,
 }
 
@@ -112,4 +113,8 @@ pub enum Refusal {
     InvalidState,
     #[error("the transactional id does not exist")]
     NotFound,
+    #[error("the transactional id must not be empty")]
+    EmptyId,
+    #[error("the request needs a new producer id: repeat it with one")]
+    NeedsProducerId,
 }

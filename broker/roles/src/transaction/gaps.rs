@@ -33,7 +33,7 @@ impl Transactions {
             }
             state.fence();
             // Otherwise the producer's EndTxn would pass for a retry of the one that raised the epoch.
-            state.bumps_epoch = false;
+            (state.bumps_epoch, state.last_epoch) = (false, None);
             out.push(Output::Append(Record { id, state: Some(state.clone()) }));
         }
     }

@@ -13,10 +13,12 @@
 //!
 //! Whoever asks for the next transaction while markers are being written waits here, and not between two attempts.
 //!
-//! Absent from here: the wire, logs, clocks, randomness, and ids for producers: whoever may need one brings it.
+//! Absent from here: the wire, logs, clocks, randomness, and producer ids: a request that needs a new one is repeated with it.
 
 mod ask;
+mod end;
 mod gaps;
+mod init;
 mod record;
 #[cfg(test)]
 mod tests;
@@ -24,7 +26,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use model::{Bug, Planted, ProducerId, Time, Timestamp};
+use model::{Bug, Event, FenceReason, Planted, ProducerId, Time, Timestamp};
 
 pub use self::ask::{Answer, Ask, Described, Listed, Refusal, Writer};
 pub use self::record::{Record, State, Status};
@@ -75,6 +77,7 @@ pub enum Output {
         /// The answer rests on all that was appended of this id so far; none: on nothing.
         of: Option<Name>,
     },
+    Witness(Event),
 }
 
 /// A decision, and where it is to be told.
@@ -83,7 +86,7 @@ pub struct Markers {
     pub id: Name,
     pub producer: ProducerId,
     pub epoch: i16,
-    /// The producer's next transaction has another epoch.
+    /// `epoch` is higher than that of the transaction's records.
     pub bumps_epoch: bool,
     pub is_commit: bool,
     pub partitions: BTreeSet<(Name, i32)>,
@@ -111,6 +114,12 @@ struct Transaction {
     due: Option<Time>,
 }
 
+impl Transaction {
+    fn new(state: State) -> Transaction {
+        Transaction { state, ends_at: None, held: Vec::new(), due: None }
+    }
+}
+
 impl Transactions {
     pub fn new(settings: Settings, now: Time) -> Transactions {
         Transactions {
@@ -126,10 +135,7 @@ impl Transactions {
     pub fn replay(&mut self, record: Record) {
         self.in_doubt.remove(&record.id);
         match record.state {
-            Some(state) => {
-                let transaction = Transaction { state, ends_at: None, held: Vec::new(), due: None };
-                self.by_id.insert(record.id, transaction);
-            }
+            Some(state) => drop(self.by_id.insert(record.id, Transaction::new(state))),
             None => drop(self.by_id.remove(&record.id)),
         }
     }
@@ -151,12 +157,10 @@ impl Transactions {
 
     /// Does it know what `told` does, which knows the log alone?
     pub fn is_as_told(&self, told: &Transactions) -> bool {
-        let states = |of: &Transactions| -> Vec<(Name, State)> {
-            // Which epoch a producer gave up only its own next question needs.
-            let state = |of: &Transaction| State { last_epoch: None, ..of.state.clone() };
-            of.by_id.iter().map(|(id, transaction)| (id.clone(), state(transaction))).collect()
-        };
-        states(self) == states(told)
+        fn states(of: &Transactions) -> impl Iterator<Item = (&Name, &State)> {
+            of.by_id.iter().map(|(id, transaction)| (id, &transaction.state))
+        }
+        states(self).eq(states(told))
     }
 
     /// When a `Tick` is due.
@@ -175,11 +179,12 @@ impl Transactions {
     fn asked(&mut self, moment: Moment, ticket: Ticket, ask: Ask, out: &mut Vec<Output>) {
         let of = ask.id().cloned();
         let answer = match &ask {
-            Ask::Begin { id, timeout, known, spare } => self.begin_producer(moment, id, *timeout, *known, *spare, out),
+            _ if of.as_ref().is_some_and(|id| id.is_empty()) => Err(Refusal::EmptyId),
+            Ask::Begin { id, timeout, known, spare } => self.init_producer(moment, id, *timeout, *known, *spare, out),
             Ask::Add { writer, partitions } => self.add(moment, writer, partitions, out),
             Ask::Verify { writer, partitions } => self.verify(writer, partitions),
             Ask::End { writer, is_commit, bumps_epoch, spare } => {
-                self.end(moment, writer, *is_commit, bumps_epoch.then_some(*spare), out)
+                self.end(moment, writer, *is_commit, *bumps_epoch, *spare, out)
             }
             Ask::Describe { id } => self.describe(id),
             Ask::List => Ok(Answer::Listed(self.list(moment))),
@@ -195,66 +200,6 @@ impl Transactions {
             self.look_at_again(id);
         }
         out.push(Output::Reply { ticket, answer, of });
-    }
-
-    /// A producer begins, or comes again: whoever wrote under its name before writes nothing any more.
-    fn begin_producer(
-        &mut self,
-        moment: Moment,
-        id: &Name,
-        timeout: Duration,
-        known: Option<(ProducerId, i16)>,
-        spare: ProducerId,
-        out: &mut Vec<Output>,
-    ) -> Result<Answer, Refusal> {
-        if timeout.is_zero() || self.settings.timeout_max < timeout {
-            return Err(Refusal::InvalidTimeout { most: self.settings.timeout_max });
-        }
-        let Some(transaction) = self.by_id.get_mut(id) else {
-            let state = State::new(spare, timeout, moment.clock);
-            out.push(Output::Append(Record { id: id.clone(), state: Some(state.clone()) }));
-            let answer = Answer::Producer(state.producer, state.epoch);
-            self.by_id.insert(id.clone(), Transaction { state, ends_at: None, held: Vec::new(), due: None });
-            return Ok(answer);
-        };
-        let state = &mut transaction.state;
-        if known.is_some_and(|known| !state.may_go_on(known)) {
-            return Err(Refusal::Fenced);
-        }
-        let planted = self.settings.planted;
-        match state.status {
-            Status::PrepareCommit | Status::PrepareAbort => return Err(Refusal::Concurrent),
-            Status::Ongoing if planted.has(Bug::OpenTransactionInherited) => {
-                return Ok(Answer::Producer(state.producer, state.epoch));
-            }
-            Status::Ongoing => {
-                model::reached!("a producer came back while its transaction was open");
-                state.fence();
-                state.decide(false, moment.clock);
-                transaction.ends_at = None;
-                tell(id, state, out);
-                return Err(Refusal::Concurrent);
-            }
-            Status::Empty | Status::CompleteCommit | Status::CompleteAbort => {}
-        }
-        match known {
-            // The answer to the same question was lost.
-            Some((producer, epoch)) if producer == state.producer && Some(epoch) == state.last_epoch => {}
-            Some((producer, epoch)) if producer == state.producer && epoch != state.epoch => {
-                return Err(Refusal::Fenced);
-            }
-            _ if planted.has(Bug::ProducerNotFenced) => {}
-            _ if EPOCH_MAX <= state.epoch => {
-                model::reached!("the epochs of a producer ran out");
-                state.previous = Some(state.producer);
-                (state.producer, state.epoch, state.last_epoch) = (spare, 0, known.map(|(_, epoch)| epoch));
-            }
-            _ => (state.epoch, state.last_epoch) = (state.epoch + 1, known.map(|(_, epoch)| epoch)),
-        }
-        (state.status, state.timeout, state.updated) = (Status::Empty, timeout, moment.clock);
-        (state.partitions, state.began) = (BTreeSet::new(), None);
-        out.push(Output::Append(Record { id: id.clone(), state: Some(state.clone()) }));
-        Ok(Answer::Producer(state.producer, state.epoch))
     }
 
     /// The transaction that a producer writes in, if it may.
@@ -276,22 +221,21 @@ impl Transactions {
         partitions: &[(Name, i32)],
         out: &mut Vec<Output>,
     ) -> Result<Answer, Refusal> {
+        // Checked first, because the producer may already use its next producer id.
+        if self.by_id.get(&writer.id).is_some_and(|transaction| transaction.state.status.is_completing()) {
+            return Err(Refusal::Concurrent);
+        }
         let transaction = self.written_by(writer)?;
         let state = &mut transaction.state;
-        match state.status {
-            Status::PrepareCommit | Status::PrepareAbort => return Err(Refusal::Concurrent),
-            Status::Ongoing => {}
-            Status::Empty | Status::CompleteCommit | Status::CompleteAbort => {
-                (state.status, state.began) = (Status::Ongoing, Some(moment.clock));
-                state.partitions.clear();
-                transaction.ends_at = Some(moment.now + state.timeout);
-            }
+        let (begins, before) = (state.status != Status::Ongoing, state.partitions.len());
+        if begins {
+            (state.status, state.began) = (Status::Ongoing, Some(moment.clock));
+            transaction.ends_at = Some(moment.now + state.timeout);
         }
-        let before = state.partitions.len();
         state.partitions.extend(partitions.iter().cloned());
-        if before < state.partitions.len() {
+        if begins || before < state.partitions.len() {
             state.updated = moment.clock;
-            out.push(Output::Append(Record { id: writer.id.clone(), state: Some(state.clone()) }));
+            append(&writer.id, state, out);
         }
         Ok(Answer::Done)
     }
@@ -299,65 +243,12 @@ impl Transactions {
     /// Which of these partitions the transaction has: asked by their leaders before they take its first records (KIP-890).
     fn verify(&mut self, writer: &Writer, partitions: &[(Name, i32)]) -> Result<Answer, Refusal> {
         let state = &self.written_by(writer)?.state;
-        if matches!(state.status, Status::PrepareCommit | Status::PrepareAbort) {
+        if state.status.is_completing() {
             return Err(Refusal::Concurrent);
         }
         let is_open = state.status == Status::Ongoing;
         let has = |partition: &(Name, i32)| is_open && state.partitions.contains(partition);
         Ok(Answer::Verified(partitions.iter().map(has).collect()))
-    }
-
-    /// `spare` is there for producers that get a new epoch with each transaction.
-    fn end(
-        &mut self,
-        moment: Moment,
-        writer: &Writer,
-        is_commit: bool,
-        spare: Option<ProducerId>,
-        out: &mut Vec<Output>,
-    ) -> Result<Answer, Refusal> {
-        let planted = self.settings.planted;
-        let transaction = self.by_id.get_mut(&writer.id).ok_or(Refusal::UnknownProducer)?;
-        let state = &mut transaction.state;
-        let is_again = spare.is_some() && state.was_ended_by(writer);
-        if !is_again && state.producer != writer.producer {
-            return Err(Refusal::UnknownProducer);
-        }
-        if EPOCH_MAX < writer.epoch || !is_again && state.epoch != writer.epoch && !planted.has(Bug::LateEndAccepted) {
-            return Err(Refusal::Fenced);
-        }
-        let ends_nothing = match (state.status, is_commit) {
-            // Another producer has begun since: what is open is its own.
-            (Status::Ongoing | Status::Empty, _) if is_again && !planted.has(Bug::LateEndAccepted) => {
-                return Err(Refusal::Fenced);
-            }
-            (Status::Ongoing, _) => false,
-            (Status::PrepareCommit, true) | (Status::PrepareAbort, false) if is_again || spare.is_none() => {
-                return Err(Refusal::Concurrent);
-            }
-            (Status::CompleteCommit, true) | (Status::CompleteAbort, false) if is_again || spare.is_none() => {
-                return Ok(Answer::Producer(state.producer, state.epoch));
-            }
-            // A client that does not know whether anything was written aborts to be sure.
-            (Status::Empty | Status::CompleteCommit | Status::CompleteAbort, false) if spare.is_some() && !is_again => {
-                true
-            }
-            _ => return Err(Refusal::InvalidState),
-        };
-        state.bumps_epoch = spare.is_some();
-        if let Some(spare) = spare.filter(|_| !planted.has(Bug::EpochStays)) {
-            state.bump(spare);
-        }
-        if ends_nothing {
-            model::reached!("a transaction was aborted in which nothing had been written");
-            state.partitions.clear();
-        }
-        state.decide(is_commit, moment.clock);
-        transaction.ends_at = None;
-        let answer =
-            Answer::Producer(state.next.unwrap_or(state.producer), if state.next.is_some() { 0 } else { state.epoch });
-        tell(&writer.id, state, out);
-        Ok(answer)
     }
 
     /// All markers of a decision are there.
@@ -367,7 +258,7 @@ impl Transactions {
             return;
         }
         transaction.state.complete(moment.clock);
-        out.push(Output::Append(Record { id: markers.id.clone(), state: Some(transaction.state.clone()) }));
+        append(&markers.id, &transaction.state, out);
         for (_, ticket, ask) in std::mem::take(&mut transaction.held) {
             self.asked(moment, ticket, ask, out);
         }
@@ -386,11 +277,8 @@ impl Transactions {
                 transaction.ends_at = None;
             } else if transaction.ends_at.is_some_and(|at| at <= moment.now) {
                 model::reached!("a transaction was aborted since its time was up");
-                transaction.ends_at = None;
-                // Whoever wrote in it learns that it is over.
-                transaction.state.fence();
-                transaction.state.decide(false, moment.clock);
-                tell(&id, &transaction.state, out);
+                witness_fence(&transaction.state, FenceReason::Timeout, out);
+                transaction.abort(&id, moment.clock, out);
             }
             self.look_at_again(&id);
         }
@@ -408,7 +296,8 @@ impl Transactions {
             let is_at_rest = matches!(status, Status::Empty | Status::CompleteCommit | Status::CompleteAbort);
             is_at_rest && most <= moment.clock.0.saturating_sub(updated.0)
         };
-        for (id, _) in self.by_id.extract_if(.., is_over) {
+        for (id, transaction) in self.by_id.extract_if(.., is_over) {
+            witness_fence(&transaction.state, FenceReason::Expiry, out);
             out.push(Output::Append(Record { id, state: None }));
         }
     }
@@ -433,15 +322,18 @@ impl Transactions {
     fn list(&self, moment: Moment) -> Vec<Listed> {
         let listed = |(id, transaction): (&Name, &Transaction)| {
             let State { producer, status, began, .. } = transaction.state;
-            let runs_for = began.map(|began| moment.clock.0.saturating_sub(began.0)).filter(|_| status.is_under_way());
+            let runs_for = began.map(|began| moment.clock.0.saturating_sub(began.0));
             Listed { id: id.clone(), producer, status, runs_for }
         };
         self.by_id.iter().map(listed).collect()
     }
 }
 
-/// Has a decision written and told.
-fn tell(id: &Name, state: &State, out: &mut Vec<Output>) {
+fn append(id: &Name, state: &State, out: &mut Vec<Output>) {
     out.push(Output::Append(Record { id: id.clone(), state: Some(state.clone()) }));
-    out.extend(state.markers(id).map(Output::Mark));
+}
+
+fn witness_fence(state: &State, reason: FenceReason, out: &mut Vec<Output>) {
+    let (producer, producer_epoch) = (state.producer, state.epoch);
+    out.push(Output::Witness(Event::ProducerFenced { producer, producer_epoch, reason }));
 }

@@ -47,6 +47,11 @@ impl Status {
         }
     }
 
+    /// Are the markers of a decision being written?
+    pub fn is_completing(self) -> bool {
+        matches!(self, Status::PrepareCommit | Status::PrepareAbort)
+    }
+
     /// Is there a transaction that is not over?
     pub fn is_under_way(self) -> bool {
         matches!(self, Status::Ongoing | Status::PrepareCommit | Status::PrepareAbort)
@@ -61,14 +66,14 @@ pub struct State {
     /// Who it will be after this transaction, for the same reason.
     pub next: Option<ProducerId>,
     pub epoch: i16,
-    /// The epoch that it gave up for this one.
+    /// The epoch before this one, unless another producer has initialized since.
     pub last_epoch: Option<i16>,
     pub timeout: Duration,
     pub status: Status,
     pub partitions: BTreeSet<(Name, i32)>,
     pub began: Option<Timestamp>,
     pub updated: Timestamp,
-    /// Its client takes a new epoch with each transaction.
+    /// The last decision raised the epoch (transaction version 2).
     pub bumps_epoch: bool,
 }
 
@@ -89,15 +94,18 @@ impl State {
         }
     }
 
-    /// May a producer go on that was this before?
+    /// May a producer that had this id and epoch initialize again? Its epoch is checked later, as in Kafka.
     pub(super) fn may_go_on(&self, (producer, epoch): (ProducerId, i16)) -> bool {
-        producer == self.producer || Some(producer) == self.previous && EPOCH_MAX - 1 <= epoch
+        producer == self.producer || Some(producer) == self.previous && Some(epoch) == self.last_epoch
     }
 
-    /// Did this writer end the last transaction, and not hear of it?
+    /// Did the last transaction end under this writer's epoch, so that its EndTxn is a retry?
+    ///
+    /// Kafka does not require `bumps_epoch`, and so acknowledges the commit of a fenced producer whose successor has
+    /// committed without a new epoch.
     pub(super) fn was_ended_by(&self, writer: &Writer) -> bool {
         let is_before = self.producer == writer.producer && writer.epoch.checked_add(1) == Some(self.epoch);
-        let ran_out = self.previous == Some(writer.producer) && EPOCH_MAX - 1 <= writer.epoch && self.epoch == 0;
+        let ran_out = self.previous == Some(writer.producer) && writer.epoch == EPOCH_MAX && self.epoch == 0;
         self.bumps_epoch && (is_before || ran_out)
     }
 
@@ -106,12 +114,17 @@ impl State {
         self.epoch = self.epoch.saturating_add(1);
     }
 
-    /// The next transaction has another epoch, and another producer id if there is none left.
-    pub(super) fn bump(&mut self, spare: ProducerId) {
+    /// Raises the epoch for the markers. The producer may still use its old one to learn the new one.
+    pub(super) fn bump(&mut self) {
+        (self.last_epoch, self.bumps_epoch) = (Some(self.epoch), true);
         self.fence();
-        if EPOCH_MAX <= self.epoch {
-            self.next = Some(spare);
-        }
+    }
+
+    /// Continues under a new producer id, because the epochs have run out.
+    pub(super) fn rotate(&mut self, next: ProducerId) {
+        model::reached!("the epochs of a producer ran out");
+        self.previous = Some(std::mem::replace(&mut self.producer, next));
+        self.epoch = 0;
     }
 
     pub(super) fn decide(&mut self, is_commit: bool, clock: Timestamp) {
@@ -136,8 +149,7 @@ impl State {
         self.partitions.clear();
         self.updated = clock;
         if let Some(next) = self.next.take() {
-            self.previous = Some(std::mem::replace(&mut self.producer, next));
-            self.epoch = 0;
+            self.rotate(next);
         }
     }
 }

@@ -1,5 +1,7 @@
 #![allow(clippy::unwrap_used, reason = "a test may fail where it stands")]
 
+mod epochs;
+
 use proptest::prelude::*;
 
 use super::*;
@@ -39,6 +41,7 @@ impl World {
                 Output::Append(record) => self.log.push(record),
                 Output::Mark(markers) => self.to_write.push(markers),
                 Output::Reply { ticket, answer, .. } => answers.push((ticket, answer)),
+                Output::Witness(_) => {}
             }
         }
         answers
@@ -54,7 +57,7 @@ impl World {
     }
 
     fn begin(&mut self) -> Option<Result<Answer, Refusal>> {
-        let spare = ProducerId(1_000 + self.next as i64);
+        let spare = Some(ProducerId(1_000 + self.next as i64));
         self.ask(Ask::Begin { id: "billing".into(), timeout: MINUTE, known: None, spare })
     }
 
@@ -70,7 +73,7 @@ impl World {
     }
 
     fn end(&mut self, writer: &Writer, is_commit: bool, bumps_epoch: bool) -> Option<Result<Answer, Refusal>> {
-        let spare = ProducerId(2_000 + self.next as i64);
+        let spare = Some(ProducerId(2_000 + self.next as i64));
         self.ask(Ask::End { writer: writer.clone(), is_commit, bumps_epoch, spare })
     }
 
@@ -169,8 +172,8 @@ fn producers_of_the_second_generation_get_an_epoch_with_each_transaction() {
     let next = Some(Ok(Answer::Producer(first.producer, 1)));
     assert_eq!(world.end(&first, true, true), next);
     assert_eq!(world.to_write[0].epoch, 1, "nothing of the first epoch can come late");
-    assert_eq!(world.end(&first, true, true), Some(Err(Refusal::Concurrent)), "it asks again");
-    world.write_markers();
+    assert_eq!(world.end(&first, true, true), None, "the retry waits for the markers");
+    assert_eq!(world.write_markers().pop().map(|(_, answer)| answer), next);
     assert_eq!(world.end(&first, true, true), next);
     assert_eq!(world.add(&first), Some(Err(Refusal::Fenced)));
     let second = Writer { epoch: 1, ..first };
@@ -199,8 +202,8 @@ fn whoever_was_fenced_cannot_end_the_transaction_of_its_successor() {
 fn a_producer_whose_epochs_run_out_gets_another_id() {
     let mut world = World::new();
     let mut writer = world.producer();
-    world.transactions.by_id.get_mut("billing").unwrap().state.epoch = EPOCH_MAX - 1;
-    writer.epoch = EPOCH_MAX - 1;
+    world.transactions.by_id.get_mut("billing").unwrap().state.epoch = EPOCH_MAX;
+    writer.epoch = EPOCH_MAX;
     world.add(&writer);
     let Some(Ok(Answer::Producer(next, 0))) = world.end(&writer, true, true) else { panic!("no answer") };
     assert_ne!(next, writer.producer);
@@ -213,7 +216,7 @@ fn a_producer_whose_epochs_run_out_gets_another_id() {
 #[test]
 fn a_timeout_above_the_limit_is_refused_with_the_limit() {
     let mut world = World::new();
-    let ask = Ask::Begin { id: "billing".into(), timeout: 16 * MINUTE, known: None, spare: ProducerId(1) };
+    let ask = Ask::Begin { id: "billing".into(), timeout: 16 * MINUTE, known: None, spare: None };
     assert_eq!(world.ask(ask), Some(Err(Refusal::InvalidTimeout { most: 15 * MINUTE })));
     assert!(world.log.is_empty());
 }
@@ -279,6 +282,7 @@ impl World {
                 Output::Append(record) => self.log.push(record),
                 Output::Mark(markers) => self.to_write.push(markers),
                 Output::Reply { .. } => panic!("there is no request"),
+                Output::Witness(_) => {}
             }
         }
     }

@@ -27,6 +27,7 @@ use self::handler::{EagerHandler, Handled, Handler};
 pub(crate) use self::handler::{Outcome, Reply};
 use self::records::append_order::AppendOrder;
 use self::records::fetch_sessions::FetchSessions;
+use self::transactions::Verifications;
 use crate::cluster::Cluster;
 use crate::coordinator::Coordinators;
 use crate::counters::Counters;
@@ -44,6 +45,7 @@ pub(crate) struct Services<H: Host> {
     pub(crate) counters: Arc<Counters>,
     fetch_sessions: FetchSessions,
     append_order: AppendOrder,
+    verifications: Verifications,
     auto_create: AutoCreate,
 }
 
@@ -62,6 +64,7 @@ impl<H: Host> Services<H> {
                 host.planted(),
             ),
             append_order: AppendOrder::default(),
+            verifications: Verifications::default(),
             auto_create: AutoCreate::default(),
             config,
             host,

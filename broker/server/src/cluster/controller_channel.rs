@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use client::{CallError, Channel};
-use host::Host;
+use host::{Host, buggify};
 use model::BrokerId;
 use protocol::messages::RequestMessage;
 use thiserror::Error;
@@ -59,11 +59,31 @@ impl<H: Host> ControllerChannel<H> {
     ) -> Result<R::Response, ControllerError> {
         // It is never closed.
         let _permit = self.forward_permits.acquire().await;
-        self.call(version, request).await
+        // The client sends it again. It is never overtaken: the protocol has no order for administrative requests.
+        if buggify!(self.dialer.host, "a forwarded request was delayed and its response lost", 0.1) {
+            self.dialer.host.sleep(crate::LATE).await;
+            self.exchange(version, request).await?;
+            return Err(ControllerError::InDoubt(CallError::Closed));
+        }
+        self.exchange(version, request).await
     }
 
     /// Sends a request to the active controller.
     pub(crate) async fn call<R: RequestMessage + Sync>(
+        &self,
+        version: i16,
+        request: &R,
+    ) -> Result<R::Response, ControllerError> {
+        if buggify!(self.dialer.host, "a request to the controller arrived after its retry", 0.05)
+            && let Some((_, endpoint)) = self.metadata.leader()
+        {
+            self.dialer.send_late(endpoint, version, request);
+            return Err(ControllerError::InDoubt(CallError::Closed));
+        }
+        self.exchange(version, request).await
+    }
+
+    async fn exchange<R: RequestMessage + Sync>(
         &self,
         version: i16,
         request: &R,

@@ -53,6 +53,7 @@ pub(crate) fn group_code(refusal: &group::Refusal) -> i16 {
         Refusal::IllegalGeneration => ErrorCode::IllegalGeneration,
         Refusal::RebalanceInProgress => ErrorCode::RebalanceInProgress,
         Refusal::OffsetMetadataTooLarge => ErrorCode::OffsetMetadataTooLarge,
+        Refusal::UnsupportedVersion => ErrorCode::UnsupportedVersion,
         Refusal::UnstableOffset => ErrorCode::UnstableOffsetCommit,
         Refusal::GroupIdNotFound => ErrorCode::GroupIdNotFound,
         Refusal::NonEmptyGroup => ErrorCode::NonEmptyGroup,
@@ -79,6 +80,8 @@ fn transaction_code(refusal: &transaction::Refusal, knows_fenced: bool) -> i16 {
         Refusal::InvalidTimeout { .. } => ErrorCode::InvalidTransactionTimeout,
         Refusal::InvalidState => ErrorCode::InvalidTxnState,
         Refusal::NotFound => ErrorCode::TransactionalIdNotFound,
+        Refusal::EmptyId => ErrorCode::InvalidRequest,
+        Refusal::NeedsProducerId => ErrorCode::CoordinatorLoadInProgress,
     }
     .code()
 }

@@ -31,7 +31,7 @@ use tokio::sync::oneshot;
 pub(crate) use self::errors::CoordinatorError;
 use self::role::Role;
 pub(crate) use self::role::{InternalTopic, Kind};
-use self::shard::{Outcome, Shard};
+use self::shard::{Outcome, Precondition, Shard};
 use crate::cluster::Cluster;
 use crate::replication::ReplicaManager;
 
@@ -92,17 +92,30 @@ impl<H: Host> Coordinators<H> {
     pub(crate) fn send<R: Role>(&self, request: R::Request) -> impl Future<Output = Outcome<R>> + Send + use<H, R> {
         let partition =
             R::key(&request).and_then(|key| partition_of(&self.cluster.applied.borrow(), R::KIND.topic, key));
-        self.send_to::<R>(partition, request)
+        self.send_to::<R>(partition, request, None)
+    }
+
+    /// The same, with a check that the coordinator runs right before it processes the request. By then its log has all
+    /// markers and transactional records of earlier requests.
+    pub(crate) fn send_if<R: Role>(
+        &self,
+        request: R::Request,
+        precondition: Precondition,
+    ) -> impl Future<Output = Outcome<R>> + Send + use<H, R> {
+        let partition =
+            R::key(&request).and_then(|key| partition_of(&self.cluster.applied.borrow(), R::KIND.topic, key));
+        self.send_to::<R>(partition, request, Some(precondition))
     }
 
     fn send_to<R: Role>(
         &self,
         partition: Option<PartitionId>,
         request: R::Request,
+        precondition: Option<Precondition>,
     ) -> impl Future<Output = Outcome<R>> + Send + use<H, R> {
         let shards = self.shards::<R>().map(|shards| shards.0.lock());
         let shard = shards.as_ref().zip(partition).and_then(|(shards, partition)| shards.get(&partition));
-        outcome::<R>(shard.ok_or(CoordinatorError::NotCoordinator).and_then(|shard| shard.send(request)))
+        outcome::<R>(shard.ok_or(CoordinatorError::NotCoordinator).and_then(|shard| shard.send(request, precondition)))
     }
 
     /// Queues a request for every shard of one kind on this broker.
@@ -114,7 +127,7 @@ impl<H: Host> Coordinators<H> {
         shards
             .iter()
             .flat_map(|shards| shards.values())
-            .map(|shard| outcome::<R>(shard.send(request.clone())))
+            .map(|shard| outcome::<R>(shard.send(request.clone(), None)))
             .collect()
     }
 

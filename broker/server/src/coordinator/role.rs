@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use config::Config;
 use host::Host;
-use model::{BatchHeader, LeaderEpoch, Marker, Planted, ProducerId, Time, Timestamp};
+use model::{BatchHeader, Event, LeaderEpoch, Marker, Planted, ProducerId, Time, Timestamp};
 use protocol::records::Record;
 use roles::controller::Image;
 use roles::group::Name;
@@ -53,6 +53,8 @@ pub(crate) enum Decision<R: Role> {
     Perform { of: Name, effect: R::Effect },
     /// Sent once all earlier records of this key are committed; at once if there is no key.
     Reply { ticket: Ticket, response: Result<R::Response, R::Error>, of: Option<Name> },
+    /// Reported in the trace.
+    Witness(Event),
 }
 
 pub(crate) trait Role: Send + Sized + 'static {

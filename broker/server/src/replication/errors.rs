@@ -13,7 +13,7 @@ pub(crate) fn error_code(error: &PartitionError) -> i16 {
         PartitionError::Refused(refusal) => refusal_code(*refusal),
         PartitionError::Batch(_) => ErrorCode::CorruptMessage.code(),
         PartitionError::Storage(error) => storage_code(error),
-        PartitionError::NoTransaction => ErrorCode::InvalidTxnState.code(),
+        PartitionError::NoTransaction | PartitionError::InTransaction => ErrorCode::InvalidTxnState.code(),
         PartitionError::CoordinatorDeposed => ErrorCode::TransactionCoordinatorFenced.code(),
     }
 }

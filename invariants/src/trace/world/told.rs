@@ -338,6 +338,8 @@ impl World {
             | Event::ProducersKnown { .. }
             | Event::TransactionsKnown { .. }
             | Event::TransactionDecided { .. }
+            | Event::ProducerFenced { .. }
+            | Event::ClientFailed { .. }
             | Event::ProducerForgotten { .. }
             | Event::SequenceQuestioned { .. }
             | Event::SequenceRefused { .. }

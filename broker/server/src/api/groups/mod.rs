@@ -21,6 +21,8 @@ use protocol::messages::{StrBytes, string};
 use roles::controller::Image;
 use roles::group::{CommittedPartition, Name};
 
+pub(super) use self::offset_commit::topics_remain;
+pub(super) use self::offset_fetch::is_still_coordinator;
 use crate::cluster::Cluster;
 
 /// The error code for an offset commit to a topic or partition that is not in the metadata. A node that has not caught

@@ -1,21 +1,24 @@
 //! OffsetCommit: stores a group's offsets.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use host::Host;
-use model::PartitionId;
+use model::{PartitionId, TopicId};
 use protocol::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
 use protocol::messages::{OffsetCommitRequest, OffsetCommitResponse, topic_id};
 use protocol::{ErrorCode, NO_ERROR};
-use roles::group::{Answer, Ask, Groups, Name, OffsetCommit, Refusal};
+use roles::controller::Image;
+use roles::group::{Answer, Ask, CommittedPartition, Groups, Name, OffsetCommit, Refusal};
 
 use super::{committed, name, name_or_none, unknown_topic_code};
 use crate::api::{EagerHandler, Handled, RequestContext};
+use crate::cluster::Cluster;
 use crate::coordinator::CoordinatorError;
 use crate::coordinator::errors::group_code;
 
-/// First version with GROUP_ID_NOT_FOUND.
-const GROUP_NOT_FOUND_SINCE: i16 = 9;
+/// First version with member epochs and GROUP_ID_NOT_FOUND (KIP-848).
+const MEMBER_EPOCHS_SINCE: i16 = 9;
 /// First version that identifies topics by id.
 const TOPIC_IDS_SINCE: i16 = 10;
 
@@ -24,7 +27,7 @@ impl EagerHandler for OffsetCommitRequest {
         let (services, version) = (&context.services, context.version);
         let image = services.cluster.image();
         let (mut partitions, mut topics) = (Vec::new(), Vec::new());
-        for topic in request.topics {
+        for topic in request.topics.into_iter().filter(|topic| !topic.partitions.is_empty()) {
             let by_id = TOPIC_IDS_SINCE <= version;
             let id =
                 if by_id { Some(topic_id(topic.topic_id)) } else { image.topic_ids.get(topic.name.as_str()).copied() };
@@ -53,22 +56,27 @@ impl EagerHandler for OffsetCommitRequest {
             let response = OffsetCommitResponseTopic::default().with_name(topic.name).with_topic_id(topic.topic_id);
             topics.push(response.with_partitions(responses));
         }
+        if partitions.is_empty() {
+            return Handled::now(OffsetCommitResponse::default().with_topics(topics));
+        }
+        let remain = topics_remain(&services.cluster, &image, &partitions);
         let commit = OffsetCommit {
             group: name(&request.group_id),
             member: name(&request.member_id),
             instance: name_or_none(request.group_instance_id.as_ref()),
             generation: request.generation_id_or_member_epoch,
             retention: u64::try_from(request.retention_time_ms).ok().map(Duration::from_millis),
+            knows_member_epochs: MEMBER_EPOCHS_SINCE <= version,
             partitions,
         };
-        let reply = services.coordinators.send::<Groups>(Ask::Commit(commit));
+        let reply = services.coordinators.send_if::<Groups>(Ask::Commit(commit), Box::new(remain));
         Handled::later(async move {
             let mut codes: Box<dyn Iterator<Item = i16> + Send> = match reply.await {
                 Ok(Answer::Committed(results)) => {
                     Box::new(results.into_iter().map(|one| one.map_or_else(|error| group_code(&error), |()| NO_ERROR)))
                 }
                 Ok(_) => Box::new(std::iter::repeat(ErrorCode::UnknownServerError.code())),
-                Err(CoordinatorError::Refused(Refusal::GroupIdNotFound)) if version < GROUP_NOT_FOUND_SINCE => {
+                Err(CoordinatorError::Refused(Refusal::GroupIdNotFound)) if version < MEMBER_EPOCHS_SINCE => {
                     Box::new(std::iter::repeat(ErrorCode::IllegalGeneration.code()))
                 }
                 Err(error) => Box::new(std::iter::repeat(error.code())),
@@ -81,4 +89,18 @@ impl EagerHandler for OffsetCommitRequest {
             OffsetCommitResponse::default().with_topics(topics)
         })
     }
+}
+
+/// The precondition that no topic of these partitions has been deleted since `image`. The coordinator may already have
+/// removed that topic's offsets, and a later one would then apply to the next topic of that name.
+pub(in crate::api) fn topics_remain<H: Host>(
+    cluster: &Cluster<H>,
+    image: &Image,
+    partitions: &[CommittedPartition],
+) -> impl FnOnce() -> bool + Send + use<H> {
+    let ids: BTreeSet<TopicId> =
+        partitions.iter().filter_map(|partition| image.topic_ids.get(&*partition.topic).copied()).collect();
+    // Coordinators learn of a deletion before the applied metadata has it.
+    let committed = cluster.metadata.images();
+    move || ids.iter().all(|id| committed.borrow().topics.contains_key(id))
 }

@@ -33,19 +33,9 @@ impl Handler for OffsetFetchRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> OffsetFetchResponse {
         let (services, version) = (&context.services, context.version);
         let only_stable = request.require_stable;
-        if TOPIC_IDS_SINCE <= version {
-            let image = services.cluster.image();
-            let groups: Vec<_> = request
-                .groups
-                .into_iter()
-                .map(|group| fetch_group(services, only_stable, with_names(group, &image)))
-                .collect();
-            let groups = join_all(groups).await.into_iter().map(|group| with_ids(group, &image)).collect();
-            return OffsetFetchResponse::default().with_groups(groups);
-        }
         if BATCHED_SINCE <= version {
             let groups: Vec<_> =
-                request.groups.into_iter().map(|group| fetch_group(services, only_stable, group)).collect();
+                request.groups.into_iter().map(|group| fetch_group(services, version, only_stable, group)).collect();
             return OffsetFetchResponse::default().with_groups(join_all(groups).await);
         }
         let topics = request.topics.map(|topics| {
@@ -58,6 +48,7 @@ impl Handler for OffsetFetchRequest {
         });
         let group = fetch_group(
             services,
+            version,
             only_stable,
             OffsetFetchRequestGroup::default().with_group_id(request.group_id).with_topics(topics),
         );
@@ -65,94 +56,95 @@ impl Handler for OffsetFetchRequest {
     }
 }
 
-/// Resolves topic ids to names. An unknown topic keeps only its id.
-fn with_names(mut group: OffsetFetchRequestGroup, image: &Image) -> OffsetFetchRequestGroup {
-    for topic in group.topics.iter_mut().flatten() {
-        if let Some(known) = image.topics.get(&topic_id(topic.topic_id)) {
-            topic.name = topic_name(&known.name);
-        }
-    }
-    group
-}
-
-/// Resolves topic names to ids. A deleted topic is left out unless the request named it.
-fn with_ids(mut group: OffsetFetchResponseGroup, image: &Image) -> OffsetFetchResponseGroup {
-    group.topics.retain_mut(|topic| {
-        if !topic.topic_id.is_nil() {
-            return true;
-        }
-        let known = image.topic_ids.get(topic.name.as_str());
-        topic.topic_id = known.map(|id| uuid(*id)).unwrap_or_default();
-        topic.name = topic_name("");
-        known.is_some()
-    });
-    group
-}
-
 fn fetch_group<H: Host>(
     services: &Arc<Services<H>>,
+    version: i16,
     only_stable: bool,
     mut group: OffsetFetchRequestGroup,
 ) -> impl Future<Output = OffsetFetchResponseGroup> + Send + use<H> {
-    let nameless = |topic: &mut OffsetFetchRequestTopics| topic.name.is_empty() && !topic.topic_id.is_nil();
-    let unknown_topics: Vec<_> = group.topics.iter_mut().flat_map(|topics| topics.extract_if(.., nameless)).collect();
+    let (image, by_id) = (services.cluster.image(), TOPIC_IDS_SINCE <= version);
+    let is_unknown = |topic: &mut OffsetFetchRequestTopics| by_id && name_of(topic, &image).is_none();
+    let unknown_topics: Vec<_> = group.topics.iter_mut().flat_map(|topics| topics.extract_if(.., is_unknown)).collect();
     let partitions = group.topics.as_ref().map(|topics| {
         let of_topic = |topic: &OffsetFetchRequestTopics| {
-            let name = name(&topic.name);
+            let name = name_of(topic, &image).unwrap_or_else(|| name(&topic.name));
             topic.partition_indexes.iter().map(move |&index| (name.clone(), index)).collect::<Vec<_>>()
         };
         topics.iter().flat_map(of_topic).collect()
     });
-    let by =
-        group.member_id.as_ref().filter(|_| 0 <= group.member_epoch).map(|member| (name(member), group.member_epoch));
+    let is_member = group.member_id.is_some() || 0 <= group.member_epoch;
+    let by = is_member.then(|| (group.member_id.as_ref().map(name).unwrap_or_default(), group.member_epoch));
     let fetch = OffsetFetch { group: name(&group.group_id), by, only_stable, partitions };
-    let partition_of_group = partition_of(&services.cluster.image(), GROUPS_TOPIC, &fetch.group);
+    let partition_of_group = partition_of(&image, GROUPS_TOPIC, &fetch.group);
     let result = services.coordinators.send::<Groups>(Ask::Fetch(fetch));
     let services = services.clone();
     async move {
         let response = OffsetFetchResponseGroup::default().with_group_id(group.group_id);
-        let refused = |topic: OffsetFetchRequestTopics, code: i16| {
-            let partition = |&index: &i32| partition(index, Ok(None)).with_error_code(code);
-            OffsetFetchResponseTopics::default()
-                .with_name(topic.name)
-                .with_topic_id(topic.topic_id)
-                .with_partitions(topic.partition_indexes.iter().map(partition).collect())
-        };
         let mut result = result.await;
         // Group members resume from these offsets, so they must not come from a stale coordinator.
         if only_stable && result.is_ok() && !is_still_coordinator(&services, partition_of_group).await {
             result = Err(CoordinatorError::NotCoordinator);
         }
-        match result {
-            Ok(Answer::Offsets(offsets)) => {
-                let unknown_topics =
-                    unknown_topics.into_iter().map(|topic| refused(topic, ErrorCode::UnknownTopicId.code()));
-                response.with_topics(by_topic(offsets).into_iter().chain(unknown_topics).collect())
+        match (result, group.topics) {
+            (Ok(Answer::Offsets(offsets)), Some(topics)) => {
+                let mut found = offsets.into_iter().map(|(_, index, committed)| partition(index, committed));
+                let known = topics.into_iter().map(|topic| {
+                    let partitions = found.by_ref().take(topic.partition_indexes.len()).collect();
+                    respond_to(topic, partitions)
+                });
+                let unknown = unknown_topics.into_iter().map(|topic| refuse(topic, ErrorCode::UnknownTopicId.code()));
+                response.with_topics(known.chain(unknown).collect())
             }
-            Ok(_) => response.with_error_code(ErrorCode::UnknownServerError.code()),
-            Err(error) => {
-                // Older clients have no top-level error, so every partition has it too.
-                let topics = group
-                    .topics
-                    .into_iter()
-                    .flatten()
-                    .chain(unknown_topics)
-                    .map(|topic| refused(topic, error.code()))
-                    .collect();
-                response.with_error_code(error.code()).with_topics(topics)
+            (Ok(Answer::Offsets(offsets)), None) if by_id => {
+                response.with_topics(by_topic(offsets).filter_map(|topic| with_id(topic, &image)).collect())
             }
+            (Ok(Answer::Offsets(offsets)), None) => response.with_topics(by_topic(offsets).collect()),
+            (Ok(_), _) => response.with_error_code(ErrorCode::UnknownServerError.code()),
+            (Err(error), topics) if version < TOP_LEVEL_ERROR_SINCE => {
+                response.with_topics(topics.into_iter().flatten().map(|topic| refuse(topic, error.code())).collect())
+            }
+            (Err(error), _) => response.with_error_code(error.code()),
         }
     }
 }
 
-/// True if it is certain that no other broker had become the group's coordinator when the request arrived.
-async fn is_still_coordinator<H: Host>(services: &Services<H>, partition: Option<PartitionId>) -> bool {
+/// The name of a topic that the request identifies by its id.
+fn name_of(topic: &OffsetFetchRequestTopics, image: &Image) -> Option<Name> {
+    image.topics.get(&topic_id(topic.topic_id)).map(|known| known.name.as_str().into())
+}
+
+/// Replaces a topic's name by its id; none if it has been deleted.
+fn with_id(topic: OffsetFetchResponseTopics, image: &Image) -> Option<OffsetFetchResponseTopics> {
+    let id = *image.topic_ids.get(topic.name.as_str())?;
+    Some(topic.with_name(topic_name("")).with_topic_id(uuid(id)))
+}
+
+fn respond_to(
+    topic: OffsetFetchRequestTopics,
+    partitions: Vec<OffsetFetchResponsePartitions>,
+) -> OffsetFetchResponseTopics {
+    OffsetFetchResponseTopics::default().with_name(topic.name).with_topic_id(topic.topic_id).with_partitions(partitions)
+}
+
+fn refuse(topic: OffsetFetchRequestTopics, code: i16) -> OffsetFetchResponseTopics {
+    let partitions = topic.partition_indexes.iter().map(|&index| partition(index, Ok(None)).with_error_code(code));
+    let partitions = partitions.collect();
+    respond_to(topic, partitions)
+}
+
+/// True if it is certain that no other broker had become the coordinator when the request arrived.
+pub(in crate::api) async fn is_still_coordinator<H: Host>(
+    services: &Services<H>,
+    partition: Option<PartitionId>,
+) -> bool {
     let Ok(partition) = services.replicas.local_partition(partition) else { return false };
     let Ok(certain) = partition.confirm_leadership() else { return false };
     matches!(timeout(&services.host, services.config.request_timeout, certain).await, Ok(Ok(Ok(_))))
 }
 
-fn by_topic(offsets: Vec<(Name, i32, Result<Option<Committed>, Refusal>)>) -> Vec<OffsetFetchResponseTopics> {
+fn by_topic(
+    offsets: Vec<(Name, i32, Result<Option<Committed>, Refusal>)>,
+) -> impl Iterator<Item = OffsetFetchResponseTopics> {
     let mut topics: BTreeMap<Name, Vec<OffsetFetchResponsePartitions>> = BTreeMap::new();
     for (topic, index, committed) in offsets {
         topics.entry(topic).or_default().push(partition(index, committed));
@@ -160,7 +152,7 @@ fn by_topic(offsets: Vec<(Name, i32, Result<Option<Committed>, Refusal>)>) -> Ve
     let topic = |(topic, partitions): (Name, Vec<_>)| {
         OffsetFetchResponseTopics::default().with_name(topic_name(&topic)).with_partitions(partitions)
     };
-    topics.into_iter().map(topic).collect()
+    topics.into_iter().map(topic)
 }
 
 /// The offset is -1 if none was committed.
@@ -197,6 +189,6 @@ fn for_version(version: i16, group: OffsetFetchResponseGroup) -> OffsetFetchResp
         let partitions = topic.partitions.into_iter().map(partition).collect();
         OffsetFetchResponseTopic::default().with_name(topic.name).with_partitions(partitions)
     };
-    let response = OffsetFetchResponse::default().with_topics(group.topics.into_iter().map(topic).collect());
-    if version < TOP_LEVEL_ERROR_SINCE { response } else { response.with_error_code(group.error_code) }
+    let topics = group.topics.into_iter().map(topic).collect();
+    OffsetFetchResponse::default().with_topics(topics).with_error_code(group.error_code)
 }

@@ -31,6 +31,8 @@ impl Handler for SyncGroupRequest {
                 .with_protocol_name(Some(wire(&synced.protocol)))
                 .with_assignment(synced.assignment),
             Ok(_) => refused(ErrorCode::UnknownServerError.code()),
+            // The Java consumer treats COORDINATOR_LOAD_IN_PROGRESS as fatal here.
+            Err(crate::coordinator::CoordinatorError::Loading) => refused(ErrorCode::RebalanceInProgress.code()),
             Err(error) => refused(error.code()),
         }
     }

@@ -3,9 +3,9 @@
 use host::Host;
 use protocol::messages::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse, topic_name};
 use protocol::{ErrorCode, NO_ERROR};
-use roles::transaction::{Ask, Transactions};
+use roles::transaction::Ask;
 
-use super::{PRODUCER_FENCED_SINCE, writer};
+use super::{PRODUCER_FENCED_SINCE, send, writer};
 use crate::api::admin::auto_create;
 use crate::api::{Handler, RequestContext};
 use crate::coordinator::{GROUPS_TOPIC, partition_of};
@@ -24,9 +24,7 @@ impl Handler for AddOffsetsToTxnRequest {
         };
         let writer = writer(&request.transactional_id, request.producer_id, request.producer_epoch);
         let command = Ask::Add { writer, partitions: vec![(GROUPS_TOPIC.into(), partition.index)] };
-        let code = services
-            .coordinators
-            .send::<Transactions>(command)
+        let code = send(services, command)
             .await
             .map_or_else(|error| error.transaction_code(PRODUCER_FENCED_SINCE <= version), |_| NO_ERROR);
         response.with_error_code(code)

@@ -1,5 +1,7 @@
 //! AddPartitionsToTxn: adds partitions to a transaction, or verifies for a leader that they have been added.
 
+use std::sync::Arc;
+
 use futures_util::future::join_all;
 use host::Host;
 use model::PartitionId;
@@ -10,13 +12,14 @@ use protocol::messages::add_partitions_to_txn_response::{
 use protocol::messages::{AddPartitionsToTxnRequest, AddPartitionsToTxnResponse};
 use protocol::{ErrorCode, NO_ERROR};
 use roles::group::Name;
-use roles::transaction::{Answer, Ask, Transactions};
+use roles::transaction::{Answer, Ask};
 
-use super::{PRODUCER_FENCED_SINCE, writer};
+use super::{PRODUCER_FENCED_SINCE, send, writer};
 use crate::api::{Handler, RequestContext, Services};
+use crate::coordinator::is_internal;
 
 /// First version with several transactions in one request.
-const BATCHED_SINCE: i16 = 4;
+pub(super) const BATCHED_SINCE: i16 = 4;
 
 impl Handler for AddPartitionsToTxnRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> AddPartitionsToTxnResponse {
@@ -40,8 +43,8 @@ impl Handler for AddPartitionsToTxnRequest {
     }
 }
 
-fn add_partitions<H: Host>(
-    services: &Services<H>,
+pub(super) fn add_partitions<H: Host>(
+    services: &Arc<Services<H>>,
     version: i16,
     transaction: AddPartitionsToTxnTransaction,
 ) -> impl Future<Output = AddPartitionsToTxnResult> + Send + use<H> {
@@ -53,25 +56,30 @@ fn add_partitions<H: Host>(
         id.is_some_and(|&topic| image.partition(PartitionId { topic, index }).is_some())
     };
     let all = || topics.iter().flat_map(|topic| topic.partitions.iter().map(move |&index| (topic, index)));
-    let unknown: Vec<bool> = all().map(|(topic, index)| !exists(topic, index)).collect();
+    let refusal = |(topic, index): (&AddPartitionsToTxnTopic, i32)| {
+        // The earlier versions are those of clients, which add `__consumer_offsets` by AddOffsetsToTxn.
+        if version < BATCHED_SINCE && is_internal(&topic.name) {
+            return Some(ErrorCode::TopicAuthorizationFailed);
+        }
+        (!exists(topic, index)).then(|| services.cluster.unknown(&image, ErrorCode::UnknownTopicOrPartition))
+    };
+    let refusals: Vec<Option<ErrorCode>> = all().map(refusal).collect();
     let partitions: Vec<(Name, i32)> = all().map(|(topic, index)| (topic.name.as_str().into(), index)).collect();
     let count = partitions.len();
     let writer = writer(&transactional_id, producer_id, producer_epoch);
     let command = if verify_only { Ask::Verify { writer, partitions } } else { Ask::Add { writer, partitions } };
-    let all_exist = !unknown.contains(&true);
-    let missing = services.cluster.unknown(&image, ErrorCode::UnknownTopicOrPartition).code();
-    let reply = all_exist.then(|| services.coordinators.send::<Transactions>(command));
+    let reply = refusals.iter().all(Option::is_none).then(|| send(services, command));
     async move {
         let mut codes: Vec<i16> = match reply {
-            // If any partition is unknown, none is added.
+            // If any partition is refused, none is added.
             None => {
-                let code = |is_unknown| if is_unknown { missing } else { ErrorCode::OperationNotAttempted.code() };
-                unknown.into_iter().map(code).collect()
+                refusals.into_iter().map(|error| error.unwrap_or(ErrorCode::OperationNotAttempted).code()).collect()
             }
             Some(reply) => match reply.await {
-                Ok(Answer::Verified(has)) => {
-                    has.into_iter().map(|has| if has { NO_ERROR } else { ErrorCode::InvalidTxnState.code() }).collect()
-                }
+                Ok(Answer::Verified(has)) => has
+                    .into_iter()
+                    .map(|has| if has { NO_ERROR } else { ErrorCode::TransactionAbortable.code() })
+                    .collect(),
                 Ok(_) => vec![NO_ERROR; count],
                 Err(error) => vec![error.transaction_code(PRODUCER_FENCED_SINCE <= version); count],
             },

@@ -11,28 +11,31 @@ use roles::transaction::{Answer, Ask, Listed, Status, Transactions};
 use crate::api::{Handler, RequestContext};
 use crate::coordinator::CoordinatorError;
 
+/// States that Kafka knows and never lists.
+const TRANSIENT_STATES: [&str; 2] = ["Dead", "PrepareEpochFence"];
+
 impl Handler for ListTransactionsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> ListTransactionsResponse {
         let services = &context.services;
         let replies = services.coordinators.send_to_all::<Transactions>(&Ask::List);
         let mut response = ListTransactionsResponse::default();
-        let is_known = |filter: &str| Status::ALL.iter().any(|status| status.name() == filter);
+        let is_known = |filter: &str| {
+            Status::ALL.iter().any(|status| status.name() == filter) || TRANSIENT_STATES.contains(&filter)
+        };
         let unknown = request.state_filters.iter().filter(|filter| !is_known(filter)).cloned();
         response.unknown_state_filters = unknown.collect();
         let pattern = request.transactional_id_pattern.as_deref().filter(|pattern| !pattern.is_empty());
         let pattern = match pattern.map(|pattern| Regex::new(&format!("^(?:{pattern})$"))).transpose() {
             Ok(pattern) => pattern,
-            Err(_) => {
-                let code = ErrorCode::InvalidRegularExpression.code();
-                return response.with_error_code(code);
-            }
+            Err(_) => return failure(ErrorCode::InvalidRegularExpression.code()),
         };
         let passes_filters = |one: &Listed| {
             let is_state = |filter: &protocol::messages::StrBytes| filter.as_str() == one.status.name();
             let has_state = request.state_filters.is_empty() || request.state_filters.iter().any(is_state);
             let of_producer = request.producer_id_filters.is_empty()
                 || request.producer_id_filters.iter().any(|id| id.0 == one.producer.0);
-            let is_long = request.duration_filter <= 0 || one.runs_for.is_some_and(|ms| request.duration_filter < ms);
+            // As in Kafka, an id that has had no transaction passes every duration filter.
+            let is_long = request.duration_filter < 0 || one.runs_for.is_none_or(|ms| request.duration_filter < ms);
             has_state && of_producer && is_long && pattern.as_ref().is_none_or(|pattern| pattern.is_match(&one.id))
         };
         for reply in join_all(replies).await {
@@ -47,9 +50,13 @@ impl Handler for ListTransactionsRequest {
                     response.transaction_states.extend(listed.into_iter().filter(passes_filters).map(to_wire));
                 }
                 Ok(_) | Err(CoordinatorError::NotCoordinator) => {}
-                Err(error) => response.error_code = error.transaction_code(true),
+                Err(error) => return failure(error.transaction_code(true)),
             }
         }
         response
     }
+}
+
+fn failure(code: i16) -> ListTransactionsResponse {
+    ListTransactionsResponse::default().with_error_code(code)
 }

@@ -1,27 +1,30 @@
 //! TxnOffsetCommit: stores a group's offsets, which take effect when the producer's transaction commits.
 
+use std::sync::Arc;
+
 use host::Host;
-use model::{PartitionId, ProducerId};
+use model::PartitionId;
 use protocol::messages::txn_offset_commit_response::{TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic};
 use protocol::messages::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
 use protocol::{ErrorCode, NO_ERROR};
-use roles::group::{Answer, Ask, CommittedPartition, Groups, Name, OffsetCommit, Refusal};
+use roles::group::{Answer, Ask, CommittedPartition, Groups, Name, OffsetCommit};
 
-use super::{verify_partition, writer};
-use crate::api::groups::{committed, name, name_or_none, unknown_topic_code};
+use super::{ClientSupport, verify_partition, writer};
+use crate::api::groups::{committed, name, name_or_none, topics_remain, unknown_topic_code};
 use crate::api::{Handler, RequestContext, Services};
 use crate::coordinator::errors::group_code;
-use crate::coordinator::{CoordinatorError, GROUPS_TOPIC, partition_of};
+use crate::coordinator::{GROUPS_TOPIC, partition_of};
+use crate::replication::partition::Transaction;
 
-/// First version in which the producer does not send AddOffsetsToTxn first (KIP-890).
-const ADDS_PARTITION_SINCE: i16 = 5;
+/// First version whose clients all handle COORDINATOR_LOAD_IN_PROGRESS (KAFKA-7296).
+const LOADING_SINCE: i16 = 2;
 
 impl Handler for TxnOffsetCommitRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> TxnOffsetCommitResponse {
         let (services, version) = (&context.services, context.version);
         let image = services.cluster.image();
         let (mut partitions, mut topics) = (Vec::new(), Vec::new());
-        for topic in &request.topics {
+        for topic in request.topics.iter().filter(|topic| !topic.partitions.is_empty()) {
             let id = image.topic_ids.get(topic.name.as_str()).copied();
             let topic_name: Name = topic.name.as_str().into();
             let responses = topic.partitions.iter().map(|requested| {
@@ -43,9 +46,10 @@ impl Handler for TxnOffsetCommitRequest {
             topics
                 .push(TxnOffsetCommitResponseTopic::default().with_name(topic.name.clone()).with_partitions(responses));
         }
-        let codes = match stage(services, version, &request, partitions).await {
+        let remain = topics_remain(&services.cluster, &image, &partitions);
+        let codes = match stage(services, version, &request, partitions, remain).await {
             Ok(results) => results,
-            Err(code) => vec![code; topics.iter().map(|topic| topic.partitions.len()).sum()],
+            Err(code) => vec![code_for_version(version, code); topics.iter().map(|topic| topic.partitions.len()).sum()],
         };
         let requested =
             topics.iter_mut().flat_map(|topic| &mut topic.partitions).filter(|one| one.error_code == NO_ERROR);
@@ -56,39 +60,58 @@ impl Handler for TxnOffsetCommitRequest {
 
 /// Stages the offsets in the group coordinator. Returns the error code of each partition.
 async fn stage<H: Host>(
-    services: &Services<H>,
+    services: &Arc<Services<H>>,
     version: i16,
     request: &TxnOffsetCommitRequest,
     partitions: Vec<CommittedPartition>,
+    topics_remain: impl FnOnce() -> bool + Send + 'static,
 ) -> Result<Vec<i16>, i16> {
-    let not_coordinator = ErrorCode::NotCoordinator.code();
-    let of_group = partition_of(&services.cluster.image(), GROUPS_TOPIC, &request.group_id).ok_or(not_coordinator)?;
-    let (producer, epoch) = (ProducerId(request.producer_id.0), request.producer_epoch);
-    // Verified every time: an open transaction may belong to a newer instance that has fenced this producer.
-    let writer = writer(&request.transactional_id, request.producer_id, epoch);
-    verify_partition(services, &writer, (GROUPS_TOPIC.into(), of_group.index), ADDS_PARTITION_SINCE <= version)
-        .await
-        .map_err(commit_error_code)?;
+    if partitions.is_empty() {
+        return Ok(Vec::new());
+    }
+    if request.group_id.is_empty() {
+        return Err(ErrorCode::InvalidGroupId.code());
+    }
+    let of_group = partition_of(&services.cluster.image(), GROUPS_TOPIC, &request.group_id);
+    let log = services.replicas.local_partition(of_group).ok().filter(|log| log.leads().is_some());
+    let log = log.ok_or(ErrorCode::NotCoordinator.code())?;
+    let writer = writer(&request.transactional_id, request.producer_id, request.producer_epoch);
+    let (producer, epoch) = (writer.producer, writer.epoch);
+    let (partition, support) = ((GROUPS_TOPIC.into(), log.id.index), ClientSupport::of_offset_commit(version));
+    let transaction = log.transaction_of_offsets(producer, epoch);
+    let transaction = verify_partition(services, &writer, partition, transaction, support).await?;
+    if transaction == Transaction::Fenced {
+        return Err(ErrorCode::InvalidProducerEpoch.code());
+    }
+    // It fails if a marker came in between, or if this coordinator is deposed and lacks one. Kafka's INVALID_TXN_STATE
+    // would be fatal for the producer. Here it retries, and is verified again.
+    let precondition = move || log.accepts_offsets(transaction, producer, epoch) && topics_remain();
     let commit = OffsetCommit {
         group: name(&request.group_id),
         member: name(&request.member_id),
         instance: name_or_none(request.group_instance_id.as_ref()),
         generation: request.generation_id,
         retention: None,
+        knows_member_epochs: true,
         partitions,
     };
-    match services.coordinators.send::<Groups>(Ask::Stage { commit, producer, epoch }).await {
+    let stage = Ask::Stage { commit, producer, epoch };
+    match services.coordinators.send_if::<Groups>(stage, Box::new(precondition)).await {
         Ok(Answer::Committed(results)) => {
             Ok(results.into_iter().map(|one| one.map_or_else(|error| group_code(&error), |()| NO_ERROR)).collect())
         }
         Ok(_) => Err(ErrorCode::UnknownServerError.code()),
-        // Producers do not handle GROUP_ID_NOT_FOUND.
-        Err(CoordinatorError::Refused(Refusal::GroupIdNotFound)) => Err(ErrorCode::IllegalGeneration.code()),
         Err(error) => Err(error.code()),
     }
 }
 
-/// Converts an error code for Produce to the equivalent for TxnOffsetCommit.
-fn commit_error_code(code: i16) -> i16 {
-    if code == ErrorCode::NotEnoughReplicas.code() { ErrorCode::CoordinatorLoadInProgress.code() } else { code }
+/// Replaces a retriable error that this version's clients may not expect.
+fn code_for_version(version: i16, code: i16) -> i16 {
+    match ErrorCode::try_from_code(code) {
+        Some(ErrorCode::NotEnoughReplicas | ErrorCode::CoordinatorLoadInProgress) if version < LOADING_SINCE => {
+            ErrorCode::CoordinatorNotAvailable.code()
+        }
+        Some(ErrorCode::NotEnoughReplicas) => ErrorCode::CoordinatorLoadInProgress.code(),
+        _ => code,
+    }
 }

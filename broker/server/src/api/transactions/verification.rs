@@ -2,88 +2,95 @@
 //!
 //! Otherwise a delayed batch could open a transaction that no coordinator would ever end.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use host::Host;
-use protocol::messages::add_partitions_to_txn_request::{AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction};
-use protocol::messages::{AddPartitionsToTxnRequest, WireProducerId, topic_name, transactional_id};
 use protocol::{ErrorCode, NO_ERROR};
 use roles::group::Name;
-use roles::transaction::{Answer, Ask, Transactions, Writer};
+use roles::transaction::Writer;
 
+use super::verification_queue;
 use crate::api::Services;
-use crate::coordinator::{TRANSACTIONS_TOPIC, partition_of};
+use crate::replication::partition::Transaction;
 
-const VERSION: i16 = 4;
 const RETRY_BACKOFF: Duration = Duration::from_millis(20);
 /// How long the leader retries. After that, the producer gets a retriable error.
 const RETRY_TIME_MAX: Duration = Duration::from_secs(2);
 
-/// Ensures that the transaction includes this partition. With `adds` the partition is added now; without it, the
-/// producer must already have sent AddPartitionsToTxn.
-///
-/// # Errors
-/// The error code for the producer.
-pub(crate) async fn verify_partition<H: Host>(
-    services: &Services<H>,
-    writer: &Writer,
-    partition: (Name, i32),
-    adds: bool,
-) -> Result<(), i16> {
-    let deadline = services.host.now() + RETRY_TIME_MAX;
-    loop {
-        let code = send_to_coordinator(services, writer, &partition, adds).await;
-        let retriable = [
-            ErrorCode::ConcurrentTransactions,
-            ErrorCode::CoordinatorLoadInProgress,
-            ErrorCode::CoordinatorNotAvailable,
-            ErrorCode::NotCoordinator,
-        ];
-        match code {
-            NO_ERROR => return Ok(()),
-            code if !retriable.iter().any(|error| error.code() == code) => {
-                let is_fenced = code == ErrorCode::ProducerFenced.code();
-                return Err(if is_fenced { ErrorCode::InvalidProducerEpoch.code() } else { code });
-            }
-            // All clients retry after this error.
-            _ if deadline <= services.host.now() => return Err(ErrorCode::NotEnoughReplicas.code()),
-            _ => services.host.sleep(RETRY_BACKOFF).await,
+/// How much of KIP-890 the version of a producer's request has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ClientSupport {
+    None,
+    /// It knows TRANSACTION_ABORTABLE.
+    AbortableError,
+    /// It also leaves it to the leader to add the partition to the transaction (transaction version 2).
+    AddsPartitions,
+}
+
+impl ClientSupport {
+    pub(crate) fn of_produce(version: i16) -> ClientSupport {
+        match version {
+            ..=10 => ClientSupport::None,
+            11 => ClientSupport::AbortableError,
+            12.. => ClientSupport::AddsPartitions,
+        }
+    }
+
+    pub(crate) fn of_offset_commit(version: i16) -> ClientSupport {
+        match version {
+            ..=3 => ClientSupport::None,
+            4 => ClientSupport::AbortableError,
+            5.. => ClientSupport::AddsPartitions,
         }
     }
 }
 
-async fn send_to_coordinator<H: Host>(
-    services: &Services<H>,
+/// Ensures that the transaction includes this partition, unless `transaction`, which is what the partition's log has,
+/// already decides that. Returns what to check the append against.
+///
+/// # Errors
+/// The error code for the producer.
+pub(crate) async fn verify_partition<H: Host>(
+    services: &Arc<Services<H>>,
     writer: &Writer,
-    partition: &(Name, i32),
-    adds: bool,
-) -> i16 {
-    let leader = {
-        let image = services.cluster.applied.borrow();
-        partition_of(&image, TRANSACTIONS_TOPIC, &writer.id).and_then(|id| image.partition(id)?.leader)
-    };
-    let unavailable = ErrorCode::CoordinatorNotAvailable.code();
-    let Some(leader) = leader else { return unavailable };
-    let (writer, partitions) = (writer.clone(), vec![partition.clone()]);
-    if leader == services.config.node_id {
-        let command = if adds { Ask::Add { writer, partitions } } else { Ask::Verify { writer, partitions } };
-        return match services.coordinators.send::<Transactions>(command).await {
-            Ok(Answer::Verified(has)) if has != [true] => ErrorCode::InvalidTxnState.code(),
-            Ok(_) => NO_ERROR,
-            Err(error) => error.transaction_code(true),
-        };
+    partition: (Name, i32),
+    transaction: Transaction,
+    support: ClientSupport,
+) -> Result<Transaction, i16> {
+    if !transaction.needs_verification() {
+        return Ok(transaction);
     }
-    let topic =
-        AddPartitionsToTxnTopic::default().with_name(topic_name(&partition.0)).with_partitions(vec![partition.1]);
-    let transaction = AddPartitionsToTxnTransaction::default()
-        .with_transactional_id(transactional_id(&writer.id))
-        .with_producer_id(WireProducerId(writer.producer.0))
-        .with_producer_epoch(writer.epoch)
-        .with_verify_only(!adds)
-        .with_topics(vec![topic]);
-    let request = AddPartitionsToTxnRequest::default().with_transactions(vec![transaction]);
-    let Ok(response) = services.cluster.call_broker(leader, VERSION, &request).await else { return unavailable };
-    let results = response.results_by_transaction.iter().flat_map(|one| &one.topic_results);
-    let codes = results.flat_map(|topic| &topic.results_by_partition).map(|one| one.partition_error_code);
-    [response.error_code].into_iter().chain(codes).find(|code| *code != NO_ERROR).unwrap_or(NO_ERROR)
+    let (adds, deadline) = (support == ClientSupport::AddsPartitions, services.host.now() + RETRY_TIME_MAX);
+    loop {
+        let code = verification_queue::send(services, writer, &partition, adds).await;
+        if code == NO_ERROR {
+            return Ok(if adds { Transaction::Begun } else { transaction });
+        }
+        let error = match ErrorCode::try_from_code(code).unwrap_or(ErrorCode::UnknownServerError) {
+            ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch,
+            // A coordinator of an earlier release responds with INVALID_TXN_STATE.
+            ErrorCode::TransactionAbortable | ErrorCode::InvalidTxnState if support == ClientSupport::None => {
+                ErrorCode::InvalidTxnState
+            }
+            ErrorCode::InvalidTxnState => ErrorCode::TransactionAbortable,
+            ErrorCode::ConcurrentTransactions
+            | ErrorCode::CoordinatorLoadInProgress
+            | ErrorCode::CoordinatorNotAvailable
+            | ErrorCode::NotCoordinator
+            // The coordinator's metadata lacks this partition, or another one of the same request.
+            | ErrorCode::UnknownTopicOrPartition
+            | ErrorCode::NotLeaderOrFollower
+            | ErrorCode::OperationNotAttempted => {
+                if services.host.now() < deadline {
+                    services.host.sleep(RETRY_BACKOFF).await;
+                    continue;
+                }
+                // All clients retry after this error.
+                ErrorCode::NotEnoughReplicas
+            }
+            error => error,
+        };
+        return Err(error.code());
+    }
 }

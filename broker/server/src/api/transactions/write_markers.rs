@@ -8,9 +8,11 @@ use protocol::messages::write_txn_markers_response::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
 };
 use protocol::messages::{WriteTxnMarkersRequest, WriteTxnMarkersResponse};
+use protocol::{ErrorCode, txn_markers};
 
 use crate::api::{Handler, RequestContext, Services};
 use crate::coordinator::transaction::markers;
+use crate::replication::partition::MarkerRequest;
 
 impl Handler for WriteTxnMarkersRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> WriteTxnMarkersResponse {
@@ -27,10 +29,17 @@ async fn write_marker<H: Host>(services: &Services<H>, wire: WritableTxnMarker) 
         is_commit: wire.transaction_result,
         coordinator_epoch: wire.coordinator_epoch,
     };
+    let bumps_epoch = markers::BUMPS_EPOCH_SINCE <= txn_markers::transaction_version(&wire);
+    let request = MarkerRequest { marker, bumps_epoch };
     let topics = wire.topics.into_iter().map(|topic| async move {
         let name = topic.name.as_str();
         let partitions = join_all(topic.partition_indexes.iter().map(|&index| async move {
-            let code = markers::write_locally(&services.coordinators, marker, name, index).await;
+            let code = if marker.producer.0 < 0 || marker.epoch < 0 {
+                // Kafka fails to build the batch.
+                ErrorCode::UnknownServerError.code()
+            } else {
+                markers::write_locally(&services.coordinators, request, name, index).await
+            };
             WritableTxnMarkerPartitionResult::default().with_partition_index(index).with_error_code(code)
         }));
         let partitions = partitions.await;

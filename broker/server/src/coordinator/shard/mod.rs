@@ -42,8 +42,11 @@ const RETRY_BACKOFF: Duration = Duration::from_millis(200);
 pub(crate) type Outcome<R> = Result<<R as Role>::Response, CoordinatorError<<R as Role>::Error>>;
 type Reply<R> = oneshot::Sender<Outcome<R>>;
 
+/// A check of state outside the role. If it returns false, the request gets a retriable error.
+pub(crate) type Precondition = Box<dyn FnOnce() -> bool + Send>;
+
 enum Call<R: Role> {
-    Request(Box<R::Request>, Reply<R>),
+    Request(Box<R::Request>, Option<Precondition>, Reply<R>),
     Event(R::Event),
 }
 
@@ -85,12 +88,14 @@ impl<R: Role> Shard<R> {
     pub(super) fn send(
         &self,
         request: R::Request,
+        precondition: Option<Precondition>,
     ) -> Result<oneshot::Receiver<Outcome<R>>, CoordinatorError<R::Error>> {
         if !self.is_ready.load(Ordering::Acquire) {
             return Err(CoordinatorError::Loading);
         }
         let (reply, response) = oneshot::channel();
-        self.calls.try_send(Call::Request(Box::new(request), reply)).map_err(|_| CoordinatorError::Unavailable)?;
+        let call = Call::Request(Box::new(request), precondition, reply);
+        self.calls.try_send(call).map_err(|_| CoordinatorError::Unavailable)?;
         Ok(response)
     }
 
@@ -141,7 +146,7 @@ impl<H: Host, R: Role> Coordinator<H, R> {
             }
             model::reached!("a coordinator began again with what its log has");
             while let Ok(call) = calls.try_recv() {
-                if let Call::Request(_, reply) = call {
+                if let Call::Request(_, _, reply) = call {
                     let _client_gone = reply.send(Err(CoordinatorError::Unavailable));
                 }
             }
@@ -160,6 +165,7 @@ impl<H: Host, R: Role> Coordinator<H, R> {
             PartitionError::Batch(_)
             | PartitionError::Storage(_)
             | PartitionError::NoTransaction
+            | PartitionError::InTransaction
             | PartitionError::CoordinatorDeposed => Interruption::Reload,
         }
     }
@@ -295,24 +301,39 @@ impl<'a, H: Host, R: Role> ActiveCoordinator<'a, H, R> {
         let mut next = Some(first);
         while let Some(call) = next {
             match call {
-                Call::Request(request, reply) => {
-                    if R::may_write(&request)
-                        && let Err(refusal) = self.coordinator.partition.check_can_append(self.coordinator.epoch)
-                    {
-                        tracing::debug!(error = %refusal, "coordinator cannot write to its log; refusing the request");
-                        let _client_gone = reply.send(Err(CoordinatorError::Unavailable));
-                    } else {
-                        let ticket = Ticket(self.next_ticket);
-                        self.next_ticket += 1;
-                        self.replies.insert(ticket, reply);
-                        self.step(|role, moment, out| role.on_request(moment, ticket, request, out));
-                    }
-                }
+                Call::Request(request, precondition, reply) => self.on_request(request, precondition, reply)?,
                 Call::Event(event) => self.step(|role, moment, out| role.on_event(moment, event, out)),
             }
             next = calls.try_recv().ok();
         }
         self.append()
+    }
+
+    fn on_request(
+        &mut self,
+        request: Box<R::Request>,
+        precondition: Option<Precondition>,
+        reply: Reply<R>,
+    ) -> Result<(), Interruption> {
+        if R::may_write(&request)
+            && let Err(refusal) = self.coordinator.partition.check_can_append(self.coordinator.epoch)
+        {
+            tracing::debug!(error = %refusal, "coordinator cannot write to its log; refusing the request");
+            let _client_gone = reply.send(Err(CoordinatorError::Unavailable));
+            return Ok(());
+        }
+        if precondition.is_some_and(|holds| !holds()) {
+            let _client_gone = reply.send(Err(CoordinatorError::Unavailable));
+            return Ok(());
+        }
+        let (ticket, before) = (Ticket(self.next_ticket), self.decisions.len());
+        self.next_ticket += 1;
+        self.replies.insert(ticket, reply);
+        self.step(|role, moment, out| role.on_request(moment, ticket, request, out));
+        // The preconditions of later requests read the log's producer state. These have batches of their own anyway.
+        let is_transactional =
+            |one: &Decision<R>| matches!(one, Decision::Append { writer: Some(_), .. } | Decision::End { .. });
+        if self.decisions[before..].iter().any(is_transactional) { self.append() } else { Ok(()) }
     }
 
     fn step(&mut self, act: impl FnOnce(&mut R, Moment<'_>, &mut Vec<Decision<R>>)) {
@@ -347,6 +368,7 @@ impl<'a, H: Host, R: Role> ActiveCoordinator<'a, H, R> {
                 }
                 Decision::Perform { of, effect } => effects.push((of, effect)),
                 Decision::Reply { ticket, response, of } => responses.push((ticket, response, of)),
+                Decision::Witness(event) => self.coordinator.host.witness(event),
             }
         }
         self.write(pending)?;

@@ -4,18 +4,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use host::{Host, timeout};
+use host::{Host, buggify, timeout};
 use model::{BrokerId, Bug, LeaderEpoch, Marker, PartitionId};
 use protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use protocol::messages::{WireProducerId, WriteTxnMarkersRequest, topic_name};
-use protocol::{ErrorCode, NO_ERROR};
+use protocol::{ErrorCode, NO_ERROR, txn_markers};
 use roles::group::{Ask, Groups, Name};
 use roles::transaction::Markers;
 
 use crate::coordinator::{Coordinators, GROUPS_TOPIC};
 use crate::replication::errors::{error_code, refusal_code};
+use crate::replication::partition::MarkerRequest;
 
-const VERSION: i16 = 1;
+/// The transaction version of markers that have a higher epoch than their records (KIP-890).
+pub(crate) const BUMPS_EPOCH_SINCE: i8 = 2;
 /// The initial and maximum backoff before the remaining partitions are retried.
 const BACKOFF: [Duration; 2] = [Duration::from_millis(20), Duration::from_secs(1)];
 
@@ -24,12 +26,14 @@ pub(crate) async fn write<H: Host>(coordinators: &Coordinators<H>, epoch: Leader
     let Markers { producer, epoch: producer_epoch, is_commit, partitions, .. } = markers;
     let marker =
         Marker { producer: *producer, epoch: *producer_epoch, is_commit: *is_commit, coordinator_epoch: epoch.0 };
+    let bumps_epoch = markers.bumps_epoch && !coordinators.host.planted().has(Bug::EpochStays);
+    let request = MarkerRequest { marker, bumps_epoch };
     let mut remaining: BTreeSet<(Name, i32)> = partitions.clone();
     let [mut backoff, backoff_max] = BACKOFF;
     while !remaining.is_empty() {
         let by_leader = by_leader(coordinators, &mut remaining);
         let sent =
-            by_leader.into_iter().map(|(leader, partitions)| send_marker(coordinators, leader, marker, partitions));
+            by_leader.into_iter().map(|(leader, partitions)| send_marker(coordinators, leader, request, partitions));
         for done in join_all(sent).await.into_iter().flatten() {
             remaining.remove(&done);
         }
@@ -67,12 +71,12 @@ fn by_leader<H: Host>(
 async fn send_marker<H: Host>(
     coordinators: &Coordinators<H>,
     leader: BrokerId,
-    marker: Marker,
+    request: MarkerRequest,
     partitions: Vec<(Name, i32)>,
 ) -> Vec<(Name, i32)> {
     if leader == coordinators.config.node_id {
         let results =
-            join_all(partitions.iter().map(|(name, index)| write_locally(coordinators, marker, name, *index)));
+            join_all(partitions.iter().map(|(name, index)| write_locally(coordinators, request, name, *index)));
         return done(partitions.iter().cloned().zip(results.await));
     }
     let mut topics: BTreeMap<&Name, Vec<i32>> = BTreeMap::new();
@@ -80,14 +84,21 @@ async fn send_marker<H: Host>(
     let topic = |(name, indexes): (&Name, Vec<i32>)| {
         WritableTxnMarkerTopic::default().with_name(topic_name(name)).with_partition_indexes(indexes)
     };
+    let MarkerRequest { marker, bumps_epoch } = request;
     let wire = WritableTxnMarker::default()
         .with_producer_id(WireProducerId(marker.producer.0))
         .with_producer_epoch(marker.epoch)
         .with_transaction_result(marker.is_commit)
         .with_coordinator_epoch(marker.coordinator_epoch)
         .with_topics(topics.into_iter().map(topic).collect());
-    let request = WriteTxnMarkersRequest::default().with_markers(vec![wire]);
-    let Ok(response) = coordinators.cluster.call_broker(leader, VERSION, &request).await else { return Vec::new() };
+    let wire = txn_markers::with_transaction_version(wire, if bumps_epoch { BUMPS_EPOCH_SINCE } else { 0 });
+    let (cluster, request) = (&coordinators.cluster, WriteTxnMarkersRequest::default().with_markers(vec![wire]));
+    // Without a new epoch, the protocol cannot tell a late marker from that of the next transaction.
+    if bumps_epoch && buggify!(coordinators.host, "a marker arrived after its retry") {
+        cluster.send_late(leader, txn_markers::VERSION, &request);
+        return Vec::new();
+    }
+    let Ok(response) = cluster.call_broker(leader, txn_markers::VERSION, &request).await else { return Vec::new() };
     let topics = response.markers.into_iter().flat_map(|marker| marker.topics);
     done(topics.flat_map(|topic| {
         let name: Name = topic.name.as_str().into();
@@ -109,23 +120,28 @@ fn done(results: impl Iterator<Item = ((Name, i32), i16)>) -> Vec<(Name, i32)> {
 /// failed.
 pub(crate) async fn write_locally<H: Host>(
     coordinators: &Coordinators<H>,
-    marker: Marker,
+    request: MarkerRequest,
     topic: &str,
     index: i32,
 ) -> i16 {
     let topic = coordinators.cluster.applied.borrow().topic_ids.get(topic).copied();
     let partition = match coordinators.replicas.local_partition(topic.map(|topic| PartitionId { topic, index })) {
         Ok(partition) => partition,
-        Err(code) => return code.code(),
+        // As in Kafka, this includes a partition that other brokers have.
+        Err(_) => return ErrorCode::UnknownTopicOrPartition.code(),
     };
     if partition.internal_topic == Some(GROUPS_TOPIC) {
-        if let Err(error) = partition.check_marker(&marker) {
+        if let Err(error) = partition.check_marker(&request) {
             return error_code(&error);
         }
-        let sent = coordinators.send_to::<Groups>(Some(partition.id), Ask::EndTransaction(marker));
-        return sent.await.map_or_else(|error| error.code(), |_| NO_ERROR);
+        let (id, end) = (Some(partition.id), Ask::EndTransaction(request.marker));
+        // Offsets of the next transaction may be queued before it.
+        let still_fits = Box::new(move || partition.check_marker(&request).is_ok());
+        let sent = coordinators.send_to::<Groups>(id, end, Some(still_fits));
+        // The sender expects the errors of a partition, not those of a coordinator.
+        return sent.await.map_or(ErrorCode::NotLeaderOrFollower.code(), |_| NO_ERROR);
     }
-    let waiting = match partition.append_marker(&marker) {
+    let waiting = match partition.append_marker(&request) {
         Ok(waiting) => waiting,
         Err(error) => {
             coordinators.replicas.handle_error(partition.id, &error);

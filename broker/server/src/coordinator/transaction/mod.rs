@@ -163,5 +163,6 @@ fn decide(moment: Moment<'_>, outputs: Vec<Output>, out: &mut Vec<Decision<Trans
         }
         Output::Mark(markers) => Decision::Perform { of: markers.id.clone(), effect: markers },
         Output::Reply { ticket, answer, of } => Decision::Reply { ticket, response: answer, of },
+        Output::Witness(event) => Decision::Witness(event),
     }));
 }

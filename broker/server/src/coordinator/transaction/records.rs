@@ -3,7 +3,8 @@
 //! ```text
 //!   key    version 0, transactional id
 //!   value  version 1: producer id and epoch, timeout, status, partitions by topic, last update time, start time
-//!          tagged fields: 0 previous producer id, 1 next producer id, 2 the client's transaction version
+//!          tagged fields: 0 previous producer id, 1 next producer id, 2 the client's transaction version,
+//!          10000 the last producer epoch (not in Kafka; readers that do not know a tag skip it)
 //!          version 0 is the same without tagged fields, and with lengths of two and four bytes
 //! ```
 
@@ -21,6 +22,8 @@ const VALUE: i16 = 1;
 const PREVIOUS: u32 = 0;
 const NEXT: u32 = 1;
 const TRANSACTION_VERSION: u32 = 2;
+/// Without it, a producer would be fenced if its InitProducerId is retried at the next coordinator.
+const LAST_EPOCH: u32 = 10_000;
 /// The transaction version of clients whose epoch is bumped with every transaction (KIP-890).
 const BUMPS_EPOCH: i16 = 2;
 
@@ -61,6 +64,7 @@ fn put_state(state: &State) -> Vec<u8> {
     if state.bumps_epoch {
         tags.push((TRANSACTION_VERSION, BUMPS_EPOCH.to_be_bytes().to_vec()));
     }
+    tags.extend(state.last_epoch.map(|epoch| (LAST_EPOCH, epoch.to_be_bytes().to_vec())));
     put_varint(&mut out, tags.len() as u32);
     for (tag, value) in tags {
         put_varint(&mut out, tag);
@@ -109,14 +113,14 @@ fn state(mut value: Bytes) -> Result<State, String> {
     let began = Some(value.try_get_i64().map_err(read)?).filter(|began| 0 <= *began).map(Timestamp);
     let tags = if is_flexible { tags(&mut value)? } else { BTreeMap::new() };
     let id = |tag| Some(ProducerId(tags.get(&tag)?.clone().try_get_i64().ok()?)).filter(|id| 0 <= id.0);
-    let transaction_version =
-        tags.get(&TRANSACTION_VERSION).and_then(|bytes| bytes.clone().try_get_i16().ok()).unwrap_or(0);
+    let short = |tag| tags.get(&tag)?.clone().try_get_i16().ok();
+    let transaction_version = short(TRANSACTION_VERSION).unwrap_or(0);
     Ok(State {
         producer,
         previous: id(PREVIOUS),
         next: id(NEXT),
         epoch,
-        last_epoch: None,
+        last_epoch: short(LAST_EPOCH),
         timeout,
         status,
         partitions,
@@ -204,7 +208,8 @@ mod tests {
 
     #[test]
     fn records_round_trip() {
-        let rotated = State { previous: Some(ProducerId(7)), next: Some(ProducerId(9)), ..state() };
+        let rotated =
+            State { previous: Some(ProducerId(7)), next: Some(ProducerId(9)), last_epoch: Some(2), ..state() };
         let empty = State { partitions: BTreeSet::new(), began: None, bumps_epoch: false, ..state() };
         for state in [Some(state()), Some(rotated), Some(empty), None] {
             let record = transaction::Record { id: "billing".into(), state };

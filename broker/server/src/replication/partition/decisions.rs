@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use host::Host;
-use model::{BatchHeader, KeySent, LeaderEpoch, Offset, ProducerId};
+use model::{KeySent, LeaderEpoch, Offset, ProducerId};
 use roles::replica::{Acks, Input, Refusal};
 use storage::Records;
 
@@ -104,16 +104,6 @@ impl<H: Host> Partition<H> {
         let mut state = self.state.lock();
         state.replica.check_leads(epoch)?;
         state.replica.admit(Acks::All)?;
-        let header = BatchHeader::parse(records)?;
-        let producer = ProducerId(header.producer_id);
-        let known = state.log.producers();
-        let is_open = known.transactions().open(producer).is_some();
-        // Of one that is open there may be more, and of a later one nothing before that has ended.
-        let has_passed = |epoch: i16| header.producer_epoch < epoch || is_open && header.producer_epoch != epoch;
-        if header.is_transactional() && !header.is_control() && known.epoch(producer).is_some_and(has_passed) {
-            // Its transaction ended after the coordinator had confirmed it, or another broker leads and knows more.
-            return Err(PartitionError::NoTransaction);
-        }
         self.append_as_leader(&mut state, epoch, records, Acks::All, None, keys)
     }
 }

@@ -87,6 +87,7 @@ impl<H: Host> Partition<H> {
         let mut state = self.state.lock();
         let view = state.view(self.flush_policy);
         if let Some(to) = state.replica.begin_anew(view, leader_epoch, offset, leader_start) {
+            state.unknown_producers.log_reset(to, self.host.now(), self.host.wall_clock());
             self.move_start(&mut state, to, LogStartReason::BehindLeader);
             return Ok(());
         }

@@ -14,6 +14,7 @@ mod reads;
 mod reset;
 mod saving;
 mod transactions;
+mod unknown_producers;
 mod watchers;
 
 use std::collections::BTreeMap;
@@ -37,12 +38,12 @@ use tokio::sync::{Notify, oneshot};
 
 pub(crate) use self::following::Fetched;
 pub(crate) use self::log_start::{StartStep, StartStepDone};
-use self::producers::admit;
 pub(crate) use self::reads::{Isolation, Read};
 use self::reset::Reset;
 pub(crate) use self::reset::{ResetStep, ResetStepDone};
 use self::saving::Saving;
-pub(crate) use self::transactions::Transaction;
+pub(crate) use self::transactions::{MarkerRequest, Transaction};
+use self::unknown_producers::UnknownProducers;
 use self::watchers::{Change, Fetches};
 pub(crate) use self::watchers::{Changes, Watcher};
 use super::throttle::Throttled;
@@ -61,6 +62,8 @@ pub(crate) enum PartitionError {
     Storage(#[from] StorageError),
     #[error("the producer has no ongoing transaction in this partition")]
     NoTransaction,
+    #[error("the producer has an ongoing transaction in this partition, so its batches must be transactional")]
+    InTransaction,
     #[error("the transaction coordinator is fenced by a newer one")]
     CoordinatorDeposed,
 }
@@ -160,6 +163,7 @@ struct State<H: Host> {
     /// For each producer, the end offset of its last batch at the last check, and since when that is unchanged.
     producer_activity: BTreeMap<ProducerId, (Offset, Time)>,
     producers_checked: Time,
+    unknown_producers: UnknownProducers,
     /// Followers' fetches that wait for the log to grow, and consumers' for more to be committed.
     fetches: Fetches,
     /// Deletions that wait until no in-sync replica has the records any more.
@@ -193,6 +197,7 @@ impl<H: Host> Partition<H> {
         replica.distrust_log();
         let Shared { host, flush_policy, background, counters, free_space, internal_topic } = shared;
         let state = State {
+            unknown_producers: UnknownProducers::new(&host, log.start()),
             replica,
             log,
             responses: BTreeMap::new(),
@@ -274,7 +279,7 @@ impl<H: Host> Partition<H> {
         let mut state = self.state.lock();
         let epoch = state.replica.admit(acks)?;
         let planted = self.host.planted();
-        match stamp.map_or(Ok(Admission::New), |stamp| admit(planted, &state.log, &stamp, transaction)) {
+        match stamp.map_or(Ok(Admission::New), |stamp| self.admit(&state, &stamp, transaction)) {
             Ok(Admission::New) => transaction.check(&state.log, stamp, planted)?,
             Ok(Admission::Again { base, end }) => {
                 model::reached!("a batch that came again was not written again");
@@ -372,6 +377,7 @@ impl<H: Host> Partition<H> {
                  epoch"
             );
         }
+        state.unknown_producers.assigned(assignment.replicas.len());
         self.step(state, Input::Assigned(assignment))?;
         state.fetches.notify(Change::Leader);
         self.sync_if_needed(state);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use host::{Disk, Host};
-use model::{Admission, Bug, Event, Offset, Planted, ProducerId, ProducerStamp, Producers, SequenceError, Time};
+use model::{Admission, Bug, Event, Offset, ProducerId, ProducerStamp, Producers, SequenceError, Time};
 use storage::Log;
 
 use super::{Partition, State, Transaction};
@@ -28,6 +28,7 @@ impl<H: Host> Partition<H> {
         let state = self.state.lock();
         let (known, activity) = (state.log.producers(), state.producer_activity.len());
         let producers = known.memory_bytes() + 2 * activity * size_of::<(ProducerId, Offset, Time)>();
+        let producers = producers + state.unknown_producers.memory_bytes();
         StateBytes { producers, aborted: known.transactions().aborted_memory_bytes() }
     }
 
@@ -46,6 +47,7 @@ impl<H: Host> Partition<H> {
             return;
         }
         state.producers_checked = now;
+        state.unknown_producers.expire(state.log.producers(), now);
         let mut activity = BTreeMap::new();
         for (id, end) in state.log.producers().ends() {
             let before = state.producer_activity.get(&id).filter(|(known, _)| *known == end);
@@ -65,40 +67,43 @@ impl<H: Host> Partition<H> {
         }
         state.producer_activity = activity;
     }
-}
 
-/// What a producer's batch is to the log, unless a planted fault says otherwise. A log that never let a record go knows every producer that
-/// was not silent for too long. Of another log nobody can tell: a follower that went on with an empty one, behind what its leader had
-/// deleted, knows none whose records were all gone. To take any number for the first there, as Kafka does since 2.5, would be to write
-/// twice what was deleted, or a batch before the one that it follows.
-pub(super) fn admit<D: Disk>(
-    planted: Planted,
-    log: &Log<D>,
-    stamp: &ProducerStamp,
-    transaction: Transaction,
-) -> Result<Admission, SequenceError> {
-    let ProducerStamp { id: producer, first_sequence: asked, .. } = *stamp;
-    let log_start = log.start();
-    if asked != 0 && Offset::ZERO < log_start && !log.producers().knows(producer) {
-        model::reached!("a leader was asked to go on for a producer that it does not know");
-        return Err(SequenceError::UnknownProducer { producer, asked, log_start });
-    }
-    // If a producer keeps its epoch across transactions, a marker does not restart its sequence. A log that has only the marker
-    // expects zero, but the batches before it may have been deleted.
-    let may_predate_marker = matches!(transaction, Transaction::Confirmed { .. })
-        && Offset::ZERO < log_start
-        && log.producers().epoch(producer) == Some(stamp.epoch)
-        && !planted.has(Bug::MarkerRestartsSequence);
-    match log.producers().admit(stamp) {
-        Err(SequenceError::OutOfOrder { expected: 0, .. }) if may_predate_marker => {
-            Err(SequenceError::UnknownProducer { producer, asked, log_start })
+    /// Whether a producer's batch is new, a duplicate, or out of sequence.
+    pub(super) fn admit(
+        &self,
+        state: &State<H>,
+        stamp: &ProducerStamp,
+        transaction: Transaction,
+    ) -> Result<Admission, SequenceError> {
+        let ProducerStamp { id: producer, epoch, first_sequence: asked, .. } = *stamp;
+        let (planted, known, unknown) = (self.host.planted(), state.log.producers(), &state.unknown_producers);
+        let out_of_order = |expected| SequenceError::OutOfOrder { producer, epoch, expected, asked };
+        let unknown_producer = SequenceError::UnknownProducer { producer, asked, log_start: state.log.start() };
+        if asked != 0 && !known.knows(producer) {
+            let expected = if transaction == Transaction::Begun { Some(0) } else { unknown.first_sequence(stamp) };
+            let expected = expected.filter(|expected| *expected < asked);
+            if unknown.may_be_lost(stamp, self.host.now()) || expected.is_some() && unknown.has_lost_state() {
+                model::reached!("a leader was asked to go on for a producer that it does not know");
+                return Err(unknown_producer);
+            }
+            if let Some(expected) = expected {
+                return Err(out_of_order(expected));
+            }
         }
-        Err(SequenceError::OutOfOrder { .. }) if planted.has(Bug::GapInSequences) => Ok(Admission::New),
-        Ok(Admission::Again { .. }) if planted.has(Bug::NoRepeatedBatches) => {
-            let ProducerStamp { id: producer, epoch, first_sequence: asked, last_sequence, .. } = *stamp;
-            Err(SequenceError::OutOfOrder { producer, epoch, expected: model::sequence_after(last_sequence, 1), asked })
+        // If a producer keeps its epoch across transactions, a marker does not restart its sequence. A log that has
+        // only the marker expects zero, but it may have lost the batches before it.
+        let may_predate_marker = matches!(transaction, Transaction::Confirmed { .. })
+            && unknown.has_lost_state()
+            && known.epoch(producer) == Some(epoch)
+            && !planted.has(Bug::MarkerRestartsSequence);
+        match known.admit(stamp) {
+            Err(SequenceError::OutOfOrder { expected: 0, .. }) if may_predate_marker => Err(unknown_producer),
+            Err(SequenceError::OutOfOrder { .. }) if planted.has(Bug::GapInSequences) => Ok(Admission::New),
+            Ok(Admission::Again { .. }) if planted.has(Bug::NoRepeatedBatches) => {
+                Err(out_of_order(model::sequence_after(stamp.last_sequence, 1)))
+            }
+            admission => admission,
         }
-        admission => admission,
     }
 }
 

@@ -41,6 +41,7 @@ impl<H: Host> Partition<H> {
             return;
         }
         state.reset = Some(Reset::default());
+        state.unknown_producers.log_reset(to, self.host.now(), self.host.wall_clock());
         let pending = state.log.begin_anew_at(to);
         self.run_reset_step(Box::pin(async move { pending.run().await.map(ResetStepDone::Kept) }));
     }

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use host::{Disk, Host};
-use model::{BatchHeader, Bug, Event, Marker, Offset, Planted, ProducerId, ProducerStamp, SequenceError};
+use model::{BatchHeader, Bug, Event, Marker, Offset, Planted, ProducerId, ProducerStamp, Producers, SequenceError};
 use protocol::messages::fetch_response::AbortedTransaction;
 use roles::replica::Acks;
 use storage::{Log, ReadLimits, Records, StorageError};
@@ -18,7 +18,9 @@ pub(crate) enum Transaction {
     None,
     /// It goes on here.
     Open,
-    /// The coordinator has confirmed that the partition is in the transaction. `last_marker` is the producer's last
+    /// The log has a later epoch of the producer.
+    Fenced,
+    /// The coordinator must confirm that the partition is in the transaction. `last_marker` is the producer's last
     /// marker before that request; a later one has ended the transaction.
     Confirmed { last_marker: Option<Offset> },
     /// Confirmed for a producer that bumps its epoch with each transaction. The marker of the previous transaction may
@@ -27,44 +29,85 @@ pub(crate) enum Transaction {
 }
 
 impl Transaction {
-    /// Nothing comes late into a log whose transaction is over, nor early into one that is not (KIP-890).
+    pub(crate) fn needs_verification(self) -> bool {
+        matches!(self, Transaction::Confirmed { .. })
+    }
+
+    fn of(known: &Producers, producer: ProducerId, epoch: i16, planted: Planted) -> Transaction {
+        if known.epoch(producer).is_some_and(|current| epoch < current) {
+            return Transaction::Fenced;
+        }
+        if known.transactions().open(producer).is_some() && may_join(known, producer, epoch, planted) {
+            return Transaction::Open;
+        }
+        Transaction::Confirmed { last_marker: known.transactions().last_marker(producer).map(|last| last.offset) }
+    }
+
+    /// Checks a producer's batch right before it is appended.
     pub(super) fn check<D: Disk>(
         self,
         log: &Log<D>,
         stamp: Option<ProducerStamp>,
         planted: Planted,
     ) -> Result<(), PartitionError> {
-        if planted.has(Bug::UnverifiedTransaction) {
-            return Ok(());
-        }
-        let Some(stamp) = stamp.filter(|_| self != Transaction::None) else { return Ok(()) };
-        let known = log.producers().transactions();
-        let last = known.last_marker(stamp.id).map(|last| last.offset);
-        let may_write = match (self, known.open(stamp.id)) {
-            (Transaction::None, _) => true,
-            (_, Some(_)) => is_in_open_transaction(log, &stamp, planted),
-            (Transaction::Open, None) => false,
-            (Transaction::Begun, None) => true,
+        let Some(stamp) = stamp.filter(|_| !planted.has(Bug::UnverifiedTransaction)) else { return Ok(()) };
+        self.check_writer(log.producers(), stamp.id, stamp.epoch, planted)
+    }
+
+    /// Nothing comes late into a log whose transaction is over, nor early into one that is not (KIP-890).
+    fn check_writer(
+        self,
+        known: &Producers,
+        producer: ProducerId,
+        epoch: i16,
+        planted: Planted,
+    ) -> Result<(), PartitionError> {
+        check_epoch(known, producer, epoch)?;
+        let last = known.transactions().last_marker(producer).map(|last| last.offset);
+        let may_write = match (self, known.transactions().open(producer)) {
+            (Transaction::None, Some(_)) => return Err(PartitionError::InTransaction),
+            (Transaction::None | Transaction::Begun, None) => true,
+            (Transaction::Fenced, _) | (Transaction::Open, None) => false,
+            (_, Some(_)) => may_join(known, producer, epoch, planted),
             (Transaction::Confirmed { last_marker }, None) => last_marker == last,
         };
         if may_write { Ok(()) } else { Err(PartitionError::NoTransaction) }
     }
 }
 
-/// A producer that takes a new epoch with each transaction may begin the next one before this log hears what became of the last.
-fn is_in_open_transaction<D: Disk>(log: &Log<D>, stamp: &ProducerStamp, planted: Planted) -> bool {
-    log.producers().epoch(stamp.id) == Some(stamp.epoch) || planted.has(Bug::NextTransactionJoins)
+/// Whether a batch of this epoch belongs to the producer's open transaction. The next transaction may begin before this
+/// log has the marker of the last one.
+fn may_join(known: &Producers, producer: ProducerId, epoch: i16, planted: Planted) -> bool {
+    known.epoch(producer) == Some(epoch) || planted.has(Bug::NextTransactionJoins)
+}
+
+/// A marker as a coordinator sends it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct MarkerRequest {
+    pub(crate) marker: Marker,
+    /// The marker's epoch is higher than that of the records that it ends (transaction version 2).
+    pub(crate) bumps_epoch: bool,
 }
 
 impl<H: Host> Partition<H> {
-    /// The state of a batch's transaction in this log. Unless it is open, the coordinator must confirm it.
+    /// The state of a batch's transaction in this log.
     pub(crate) fn transaction_of(&self, stamp: &ProducerStamp) -> Transaction {
-        let state = self.state.lock();
-        let known = state.log.producers().transactions();
-        if known.open(stamp.id).is_some() && is_in_open_transaction(&state.log, stamp, self.host.planted()) {
-            return Transaction::Open;
+        let mut state = self.state.lock();
+        let transaction = Transaction::of(state.log.producers(), stamp.id, stamp.epoch, self.host.planted());
+        if transaction.needs_verification() && state.replica.is_leader() && !state.log.producers().knows(stamp.id) {
+            state.unknown_producers.verifying(stamp, self.host.now());
         }
-        Transaction::Confirmed { last_marker: known.last_marker(stamp.id).map(|last| last.offset) }
+        transaction
+    }
+
+    /// The same for offsets that the group coordinator is to write for a producer.
+    pub(crate) fn transaction_of_offsets(&self, producer: ProducerId, epoch: i16) -> Transaction {
+        Transaction::of(self.state.lock().log.producers(), producer, epoch, self.host.planted())
+    }
+
+    /// True if such offsets may still be written.
+    pub(crate) fn accepts_offsets(&self, transaction: Transaction, producer: ProducerId, epoch: i16) -> bool {
+        transaction.check_writer(self.state.lock().log.producers(), producer, epoch, self.host.planted()).is_ok()
     }
 
     /// Says what a batch in the log has to do with a transaction.
@@ -149,17 +192,17 @@ impl<H: Host> Partition<H> {
     }
 
     /// Checks that the marker's coordinator and producer epochs are not fenced.
-    pub(crate) fn check_marker(&self, marker: &Marker) -> Result<(), PartitionError> {
-        check(&self.state.lock().log, marker)
+    pub(crate) fn check_marker(&self, request: &MarkerRequest) -> Result<(), PartitionError> {
+        check_marker(self.state.lock().log.producers(), request, self.host.planted())
     }
 
     /// Appends the marker that ends a producer's transaction. The result arrives once it is committed.
-    pub(crate) fn append_marker(&self, marker: &Marker) -> Result<PendingAppend, PartitionError> {
+    pub(crate) fn append_marker(&self, request: &MarkerRequest) -> Result<PendingAppend, PartitionError> {
         let mut state = self.state.lock();
         let epoch = state.replica.admit(Acks::All)?;
-        check(&state.log, marker)?;
+        check_marker(state.log.producers(), request, self.host.planted())?;
         // Written even where nothing is open: a batch that was confirmed before is refused by it.
-        let batch: Bytes = marker.encode(self.host.wall_clock()).into();
+        let batch: Bytes = request.marker.encode(self.host.wall_clock()).into();
         if let Ok(header) = BatchHeader::parse(&batch) {
             self.host.witness(Event::BatchSent { partition: self.id, crc: header.crc });
         }
@@ -167,17 +210,27 @@ impl<H: Host> Partition<H> {
     }
 }
 
-fn check<D: Disk>(log: &Log<D>, marker: &Marker) -> Result<(), PartitionError> {
-    let Marker { producer, epoch, coordinator_epoch, .. } = *marker;
-    let known = log.producers().transactions().last_marker(producer);
-    if known.is_some_and(|last| coordinator_epoch < last.coordinator_epoch) {
+fn check_marker(known: &Producers, request: &MarkerRequest, planted: Planted) -> Result<(), PartitionError> {
+    let Marker { producer, epoch, coordinator_epoch, .. } = request.marker;
+    check_epoch(known, producer, epoch)?;
+    // An open transaction of the marker's own epoch is the next one: the marker is a delayed copy (KIP-1228).
+    let is_open = known.transactions().open(producer).is_some();
+    if request.bumps_epoch && is_open && known.epoch(producer) == Some(epoch) && !planted.has(Bug::LateMarkerAccepted) {
+        model::reached!("a late marker met the next transaction");
+        let (current, asked) = (epoch, epoch.saturating_sub(1));
+        return Err(PartitionError::Refused(SequenceError::InvalidProducerEpoch { producer, current, asked }.into()));
+    }
+    if known.transactions().last_marker(producer).is_some_and(|last| coordinator_epoch < last.coordinator_epoch) {
         model::reached!("a coordinator that had been deposed wanted to end a transaction");
         return Err(PartitionError::CoordinatorDeposed);
     }
-    match log.producers().epoch(producer) {
-        Some(current) if epoch < current => {
-            let passed = SequenceError::InvalidProducerEpoch { producer, current, asked: epoch };
-            Err(PartitionError::Refused(passed.into()))
+    Ok(())
+}
+
+fn check_epoch(known: &Producers, producer: ProducerId, asked: i16) -> Result<(), PartitionError> {
+    match known.epoch(producer) {
+        Some(current) if asked < current => {
+            Err(PartitionError::Refused(SequenceError::InvalidProducerEpoch { producer, current, asked }.into()))
         }
         _ => Ok(()),
     }

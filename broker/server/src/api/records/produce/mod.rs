@@ -21,14 +21,11 @@ use roles::transaction::Writer;
 
 use self::validation::{keys_of, pack, validate};
 use crate::api::older_codes::code_for_version;
-use crate::api::transactions::verify_partition;
+use crate::api::transactions::{ClientSupport, verify_partition};
 use crate::api::{EagerHandler, Handled, RequestContext, Services};
 use crate::coordinator::is_internal;
 use crate::replication::errors::{error_code, refusal_code};
 use crate::replication::partition::{Partition, PendingAppend as PendingAcks, Transaction};
-
-/// First version in which the leader adds the partition to the transaction (KIP-890).
-const ADDS_PARTITIONS_SINCE: i16 = 12;
 
 /// One partition of the request, appended or refused.
 struct PartitionOutcome {
@@ -42,8 +39,7 @@ struct ProduceParams {
     acks: Acks,
     /// `transactional.id`, if there is one.
     transactional_id: Option<Name>,
-    /// The producer does not send AddPartitionsToTxn first (KIP-890).
-    adds_partitions: bool,
+    transactions: ClientSupport,
 }
 
 type Deferred = Pin<Box<dyn Future<Output = Result<Appended, Refused>> + Send>>;
@@ -86,7 +82,7 @@ impl EagerHandler for ProduceRequest {
         let params = acks.map(|acks| ProduceParams {
             acks,
             transactional_id: request.transactional_id.as_ref().map(|id| id.as_str().into()),
-            adds_partitions: ADDS_PARTITIONS_SINCE <= version,
+            transactions: ClientSupport::of_produce(version),
         });
         let outcomes: Vec<(TopicName, Vec<PartitionOutcome>)> =
             request.topic_data.into_iter().map(|topic| append_topic(services, topic, params.as_ref())).collect();
@@ -186,32 +182,30 @@ fn append<H: Host>(
     let (Some(stamp), true) = (stamp, is_transactional) else {
         return append.now(Transaction::None).map(Accepted::Now);
     };
-    if params.acks != Acks::All {
-        return Err(Refused::new(ErrorCode::InvalidRequiredAcks, "a transactional producer must use acks=all"));
+    let id = params.transactional_id.clone().ok_or_else(|| {
+        let message = "the request has a transactional batch but no transactional id";
+        Refused::new(ErrorCode::TransactionalIdAuthorizationFailed, message)
+    })?;
+    if params.acks == Acks::None {
+        return Err(Refused::new(ErrorCode::InvalidRequiredAcks, "a transactional producer must wait for responses"));
     }
     let key = (append.partition.id, stamp.id);
     let transaction = append.partition.transaction_of(&stamp);
-    if transaction == Transaction::Open && services.append_order.is_free(key) {
+    if !transaction.needs_verification() && services.append_order.is_free(key) {
         return append.now(transaction).map(Accepted::Now);
     }
-    let id = params.transactional_id.clone().ok_or_else(|| {
-        Refused::new(ErrorCode::InvalidRequest, "the request has a transactional batch but no transactional id")
-    })?;
     let writer = Writer { id, producer: stamp.id, epoch: stamp.epoch };
-    let (partition, adds, mut permit) =
-        ((Name::from(name), index), params.adds_partitions, services.append_order.take(key));
+    let (partition, support, mut permit) =
+        ((Name::from(name), index), params.transactions, services.append_order.take(key));
     Ok(Accepted::Deferred(Box::pin(async move {
         permit.ready().await;
         let mut transaction = append.partition.transaction_of(&stamp);
-        if transaction != Transaction::Open && !append.services.host.planted().has(Bug::UnverifiedTransaction) {
-            let verified = verify_partition(&append.services, &writer, partition, adds).await;
-            verified.map_err(|code| Refused {
+        if !append.services.host.planted().has(Bug::UnverifiedTransaction) {
+            let verified = verify_partition(&append.services, &writer, partition, transaction, support).await;
+            transaction = verified.map_err(|code| Refused {
                 code,
                 message: Some("Partition was not added to the transaction.".into()),
             })?;
-            if adds {
-                transaction = Transaction::Begun;
-            }
         }
         append.now(transaction)
     })))
