@@ -129,6 +129,7 @@ pub(crate) fn invariants(expectations: &Expectations) -> Vec<Box<dyn Invariant>>
         Box::<transactions::ATransactionHasOneDecision>::default(),
         Box::<transactions::TransactionsHaveTheirOwnRecords>::default(),
         Box::<transactions::TransactionsAreDecidedInTime>::default(),
+        Box::new(requests::FatalErrorsHaveACause::new(expectations.flush_on_commit)),
         Box::<admin::LogsLieWhereOrdered>::default(),
         Box::<storage::RetentionActsInTime>::default(),
         Box::<storage::CompactionActsInTime>::default(),

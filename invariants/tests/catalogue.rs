@@ -157,6 +157,11 @@ const PAIRS: &[Pair] = &[
         || TraceBuilder::begin().decides(1, 1, true).ends(2, 1, 5, true).decides(3, 1, true).decides(1, 2, false),
     ),
     (
+        "a fatal error has a cause",
+        || crate::fatal_errors::aborts_after(model::FenceReason::Timeout),
+        || crate::fatal_errors::aborts_after(model::FenceReason::Successor),
+    ),
+    (
         "a transaction has its own records alone",
         || TraceBuilder::begin().writes_in(1, 0, 3).writes_in(1, 1, 4),
         || {

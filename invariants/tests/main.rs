@@ -4,6 +4,7 @@
 mod catalogue;
 mod cluster;
 mod convergence;
+mod fatal_errors;
 mod model;
 mod obvious;
 mod reference;

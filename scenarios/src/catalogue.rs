@@ -208,6 +208,7 @@ const FILES: &[ScenarioFile] = files![
     "transactions/coordinator-and-pipeline-fall-together.toml",
     "transactions/coordinator-is-asked-as-it-wakes.toml",
     "transactions/client-of-before-kafka-4.toml",
+    "transactions/marker-arrives-after-its-retry.toml",
     "quorum/controller-dies.toml",
     "quorum/controllers-crash-in-turn.toml",
     "quorum/clocks-disagree.toml",

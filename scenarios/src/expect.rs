@@ -289,6 +289,7 @@ pub const INVARIANTS: &[&str] = &[
     "a transaction has one decision",
     "a transaction has its own records alone",
     "every transaction is decided in time",
+    "a fatal error has a cause",
     "logs lie where they were ordered to",
     "retention acts in time",
     "compaction acts in time",

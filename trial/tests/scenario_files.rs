@@ -198,6 +198,7 @@ tales! {
     release_is_taken_back: "quorum/release-is-taken-back.toml",
     controller_is_back_at_once: "quorum/controller-is-back-at-once.toml",
     aborted_records_lie_between_others: "transactions/aborted-records-lie-between-others.toml",
+    marker_arrives_after_its_retry: "transactions/marker-arrives-after-its-retry.toml",
     client_of_before_kafka_4: "transactions/client-of-before-kafka-4.toml",
     coordinator_and_pipeline_fall_together: "transactions/coordinator-and-pipeline-fall-together.toml",
     coordinator_falls_between_the_phases: "transactions/coordinator-falls-between-the-phases.toml",

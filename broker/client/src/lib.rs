@@ -10,6 +10,7 @@ mod config;
 mod consumer;
 mod deletion;
 mod error;
+mod fatal;
 mod features;
 mod fetch_session;
 mod group;

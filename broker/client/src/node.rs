@@ -1,6 +1,6 @@
 //! A connection to one broker that knows which versions both sides speak.
 
-use host::Host;
+use host::{Host, buggify};
 use model::Endpoint;
 use protocol::messages::{ApiKey, RequestMessage};
 
@@ -60,6 +60,27 @@ const SPOKEN_IN_ONE_EPOCH: &[(ApiKey, i16, i16)] = &[
     (ApiKey::TxnOffsetCommit, 3, 4),
 ];
 
+/// For a rare path in the simulator: the oldest version of an API with which this client keeps all its guarantees.
+const OLDER: &[(ApiKey, i16)] = &[
+    (ApiKey::ListOffsets, 4),
+    (ApiKey::Metadata, 10),
+    (ApiKey::InitProducerId, 3),
+    (ApiKey::FindCoordinator, 1),
+    (ApiKey::JoinGroup, 5),
+    (ApiKey::SyncGroup, 3),
+    (ApiKey::Heartbeat, 3),
+    (ApiKey::LeaveGroup, 3),
+];
+/// The first version with zstd. Transaction version 2 needs the newest.
+pub(crate) const OLDER_PRODUCE: (ApiKey, i16) = (ApiKey::Produce, 7);
+const OLDER_IN_ONE_EPOCH: &[(ApiKey, i16)] = &[
+    OLDER_PRODUCE,
+    (ApiKey::AddPartitionsToTxn, 0),
+    (ApiKey::AddOffsetsToTxn, 0),
+    (ApiKey::EndTxn, 0),
+    (ApiKey::TxnOffsetCommit, 3),
+];
+
 /// The newest version of each API that both sides speak.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Versions(Vec<(i16, i16)>);
@@ -80,6 +101,18 @@ impl Versions {
             (min.max(*our_min) <= newest).then_some((key, newest))
         });
         Versions(common.collect())
+    }
+
+    /// In some simulated runs, lowers each of these APIs to a random version, as most clients other than Java's speak.
+    pub(crate) fn may_choose_older<H: Host>(&mut self, host: &H, oldest: &[(ApiKey, i16)]) {
+        if !buggify!(*host, "a client spoke older request versions", 0.8) {
+            return;
+        }
+        for (key, version) in &mut self.0 {
+            if let Some((_, oldest)) = oldest.iter().find(|(api, oldest)| *api as i16 == *key && *oldest < *version) {
+                *version -= (host.entropy() % (*version - oldest + 1) as u64) as i16;
+            }
+        }
     }
 
     /// The version to ask with.
@@ -113,7 +146,12 @@ impl<H: Host> Node<H> {
         let mut channel = Channel::connect(host, endpoint, &config.client_id, config.connect_timeout).await?;
         let answer = features::api_versions(&mut channel, endpoint, config).await?;
         let ranges = answer.api_keys.iter().map(|api| (api.api_key, api.min_version, api.max_version));
-        Ok(Node { channel, versions: Versions::agree(ranges, transactions) })
+        let mut versions = Versions::agree(ranges, transactions);
+        versions.may_choose_older(host, OLDER);
+        if transactions == TransactionVersion::One {
+            versions.may_choose_older(host, OLDER_IN_ONE_EPOCH);
+        }
+        Ok(Node { channel, versions })
     }
 
     /// One question and its answer.

@@ -148,6 +148,7 @@ tales! {
     grown_topic_unnoticed: told(Bug::GrownTopicUnnoticed, "topic-grows-under-its-readers", 3, &[UNREAD]),
     heartbeat_unheard: told(Bug::HeartbeatUnheard, "members-share-the-work", 3, &[SETTLES]),
     next_transaction_joins: told(Bug::NextTransactionJoins, "leaders-fall-while-transactions-end", 5, &[OWN_RECORDS]),
+    late_marker_accepted: told(Bug::LateMarkerAccepted, "marker-arrives-after-its-retry", 8, &[ONE_DECISION]),
     unverified_transaction: told(Bug::UnverifiedTransaction, "pipeline-dies-in-the-middle", 3, &[OWN_RECORDS]),
     markers_before_decision: told(
         Bug::MarkersBeforeDecision,

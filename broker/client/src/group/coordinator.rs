@@ -9,14 +9,15 @@ use protocol::ErrorCode;
 use protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use protocol::messages::offset_fetch_request::OffsetFetchRequestTopic;
 use protocol::messages::{
-    FindCoordinatorRequest, OffsetCommitRequest, OffsetFetchRequest, RequestMessage, group_id, string, topic_name,
+    ApiKey, FindCoordinatorRequest, OffsetCommitRequest, OffsetFetchRequest, RequestMessage, group_id, string,
+    topic_name,
 };
 
 use super::GroupOffset;
 use super::membership::Standing;
 use crate::backoff::Backoff;
 use crate::node::Node;
-use crate::{ClientError, Cluster, TopicPartition};
+use crate::{ClientError, Cluster, TopicPartition, fatal};
 
 /// What a coordinator is asked for by (FindCoordinator).
 const GROUP: i8 = 0;
@@ -45,11 +46,16 @@ pub(crate) struct Coordinator<H: Host> {
     /// None: it must be found first.
     node: Option<Node<H>>,
     backoff: Backoff,
+    /// The API of the last request.
+    api: Option<ApiKey>,
+    /// A request got no response, so it may still arrive.
+    has_lost_requests: bool,
 }
 
 impl<H: Host> Coordinator<H> {
     pub(crate) fn new(cluster: Cluster<H>, group: &str) -> Coordinator<H> {
-        Coordinator { kind: GROUP, group: group.to_owned(), node: None, backoff: cluster.backoff(), cluster }
+        let (group, backoff) = (group.to_owned(), cluster.backoff());
+        Coordinator { kind: GROUP, group, node: None, backoff, cluster, api: None, has_lost_requests: false }
     }
 
     pub(crate) fn of_transactions(cluster: Cluster<H>, id: &str) -> Coordinator<H> {
@@ -71,14 +77,24 @@ impl<H: Host> Coordinator<H> {
                 self.cluster.connect(&endpoint).await?
             }
         };
-        let answer = node.ask(request, wait_max).await?;
+        self.api = ApiKey::try_from(R::KEY).ok();
+        let answer = node.ask(request, wait_max).await.inspect_err(|_| self.has_lost_requests = true)?;
         self.node = Some(node);
         Ok(answer)
+    }
+
+    pub(crate) fn has_lost_requests(&self) -> bool {
+        self.has_lost_requests
     }
 
     /// The refusal that a code of an answer means, if it means one. Somebody else may coordinate the group by now.
     pub(crate) fn check(&mut self, code: i16) -> Result<(), ClientError> {
         let Some(error) = ClientError::from_code(code, None) else { return Ok(()) };
+        if let (Some(api), ClientError::Refused { code, .. }) = (self.api, &error)
+            && let Some(kind) = fatal::of_member(api, *code)
+        {
+            fatal::report(self.cluster.host(), api, *code, kind);
+        }
         if error.is_retriable() {
             self.node = None;
         }

@@ -12,13 +12,14 @@ use protocol::{ErrorCode, NO_ERROR};
 use tokio::sync::mpsc;
 
 use super::sequences::Identity;
-use super::transactions::{TransactionError, ask};
+use super::transactions::{Fatal, Requester, TransactionError};
 use crate::group::Coordinator;
 use crate::{Cluster, TopicPartition};
 
 pub(super) struct Announced<H: Host> {
     cluster: Cluster<H>,
     id: Arc<str>,
+    fatal: Fatal,
     /// What the transaction that is open has.
     known: BTreeSet<TopicPartition>,
     wanted: BTreeSet<TopicPartition>,
@@ -31,10 +32,10 @@ pub(super) struct Announced<H: Host> {
 type Answer<H> = (Coordinator<H>, BTreeSet<TopicPartition>, Result<(), TransactionError>);
 
 impl<H: Host> Announced<H> {
-    pub(super) fn new(cluster: Cluster<H>, id: Arc<str>) -> Announced<H> {
+    pub(super) fn new(cluster: Cluster<H>, id: Arc<str>, fatal: Fatal) -> Announced<H> {
         let coordinator = Some(Coordinator::of_transactions(cluster.clone(), &id));
         let (known, wanted) = (BTreeSet::new(), BTreeSet::new());
-        Announced { cluster, id, known, wanted, coordinator, asking: None, answers: mpsc::unbounded_channel() }
+        Announced { cluster, id, fatal, known, wanted, coordinator, asking: None, answers: mpsc::unbounded_channel() }
     }
 
     /// May this partition be written to? If not, it will be asked for.
@@ -64,9 +65,10 @@ impl<H: Host> Announced<H> {
         let Some(mut coordinator) = self.coordinator.take() else { return };
         let partitions = std::mem::take(&mut self.wanted);
         let request = request(&self.id, writer, &partitions);
-        let (cluster, answers) = (self.cluster.clone(), self.answers.0.clone());
+        let requester = Requester { cluster: self.cluster.clone(), fatal: self.fatal.clone(), fenced: writer.fenced() };
+        let answers = self.answers.0.clone();
         self.asking = Some(host::spawn(self.cluster.host(), async move {
-            let told = ask(&cluster, &mut coordinator, &request, code).await.map(|_| ());
+            let told = requester.ask(&mut coordinator, &request, code).await.map(|_| ());
             // If the producer is gone, nobody wants to know.
             let _ = answers.send((coordinator, partitions, told));
         }));

@@ -165,6 +165,7 @@ fn is_refused_before_append(code: ErrorCode) -> bool {
             | ErrorCode::OutOfOrderSequenceNumber
             | ErrorCode::InvalidProducerEpoch
             | ErrorCode::UnknownProducerId
+            | ErrorCode::TransactionAbortable
             | ErrorCode::TopicAuthorizationFailed
             | ErrorCode::ClusterAuthorizationFailed
     )

@@ -14,7 +14,7 @@ use tokio::sync::mpsc;
 
 use super::batch::{Batch, Outcome};
 use super::{Acks, Reason};
-use crate::node::Node;
+use crate::node::{Node, OLDER_PRODUCE};
 use crate::{CallError, Cluster};
 
 /// The batches of one request and what became of them.
@@ -50,13 +50,16 @@ impl<H: Host> ProduceConnection<H> {
                     None => return,
                 },
             };
-            let node = match self.cluster.connect(&self.endpoint).await {
+            let mut node = match self.cluster.connect(&self.endpoint).await {
                 Ok(node) => node,
                 Err(error) => {
                     self.fail(batches, error);
                     continue;
                 }
             };
+            if self.transactional_id.is_none() {
+                node.versions.may_choose_older(self.cluster.host(), &[OLDER_PRODUCE]);
+            }
             next = self.serve(node, batches, &mut requests).await;
         }
     }

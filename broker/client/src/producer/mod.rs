@@ -166,6 +166,7 @@ struct InTransactions {
     id: Arc<str>,
     version: TransactionVersion,
     has_failed: Arc<AtomicBool>,
+    fatal: transactions::Fatal,
 }
 
 /// Writes records. Its tasks end when it is dropped, and what was not written by then is in doubt.

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use host::{Host, Task, buggify};
 use model::{BatchHeader, Endpoint, Event, PartitionId, ProducerId, Time, TopicId};
 use protocol::ErrorCode;
-use protocol::messages::InitProducerIdRequest;
+use protocol::messages::{ApiKey, InitProducerIdRequest};
 use protocol::records::Record;
 use tokio::sync::{mpsc, oneshot};
 
@@ -19,7 +19,7 @@ use super::sequences::{Break, Identity, Sequences};
 use super::{InTransactions, ProducerConfig, Reason, TransactionError, TransactionVersion};
 use crate::backoff::Backoff;
 use crate::partition::partition_of_key;
-use crate::{ClientError, Cluster, TopicPartition};
+use crate::{ClientError, Cluster, TopicPartition, fatal};
 
 /// Commands that are taken before batches are given out: what has been waiting together goes together.
 const COMMANDS_AT_ONCE: usize = 1024;
@@ -94,7 +94,8 @@ impl<H: Host> Sender<H> {
     ) -> Sender<H> {
         let sequences = config.is_idempotent().then(Sequences::default);
         let announces = transactions.as_ref().filter(|transactions| transactions.version == TransactionVersion::One);
-        let announced = announces.map(|transactions| Announced::new(cluster.clone(), transactions.id.clone()));
+        let announced = announces
+            .map(|transactions| Announced::new(cluster.clone(), transactions.id.clone(), transactions.fatal.clone()));
         Sender {
             retry_backoff: cluster.backoff(),
             refresh_backoff: cluster.backoff(),
@@ -422,6 +423,12 @@ impl<H: Host> Sender<H> {
                             && queue.is_first(&batch)
                         {
                             model::reached!("a broker did not take a producer's next sequence");
+                            if let Some(kind) = fatal::of_idempotent(*code, batch.in_doubt)
+                                && self.transactions.is_none()
+                                && sequences.broken(&batch.partition).is_none()
+                            {
+                                fatal::report(self.cluster.host(), ApiKey::Produce, *code, kind);
+                            }
                             // Who does not know the producer may have deleted what it wrote, this batch too.
                             let may_be_deleted = *code == ErrorCode::UnknownProducerId && batch.in_doubt;
                             let why = if may_be_deleted { Break::InDoubt } else { Break::Missing };
@@ -439,6 +446,9 @@ impl<H: Host> Sender<H> {
 
     /// Puts a batch back in its place, or fails it.
     fn try_again(&mut self, mut batch: Batch, reason: &Reason, now: Time) {
+        if let (Some(transactions), Reason::Refused(code), Some(stamp)) = (&self.transactions, reason, batch.stamp) {
+            transactions.fatal.note(self.cluster.host(), ApiKey::Produce, *code, stamp.identity.fenced());
+        }
         let breaks_transaction = matches!(reason, Reason::Refused(code) if breaks_sequences(*code));
         if let Some(transactions) = self.transactions.as_ref().filter(|_| breaks_transaction) {
             transactions.has_failed.store(true, Ordering::Relaxed);

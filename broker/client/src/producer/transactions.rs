@@ -6,24 +6,24 @@
 //! Each transaction has an epoch of its own, so that nothing late falls into the next one. [`TransactionVersion::One`] is how it was before.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use host::Host;
-use model::ProducerId;
-use protocol::ErrorCode;
+use model::{FatalError, ProducerId};
 use protocol::messages::txn_offset_commit_request::{TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic};
 use protocol::messages::{
-    AddOffsetsToTxnRequest, EndTxnRequest, InitProducerIdRequest, RequestMessage, TxnOffsetCommitRequest,
-    WireProducerId, group_id, string, topic_name, transactional_id,
+    AddOffsetsToTxnRequest, ApiKey, EndTxnRequest, EndTxnResponse, InitProducerIdRequest, RequestMessage,
+    TxnOffsetCommitRequest, WireProducerId, group_id, string, topic_name, transactional_id,
 };
+use protocol::{ErrorCode, NO_ERROR};
 use thiserror::Error;
 
 use super::sequences::Identity;
 use super::{InTransactions, Message, Producer, ProducerConfig, SendError, Sent};
 use crate::group::{Coordinator, by_topic};
-use crate::{ClientError, Cluster, GroupOffset, TopicPartition};
+use crate::{ClientError, Cluster, GroupOffset, TopicPartition, fatal};
 
 /// Why a transaction did not end as it was to.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -31,9 +31,10 @@ pub enum TransactionError {
     /// Nothing else can be done with it.
     #[error("a record of the transaction was not written: abort the transaction")]
     MustAbort,
-    #[error("the producer is fenced: a newer producer has the same transactional id")]
+    /// Every later call fails in the same way: begin anew.
+    #[error("the producer is fenced: a newer producer has the same transactional id, or its transaction timed out")]
     Fenced,
-    /// Nobody knows yet what becomes of it: ask again, or begin anew.
+    /// The outcome is unknown. Try again if the error is retriable, and otherwise begin anew.
     #[error(transparent)]
     Client(#[from] ClientError),
 }
@@ -60,6 +61,7 @@ pub struct TransactionalProducer<H: Host> {
     /// Something that belongs to the transaction that is open was not written.
     has_failed: Arc<AtomicBool>,
     is_open: bool,
+    fatal: Fatal,
 }
 
 impl<H: Host> TransactionalProducer<H> {
@@ -91,7 +93,9 @@ impl<H: Host> TransactionalProducer<H> {
         let cluster = Cluster::with_transactions(host.clone(), config.client.clone(), version);
         let coordinator = Coordinator::of_transactions(cluster.clone(), id);
         let has_failed = Arc::new(AtomicBool::new(false));
-        let transactions = InTransactions { id: id.into(), version, has_failed: has_failed.clone() };
+        let fatal = Fatal::default();
+        let transactions =
+            InTransactions { id: id.into(), version, has_failed: has_failed.clone(), fatal: fatal.clone() };
         let producer = Producer::in_transactions(host, config, transactions);
         let (id, identity) = (id.to_owned(), Identity { id: ProducerId(-1), epoch: -1 });
         let mut begun = TransactionalProducer {
@@ -104,6 +108,7 @@ impl<H: Host> TransactionalProducer<H> {
             identity,
             has_failed,
             is_open: false,
+            fatal,
         };
         begun.introduce().await?;
         Ok(begun)
@@ -116,9 +121,25 @@ impl<H: Host> TransactionalProducer<H> {
             .with_transaction_timeout_ms(i32::try_from(self.timeout.as_millis()).unwrap_or(i32::MAX))
             .with_producer_id(WireProducerId(self.identity.id.0))
             .with_producer_epoch(self.identity.epoch);
-        let answer = ask(&self.cluster, &mut self.coordinator, &request, |answer| answer.error_code).await?;
+        let answer = self.recovering().ask(&mut self.coordinator, &request, |answer| answer.error_code).await?;
         self.go_on_as(Identity { id: ProducerId(answer.producer_id.0), epoch: answer.producer_epoch });
         Ok(())
+    }
+
+    fn requester(&self) -> Requester<H> {
+        let Identity { id: producer, epoch } = self.identity;
+        let has_lost_requests = self.version == TransactionVersion::One && self.coordinator.has_lost_requests();
+        let fenced = FatalError::Fenced { producer, epoch, is_recovering: false, has_lost_requests };
+        Requester { cluster: self.cluster.clone(), fatal: self.fatal.clone(), fenced }
+    }
+
+    /// For the requests that succeed even if the transaction has timed out.
+    fn recovering(&self) -> Requester<H> {
+        let mut requester = self.requester();
+        if let FatalError::Fenced { is_recovering, .. } = &mut requester.fenced {
+            *is_recovering = true;
+        }
+        requester
     }
 
     fn go_on_as(&mut self, identity: Identity) {
@@ -175,7 +196,8 @@ impl<H: Host> TransactionalProducer<H> {
             return Err(error);
         }
         let mut coordinator = Coordinator::new(self.cluster.clone(), group);
-        let staged = ask(&self.cluster, &mut coordinator, &request, |answer| {
+        let requester = self.requester();
+        let staged = requester.ask(&mut coordinator, &request, |answer| {
             let codes = answer.topics.iter().flat_map(|topic| &topic.partitions).map(|one| one.error_code);
             codes.into_iter().find(|code| *code != 0).unwrap_or(0)
         });
@@ -193,13 +215,13 @@ impl<H: Host> TransactionalProducer<H> {
             .with_producer_id(WireProducerId(self.identity.id.0))
             .with_producer_epoch(self.identity.epoch)
             .with_group_id(group_id(group));
-        ask(&self.cluster, &mut self.coordinator, &request, |answer| answer.error_code).await.map(|_| ())
+        self.requester().ask(&mut self.coordinator, &request, |answer| answer.error_code).await.map(|_| ())
     }
 
     /// Has all that was sent since the last transaction count.
     ///
     /// # Errors
-    /// `MustAbort` if something of it was not written: it never counts. After others but `Fenced` nobody knows: call it again.
+    /// `MustAbort` if something of it was not written: it never counts. After a retriable error the outcome is unknown: call it again.
     pub async fn commit(&mut self) -> Result<(), TransactionError> {
         self.producer.flush().await;
         if self.has_failed.load(Ordering::Relaxed) {
@@ -227,24 +249,21 @@ impl<H: Host> TransactionalProducer<H> {
             .with_producer_id(WireProducerId(self.identity.id.0))
             .with_producer_epoch(self.identity.epoch)
             .with_committed(is_commit);
-        let answer = ask(&self.cluster, &mut self.coordinator, &request, |answer| answer.error_code).await;
-        match (self.version, answer) {
-            (TransactionVersion::Two, answer) => {
-                let answer = answer?;
-                self.go_on_as(Identity { id: ProducerId(answer.producer_id.0), epoch: answer.producer_epoch });
-            }
-            (TransactionVersion::One, answer) => {
-                // Nothing of it may have reached the coordinator.
-                answer
-                    .map(|_| ())
-                    .or_else(|error| if is_not_open(&error) && !is_commit { Ok(()) } else { Err(error) })?;
-                if self.has_failed.load(Ordering::Relaxed) {
-                    // What is still on its way could fall into the next one.
-                    self.introduce().await?;
-                } else {
-                    self.producer.go_on();
-                }
-            }
+        let keeps_epoch = self.version == TransactionVersion::One;
+        let requester = if is_commit || keeps_epoch { self.requester() } else { self.recovering() };
+        let code = |answer: &EndTxnResponse| {
+            // Nothing of the transaction may have reached the coordinator.
+            let was_not_open = keeps_epoch && !is_commit && answer.error_code == ErrorCode::InvalidTxnState.code();
+            if was_not_open { NO_ERROR } else { answer.error_code }
+        };
+        let answer = requester.ask(&mut self.coordinator, &request, code).await?;
+        if !keeps_epoch {
+            self.go_on_as(Identity { id: ProducerId(answer.producer_id.0), epoch: answer.producer_epoch });
+        } else if self.has_failed.load(Ordering::Relaxed) {
+            // What is still on its way could fall into the next one.
+            self.introduce().await?;
+        } else {
+            self.producer.go_on();
         }
         self.is_open = false;
         Ok(())
@@ -256,34 +275,71 @@ impl<H: Host> TransactionalProducer<H> {
     }
 }
 
-fn is_not_open(error: &TransactionError) -> bool {
-    matches!(error, TransactionError::Client(ClientError::Refused { code: ErrorCode::InvalidTxnState, .. }))
+/// The error that has ended a transactional producer, shared with its tasks.
+#[derive(Clone, Default)]
+pub(super) struct Fatal(Arc<OnceLock<TransactionError>>);
+
+impl Fatal {
+    fn check(&self) -> Result<(), TransactionError> {
+        self.0.get().cloned().map_or(Ok(()), Err)
+    }
+
+    /// Ends the producer if the error is a fatal one. `fenced` describes the producer.
+    pub(super) fn note<H: Host>(&self, host: &H, api: ApiKey, code: ErrorCode, fenced: FatalError) {
+        let Some(kind) = fatal::of_transactional(api, code, fenced) else { return };
+        let error = match code {
+            ErrorCode::ProducerFenced | ErrorCode::InvalidProducerEpoch => TransactionError::Fenced,
+            // The response to a commit after the coordinator has aborted.
+            ErrorCode::InvalidTxnState if api == ApiKey::EndTxn => TransactionError::Fenced,
+            code => ClientError::Refused { code, message: None }.into(),
+        };
+        if self.0.set(error).is_ok() {
+            fatal::report(host, api, code, kind);
+        }
+    }
 }
 
-/// Asks until there is an answer, for as long as an operation may take.
-pub(super) async fn ask<H: Host, R: RequestMessage + Clone + Sync>(
-    cluster: &Cluster<H>,
-    coordinator: &mut Coordinator<H>,
-    request: &R,
-    code: impl Fn(&R::Response) -> i16,
-) -> Result<R::Response, TransactionError> {
-    let (deadline, wait_max) = (coordinator.deadline(), cluster.config().request_timeout);
-    loop {
-        let answer = coordinator.ask(|_version| request.clone(), wait_max).await;
-        let error = match answer {
-            Ok(answer) => match coordinator.check(code(&answer)) {
-                Ok(()) => {
-                    coordinator.succeeded();
-                    return Ok(answer);
+impl Identity {
+    /// What a fatal error says about this producer in the middle of a transaction.
+    pub(super) fn fenced(self) -> FatalError {
+        FatalError::Fenced { producer: self.id, epoch: self.epoch, is_recovering: false, has_lost_requests: false }
+    }
+}
+
+/// Sends requests for one transactional producer.
+pub(super) struct Requester<H: Host> {
+    pub(super) cluster: Cluster<H>,
+    pub(super) fatal: Fatal,
+    /// Describes the producer if an error is fatal.
+    pub(super) fenced: FatalError,
+}
+
+impl<H: Host> Requester<H> {
+    /// Asks until there is an answer, for as long as an operation may take.
+    pub(super) async fn ask<R: RequestMessage + Clone + Sync>(
+        &self,
+        coordinator: &mut Coordinator<H>,
+        request: &R,
+        code: impl Fn(&R::Response) -> i16,
+    ) -> Result<R::Response, TransactionError> {
+        self.fatal.check()?;
+        let (deadline, wait_max) = (coordinator.deadline(), self.cluster.config().request_timeout);
+        loop {
+            let error = match coordinator.ask(|_version| request.clone(), wait_max).await {
+                Ok(answer) => {
+                    let Err(error) = coordinator.check(code(&answer)) else {
+                        coordinator.succeeded();
+                        return Ok(answer);
+                    };
+                    if let (Ok(api), ClientError::Refused { code, .. }) = (ApiKey::try_from(R::KEY), &error) {
+                        self.fatal.note(self.cluster.host(), api, *code, self.fenced);
+                    }
+                    error
                 }
                 Err(error) => error,
-            },
-            Err(error) => error,
-        };
-        let fenced = [ErrorCode::ProducerFenced, ErrorCode::InvalidProducerEpoch];
-        if matches!(&error, ClientError::Refused { code, .. } if fenced.contains(code)) {
-            return Err(TransactionError::Fenced);
+            };
+            self.fatal.check()?;
+            coordinator.pause(error, deadline).await?;
         }
-        coordinator.pause(error, deadline).await?;
     }
 }

@@ -2,7 +2,9 @@
 //!
 //! Broken if a producer's epoch is told in one place that it is committed and in another that it is aborted; or if a log is told before
 //! a coordinator decided. Since KIP-890 each transaction has an epoch of its own. A producer that keeps its epoch can write the next one once
-//! logs have been told of the last.
+//! logs have been told of the last, and may write under the epoch of the markers with which the coordinator aborted on its own.
+//!
+//! Broken, too, if a marker that raised the epoch ends records of that new epoch: they belong to the next transaction (KIP-1228).
 
 use std::collections::BTreeMap;
 
@@ -13,8 +15,8 @@ use crate::trace::{Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct ATransactionHasOneDecision {
-    /// By producer and epoch, of the last transaction.
-    decided: BTreeMap<(ProducerId, i16), Decided>,
+    /// The last decision, by producer, the epoch of its markers, and whether that is the epoch of its records too.
+    decided: BTreeMap<(ProducerId, i16, bool), Decided>,
     /// Where logs were told of producers that keep their epoch: replicas copy that later, when the next transaction may have been decided.
     told: BTreeMap<(PartitionId, Offset), bool>,
     judged: u64,
@@ -23,7 +25,6 @@ pub(crate) struct ATransactionHasOneDecision {
 #[derive(Clone, Copy)]
 struct Decided {
     is_commit: bool,
-    keeps_epoch: bool,
     /// At least one log has been.
     is_told: bool,
 }
@@ -48,9 +49,9 @@ impl Invariant for ATransactionHasOneDecision {
                 ..
             }) => {
                 self.judged += 1;
-                let decided = Decided { is_commit, keeps_epoch, is_told: false };
-                let before = self.decided.insert((producer, epoch), decided);
-                let may_differ = |before: &Decided| before.keeps_epoch && before.is_told;
+                let decided = Decided { is_commit, is_told: false };
+                let before = self.decided.insert((producer, epoch, keeps_epoch), decided);
+                let may_differ = |before: &Decided| keeps_epoch && before.is_told;
                 if before.is_some_and(|before| before.is_commit != is_commit && !may_differ(&before)) {
                     let (now, then) = (word(is_commit), word(!is_commit));
                     return Err(format!(
@@ -69,19 +70,27 @@ impl Invariant for ATransactionHasOneDecision {
             }) => {
                 self.judged += 1;
                 // A leader copies nothing: it may write anew where a marker was truncated.
-                let leads = before.replica(partition, node).is_some_and(|replica| replica.leading.is_some());
+                let replica = before.replica(partition, node);
+                let leads = replica.is_some_and(|replica| replica.leading.is_some());
                 let is_copy = !leads && self.told.get(&(partition, offset)) == Some(&is_commit);
-                let why = match self.decided.get_mut(&(producer, epoch)) {
-                    Some(decided) if decided.keeps_epoch && is_copy => return Ok(()),
-                    Some(decided) if decided.is_commit == is_commit => {
-                        if decided.keeps_epoch {
-                            self.told.insert((partition, offset), is_commit);
-                        }
-                        decided.is_told = true;
+                let last = replica.filter(|one| !one.is_hurt).and_then(|one| one.transactions.last(producer, offset));
+                let ends_own_epoch = last.is_some_and(|last| !last.is_marker() && last.epoch == epoch);
+                let bumped = self.decided.get(&(producer, epoch, false)).map(|decided| decided.is_commit);
+                let why = match (self.decided.get_mut(&(producer, epoch, true)), bumped) {
+                    (Some(_), _) if is_copy => return Ok(()),
+                    (Some(kept), _) if kept.is_commit == is_commit => {
+                        self.told.insert((partition, offset), is_commit);
+                        kept.is_told = true;
                         return Ok(());
                     }
-                    Some(decided) => format!("the coordinator decided that it is {}", word(decided.is_commit)),
-                    None => "no coordinator has decided that".into(),
+                    (_, Some(decision)) if decision == is_commit && !ends_own_epoch => return Ok(()),
+                    (None, Some(decision)) if decision == is_commit => {
+                        "that was decided of the previous transaction, and the marker ends the next one".into()
+                    }
+                    (Some(&mut Decided { is_commit: decision, .. }), _) | (None, Some(decision)) => {
+                        format!("the coordinator decided that it is {}", word(decision))
+                    }
+                    (None, None) => "no coordinator has decided that".into(),
                 };
                 return Err(format!(
                     "{partition}: a marker on {name} says that the transaction of producer {producer}, epoch {epoch}, \
