@@ -5,6 +5,7 @@ mod catalogue;
 mod cluster;
 mod compacted_transactions;
 mod convergence;
+mod fatal_errors;
 mod model;
 mod obvious;
 mod reference;

@@ -44,6 +44,7 @@ fn an_ordinary_run_keeps_every_trace_invariant() {
         "a transaction has one decision",
         "a transaction has its own records alone",
         "every transaction is decided in time",
+        "a fatal error has a cause",
         "logs lie where they were ordered to",
         "retention acts in time",
         "compaction acts in time",
