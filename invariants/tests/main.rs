@@ -3,7 +3,9 @@
 
 mod catalogue;
 mod cluster;
+mod compacted_transactions;
 mod convergence;
+mod fatal_errors;
 mod model;
 mod obvious;
 mod reference;

@@ -34,7 +34,7 @@ const FIXED: &[(&str, i64)] = &[
     ("broker.session.timeout.ms", 2 * MINUTE_MS),
     ("controller.quorum.fetch.timeout.ms", MINUTE_MS),
     // A new leader commits nothing for this long, and groups must still settle in time.
-    ("replica.fetch.wait.max.ms", 8_000),
+    ("replica.fetch.wait.max.ms", 5_000),
     ("replica.lag.time.max.ms", 2 * MINUTE_MS),
     ("request.timeout.ms", MINUTE_MS),
     ("log.cleaner.backoff.ms", MINUTE_MS),

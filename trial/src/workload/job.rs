@@ -20,6 +20,7 @@ use model::{Offset, Time};
 use scenarios::{GroupProtocol, Scenario};
 use sim::{Node, SimHost, Stream, World};
 
+use super::consumer::WORK;
 use super::member::{Member, group_config};
 use super::phases::draw;
 use super::producer::{NUMBER, VALUES_MAX};
@@ -31,7 +32,7 @@ const KEYS: u64 = 10;
 /// For a record, and for a transaction.
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// Enough to join the group and to read a small topic.
-const POLLS_MAX: usize = 10;
+const READING_MAX: Duration = Duration::from_secs(5);
 
 /// Starts each job on a node of its own. No run begins after `end`.
 pub(crate) fn start_all(world: &World, scenario: &Scenario, context: &WorkloadContext, end: Time) -> Vec<Node> {
@@ -156,10 +157,12 @@ impl Job {
         let config = ConsumerConfig::new(self.context.client(host));
         let consumer = GroupConsumer::new(host.clone(), config, group_config(group, protocol), topics);
         let mut member = Member::new(host.clone(), self.identity(), group, &self.context.all_of(topics), consumer);
-        let mut has_read = false;
-        for _ in 0..POLLS_MAX {
+        let (deadline, mut has_read) = (host.now() + READING_MAX, false);
+        while host.now() < deadline {
             match member.poll().await {
-                Ok(records) if !has_read || !records.is_empty() => has_read = !records.is_empty(),
+                Ok(records) if !records.is_empty() => has_read = true,
+                // A poll also returns for a new assignment.
+                Ok(_) if !has_read => host.sleep(WORK).await,
                 Ok(_) | Err(()) => break,
             }
         }

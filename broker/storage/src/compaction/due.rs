@@ -11,7 +11,7 @@ use crate::{Log, StorageError};
 /// A log that may be compacted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Due {
-    /// Bytes that were never compacted, of those that may be.
+    /// Bytes that were never compacted, of those that may be, and those of expired markers.
     pub dirty_bytes: u64,
     /// Bytes of those, and of those that were.
     pub bytes: u64,
@@ -44,7 +44,9 @@ impl<D: Disk> Log<D> {
             }
             None => false,
         };
-        let due = Due { dirty_bytes: bytes(&segments[clean..]), bytes: bytes(segments), is_overdue };
+        // As clean bytes they would postpone the next compaction, which would then leave even more markers.
+        let expired_bytes = self.expiring_markers.expired_bytes(now).min(bytes(&segments[..clean]));
+        let due = Due { dirty_bytes: bytes(&segments[clean..]) + expired_bytes, bytes: bytes(segments), is_overdue };
         Ok(Some(due).filter(|due| is_overdue || self.config.min_cleanable_dirty_ratio <= due.dirty_ratio()))
     }
 

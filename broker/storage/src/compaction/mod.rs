@@ -40,6 +40,7 @@ pub use placeholder::fit_to_end;
 pub use rewrite::RewrittenBatch;
 pub(crate) use rewrite::SUFFIX as UNFINISHED;
 pub use swap::{PendingSwap, Swap};
+pub(crate) use transactions::ExpiringMarkers;
 
 use self::keys::Keys;
 use self::producers::LastBatches;

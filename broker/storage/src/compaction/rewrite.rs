@@ -120,7 +120,7 @@ impl<F: File> Rewrite<F> {
             if end <= header.base_offset {
                 self.put(&header, batch);
             } else if header.is_control() {
-                self.take_control(&header, batch, rules, passed.end(&header));
+                self.take_control(&header, batch, rules, passed);
             } else {
                 let unreadable = |reason| StorageError::Uncompactable { file: path.clone(), position, reason };
                 passed.note(&header, self.take(&header, batch, rules).map_err(unreadable)?);
@@ -160,17 +160,20 @@ impl<F: File> Rewrite<F> {
         Ok(Remains::Kept)
     }
 
-    fn take_control(&mut self, header: &BatchHeader, batch: &[u8], rules: &Rules<'_>, remains: Remains) {
+    fn take_control(&mut self, header: &BatchHeader, batch: &[u8], rules: &Rules<'_>, passed: &mut Passed) {
+        let remains = passed.end(header);
         let is_needed = remains == Remains::Kept || rules.keeps_markers || rules.last_batches.holds(header);
         if is_needed || Marker::of(header, batch).is_none() {
             self.put(header, batch);
         } else if !header.has_delete_horizon() {
+            passed.expiring.add(header, rules.horizon());
             self.put_changed(header, &with_horizon(header, batch, rules.horizon()), vec![header.base_offset]);
         } else if remains == Remains::None && header.base_timestamp <= rules.now {
             model::reached!("compaction removed a transaction marker");
             self.last_removed_marker = Some(header.base_offset);
             self.hold(header);
         } else {
+            passed.expiring.add(header, header.base_timestamp);
             self.put(header, batch);
         }
     }

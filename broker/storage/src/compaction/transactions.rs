@@ -32,20 +32,44 @@ pub(super) enum Remains {
     Kept,
 }
 
-/// The transactions of which a compaction has passed a batch, and not yet the marker.
+/// Markers that a compaction has left for a later one to remove.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct ExpiringMarkers {
+    /// With the placeholder before each, which goes too.
+    bytes: u64,
+    last_horizon: Timestamp,
+}
+
+impl ExpiringMarkers {
+    pub(super) fn add(&mut self, marker: &BatchHeader, horizon: Timestamp) {
+        self.bytes += (marker.size + BATCH_HEADER_LENGTH) as u64;
+        self.last_horizon = self.last_horizon.max(horizon);
+    }
+
+    /// The bytes that a compaction at `now` is sure to free.
+    pub(super) fn expired_bytes(&self, now: Timestamp) -> u64 {
+        if self.last_horizon <= now { self.bytes } else { 0 }
+    }
+}
+
+/// The transactions that a compaction has passed so far.
 #[derive(Default)]
-pub(super) struct Passed(BTreeMap<i64, Remains>);
+pub(super) struct Passed {
+    /// Those whose marker is still to come, by producer id.
+    open: BTreeMap<i64, Remains>,
+    pub(super) expiring: ExpiringMarkers,
+}
 
 impl Passed {
     pub(super) fn note(&mut self, header: &BatchHeader, remains: Remains) {
         if header.is_transactional() {
-            let known = self.0.entry(header.producer_id).or_insert(remains);
+            let known = self.open.entry(header.producer_id).or_insert(remains);
             *known = remains.max(*known);
         }
     }
 
     pub(super) fn end(&mut self, marker: &BatchHeader) -> Remains {
-        self.0.remove(&marker.producer_id).unwrap_or(Remains::None)
+        self.open.remove(&marker.producer_id).unwrap_or(Remains::None)
     }
 }
 

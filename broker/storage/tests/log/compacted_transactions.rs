@@ -132,6 +132,19 @@ fn a_marker_goes_delete_retention_after_the_last_record_of_its_transaction() {
 }
 
 #[test]
+fn expired_markers_count_as_dirty() {
+    let mut log = open(&MemoryDisk::default());
+    for epoch in 0..30 {
+        write_in_transaction(&mut log, 1, epoch);
+        end(&mut log, epoch, true);
+    }
+    compact(&mut log, 1_000);
+    fill_segments(&mut log);
+    let is_due = |now| log.compaction_due(Timestamp(now), log.end()).unwrap().is_some();
+    assert_eq!([is_due(1_000 + RETENTION_MS - 1), is_due(1_000 + RETENTION_MS)], [false, true]);
+}
+
+#[test]
 fn markers_stay_while_a_replica_may_lack_them() {
     let mut log = three_transactions(&MemoryDisk::default());
     compact(&mut log, 1_000);
