@@ -13,7 +13,7 @@ use protocol::{correlation_id, decode_response, encode_request, next_frame};
 use thiserror::Error;
 
 /// Answers above this are refused: several times what a consumer asks for at once.
-const ANSWER_BYTES_MAX: usize = 256 << 20;
+pub(crate) const ANSWER_BYTES_MAX: usize = 256 << 20;
 
 /// Why a call has no answer. After any of these the channel is of no use: drop it.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]

@@ -2,6 +2,7 @@
 //!
 //! Absent from here: batches, and what is in them.
 
+mod lz4_frame;
 mod zstandard;
 
 use std::io::{self, Read, Write};
@@ -9,8 +10,12 @@ use std::io::{self, Read, Write};
 use bytes::{Buf, BufMut, Bytes};
 use thiserror::Error;
 
-/// Bytes that the records of one batch may have once decompressed, beyond which a batch is taken for a bomb.
+/// Default limit on the decompressed records of one batch. A leader uses the topic's `max.message.bytes` if that is
+/// larger.
 pub const DECOMPRESSED_BYTES_MAX: usize = 128 << 20;
+
+/// The limit for a batch that is in a log. Its leader accepted it under settings that may have been lowered since.
+pub const STORED_BYTES_MAX: usize = i32::MAX as usize;
 
 /// Why bytes cannot be decompressed.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -121,17 +126,17 @@ pub fn decompress(codec: Compression, bytes: Bytes, bytes_max: usize) -> Result<
     }
 }
 
-/// What `bytes` were before they were compressed, piece by piece: in memory is a window of it at a time, whatever it comes to. More than
-/// `bytes_max` are never given.
+/// Decompresses `bytes` as a stream of at most `bytes_max`, with only a window of it in memory. Leaders validate
+/// batches with this, so unlike [`decompress`] it refuses what Kafka's clients cannot read.
 ///
 /// # Errors
-/// `Codec` if they are not what the codec makes; what comes up on the way is an error of the stream.
+/// `Codec` if the header is invalid. Later damage is an error of the stream.
 pub fn plain(codec: Compression, bytes: Bytes, bytes_max: usize) -> Result<io::Take<Box<dyn Read>>, DecompressError> {
     let stream: Box<dyn Read> = match codec {
         Compression::None => Box::new(bytes.reader()),
         Compression::Gzip => Box::new(flate2::bufread::MultiGzDecoder::new(bytes.reader())),
         Compression::Snappy => Box::new(Snappy::new(bytes, bytes_max)),
-        Compression::Lz4 => Box::new(lz4::Decoder::new(bytes.reader()).map_err(codec_error)?),
+        Compression::Lz4 => Box::new(lz4_frame::Frame::new(bytes).map_err(codec_error)?),
         Compression::Zstd => Box::new(zstandard::plain(bytes.reader())),
     };
     Ok(stream.take(bytes_max as u64))

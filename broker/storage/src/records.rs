@@ -1,7 +1,7 @@
 //! The records of a batch as they stand in its bytes: where each one is, its place in the batch, its key, and whether it has a value.
 
 use bytes::Bytes;
-use compression::{Compression, DECOMPRESSED_BYTES_MAX};
+use compression::{Compression, STORED_BYTES_MAX};
 use model::{BATCH_HEADER_LENGTH, BatchHeader};
 
 /// One record. Numbers are relative to the batch's base.
@@ -27,7 +27,7 @@ pub(crate) fn plain_records(header: &BatchHeader, batch: &[u8]) -> Result<Bytes,
     let number = header.compression();
     let codec = Compression::from_number(number).ok_or_else(|| format!("unknown compression type {number}"))?;
     let records = Bytes::copy_from_slice(&batch[BATCH_HEADER_LENGTH..]);
-    compression::decompress(codec, records, DECOMPRESSED_BYTES_MAX).map_err(|error| error.to_string())
+    compression::decompress(codec, records, STORED_BYTES_MAX).map_err(|error| error.to_string())
 }
 
 /// Each record in `plain`; none where the bytes make no sense, and that is the last.

@@ -20,17 +20,14 @@ pub(crate) fn first_record_from(
     if header.has_log_append_time() {
         return Some((first, header.max_timestamp));
     }
-    // Where compaction was, the base timestamp may be that of a record that is gone, or none at all.
-    let is_as_written = header.has_all_records() && !header.has_delete_horizon();
-    if is_as_written && at <= header.base_timestamp && from <= header.base_offset {
-        return Some((first, header.base_timestamp));
-    }
     let Ok(plain) = plain_records(header, batch) else { return Some((first, header.max_timestamp)) };
-    let mut records = records(&plain).map_while(|record| {
-        let record = record?;
-        let timestamp = header.base_timestamp.0.checked_add(record.timestamp_delta)?;
-        let offset = header.base_offset.0.checked_add(record.offset_delta)?;
-        Some((Offset(offset), Timestamp(timestamp)))
-    });
-    records.find(|&(offset, timestamp)| from <= offset && at <= timestamp)
+    for record in records(&plain) {
+        let Some(record) = record else { return Some((first, header.max_timestamp)) };
+        let offset = Offset(header.base_offset.0.wrapping_add(record.offset_delta));
+        let timestamp = Timestamp(header.base_timestamp.0.wrapping_add(record.timestamp_delta));
+        if from <= offset && at <= timestamp {
+            return Some((offset, timestamp));
+        }
+    }
+    None
 }

@@ -12,7 +12,7 @@ use model::{BatchError, BatchHeader, BrokerId, Endpoint, Event, LeaderEpoch, Mar
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
 use protocol::messages::fetch_response::{EpochEndOffset, PartitionData};
 use protocol::messages::{BrokerId as WireId, FetchRequest, string, topic_name};
-use protocol::records::{DecodeError, StoredRecord, batch_records};
+use protocol::records::{DecodeError, StoredRecord, batch_records_within};
 use protocol::{ErrorCode, decode_response};
 
 use super::errands::Errand;
@@ -438,7 +438,7 @@ fn walk(
             model::reached!("a reader passed over an aborted record");
         } else if !header.is_control() {
             let start = records.len();
-            batch_records(&header, batch, records)?;
+            batch_records_within(&header, batch, crate::channel::ANSWER_BYTES_MAX, records)?;
             let below = records[start..].iter().take_while(|record| record.offset < next).count();
             records.drain(start..start + below);
         }

@@ -45,15 +45,23 @@ pub fn decode_batches(mut bytes: Bytes) -> Result<Vec<StoredRecord>, DecodeError
 ///
 /// # Errors
 /// If the batch cannot be decompressed within its limit, or a record is malformed.
-pub fn batch_records(
+pub fn batch_records(header: &BatchHeader, batch: Bytes, records: &mut Vec<StoredRecord>) -> Result<(), DecodeError> {
+    batch_records_within(header, batch, DECOMPRESSED_BYTES_MAX, records)
+}
+
+/// Like [`batch_records`], with `bytes_max` as the limit on the decompressed records.
+///
+/// # Errors
+/// As for [`batch_records`].
+pub fn batch_records_within(
     header: &BatchHeader,
     mut batch: Bytes,
+    bytes_max: usize,
     records: &mut Vec<StoredRecord>,
 ) -> Result<(), DecodeError> {
     assert!(BATCH_HEADER_LENGTH <= batch.len(), "the batch header must already be parsed");
     batch.advance(BATCH_HEADER_LENGTH);
-    let codec = Compression::from_number(header.compression()).ok_or(DecodeError::Compression(header.compression()))?;
-    let mut plain = compression::decompress(codec, batch, DECOMPRESSED_BYTES_MAX)?;
+    let mut plain = compression::decompress(codec_of(header)?, batch, bytes_max)?;
     // The count comes from the wire; a record has at least seven bytes.
     records.reserve((header.record_count as usize).min(plain.len() / 7));
     for _ in 0..header.record_count {
@@ -64,6 +72,10 @@ pub fn batch_records(
         return Err(DecodeError::Record("trailing bytes after the last record"));
     }
     Ok(())
+}
+
+pub(super) fn codec_of(header: &BatchHeader) -> Result<Compression, DecodeError> {
+    Compression::from_number(header.compression()).ok_or(DecodeError::Compression(header.compression()))
 }
 
 fn one_record(header: &BatchHeader, mut bytes: Bytes) -> Result<StoredRecord, DecodeError> {

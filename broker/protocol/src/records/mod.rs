@@ -1,4 +1,4 @@
-//! Records inside batches: what a producer writes and a consumer reads. Brokers keep batches as opaque bytes.
+//! Records inside batches: what a producer writes and a consumer reads. A leader validates them once.
 //!
 //! One record (KIP-98), all numbers zigzag varints unless said otherwise:
 //! ```text
@@ -11,14 +11,16 @@ mod encode;
 mod recompress;
 mod times;
 mod varint;
+mod walk;
 
 use bytes::Bytes;
 pub use compression::{Compression, DecompressError, Level};
-pub use decode::{DecodeError, batch_records, decode_batches};
+pub use decode::{DecodeError, batch_records, batch_records_within, decode_batches};
 pub use encode::{ProducerFields, encode_batch, record_size};
 use model::{LeaderEpoch, Offset, Timestamp};
-pub use recompress::{Recompression, check_records, each_key, recompress};
+pub use recompress::{Recompression, rebuild, recompress};
 pub use times::{Times, times_of_plain};
+pub use walk::{RecordSummary, check_records, each_key, walk_records};
 
 /// A name and a value beside a record; names may repeat.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,6 +1,9 @@
-//! When the records of a batch are from: all that a leader looks at in those that nobody compressed.
+//! The range of a batch's record timestamps.
 
-use model::{BATCH_HEADER_LENGTH, BatchHeader, Timestamp};
+use bytes::Bytes;
+use model::{BatchHeader, Timestamp};
+
+use super::walk::check_records;
 
 /// The span of a batch's records. Records without a timestamp (-1) do not count, but where none has any.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,9 +18,7 @@ impl Times {
     /// Of records none of which has a timestamp.
     pub const NONE: Times = Times { earliest: NO_TIMESTAMP, latest: NO_TIMESTAMP };
 
-    /// Takes the next record, which is `delta` later than the batch's base.
-    pub(super) fn note(&mut self, header: &BatchHeader, delta: i64) {
-        let time = Timestamp(header.base_timestamp.0.saturating_add(delta));
+    pub(super) fn note(&mut self, time: Timestamp) {
         if time == NO_TIMESTAMP {
             return;
         }
@@ -27,30 +28,7 @@ impl Times {
     }
 }
 
-/// What the records of a batch say that is not compressed. None where they make no sense: that is for its readers to find.
+/// The timestamps of an uncompressed batch; `None` if [`check_records`] refuses it.
 pub fn times_of_plain(header: &BatchHeader, batch: &[u8]) -> Option<Times> {
-    let mut rest = batch.get(BATCH_HEADER_LENGTH..)?;
-    let mut times = Times::NONE;
-    while !rest.is_empty() {
-        let length = usize::try_from(number(&mut rest)?).ok()?;
-        let (record, after) = rest.split_at_checked(length)?;
-        rest = after;
-        // Its attributes come first.
-        times.note(header, number(&mut record.get(1..)?)?);
-    }
-    Some(times)
-}
-
-/// A zigzag varint.
-fn number(bytes: &mut &[u8]) -> Option<i64> {
-    let mut zigzag = 0_u64;
-    for shift in (0..64).step_by(7) {
-        let (&byte, after) = bytes.split_first()?;
-        *bytes = after;
-        zigzag |= u64::from(byte & 0x7f) << shift;
-        if byte & 0x80 == 0 {
-            return Some((zigzag >> 1) as i64 ^ -((zigzag & 1) as i64));
-        }
-    }
-    None
+    check_records(header, &Bytes::copy_from_slice(batch.get(..header.size)?)).ok()
 }

@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use host::File;
-use protocol::records::{StoredRecord, batch_records};
+use protocol::limits::STORED_BYTES_MAX;
+use protocol::records::{StoredRecord, batch_records_within};
 use storage::checkpoint::FILE_BYTES_MAX;
 use storage::inspect::{Batches, FoundBatch, LogFile, content};
 
@@ -165,6 +166,6 @@ impl Printer {
 fn records(batches: &Batches<'_, ReadOnly>, batch: &FoundBatch) -> Result<Vec<StoredRecord>, String> {
     let bytes = batches.bytes(batch).map_err(|error| error.to_string())?;
     let mut records = Vec::new();
-    batch_records(&batch.header, bytes, &mut records).map_err(|error| error.to_string())?;
+    batch_records_within(&batch.header, bytes, STORED_BYTES_MAX, &mut records).map_err(|error| error.to_string())?;
     Ok(records)
 }

@@ -9,7 +9,8 @@ use clap::Args;
 use client::{Admin, ClientConfig, Message, Producer, ProducerConfig, SendError};
 use host::real::RealHost;
 use model::{BatchHeader, Marker, Offset};
-use protocol::records::{Record, batch_records, record_size};
+use protocol::limits::STORED_BYTES_MAX;
+use protocol::records::{Record, batch_records_within, record_size};
 use storage::inspect::{Batches, Content, LogFile, content};
 
 use crate::command::cluster_access::{ClusterAccess, find_topic};
@@ -86,7 +87,8 @@ impl Replay {
                     continue;
                 }
                 let mut stored = Vec::new();
-                batch_records(&header, bytes, &mut stored).map_err(|error| unreadable(segment, error))?;
+                batch_records_within(&header, bytes, STORED_BYTES_MAX, &mut stored)
+                    .map_err(|error| unreadable(segment, error))?;
                 for record in stored.into_iter().filter(|stored| log.start <= stored.offset).map(|stored| stored.record)
                 {
                     count += 1;
