@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU16, Ordering};
 use crate::support::{Running, printed, run, run_with, signal};
 
 /// Three ports in a row that are free now.
-fn ports() -> u16 {
+pub(crate) fn ports() -> u16 {
     let is_free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();
     // Tests of this binary run at the same time.
     static TAKEN: AtomicU16 = AtomicU16::new(0);

@@ -12,6 +12,7 @@ mod lost_directory;
 mod metrics;
 mod not_ready;
 mod operating;
+mod records;
 mod requests;
 mod single;
 mod start_and_stop;

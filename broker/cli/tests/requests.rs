@@ -1,7 +1,7 @@
 //! The request pipeline on a real broker: the order of requests, what each listener serves, and what is rejected.
 
-use std::io::{BufRead, BufReader};
-use std::net::TcpListener;
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::{TcpListener, TcpStream};
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -116,8 +116,8 @@ async fn each_listener_serves_and_advertises_only_its_own_apis() {
     }
 }
 
-#[tokio::test]
-async fn an_unsupported_version_is_logged_and_closes_the_connection_after_the_responses_before_it() {
+#[test]
+fn an_unsupported_version_is_logged_and_closes_the_connection_after_the_responses_before_it() {
     let home = tempfile::tempdir().unwrap();
     let mut command = broker(&["serve", "--listen", "127.0.0.1:0", "--stop-with-stdin", "--data"]);
     command.arg(home.path().join("data")).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
@@ -125,15 +125,20 @@ async fn an_unsupported_version_is_logged_and_closes_the_connection_after_the_re
     let ready = BufReader::new(node.stdout.as_mut().unwrap()).lines().next().unwrap().unwrap();
     let address = ready.split([' ', ',']).find(|word| word.starts_with("127.0.0.1:")).unwrap();
 
-    let mut channel = connect(&home, address).await;
-    channel.send(7, &create("orders")).await.unwrap();
-    channel.send(10, &ListOffsetsRequest::default()).await.unwrap();
-    assert_eq!(receive::<CreateTopicsRequest>(&mut channel, 7).await.topics[0].error_code, NO_ERROR);
-    assert!(matches!(channel.receive().await, Err(CallError::Closed)));
+    let frames = [
+        &protocol::encode_request(7, 0, &string("test"), &create("orders")).unwrap()[..],
+        // ListOffsets 0, which Kafka 4 has dropped.
+        b"\0\0\0\x12\0\x02\0\0\0\0\0\x01\xff\xff\xff\xff\xff\xff\0\0\0\0",
+    ];
+    let (mut stream, mut received) = (TcpStream::connect(address).unwrap(), Vec::new());
+    stream.write_all(&frames.concat()).unwrap();
+    stream.read_to_end(&mut received).unwrap();
+    let created = decode_response::<CreateTopicsRequest>(7, received.split_off(4).into()).unwrap();
+    assert_eq!(created.topics[0].error_code, NO_ERROR);
 
     // This closes its standard input, which stops it.
     let log = String::from_utf8(node.wait_with_output().unwrap().stderr).unwrap();
-    assert!(log.contains("version 10 of ListOffsets is not supported"), "{log}");
+    assert!(log.contains("version 0 of ListOffsets is not supported"), "{log}");
 }
 
 #[tokio::test]

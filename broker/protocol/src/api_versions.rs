@@ -17,7 +17,9 @@ pub fn api_versions_response(newest: MetadataVersion) -> ApiVersionsResponse {
 /// which the client learns which version to send (KIP-511).
 pub fn refuse_api_versions(newest: MetadataVersion, header: &Header) -> (Header, Response) {
     let header = Header { version: 0, ..header.clone() };
-    (header, Response::ApiVersions(response(newest, ErrorCode::UnsupportedVersion.code())))
+    let mut refusal = response(newest, ErrorCode::UnsupportedVersion.code());
+    refusal.api_keys.retain(|entry| entry.api_key == ApiKey::ApiVersions as i16);
+    (header, Response::ApiVersions(refusal))
 }
 
 fn response(newest: MetadataVersion, error_code: i16) -> ApiVersionsResponse {
@@ -38,7 +40,7 @@ mod tests {
     fn produce_is_advertised_from_zero_and_nothing_between_nodes_is() {
         let response = api_versions_response(MetadataVersion::NEWEST);
         let find = |key: ApiKey| response.api_keys.iter().find(|entry| entry.api_key == key as i16);
-        assert_eq!(find(ApiKey::Produce).map(|entry| (entry.min_version, entry.max_version)), Some((0, 12)));
+        assert_eq!(find(ApiKey::Produce).map(|entry| (entry.min_version, entry.max_version)), Some((0, 13)));
         assert_eq!(find(ApiKey::Vote), None);
         assert_eq!(find(ApiKey::AlterPartition), None);
     }

@@ -13,12 +13,9 @@ use crate::messages::ApiKey;
 macro_rules! for_each_api {
     ($callback:ident) => {
         $callback! {
-            // 13 names topics by id only.
-            Produce(ProduceRequest) 3..=12, Broker, Overlapping, [Write Topic, Write TransactionalId];
-            // 18 carries the high watermarks of the quorum's followers (KIP-1166).
-            Fetch(FetchRequest) 4..=17, All, Exclusive, [Read Topic];
-            // 10 is for remote storage (KIP-1075).
-            ListOffsets(ListOffsetsRequest) 1..=9, Broker, Exclusive, [Describe Topic];
+            Produce(ProduceRequest) 3..=13, Broker, Overlapping, [Write Topic, Write TransactionalId];
+            Fetch(FetchRequest) 4..=18, All, Exclusive, [Read Topic];
+            ListOffsets(ListOffsetsRequest) 1..=11, Broker, Exclusive, [Describe Topic];
             Metadata(MetadataRequest) 0..=13, All, Query, [Describe Topic];
             OffsetCommit(OffsetCommitRequest) 2..=10, Broker, Overlapping, [Read Group, Read Topic];
             OffsetFetch(OffsetFetchRequest) 1..=10, Broker, Query, [Describe Group, Describe Topic];
@@ -79,7 +76,7 @@ macro_rules! for_each_api {
             AssignReplicasToDirs(AssignReplicasToDirsRequest) 0..=0, Controller, Exclusive, [ClusterAction Cluster];
             ListConfigResources(ListConfigResourcesRequest) 0..=1, All, Query, [DescribeConfigs Cluster];
             DescribeTopicPartitions(DescribeTopicPartitionsRequest) 0..=0, All, Query, [Describe Topic];
-            AddRaftVoter(AddRaftVoterRequest) 0..=0, All, Exclusive, [Alter Cluster];
+            AddRaftVoter(AddRaftVoterRequest) 0..=1, All, Exclusive, [Alter Cluster];
             RemoveRaftVoter(RemoveRaftVoterRequest) 0..=0, All, Exclusive, [Alter Cluster];
             UpdateRaftVoter(UpdateRaftVoterRequest) 0..=0, Controller, Exclusive, [ClusterAction Cluster];
         }
@@ -180,6 +177,8 @@ impl Api {
             ApiKey::FetchSnapshot | ApiKey::BeginQuorumEpoch | ApiKey::EndQuorumEpoch if !newest.has_voters() => {
                 Some(0)
             }
+            ApiKey::Produce if !newest.has_voters() => Some(12),
+            ApiKey::ListOffsets if !newest.has_voters() => Some(9),
             ApiKey::DescribeQuorum if !newest.has_voters() => Some(1),
             _ => Some(self.max),
         }
@@ -195,7 +194,8 @@ mod tests {
         assert!(SUPPORTED.windows(2).all(|pair| (pair[0].key as i16) < pair[1].key as i16));
         for api in SUPPORTED {
             let valid = api.key.valid_versions();
-            assert!(valid.min <= api.min && api.min <= api.max && api.max <= valid.max, "{:?}", api.key);
+            let max = crate::newer_versions::response_layout(api.key as i16, api.max);
+            assert!(valid.min <= api.min && api.min <= api.max && max <= valid.max, "{:?}", api.key);
         }
     }
 }

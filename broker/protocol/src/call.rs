@@ -10,6 +10,7 @@ use crate::bounded::Bounded;
 use crate::errors::ErrorCode;
 use crate::limits::ANSWER_STRUCTURE_BYTES_MAX;
 use crate::messages::{ApiKey, RequestMessage, StrBytes};
+use crate::newer_versions;
 use crate::response::{EncodeError, begin_frame, end_frame};
 
 /// How the answer to an ApiVersions request begins that was too new for its server: it is written as version 0 (KIP-511).
@@ -47,7 +48,7 @@ pub fn encode_request<R: RequestMessage>(
     out.put_slice(client_id.as_bytes());
     out.put_bytes(0, tagged_fields);
     if !request.encode_plainly(version, &mut out) {
-        request.encode(&mut out, version).map_err(failed)?;
+        newer_versions::encode_request(request, version, &mut out).map_err(failed)?;
     }
     end_frame(out)
 }
@@ -72,7 +73,7 @@ pub fn decode_response<R: RequestMessage>(version: i16, frame: Bytes) -> Result<
         return Ok(plain);
     }
     let is_other_version = R::KEY == ApiKey::ApiVersions as i16 && body.bytes().starts_with(&UNSUPPORTED_VERSION);
-    let version = if is_other_version { 0 } else { version };
+    let version = if is_other_version { 0 } else { newer_versions::response_layout(R::KEY, version) };
     let response = R::Response::decode(&mut body, version)?;
     if !body.is_empty() {
         return Err(CallFormatError::Trailing);

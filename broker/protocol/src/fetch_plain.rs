@@ -11,7 +11,7 @@ use crate::messages::fetch_response::{FetchableTopicResponse, PartitionData};
 use crate::messages::{FetchRequest, FetchResponse, StrBytes, Uuid};
 
 /// Versions with topic ids, and the follower's state in a tagged field.
-const VERSIONS: std::ops::RangeInclusive<i16> = 15..=17;
+const VERSIONS: std::ops::RangeInclusive<i16> = 15..=18;
 
 /// Entries that all arrays of a plain message have together: whoever asks for more does not ask often.
 const ENTRIES_MAX: usize = 4096;
@@ -161,7 +161,8 @@ pub(crate) fn encode_response(response: &FetchResponse, version: i16, out: &mut 
             out.extend_from_slice(&partition.high_watermark.to_be_bytes());
             out.extend_from_slice(&partition.last_stable_offset.to_be_bytes());
             out.extend_from_slice(&partition.log_start_offset.to_be_bytes());
-            put_length(out, 0);
+            // The compact length of an empty list is 1, and of null 0.
+            out.push(u8::from(partition.aborted_transactions.is_some()));
             out.extend_from_slice(&partition.preferred_read_replica.0.to_be_bytes());
             let records = partition.records.as_ref().map_or(&[][..], |records| records);
             put_length(out, records.len());
@@ -178,7 +179,7 @@ fn is_plain_answer(partition: &PartitionData) -> bool {
     let PartitionData { diverging_epoch, current_leader, snapshot_id, .. } = partition;
     partition.unknown_tagged_fields.is_empty()
         && partition.records.is_some()
-        && partition.aborted_transactions.as_ref().is_some_and(Vec::is_empty)
+        && partition.aborted_transactions.as_ref().is_none_or(Vec::is_empty)
         && (diverging_epoch.epoch, diverging_epoch.end_offset) == (-1, -1)
         && diverging_epoch.unknown_tagged_fields.is_empty()
         && (current_leader.leader_id, current_leader.leader_epoch) == (BrokerId(-1), -1)
@@ -207,10 +208,14 @@ pub(crate) fn decode_response(body: &Bytes, version: i16) -> Option<FetchRespons
             partition.high_watermark = fields.i64()?;
             partition.last_stable_offset = fields.i64()?;
             partition.log_start_offset = fields.i64()?;
-            let has_no_aborted_transactions = fields.length()? == 0;
+            partition.aborted_transactions = match fields.byte()? {
+                0 => None,
+                1 => Some(Vec::new()),
+                _ => return None,
+            };
             partition.preferred_read_replica = BrokerId(fields.i32()?);
             partition.records = Some(fields.bytes()?);
-            (has_no_aborted_transactions && fields.no_tags()).then_some(partition)
+            fields.no_tags().then_some(partition)
         })?;
         fields.no_tags().then_some(topic)
     })?;
@@ -218,7 +223,7 @@ pub(crate) fn decode_response(body: &Bytes, version: i16) -> Option<FetchRespons
 }
 
 /// Compact lengths are one more than they say, seven bits a byte (KIP-482).
-fn put_length(out: &mut Vec<u8>, length: usize) {
+pub(crate) fn put_length(out: &mut Vec<u8>, length: usize) {
     let mut rest = length + 1;
     while 0x80 <= rest {
         out.push(rest as u8 | 0x80);

@@ -21,6 +21,7 @@ mod fetch_plain;
 mod frame;
 pub mod limits;
 pub mod messages;
+mod newer_versions;
 mod offsets_by_id;
 pub mod records;
 mod request;

@@ -2,7 +2,7 @@
 
 use bytes::{Buf, Bytes};
 use model::MetadataVersion;
-use proto_kafka::messages::RequestHeader;
+use proto_kafka::protocol::buf::ByteBuf;
 use proto_kafka::protocol::{Decodable, HeaderVersion};
 use thiserror::Error;
 
@@ -11,7 +11,7 @@ use crate::bounded::Bounded;
 use crate::fetch_plain;
 use crate::limits::STRUCTURE_BYTES_MAX;
 use crate::messages::*;
-use crate::offsets_by_id;
+use crate::{newer_versions, offsets_by_id};
 
 /// What stands before a request's body.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -86,22 +86,21 @@ pub fn decode_request_as(newest: MetadataVersion, frame: Bytes) -> Result<(Heade
         return Err(RequestError::UnsupportedVersion { header });
     }
     let mut body = Bounded::new(frame, STRUCTURE_BYTES_MAX);
-    let whole = RequestHeader::decode(&mut body, header_version(api.key, header.version)).map_err(malformed)?;
-    header.client_id = whole.client_id;
+    header.client_id = client_id(&mut body)?;
+    if 2 <= header_version(api.key, header.version) {
+        offsets_by_id::skip_tags(&mut body).map_err(malformed)?;
+    }
     // Bytes that follow are nobody's, as with Kafka: librdkafka 2.16 sends three too many when it asks for all topics.
     let plain = match api.key {
         ApiKey::Fetch => fetch_plain::decode_request(body.bytes(), header.version),
         _ => None,
     };
-    let request = match (plain, api.key) {
-        (Some(fetch), _) => Request::Fetch(fetch),
-        (None, ApiKey::OffsetCommit) if header.version == offsets_by_id::VERSION => {
-            Request::OffsetCommit(offsets_by_id::commit(&mut body).map_err(malformed)?)
-        }
-        (None, ApiKey::OffsetFetch) if header.version == offsets_by_id::VERSION => {
-            Request::OffsetFetch(offsets_by_id::fetch(&mut body).map_err(malformed)?)
-        }
-        (None, key) => decode_body(key, header.version, &mut body)?,
+    let request = match plain {
+        Some(fetch) => Request::Fetch(fetch),
+        None => match newer_versions::decode_request(api.key, header.version, &mut body) {
+            Some(request) => request.map_err(malformed)?,
+            None => decode_body(api.key, header.version, &mut body)?,
+        },
     };
     Ok((header, request))
 }
@@ -112,6 +111,18 @@ fn prefix(mut frame: &[u8]) -> Result<Header, RequestError> {
     let version = frame.try_get_i16().map_err(malformed)?;
     let correlation_id = frame.try_get_i32().map_err(malformed)?;
     Ok(Header { api_key, version, correlation_id, client_id: None })
+}
+
+/// Reads a header up to its client id. As in Kafka, bytes that are not UTF-8 are replaced and not refused, because
+/// clients pass on what their configuration has.
+fn client_id(frame: &mut Bounded) -> Result<Option<StrBytes>, RequestError> {
+    let _prefix = frame.try_get_u64().map_err(malformed)?;
+    let Ok(length) = usize::try_from(frame.try_get_i16().map_err(malformed)?) else { return Ok(None) };
+    let bytes = frame.try_get_bytes(length).map_err(|_| malformed("the client id is truncated"))?;
+    Ok(Some(StrBytes::try_from(bytes.clone()).unwrap_or_else(|_| {
+        let text = String::from_utf8_lossy(&bytes);
+        string(&text[..text.floor_char_boundary(i16::MAX as usize)])
+    })))
 }
 
 fn malformed(error: impl std::fmt::Display) -> RequestError {

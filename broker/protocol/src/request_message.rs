@@ -8,7 +8,7 @@ use crate::messages::*;
 use crate::response::Response;
 
 /// A request type, with its API key and its response type.
-pub trait RequestMessage: Request {
+pub trait RequestMessage: Request + 'static {
     /// Wraps a response to this request in the enum of all responses.
     fn wrap(response: Self::Response) -> Response;
 

@@ -8,6 +8,7 @@ use thiserror::Error;
 use crate::fetch_parts::{self, Piece};
 use crate::fetch_plain;
 use crate::messages::*;
+use crate::newer_versions;
 use crate::request::Header;
 
 /// Why a message cannot be written: a fault of ours, not of the peer.
@@ -82,7 +83,7 @@ pub fn encode_response_around(
     if key as i16 != header.api_key {
         return Err(EncodeError::OtherApi { api_key: header.api_key });
     }
-    let version = header.version;
+    let version = newer_versions::response_layout(header.api_key, header.version);
     let failed = |source| EncodeError::Message { api_key: header.api_key, version, source };
     let tagged_fields = usize::from(header_version(response, version) >= 1);
     let mut out = begin_frame();

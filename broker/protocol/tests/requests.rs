@@ -5,8 +5,7 @@ use model::MetadataVersion;
 use proptest::prelude::*;
 use protocol::messages::*;
 use protocol::{
-    Header, Listeners, Request, RequestError, Response, SUPPORTED, decode_request, encode_request, encode_response,
-    refuse_api_versions,
+    Header, Request, RequestError, Response, decode_request, encode_request, encode_response, refuse_api_versions,
 };
 
 use crate::samples;
@@ -51,6 +50,35 @@ fn offsets_by_the_ids_of_topics_are_read_as_kafkas_client_writes_them() {
 }
 
 #[test]
+fn offsets_by_the_ids_of_topics_are_written_as_kafkas_client_writes_them() {
+    for (_, _, frame) in samples::every_request().into_iter().filter(|(_, version, _)| *version == 10) {
+        let written = match decode_request(frame.clone()).unwrap().1 {
+            Request::OffsetCommit(commit) => encode_request(10, 77, &string("sample"), &commit),
+            Request::OffsetFetch(fetch) => encode_request(10, 77, &string("sample"), &fetch),
+            _ => continue,
+        };
+        assert_eq!(written.unwrap()[4..], frame);
+    }
+}
+
+#[test]
+fn version_1_of_add_raft_voter_has_one_more_field() {
+    let listener = add_raft_voter_request::Listener::default().with_name(string("L")).with_host(string("h"));
+    let request = AddRaftVoterRequest::default().with_cluster_id(None).with_timeout_ms(5).with_voter_id(4);
+    let request = request.with_listeners(vec![listener.with_port(9)]);
+    let frame = encode_request(1, 0, &string(""), &request).unwrap().slice(4..);
+    let body = [&b"\0\0\0\0\x05\0\0\0\x04"[..], &[0; 16], b"\x02\x02L\x02h\0\x09\0\x01\0"].concat();
+    assert_eq!(frame[11..], body);
+    assert_eq!(decode_request(frame).unwrap().1, Request::AddRaftVoter(request));
+}
+
+#[test]
+fn a_client_id_that_is_not_utf_8_is_accepted() {
+    let (header, _) = decode_request(Bytes::from_static(b"\0\x12\0\0\0\0\0\x01\0\x04caf\xe9")).unwrap();
+    assert_eq!(header.client_id.as_deref(), Some("caf\u{fffd}"));
+}
+
+#[test]
 fn a_request_cut_anywhere_is_malformed() {
     for (key, version, frame) in samples::every_request() {
         for end in 0..frame.len() {
@@ -87,7 +115,7 @@ fn an_array_of_two_billion_entries_is_malformed() {
 fn unknown_apis_and_versions_are_told_apart_and_keep_their_correlation_id() {
     let unknown = Bytes::from_static(&[0x7f, 0, 0, 1, 0, 0, 0, 5]);
     assert!(matches!(decode_request(unknown), Err(RequestError::UnknownApi { header }) if header.correlation_id == 5));
-    for (key, version) in [(0, 2), (0, 13), (18, 5), (1, 3), (3, -1)] {
+    for (key, version) in [(0, 2), (0, 14), (18, 5), (1, 3), (3, -1)] {
         let mut frame = BytesMut::new();
         frame.put_i16(key);
         frame.put_i16(version);
@@ -129,10 +157,8 @@ fn an_api_versions_request_that_is_too_new_is_answered_in_version_zero() {
     let (header, response) = refuse_api_versions(MetadataVersion::NEWEST, &header);
     let parts = encode_response(&header, &response).unwrap();
     let bytes = parts.concat();
-    // No tagged fields in the header; error 35; then an array with a plain length, and its first entry: Produce from 0.
-    let advertised = SUPPORTED.iter().filter(|api| api.listeners != Listeners::Controller).count();
-    assert_eq!(bytes[4..14], [0, 0, 0, 8, 0, 35, 0, 0, 0, u8::try_from(advertised).unwrap()]);
-    assert_eq!(bytes[14..20], [0, 0, 0, 0, 0, 12]);
+    // No tagged fields in the header; error 35; then an array with a plain length and one entry: ApiVersions 0 to 4.
+    assert_eq!(bytes[4..], [0, 0, 0, 8, 0, 35, 0, 0, 0, 1, 0, 18, 0, 0, 0, 4]);
     assert!(matches!(response, Response::ApiVersions(_)));
 }
 

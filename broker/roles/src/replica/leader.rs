@@ -1,5 +1,6 @@
 //! The leader's part: appends, followers' fetches, the high watermark, answers to producers.
 
+use std::cmp::Ordering;
 use std::collections::{BTreeMap, VecDeque};
 
 use model::{BrokerEpoch, BrokerId, Bug, Event, LeaderEpoch, Offset, Time};
@@ -166,7 +167,7 @@ impl Replica {
     /// `NotLeaderOrFollower`, `FencedLeaderEpoch`, `UnknownLeaderEpoch`; `OffsetNotAvailable` until the high watermark has reached this leadership's start: an older one
     /// would seem to go back (KIP-207).
     pub fn committed_end(&self, epoch: LeaderEpoch) -> Result<Offset, Refusal> {
-        let leader = self.leading(epoch)?;
+        let leader = self.serving(epoch)?;
         if self.high_watermark < leader.epoch_start {
             model::reached!("a new leader did not know yet what is committed");
             return Err(Refusal::OffsetNotAvailable);
@@ -174,20 +175,25 @@ impl Replica {
         Ok(self.high_watermark)
     }
 
-    /// Where `epoch`, or the largest before it, ends in this leader's log, for OffsetForLeaderEpoch (KIP-320); none if it is no epoch.
-    /// The leader's own epoch ends with its log: what a reader has seen lies below. One older than any record here ended where the first of
-    /// these begins, or would: a reader that stands there has lost nothing, though all that it has read was deleted.
+    /// The latest epoch up to `epoch` and its end offset, for OffsetForLeaderEpoch (KIP-320); `None` for -1 and for an
+    /// epoch that has not begun. An epoch older than every record ended where the first one begins, so a consumer at
+    /// that offset has lost nothing, even if all that it read was deleted.
     ///
     /// # Errors
-    /// `NotLeaderOrFollower`; `FencedLeaderEpoch` or `UnknownLeaderEpoch` if it leads in another epoch than `current`.
+    /// `NotLeaderOrFollower`; `FencedLeaderEpoch` or `UnknownLeaderEpoch` if it is in another epoch than `current`.
     pub fn end_of_epoch(
         &self,
         log: LogView<'_>,
         current: LeaderEpoch,
         epoch: LeaderEpoch,
     ) -> Result<Option<(LeaderEpoch, Offset)>, Refusal> {
-        self.leading(current)?;
-        Ok((LeaderEpoch(0) <= epoch).then(|| log.end_of(epoch)))
+        self.serving(current)?;
+        Ok(match epoch.cmp(&self.leader_epoch) {
+            Ordering::Less => (epoch != LeaderEpoch::NONE).then(|| log.end_of(epoch)),
+            // The log has no entry for this epoch until a record is written.
+            Ordering::Equal => Some((epoch, log.end)),
+            Ordering::Greater => None,
+        })
     }
 
     /// How far a client may have records deleted that asks for all below `offset`, or with -1 for all that is committed. Other negative
@@ -228,6 +234,14 @@ impl Replica {
         let Role::Leader(leader) = &self.role else { return Err(Refusal::NotLeaderOrFollower) };
         self.check_epoch(epoch)?;
         Ok(leader)
+    }
+
+    /// Like [`Replica::leading`], for a consumer's request. As in Kafka, a follower compares the epoch first.
+    pub(super) fn serving(&self, epoch: LeaderEpoch) -> Result<&Leader, Refusal> {
+        if let Role::Follower(_) = self.role {
+            self.compare_epoch(epoch)?;
+        }
+        self.leading(epoch)
     }
 
     /// Answers a producer once its records are safe. A planted fault has the leader decide alone.

@@ -454,14 +454,14 @@ impl Replica {
         true
     }
 
-    /// Compares the epoch that a request carries with ours (KIP-320). A negative one asks for no comparison.
+    /// Compares the epoch that a request carries with ours (KIP-320). -1 asks for no comparison.
     fn check_epoch(&self, epoch: LeaderEpoch) -> Result<(), Refusal> {
         if self.planted.has(Bug::ZombieLeader) { Ok(()) } else { self.compare_epoch(epoch) }
     }
 
     /// The same, whatever is planted: that bug is a leader's.
     fn compare_epoch(&self, epoch: LeaderEpoch) -> Result<(), Refusal> {
-        if epoch < LeaderEpoch(0) || epoch == self.leader_epoch {
+        if epoch == LeaderEpoch::NONE || epoch == self.leader_epoch {
             Ok(())
         } else if epoch < self.leader_epoch {
             model::reached!("a request of an older leader epoch was refused");

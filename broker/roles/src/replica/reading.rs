@@ -17,9 +17,10 @@ impl LogView<'_> {
 }
 
 impl ConsumerFetch {
-    /// Does the log hold what the consumer has read? An unclean election may have given it up, and others may stand there now (KIP-320).
-    fn compare(&self, log: LogView<'_>) -> Result<(), Refusal> {
-        let (epoch, end) = log.end_of(self.last_epoch);
+    /// Checks that the log has what the consumer has read, which an unclean election may have replaced (KIP-320).
+    /// `last_epoch_end` is where the consumer's last epoch ends in the log.
+    fn compare(&self, last_epoch_end: (LeaderEpoch, Offset)) -> Result<(), Refusal> {
+        let (epoch, end) = last_epoch_end;
         if LeaderEpoch(0) <= self.last_epoch && (epoch < self.last_epoch || end < self.offset) {
             model::reached!("a consumer had read what its log holds no more");
             return Err(Refusal::Diverging { epoch, end });
@@ -34,11 +35,11 @@ impl Replica {
     /// # Errors
     /// `NotLeaderOrFollower`, `FencedLeaderEpoch`, `UnknownLeaderEpoch`, `OffsetOutOfRange`, `Diverging`.
     pub fn admit_read(&self, log: LogView<'_>, fetch: &ConsumerFetch) -> Result<Offset, Refusal> {
-        self.leading(fetch.leader_epoch)?;
-        if fetch.offset < log.start {
+        let last_epoch_end = self.end_of_epoch(log, fetch.leader_epoch, fetch.last_epoch)?;
+        if fetch.offset < log.start || self.leader_epoch < fetch.last_epoch {
             return Err(Refusal::OffsetOutOfRange);
         }
-        fetch.compare(log)?;
+        last_epoch_end.map_or(Ok(()), |end| fetch.compare(end))?;
         if log.end < fetch.offset {
             return Err(Refusal::OffsetOutOfRange);
         }
@@ -78,8 +79,32 @@ impl Replica {
             return Err(Refusal::OffsetNotAvailable);
         }
         // A follower that is behind has not parted: only what it knows to be committed can tell.
-        fetch.compare(log)?;
+        fetch.compare(log.end_of(fetch.last_epoch))?;
         Ok(committed)
+    }
+
+    /// Checks that this replica is the leader in `epoch`, for ListOffsets.
+    ///
+    /// # Errors
+    /// `NotLeaderOrFollower`, `FencedLeaderEpoch`, `UnknownLeaderEpoch`.
+    pub fn admit_lookup(&self, epoch: LeaderEpoch) -> Result<(), Refusal> {
+        self.serving(epoch).map(|_| ())
+    }
+
+    /// Like [`Replica::admit_lookup`], but a follower may respond too.
+    ///
+    /// # Errors
+    /// `FencedLeaderEpoch`, `UnknownLeaderEpoch`.
+    pub fn admit_lookup_on_any_replica(&self, epoch: LeaderEpoch) -> Result<(), Refusal> {
+        self.compare_epoch(epoch)
+    }
+
+    /// The leader epoch of the log start offset. In an empty log, that is the epoch of the next record.
+    pub fn epoch_at_start(&self, log: LogView<'_>) -> LeaderEpoch {
+        if log.start == log.end && self.is_leader() {
+            return self.leader_epoch;
+        }
+        log.epochs.epoch_at(log.start).unwrap_or(LeaderEpoch::NONE)
     }
 
     /// Whom this replica follows; none if it leads, or nobody does.

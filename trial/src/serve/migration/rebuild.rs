@@ -356,6 +356,8 @@ impl Writer {
     ) -> Result<Result<(), String>, String> {
         let mut bytes =
             batch.append_time.and_then(|time| with_time(header, bytes, time)).unwrap_or_else(|| bytes.to_vec());
+        // The recorded release accepted any base offset.
+        model::patch_batch(&mut bytes, Offset::ZERO, LeaderEpoch::NONE);
         // Bit 4 of the attributes says that the batch is transactional. Stamping computes the checksum again.
         bytes[22] &= !0x10;
         let mut request = ProduceRequest::default().with_acks(-1).with_timeout_ms(60_000);

@@ -94,3 +94,23 @@ fn a_leader_names_the_follower_in_sync_that_has_most() {
     bench.assign(LEADER, 1, 2, &[LEADER, FOLLOWER]);
     assert_eq!(nearer(&bench, 1, &[FOLLOWER, OTHER]), Some(FOLLOWER), "the other is not in sync");
 }
+
+#[test]
+fn the_current_epoch_ends_with_the_log_even_without_records_and_a_later_one_has_no_end() {
+    let mut bench = Bench::new(LEADER);
+    (bench.records, bench.safe) = (vec![1; 3], 3);
+    bench.assign(LEADER, 4, 1, &[LEADER]);
+    let end_of = |epoch| bench.with_log(|replica, log| replica.end_of_epoch(log, LeaderEpoch(4), LeaderEpoch(epoch)));
+    assert_eq!(end_of(3), Ok(Some((LeaderEpoch(1), Offset(3)))));
+    assert_eq!(end_of(4), Ok(Some((LeaderEpoch(4), Offset(3)))));
+    assert_eq!(end_of(5), Ok(None));
+    assert_eq!(go_on(&bench, 5, 3), Err(Refusal::OffsetOutOfRange));
+}
+
+#[test]
+fn a_follower_compares_the_epoch_of_a_lookup_before_it_denies_being_the_leader() {
+    let replica = follower(Planted::NONE).replica;
+    let refusals = [0, 1, 2].map(|epoch| replica.admit_lookup(LeaderEpoch(epoch)).unwrap_err());
+    assert_eq!(refusals, [Refusal::FencedLeaderEpoch, Refusal::NotLeaderOrFollower, Refusal::UnknownLeaderEpoch]);
+    assert_eq!(replica.admit_lookup_on_any_replica(LeaderEpoch(1)), Ok(()));
+}

@@ -1,19 +1,22 @@
 //! DeleteRecords: advances the log start offset on every in-sync replica.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use futures_util::future;
 use host::{Host, timeout};
-use model::{Offset, PartitionId, Time, TopicId};
+use model::{Offset, PartitionId, Time};
 use protocol::ErrorCode;
 use protocol::messages::delete_records_request::DeleteRecordsPartition;
 use protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
 use protocol::messages::{ApiKey, DeleteRecordsRequest, DeleteRecordsResponse};
+use roles::replica::Acks;
 use tokio::sync::Notify;
 
+use super::repeats::merge_repeats;
+use super::timeouts::wait_max;
 use crate::api::older_codes::code_for_version;
 use crate::api::{Handler, RequestContext, Services};
+use crate::coordinator::is_internal;
 use crate::replication::errors::refusal_code;
 use crate::replication::partition::Partition;
 
@@ -26,16 +29,21 @@ struct Deletion<H: Host> {
 impl Handler for DeleteRecordsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> DeleteRecordsResponse {
         let (services, version) = (&context.services, context.version);
-        let deadline = services.host.now() + Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
-        let begin_topic = |topic: &protocol::messages::delete_records_request::DeleteRecordsTopic| {
-            let id = services.cluster.applied.borrow().topic_ids.get(topic.name.as_str()).copied();
-            let deletions: Vec<_> = topic.partitions.iter().map(|request| begin(services, id, request)).collect();
-            (topic.name.clone(), deletions)
-        };
-        let topics: Vec<_> = request.topics.iter().map(begin_topic).collect();
+        let began = services.host.now();
+        let topics = request.topics.into_iter().map(|topic| (topic.name, topic.partitions));
+        let topics = merge_repeats(topics, |partition| partition.partition_index, std::mem::swap);
+        let topics = topics.into_iter().map(|(name, partitions)| {
+            let begin = |request: &DeleteRecordsPartition| Deletion {
+                index: request.partition_index,
+                admitted: admit(services, &name, request),
+            };
+            let deletions: Vec<_> = partitions.iter().map(begin).collect();
+            (name, deletions)
+        });
+        let topics: Vec<_> = topics.collect();
         let mut results = Vec::with_capacity(topics.len());
         for (name, deletions) in topics {
-            let waits = deletions.into_iter().map(|deletion| finish(&services.host, deletion, deadline));
+            let waits = deletions.into_iter().map(|deletion| finish(services, deletion, began, request.timeout_ms));
             let mut partitions = future::join_all(waits).await;
             for partition in &mut partitions {
                 partition.error_code = code_for_version(ApiKey::DeleteRecords, version, partition.error_code);
@@ -46,28 +54,38 @@ impl Handler for DeleteRecordsRequest {
     }
 }
 
-fn begin<H: Host>(services: &Services<H>, topic: Option<TopicId>, request: &DeleteRecordsPartition) -> Deletion<H> {
-    let index = request.partition_index;
-    let id = topic.map(|topic| PartitionId { topic, index });
-    let admitted = match services.replicas.local_partition(id) {
-        // Records cannot be deleted from a topic that is only compacted.
-        Ok(partition) if !partition.settings().log.cleanup_policy.deletes() => Err(ErrorCode::PolicyViolation.code()),
-        Ok(partition) => {
-            let below = partition.admit_deletion(Offset(request.offset));
-            below.map(|below| (partition, below)).map_err(refusal_code)
-        }
-        Err(code) => Err(code.code()),
-    };
-    Deletion { index, admitted }
+fn admit<H: Host>(
+    services: &Services<H>,
+    topic: &str,
+    request: &DeleteRecordsPartition,
+) -> Result<(Arc<Partition<H>>, Offset), i16> {
+    if is_internal(topic) {
+        return Err(ErrorCode::InvalidTopicException.code());
+    }
+    let topic = services.cluster.applied.borrow().topic_ids.get(topic).copied();
+    let id = topic.map(|topic| PartitionId { topic, index: request.partition_index });
+    let partition = services.replicas.local_partition(id).map_err(|error| error.code())?;
+    let policy = partition.settings().log.cleanup_policy;
+    if policy.compacts() && !policy.deletes() {
+        return Err(partition.admit(Acks::Leader).map_or_else(refusal_code, |()| ErrorCode::PolicyViolation.code()));
+    }
+    let below = partition.admit_deletion(Offset(request.offset)).map_err(refusal_code)?;
+    Ok((partition, below))
 }
 
-/// Waits until every in-sync replica has deleted the records, or until the deadline.
-async fn finish<H: Host>(host: &H, deletion: Deletion<H>, deadline: Time) -> DeleteRecordsPartitionResult {
+/// Waits until every in-sync replica has deleted the records, or until the request that arrived at `began` times out.
+async fn finish<H: Host>(
+    services: &Services<H>,
+    deletion: Deletion<H>,
+    began: Time,
+    timeout_ms: i32,
+) -> DeleteRecordsPartitionResult {
     let response = DeleteRecordsPartitionResult::default().with_partition_index(deletion.index).with_low_watermark(-1);
     let (partition, below) = match deletion.admitted {
         Ok(admitted) => admitted,
         Err(code) => return response.with_error_code(code),
     };
+    let (host, deadline) = (&services.host, began + wait_max(services, partition.id, Acks::All, timeout_ms));
     let changed = Arc::new(Notify::new());
     loop {
         // Subscribe before checking, so that a change in between is not missed.

@@ -7,81 +7,88 @@ use protocol::messages::list_offsets_request::ListOffsetsPartition;
 use protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
 use protocol::messages::{ApiKey, ListOffsetsRequest, ListOffsetsResponse};
 
+use super::repeats::merge_repeats;
 use crate::api::older_codes::code_for_version;
 use crate::api::{Handler, RequestContext, Services};
 use crate::replication::errors::error_code;
-use crate::replication::partition::{Isolation, PartitionError};
+use crate::replication::partition::{Isolation, Lookup, Requester};
 
-const LATEST: i64 = -1;
-const EARLIEST: i64 = -2;
-/// The record with the highest timestamp (KIP-734), from version 7.
-const MAX_TIMESTAMP: i64 = -3;
-/// The earliest local offset (KIP-405), from version 8. Without tiered storage it is the earliest offset.
-const EARLIEST_LOCAL: i64 = -4;
-/// The latest offset in tiered storage (KIP-1005), from version 9. There is none.
-const LATEST_TIERED: i64 = -5;
+/// The negative timestamps that have a meaning, and the first version that may use each.
+const SPECIAL_TIMESTAMPS: [(i64, i16, Lookup); 6] = [
+    (-1, 1, Lookup::Latest),
+    (-2, 1, Lookup::Earliest),
+    (-3, 7, Lookup::MaxTimestamp),
+    // The earliest local offset (KIP-405).
+    (-4, 8, Lookup::Earliest),
+    // The latest tiered offset (KIP-1005), and the earliest that waits for its upload (KIP-1023).
+    (-5, 9, Lookup::Tiered),
+    (-6, 11, Lookup::Tiered),
+];
+
+/// First version whose response has leader epochs.
+const LEADER_EPOCHS_SINCE: i16 = 4;
+const CONSUMER_REPLICA_ID: i32 = -1;
+const DEBUGGING_REPLICA_ID: i32 = -2;
 
 impl Handler for ListOffsetsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> ListOffsetsResponse {
         let (services, version) = (&context.services, context.version);
-        let isolation = Isolation::of_wire(request.isolation_level);
-        let topics = request.topics.into_iter().map(|topic| {
-            let id = services.cluster.applied.borrow().topic_ids.get(topic.name.as_str()).copied();
-            let partitions = topic
-                .partitions
-                .iter()
-                .map(|request| list_partition(services, version, isolation, id, request))
-                .collect();
-            ListOffsetsTopicResponse::default().with_name(topic.name).with_partitions(partitions)
+        let requester = match request.replica_id.0 {
+            CONSUMER_REPLICA_ID => Requester::Consumer(Isolation::of_wire(request.isolation_level)),
+            DEBUGGING_REPLICA_ID => Requester::Debugger,
+            _ => Requester::Replica,
+        };
+        let entry = |request: ListOffsetsPartition| (request.partition_index, Ok(request));
+        let topics = request.topics.into_iter();
+        let topics = topics.map(|topic| (topic.name, topic.partitions.into_iter().map(entry).collect()));
+        let topics = merge_repeats(topics, |entry| entry.0, |kept, _| kept.1 = Err(ErrorCode::InvalidRequest.code()));
+        let topics = topics.into_iter().map(|(name, partitions)| {
+            let id = services.cluster.applied.borrow().topic_ids.get(name.as_str()).copied();
+            let partitions = partitions.into_iter().map(|(index, request)| {
+                respond(version, index, request.and_then(|request| look_up(services, version, requester, id, &request)))
+            });
+            ListOffsetsTopicResponse::default().with_name(name).with_partitions(partitions.collect())
         });
         ListOffsetsResponse::default().with_topics(topics.collect())
     }
 }
 
-fn list_partition<H: Host>(
+/// An offset with its timestamp and leader epoch, no such offset, or an error code.
+type Found = Result<Option<(Offset, Timestamp, LeaderEpoch)>, i16>;
+
+fn look_up<H: Host>(
     services: &Services<H>,
     version: i16,
-    isolation: Isolation,
+    requester: Requester,
     topic: Option<TopicId>,
     request: &ListOffsetsPartition,
-) -> ListOffsetsPartitionResponse {
-    let response = ListOffsetsPartitionResponse::default().with_partition_index(request.partition_index);
-    let versioned = |code| code_for_version(ApiKey::ListOffsets, version, code);
-    let refused = |code: i16| response.clone().with_error_code(versioned(code)).with_timestamp(-1).with_offset(-1);
-    let partition = match services
-        .replicas
-        .local_partition(topic.map(|topic| PartitionId { topic, index: request.partition_index }))
-    {
-        Ok(partition) => partition,
-        Err(code) => return refused(code.code()),
+) -> Found {
+    let special = SPECIAL_TIMESTAMPS.iter().find(|(time, since, _)| *time == request.timestamp && *since <= version);
+    let lookup = match special {
+        Some(&(_, _, lookup)) => lookup,
+        None if request.timestamp < 0 => return Err(ErrorCode::UnsupportedVersion.code()),
+        None => Lookup::Time(Timestamp(request.timestamp)),
     };
+    let id = topic.map(|topic| PartitionId { topic, index: request.partition_index });
+    let partition = services.replicas.local_partition(id).map_err(|error| error.code())?;
     if buggify!(services.host, "a leader did not say yet where its partition ends") {
-        return refused(ErrorCode::OffsetNotAvailable.code());
+        return Err(ErrorCode::OffsetNotAvailable.code());
     }
-    let epoch = LeaderEpoch(request.current_leader_epoch);
-    let found: Result<Option<(Offset, Timestamp, LeaderEpoch)>, PartitionError> = match request.timestamp {
-        LATEST => partition
-            .committed_end(epoch, isolation)
-            .map(|(end, leader_epoch)| Some((end, Timestamp(-1), leader_epoch)))
-            .map_err(PartitionError::from),
-        EARLIEST | EARLIEST_LOCAL => partition
-            .start(epoch)
-            .map(|(start, leader_epoch)| Some((start, Timestamp(-1), leader_epoch)))
-            .map_err(PartitionError::from),
-        MAX_TIMESTAMP => partition.offset_of_latest_time(epoch, isolation),
-        LATEST_TIERED => Ok(None),
-        time if time < 0 => return refused(ErrorCode::UnsupportedVersion.code()),
-        time => partition.offset_for_time(epoch, isolation, Timestamp(time)),
-    };
+    partition.look_up(lookup, requester, LeaderEpoch(request.current_leader_epoch)).map_err(|error| {
+        services.replicas.handle_error(partition.id, &error);
+        error_code(&error)
+    })
+}
+
+fn respond(version: i16, index: i32, found: Found) -> ListOffsetsPartitionResponse {
+    let response = ListOffsetsPartitionResponse::default().with_partition_index(index);
+    let response = response.with_offset(-1).with_timestamp(-1);
     match found {
         Ok(Some((offset, timestamp, leader_epoch))) => {
             let response = response.with_offset(offset.0).with_timestamp(timestamp.0);
-            if version < 4 { response } else { response.with_leader_epoch(leader_epoch.0) }
+            if version < LEADER_EPOCHS_SINCE { response } else { response.with_leader_epoch(leader_epoch.0) }
         }
-        Ok(None) => response.with_offset(-1).with_timestamp(-1),
-        Err(error) => {
-            services.replicas.handle_error(partition.id, &error);
-            refused(error_code(&error))
-        }
+        Ok(None) => response,
+        Err(code) => response.with_error_code(code_for_version(ApiKey::ListOffsets, version, code)),
     }
 }

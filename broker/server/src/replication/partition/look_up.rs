@@ -6,23 +6,68 @@ use roles::replica::Refusal;
 
 use super::{Isolation, Partition, PartitionError, State};
 
-impl<H: Host> Partition<H> {
-    /// The end as a reader sees it, for ListOffsets.
-    pub(crate) fn committed_end(
-        &self,
-        epoch: LeaderEpoch,
-        isolation: Isolation,
-    ) -> Result<(Offset, LeaderEpoch), Refusal> {
-        let state = self.state.lock();
-        Ok((visible_end(&state, epoch, isolation)?, state.replica.leader_epoch()))
-    }
+/// The timestamp of an offset that was not looked up by time.
+const NO_TIMESTAMP: Timestamp = Timestamp(-1);
 
-    /// The first offset, for ListOffsets.
-    pub(crate) fn start(&self, epoch: LeaderEpoch) -> Result<(Offset, LeaderEpoch), Refusal> {
+/// The offset that a ListOffsets request asks for.
+#[derive(Clone, Copy)]
+pub(crate) enum Lookup {
+    Earliest,
+    Latest,
+    /// The first record whose timestamp is not before this.
+    Time(Timestamp),
+    /// The record with the highest timestamp (KIP-734).
+    MaxTimestamp,
+    /// An offset of tiered storage, of which there is none.
+    Tiered,
+}
+
+/// The sender of a ListOffsets request, which decides how much of the log it sees.
+#[derive(Clone, Copy)]
+pub(crate) enum Requester {
+    Consumer(Isolation),
+    /// Sees the leader's whole log.
+    Replica,
+    /// Sees the whole log of any replica.
+    Debugger,
+}
+
+impl<H: Host> Partition<H> {
+    /// The offset, its timestamp and its leader epoch; `None` if the requester can see no such record.
+    pub(crate) fn look_up(
+        &self,
+        lookup: Lookup,
+        requester: Requester,
+        epoch: LeaderEpoch,
+    ) -> Result<Option<(Offset, Timestamp, LeaderEpoch)>, PartitionError> {
         let state = self.state.lock();
-        state.replica.committed_end(epoch)?;
-        let start = state.log.start();
-        Ok((start, state.log.epochs().epoch_at(start).unwrap_or(LeaderEpoch::NONE)))
+        let State { replica, log, .. } = &*state;
+        match requester {
+            Requester::Consumer(_) | Requester::Replica => replica.admit_lookup(epoch)?,
+            Requester::Debugger => replica.admit_lookup_on_any_replica(epoch)?,
+        }
+        let visible_end = match requester {
+            Requester::Consumer(Isolation::ReadUncommitted) => replica.high_watermark(),
+            Requester::Consumer(Isolation::ReadCommitted) => log.stable_end(replica.high_watermark()),
+            Requester::Replica | Requester::Debugger => log.end(),
+        };
+        let found = match lookup {
+            Lookup::Earliest => {
+                let epoch = replica.epoch_at_start(state.view(self.flush_policy));
+                return Ok(Some((log.start(), NO_TIMESTAMP, epoch)));
+            }
+            Lookup::Time(at) => log.offset_for_time(at)?,
+            Lookup::MaxTimestamp => log.offset_of_latest_time()?,
+            Lookup::Latest | Lookup::Tiered => None,
+        };
+        if let Some(found) = found.filter(|(offset, _, _)| *offset < visible_end) {
+            return Ok(Some(found));
+        }
+        // Any other result depends on the high watermark, which a new leader may not know yet (KIP-207).
+        if let Requester::Consumer(_) = requester {
+            replica.committed_end(epoch)?;
+        }
+        Ok(matches!(lookup, Lookup::Latest).then(|| (visible_end, NO_TIMESTAMP, replica.leader_epoch())))
     }
 
     /// Where an epoch ends, for OffsetForLeaderEpoch.
@@ -34,36 +79,4 @@ impl<H: Host> Partition<H> {
         let state = self.state.lock();
         state.replica.end_of_epoch(state.view(self.flush_policy), current, epoch)
     }
-
-    /// The first committed record whose timestamp is not before `at`.
-    pub(crate) fn offset_for_time(
-        &self,
-        epoch: LeaderEpoch,
-        isolation: Isolation,
-        at: Timestamp,
-    ) -> Result<Option<(Offset, Timestamp, LeaderEpoch)>, PartitionError> {
-        let state = self.state.lock();
-        let end = visible_end(&state, epoch, isolation)?;
-        Ok(state.log.offset_for_time(at)?.filter(|(offset, _, _)| *offset < end))
-    }
-
-    /// The committed record with the highest timestamp (KIP-734).
-    pub(crate) fn offset_of_latest_time(
-        &self,
-        epoch: LeaderEpoch,
-        isolation: Isolation,
-    ) -> Result<Option<(Offset, Timestamp, LeaderEpoch)>, PartitionError> {
-        let state = self.state.lock();
-        let end = visible_end(&state, epoch, isolation)?;
-        Ok(state.log.offset_of_latest_time()?.filter(|(offset, _, _)| *offset < end))
-    }
-}
-
-/// The end of the log as a consumer with this isolation level sees it.
-fn visible_end<H: Host>(state: &State<H>, epoch: LeaderEpoch, isolation: Isolation) -> Result<Offset, Refusal> {
-    let end = state.replica.committed_end(epoch)?;
-    Ok(match isolation {
-        Isolation::ReadUncommitted => end,
-        Isolation::ReadCommitted => state.log.stable_end(end),
-    })
 }

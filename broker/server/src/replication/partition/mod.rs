@@ -37,8 +37,9 @@ use tokio::sync::{Notify, oneshot};
 
 pub(crate) use self::following::Fetched;
 pub(crate) use self::log_start::{StartStep, StartStepDone};
+pub(crate) use self::look_up::{Lookup, Requester};
 use self::producers::admit;
-pub(crate) use self::reads::{Isolation, Read};
+pub(crate) use self::reads::{Backlog, Isolation, Read};
 use self::reset::Reset;
 pub(crate) use self::reset::{ResetStep, ResetStepDone};
 use self::saving::Saving;
@@ -255,10 +256,16 @@ impl<H: Host> Partition<H> {
         }
     }
 
+    /// Checks that this replica could append records with `acks` now.
+    pub(crate) fn admit(&self, acks: Acks) -> Result<(), Refusal> {
+        self.state.lock().replica.admit(acks).map(|_| ())
+    }
+
     /// Appends a producer's batches as leader, stamped with `append_time` if there is one. The result arrives when they
     /// are as durable as `acks` requires. With a `stamp` they are one batch of an idempotent producer, and a duplicate
     /// gets the result of the original. `transaction` says whether the batch may begin a transaction. `keys` are the
-    /// records' keys, if the log is compacted.
+    /// records' keys, if the log is compacted. Also returns the timestamp for the response, which for a duplicate is
+    /// the maximum timestamp of the original, as in Kafka.
     ///
     /// # Errors
     /// Nothing was written: the replica refused, the bytes are not whole batches, or the log failed.
@@ -270,7 +277,7 @@ impl<H: Host> Partition<H> {
         acks: Acks,
         append_time: Option<Timestamp>,
         keys: &[KeySent],
-    ) -> Result<PendingAppend, PartitionError> {
+    ) -> Result<(PendingAppend, Option<Timestamp>), PartitionError> {
         let mut state = self.state.lock();
         let epoch = state.replica.admit(acks)?;
         let planted = self.host.planted();
@@ -280,16 +287,16 @@ impl<H: Host> Partition<H> {
                 model::reached!("a batch that came again was not written again");
                 let (ticket, receiver) = expect_response(&mut state);
                 self.step(&mut state, Input::Repeated { ticket, acks, base, end })?;
-                return Ok(receiver);
+                return Ok((receiver, max_timestamp_of(&state.log, base, end).or(append_time)));
             }
             Err(why) => {
                 let (ticket, receiver) = expect_response(&mut state);
                 self.step(&mut state, Input::OutOfSequence { ticket, why })?;
                 state.fetches.notify(Change::LeadershipCheck);
-                return Ok(receiver);
+                return Ok((receiver, None));
             }
         }
-        self.append_as_leader(&mut state, epoch, records, acks, append_time, keys)
+        Ok((self.append_as_leader(&mut state, epoch, records, acks, append_time, keys)?, append_time))
     }
 
     /// Appends batches that may be, and gives the right to hear of them.
@@ -487,10 +494,6 @@ impl<H: Host> Partition<H> {
         self.state.lock().log.start()
     }
 
-    pub(crate) fn high_watermark(&self) -> Offset {
-        self.state.lock().replica.high_watermark()
-    }
-
     fn append(&self, state: &mut MutexGuard<'_, State<H>>, bytes: &Bytes) -> Result<(), PartitionError> {
         self.free_space.check()?;
         state.log.append_and_keep(bytes)?;
@@ -629,6 +632,12 @@ impl<H: Host> Partition<H> {
             synced
         }))
     }
+}
+
+/// The maximum timestamp of the batch at `base..end`; `None` if it has been deleted or cannot be read.
+fn max_timestamp_of<D: Disk>(log: &Log<D>, base: Offset, end: Offset) -> Option<Timestamp> {
+    let batch = log.read(base.max(log.start()), end, 1).ok()?;
+    BatchHeader::parse(&batch).ok().map(|header| header.max_timestamp)
 }
 
 /// Registers a pending response, and returns its ticket and its receiver.

@@ -1,9 +1,9 @@
 //! Reads from a partition: consumers read up to the high watermark, followers up to the log end offset.
 
-use host::Host;
+use host::{Disk, Host};
 use model::{BrokerId, Offset, ProducerId};
 use roles::replica::{ConsumerFetch, FollowerFetch, Input};
-use storage::{ReadLimits, Records};
+use storage::{Log, ReadLimits, Records, StorageError};
 
 use super::watchers::{Change, Watcher, wake};
 use super::{Partition, PartitionError, State};
@@ -19,6 +19,18 @@ pub(crate) struct Read {
     pub(crate) aborted: Vec<(ProducerId, Offset)>,
     /// The partition has nothing for the fetch, and will notify it when that changes.
     pub(crate) is_settled: bool,
+    pub(crate) backlog: Backlog,
+}
+
+/// The records that a consumer could read beyond those of one read.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Backlog {
+    #[default]
+    None,
+    /// The next batch did not fit into the read's limit.
+    BeyondLimit,
+    /// A read ends with its segment, so waiting would add nothing to it.
+    InNextSegment,
 }
 
 /// What a consumer sees of transactions (`isolation.level`).
@@ -82,10 +94,16 @@ impl<H: Host> Partition<H> {
             Isolation::ReadUncommitted => (state.log.read_records_within(offset, below, limits)?, Vec::new()),
             Isolation::ReadCommitted => self.read_with_aborted(&state.log, offset..below, limits)?,
         };
-        let read = Read { aborted, ..found(state, records) };
+        let backlog = if is_there { backlog(&state.log, &records, offset, below)? } else { Backlog::None };
+        let read = Read { aborted, backlog, ..found(state, records) };
         // More is there for it once more is committed.
         let is_settled = state.fetches.watch_if_too_little(watcher, Change::Commit, &read) && below <= offset;
         Ok(Read { is_settled, ..read })
+    }
+
+    /// The partition's offsets, without records.
+    pub(crate) fn offsets(&self) -> Read {
+        found(&self.state.lock(), Records::default())
     }
 
     /// The replica among `near` that the consumer should read from instead (KIP-392), and the offsets to return without
@@ -131,7 +149,27 @@ impl<H: Host> Partition<H> {
 fn found<H: Host>(state: &State<H>, records: Records) -> Read {
     let (high_watermark, log_start) = (state.replica.high_watermark(), state.log.start());
     let stable_end = state.log.stable_end(high_watermark);
-    Read { records, high_watermark, log_start, stable_end, aborted: Vec::new(), is_settled: false }
+    Read {
+        records,
+        high_watermark,
+        log_start,
+        stable_end,
+        aborted: Vec::new(),
+        is_settled: false,
+        backlog: Backlog::None,
+    }
+}
+
+/// What remains of `from..below` after `records`, which were read from there.
+fn backlog<D: Disk>(log: &Log<D>, records: &Records, from: Offset, below: Offset) -> Result<Backlog, StorageError> {
+    let next = log.offsets_of(records, from, below)?.end;
+    Ok(if below <= next {
+        Backlog::None
+    } else if next < log.end_of_segment(next.plus(-1)) {
+        Backlog::BeyondLimit
+    } else {
+        Backlog::InNextSegment
+    })
 }
 
 fn read_to_end<H: Host>(

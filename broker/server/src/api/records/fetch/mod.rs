@@ -9,29 +9,33 @@ use std::time::Duration;
 
 use config::{Config, ReplicaSelector};
 use host::{FileRange, Host, buggify, timeout};
-use model::{BrokerEpoch, BrokerId, Offset, PartitionId, Time};
+use model::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionId, Time};
 use protocol::messages::fetch_response::FetchableTopicResponse;
 use protocol::messages::{ApiKey, FetchRequest, FetchResponse, uuid};
 use protocol::{ErrorCode, Listeners};
 use roles::controller::Registration;
 use roles::replica::{ConsumerFetch, FollowerFetch, Refusal};
-use storage::ReadLimits;
+use storage::{ReadLimits, Records};
 
 pub(crate) use self::failed_send::check_failed_send;
 pub(crate) use self::partition_response::PartitionResponse;
 use super::fetch_sessions::{FetchParams, Key, PartitionRequest, PartitionResult, SessionContext, SessionFetch, Topic};
+use super::leader_hints::LeaderHints;
 use crate::api::older_codes::code_for_version;
 use crate::api::{EagerHandler, Handled, Reply, RequestContext, Services};
 use crate::counters::Traffic;
 use crate::memory::Charge;
 use crate::replication::errors::error_code;
-use crate::replication::partition::{Changes, Isolation, Partition, PartitionError, Read, Watcher};
+use crate::replication::partition::{Backlog, Changes, Isolation, Partition, PartitionError, Read, Watcher};
 
 /// Upper limit on the record bytes in one response.
 const RESPONSE_BYTES_MAX: usize = 64 << 20;
 
 /// First version in which a consumer sends its rack and can be redirected to a follower there (KIP-392).
 const FOLLOWERS_SERVE_SINCE: i16 = 11;
+
+/// First version whose response names the current leader.
+const LEADER_HINTS_SINCE: i16 = 16;
 
 /// The sender of a fetch.
 #[derive(Clone, Copy)]
@@ -70,17 +74,19 @@ impl EagerHandler for FetchRequest {
                     return Handled::now(FetchResponse::default().with_error_code(error.code()));
                 }
             };
+        let bytes_max = usize::try_from(request.max_bytes).unwrap_or(0).min(RESPONSE_BYTES_MAX);
         let fetch = Fetch {
             partitions: resolve(services, requests),
             services: services.clone(),
+            listener: context.session.listener.advertised_name.clone(),
             version,
             fetcher,
             isolation: Isolation::of_wire(request.isolation_level),
             rack_replicas: rack_replicas(services, version, &request),
             sent_after: context.previous_response_at,
             context: session,
-            bytes_min: usize::try_from(request.min_bytes).unwrap_or(0),
-            bytes_max: usize::try_from(request.max_bytes).unwrap_or(0).min(RESPONSE_BYTES_MAX),
+            bytes_min: usize::try_from(request.min_bytes).unwrap_or(0).min(bytes_max),
+            bytes_max,
             deadline: now + Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0)),
             changes: (0 < request.max_wait_ms).then_some(changes),
         };
@@ -128,6 +134,8 @@ fn rack_replicas<H: Host>(services: &Services<H>, version: i16, request: &FetchR
 /// One fetch, from its request to its response.
 struct Fetch<H: Host> {
     services: Arc<Services<H>>,
+    /// The listener whose addresses the response contains.
+    listener: Arc<str>,
     version: i16,
     fetcher: Fetcher,
     isolation: Isolation,
@@ -162,7 +170,7 @@ enum Pass {
 struct Reads {
     /// In the same order as `Fetch::partitions`.
     responses: Vec<PartitionResponse>,
-    /// Record bytes in all responses.
+    /// The counted bytes of all responses.
     bytes: usize,
     /// The record bytes that are in memory, plus the lists of aborted transactions.
     memory_bytes: usize,
@@ -257,22 +265,43 @@ impl<H: Host> Fetch<H> {
 
     fn read_at(&self, position: usize, pass: Pass, read_bytes_max: usize, reads: &mut Reads) {
         let requested = &self.partitions[position];
-        reads.bytes -= reads.responses[position].records.len();
-        reads.memory_bytes -= reads.responses[position].memory_bytes();
+        let previous = &reads.responses[position];
+        reads.bytes -= previous.counted_bytes;
+        reads.memory_bytes -= previous.memory_bytes();
+        let is_first = reads.bytes == 0 || !previous.records.is_empty();
+        let partition_bytes_max = usize::try_from(requested.params.bytes_max).unwrap_or(0);
+        let bytes_max = read_bytes_max.saturating_sub(reads.bytes).min(partition_bytes_max);
         let memory_bytes_max = reads.charge.fetch_bytes_max().saturating_sub(reads.memory_bytes);
-        let available = ReadLimits { bytes_max: read_bytes_max.saturating_sub(reads.bytes), memory_bytes_max };
-        let response = self.read_partition(requested, pass, available);
-        reads.bytes += response.records.len();
+        // The first batch of a response is sent whatever the limits are, so that the fetcher makes progress (KIP-74).
+        let limits = ReadLimits { bytes_max: bytes_max.max(usize::from(is_first)), memory_bytes_max };
+        let mut response = self.read_partition(requested, pass, limits);
+        let is_consumer = !matches!(self.fetcher, Fetcher::Follower { .. });
+        if is_consumer && !is_first && bytes_max < response.records.len() {
+            (response.records, response.aborted, response.backlog) = (Records::default(), Vec::new(), Backlog::None);
+            reads.is_urgent = true;
+        }
+        // Kafka fills the limit with a partial batch. Whole batches alone might never add up to the minimum.
+        let filled = if response.backlog == Backlog::BeyondLimit { bytes_max } else { 0 };
+        response.counted_bytes = response.records.len().max(filled);
+        reads.bytes += response.counted_bytes;
         reads.memory_bytes += response.memory_bytes();
         let structure_bytes = self.partitions.len() * (size_of::<PartitionFetch<H>>() + size_of::<PartitionResponse>());
         reads.charge.cover_response(structure_bytes + reads.memory_bytes);
-        reads.is_urgent |= response.is_urgent() || self.has_awaited_high_watermark(requested, &response);
+        // A consumer with one deleted topic among its partitions would otherwise fetch in a busy loop.
+        reads.is_urgent |= response.is_urgent() && !(is_consumer && response.is_unknown());
+        reads.is_urgent |= response.backlog == Backlog::InNextSegment;
+        reads.is_urgent |= self.has_awaited_high_watermark(requested, &response);
         reads.responses[position] = response;
     }
 
     fn is_enough(&self, reads: &Reads) -> bool {
-        let is_empty = self.partitions.is_empty() && !self.context.keeps_partitions();
-        self.bytes_min <= reads.bytes || reads.is_urgent || is_empty
+        let has_nothing_to_wait_for = match self.fetcher {
+            Fetcher::Follower { .. } => self.partitions.is_empty() && !self.context.keeps_partitions(),
+            Fetcher::LeaderOnlyConsumer | Fetcher::Consumer => {
+                reads.responses.iter().all(PartitionResponse::is_unknown)
+            }
+        };
+        self.bytes_min <= reads.bytes || reads.is_urgent || has_nothing_to_wait_for
     }
 
     /// The bytes that the replication throttle allows this follower now; `None` if it is not throttled.
@@ -316,14 +345,12 @@ impl<H: Host> Fetch<H> {
         serves && matches!(self.fetcher, Fetcher::Follower { .. })
     }
 
-    fn read_partition(&self, requested: &PartitionFetch<H>, pass: Pass, available: ReadLimits) -> PartitionResponse {
+    fn read_partition(&self, requested: &PartitionFetch<H>, pass: Pass, limits: ReadLimits) -> PartitionResponse {
         let partition = match &requested.replica {
             Ok(partition) => partition,
             Err(code) => return failed(code.code()),
         };
-        let FetchParams { offset, leader_epoch, last_epoch, log_start, bytes_max } = requested.params;
-        let limits =
-            ReadLimits { bytes_max: available.bytes_max.min(usize::try_from(bytes_max).unwrap_or(0)), ..available };
+        let FetchParams { offset, leader_epoch, last_epoch, log_start, .. } = requested.params;
         let consumer_fetch = ConsumerFetch { leader_epoch, offset, last_epoch };
         if !self.rack_replicas.is_empty()
             && let Some((reader, read)) = partition.preferred_read_replica(consumer_fetch, &self.rack_replicas)
@@ -355,31 +382,46 @@ impl<H: Host> Fetch<H> {
         };
         match read {
             Ok(read) => from_read(read),
-            Err(PartitionError::Refused(Refusal::Diverging { epoch, end })) => PartitionResponse {
-                high_watermark: partition.high_watermark().0,
-                stable_end: partition.high_watermark().0,
-                log_start: partition.log_start().0,
-                diverging_epoch: Some((epoch, end)),
-                ..PartitionResponse::default()
-            },
+            Err(PartitionError::Refused(Refusal::Diverging { epoch, end })) => {
+                PartitionResponse { diverging_epoch: Some((epoch, end)), ..from_read(partition.offsets()) }
+            }
+            // The follower has seen a reassignment that this leader has not.
+            Err(PartitionError::Refused(Refusal::UnknownReplica)) if leader_epoch != LeaderEpoch::NONE => {
+                failed(ErrorCode::UnknownLeaderEpoch.code())
+            }
             Err(error) => self.refuse(partition, &error),
         }
     }
 
     fn refuse(&self, partition: &Partition<H>, error: &PartitionError) -> PartitionResponse {
         self.services.replicas.handle_error(partition.id, error);
-        let image = self.services.cluster.applied.borrow();
-        let leader = image.partition(partition.id).map(|known| (known.leader, known.leader_epoch));
         // A follower needs the log start offset to know where to resume.
         let is_out_of_range = matches!(error, PartitionError::Refused(Refusal::OffsetOutOfRange));
         let log_start = match self.fetcher {
             Fetcher::Follower { .. } if is_out_of_range => partition.log_start(),
             Fetcher::Follower { .. } | Fetcher::LeaderOnlyConsumer | Fetcher::Consumer => Offset(-1),
         };
-        PartitionResponse { log_start: log_start.0, leader, ..failed(error_code(error)) }
+        PartitionResponse { log_start: log_start.0, ..failed(error_code(error)) }
     }
 
-    fn respond(self, Reads { responses, charge, .. }: Reads) -> Reply<FetchResponse> {
+    /// Names the current leader in each response whose error says that the fetcher's is out of date.
+    fn add_leader_hints(&self, responses: &mut [PartitionResponse]) -> LeaderHints {
+        let mut hints = LeaderHints::default();
+        let codes = [ErrorCode::NotLeaderOrFollower.code(), ErrorCode::FencedLeaderEpoch.code()];
+        for (PartitionFetch { key, .. }, response) in self.partitions.iter().zip(responses) {
+            if LEADER_HINTS_SINCE <= self.version
+                && codes.contains(&response.error_code)
+                && let Topic::Id(topic) = key.topic
+            {
+                let id = PartitionId { topic, index: key.index };
+                response.leader = hints.leader_of(&self.services.cluster.image(), &self.listener, id);
+            }
+        }
+        hints
+    }
+
+    fn respond(self, Reads { mut responses, charge, .. }: Reads) -> Reply<FetchResponse> {
+        let hints = self.add_leader_hints(&mut responses);
         for (requested, response) in self.partitions.iter().zip(&responses) {
             if let Ok(partition) = &requested.replica {
                 self.count_throttled(partition, response.records.len());
@@ -405,8 +447,9 @@ impl<H: Host> Fetch<H> {
         let response = FetchResponse::default();
         match ended {
             Ok(id) => {
-                let (topics, in_files) = by_topic(results);
-                let response = response.with_session_id(id).with_responses(topics);
+                let (topics, in_files) = by_topic(results, self.isolation);
+                let response =
+                    response.with_session_id(id).with_responses(topics).with_node_endpoints(hints.for_fetch());
                 Reply { response, in_files, charge: Some(charge) }
             }
             Err((error, id)) => response.with_session_id(id).with_error_code(error.code()).into(),
@@ -415,12 +458,15 @@ impl<H: Host> Fetch<H> {
 }
 
 /// Groups adjacent partitions by topic. Also returns, by partition, the ranges to be sent directly from files.
-fn by_topic(results: Vec<PartitionResult>) -> (Vec<FetchableTopicResponse>, Vec<Option<FileRange>>) {
+fn by_topic(
+    results: Vec<PartitionResult>,
+    isolation: Isolation,
+) -> (Vec<FetchableTopicResponse>, Vec<Option<FileRange>>) {
     let mut in_files = Vec::new();
     let mut topics: Vec<FetchableTopicResponse> = Vec::new();
     let mut last = None;
     for (number, PartitionResult { key, response, .. }) in results.into_iter().enumerate() {
-        let (partition, in_file) = response.into_wire(key.index);
+        let (partition, in_file) = response.into_wire(key.index, isolation);
         if in_file.is_some() {
             in_files.resize(number, None);
             in_files.push(in_file);
@@ -442,7 +488,8 @@ fn by_topic(results: Vec<PartitionResult>) -> (Vec<FetchableTopicResponse>, Vec<
     (topics, in_files)
 }
 
-fn from_read(Read { records, high_watermark, log_start, stable_end, aborted, is_settled }: Read) -> PartitionResponse {
+fn from_read(read: Read) -> PartitionResponse {
+    let Read { records, high_watermark, log_start, stable_end, aborted, is_settled, backlog } = read;
     let (high_watermark, stable_end, log_start) = (high_watermark.0, stable_end.0, log_start.0);
     PartitionResponse {
         high_watermark,
@@ -451,6 +498,7 @@ fn from_read(Read { records, high_watermark, log_start, stable_end, aborted, is_
         records,
         aborted,
         is_settled,
+        backlog,
         ..PartitionResponse::default()
     }
 }

@@ -3,12 +3,13 @@
 use bytes::Bytes;
 use host::FileRange;
 use model::{BrokerId, LeaderEpoch, Offset, ProducerId};
-use protocol::NO_ERROR;
 use protocol::messages::WireProducerId;
 use protocol::messages::fetch_response::{AbortedTransaction, EpochEndOffset, LeaderIdAndEpoch, PartitionData};
+use protocol::{ErrorCode, NO_ERROR};
 use storage::Records;
 
 use crate::api::wire_id;
+use crate::replication::partition::{Backlog, Isolation};
 
 /// Offsets and the error code have their protocol values.
 #[derive(Debug, Default)]
@@ -25,15 +26,23 @@ pub(crate) struct PartitionResponse {
     /// A follower in the consumer's rack to fetch from instead (KIP-392).
     pub(crate) preferred_replica: Option<BrokerId>,
     /// The current leader, sent with an error.
-    pub(crate) leader: Option<(Option<BrokerId>, LeaderEpoch)>,
+    pub(crate) leader: Option<(BrokerId, LeaderEpoch)>,
     /// There is nothing to send, and the partition will report its next change.
     pub(crate) is_settled: bool,
+    pub(crate) backlog: Backlog,
+    /// What it counts toward the request's minimum and maximum bytes.
+    pub(crate) counted_bytes: usize,
 }
 
 impl PartitionResponse {
     /// Errors, a diverging epoch and a preferred read replica are sent without waiting for records.
     pub(crate) fn is_urgent(&self) -> bool {
         self.error_code != NO_ERROR || self.diverging_epoch.is_some() || self.preferred_replica.is_some()
+    }
+
+    /// True if the metadata has no such partition.
+    pub(crate) fn is_unknown(&self) -> bool {
+        [ErrorCode::UnknownTopicId.code(), ErrorCode::UnknownTopicOrPartition.code()].contains(&self.error_code)
     }
 
     /// The memory that its records and aborted transactions take until they are sent.
@@ -43,7 +52,9 @@ impl PartitionResponse {
     }
 
     /// Records that are in a file are left out of the data and returned separately.
-    pub(crate) fn into_wire(self, partition: i32) -> (PartitionData, Option<FileRange>) {
+    pub(crate) fn into_wire(self, partition: i32, isolation: Isolation) -> (PartitionData, Option<FileRange>) {
+        // As in Kafka, the list is null unless the log was read with read_committed.
+        let lists_aborted = self.is_unknown() || (isolation == Isolation::ReadCommitted && !self.is_urgent());
         let (records, in_file) = match self.records {
             Records::InMemory(bytes) => (bytes, None),
             Records::InFile(range) => (Bytes::new(), Some(range)),
@@ -53,12 +64,10 @@ impl PartitionResponse {
         data.error_code = self.error_code;
         data.high_watermark = self.high_watermark;
         data.last_stable_offset = self.stable_end;
-        if !self.aborted.is_empty() {
-            let aborted = |(producer, first): (ProducerId, Offset)| {
-                AbortedTransaction::default().with_producer_id(WireProducerId(producer.0)).with_first_offset(first.0)
-            };
-            data.aborted_transactions = Some(self.aborted.into_iter().map(aborted).collect());
-        }
+        let aborted = |(producer, first): (ProducerId, Offset)| {
+            AbortedTransaction::default().with_producer_id(WireProducerId(producer.0)).with_first_offset(first.0)
+        };
+        data.aborted_transactions = lists_aborted.then(|| self.aborted.into_iter().map(aborted).collect());
         data.log_start_offset = self.log_start;
         data.records = Some(records);
         data.preferred_read_replica = wire_id(self.preferred_replica);
@@ -68,7 +77,7 @@ impl PartitionResponse {
             }
             (None, Some((leader, epoch))) => {
                 data.current_leader =
-                    LeaderIdAndEpoch::default().with_leader_id(wire_id(leader)).with_leader_epoch(epoch.0);
+                    LeaderIdAndEpoch::default().with_leader_id(wire_id(Some(leader))).with_leader_epoch(epoch.0);
             }
             (None, None) => {}
         }

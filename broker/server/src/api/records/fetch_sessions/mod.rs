@@ -81,8 +81,8 @@ impl FetchParams {
     fn of(partition: &FetchPartition) -> FetchParams {
         FetchParams {
             offset: Offset(partition.fetch_offset),
-            leader_epoch: LeaderEpoch(partition.current_leader_epoch),
-            last_epoch: LeaderEpoch(partition.last_fetched_epoch),
+            leader_epoch: LeaderEpoch(partition.current_leader_epoch).max(LeaderEpoch::NONE),
+            last_epoch: LeaderEpoch(partition.last_fetched_epoch).max(LeaderEpoch::NONE),
             log_start: Offset(partition.log_start_offset),
             bytes_max: partition.partition_max_bytes,
         }
@@ -201,8 +201,7 @@ impl FetchSessions {
             let is_last = epoch == LAST_EPOCH;
             let context =
                 if is_last { SessionContext::Sessionless } else { SessionContext::Full { follower, has_topic_ids } };
-            let named = named(request, has_topic_ids).enumerate();
-            let requests = named.map(|(number, (key, params))| PartitionRequest { number, key, params }).collect();
+            let requests = full_requests(named(request, has_topic_ids));
             return Ok(SessionFetch { context, requests, changes: Arc::default() });
         }
         let slots = &mut *self.slots.lock();
@@ -333,6 +332,19 @@ impl Slots {
 
 fn next_epoch(epoch: i32) -> i32 {
     epoch.checked_add(1).unwrap_or(1)
+}
+
+/// A partition that a request names twice is read once, in its first position and with its last parameters.
+fn full_requests(named: impl Iterator<Item = (Key, FetchParams)>) -> Vec<PartitionRequest> {
+    let (mut requests, mut numbers) = (Vec::<PartitionRequest>::new(), BTreeMap::new());
+    for (key, params) in named {
+        let number = *numbers.entry(key.clone()).or_insert(requests.len());
+        match requests.get_mut(number) {
+            Some(earlier) => earlier.params = params,
+            None => requests.push(PartitionRequest { number, key, params }),
+        }
+    }
+    requests
 }
 
 fn named(request: &FetchRequest, has_topic_ids: bool) -> impl Iterator<Item = (Key, FetchParams)> {

@@ -1,7 +1,6 @@
 //! One fetch session: the fetch parameters of each partition, and the offsets that were last sent for it.
 
 use std::collections::BTreeMap;
-use std::ops::Bound;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,8 +21,8 @@ pub(crate) struct Session {
     pub(super) epoch: i32,
     pub(super) has_topic_ids: bool,
     partitions: BTreeMap<Key, CachedPartition>,
-    /// The last partition for which records were sent. The next fetch starts after it, so that no partition starves.
-    last_served: Option<Key>,
+    /// The highest `turn` so far.
+    last_turn: u64,
     /// The partitions that must be read. Only a follower's session tracks them; other fetches read all partitions.
     changed_partitions: Option<ChangedPartitions>,
 }
@@ -35,6 +34,8 @@ struct CachedPartition {
     log_start: i64,
     /// Its number in [`ChangedPartitions`], if the session has them.
     number: usize,
+    /// Partitions are read in this order. One that returns records moves to the end, so that no partition starves.
+    turn: u64,
 }
 
 impl Session {
@@ -46,13 +47,11 @@ impl Session {
         results: &[PartitionResult],
     ) -> Session {
         let mut session =
-            Session { epoch, has_topic_ids, partitions: BTreeMap::new(), last_served: None, changed_partitions: None };
+            Session { epoch, has_topic_ids, partitions: BTreeMap::new(), last_turn: 0, changed_partitions: None };
         for PartitionResult { key, params, response } in results {
-            let mut cached = CachedPartition::unsent(*params);
+            session.last_turn += 1;
+            let mut cached = CachedPartition::unsent(*params, session.last_turn);
             let _always_sent = cached.should_send(response);
-            if !response.records.is_empty() {
-                session.last_served = Some(key.clone());
-            }
             session.partitions.insert(key.clone(), cached);
         }
         (0..).zip(session.partitions.values_mut()).for_each(|(number, cached)| cached.number = number);
@@ -83,7 +82,9 @@ impl Session {
                         .changed_partitions
                         .as_mut()
                         .map_or(0, |changed_partitions| changed_partitions.number(&key));
-                    self.partitions.insert(key.clone(), CachedPartition { number, ..CachedPartition::unsent(params) });
+                    self.last_turn += 1;
+                    let cached = CachedPartition { number, ..CachedPartition::unsent(params, self.last_turn) };
+                    self.partitions.insert(key.clone(), cached);
                 }
             }
             if let Some(changed_partitions) = &mut self.changed_partitions {
@@ -109,24 +110,12 @@ impl Session {
             let number = if self.changed_partitions.is_some() { cached.number } else { position };
             PartitionRequest { number, key: key.clone(), params: FetchParams { leader_epoch, ..cached.params } }
         };
-        let after = self.last_served.as_ref().map_or(Bound::Unbounded, Bound::Excluded);
-        let until = self.last_served.as_ref().map(|last_served| (Bound::Unbounded, Bound::Included(last_served)));
-        match &self.changed_partitions {
-            Some(changed_partitions) => {
-                let unsettled = changed_partitions.unsettled();
-                let after = unsettled.range((after, Bound::Unbounded));
-                let keys = after.chain(until.into_iter().flat_map(|until| unsettled.range(until)));
-                keys.filter_map(|key| self.partitions.get_key_value(key)).enumerate().map(request_for).collect()
-            }
-            None => {
-                let after = self.partitions.range((after, Bound::Unbounded));
-                after
-                    .chain(until.into_iter().flat_map(|until| self.partitions.range(until)))
-                    .enumerate()
-                    .map(request_for)
-                    .collect()
-            }
-        }
+        let mut partitions: Vec<(&Key, &CachedPartition)> = match &self.changed_partitions {
+            Some(changed) => changed.unsettled().iter().filter_map(|key| self.partitions.get_key_value(key)).collect(),
+            None => self.partitions.iter().collect(),
+        };
+        partitions.sort_unstable_by_key(|(_, cached)| cached.turn);
+        partitions.into_iter().enumerate().map(request_for).collect()
     }
 
     /// The request for the partition with this number, which was skipped.
@@ -151,22 +140,24 @@ impl Session {
             changed_partitions.end();
         }
         results.retain(|PartitionResult { key, response, .. }| {
-            if !response.records.is_empty() {
-                self.last_served = Some(key.clone());
-            }
             match &mut self.changed_partitions {
                 Some(changed_partitions) if response.is_settled => changed_partitions.settle(key),
                 Some(changed_partitions) => changed_partitions.unsettle(key.clone()),
                 None => {}
             }
-            self.partitions.get_mut(key).is_none_or(|cached| cached.should_send(response))
+            let Some(cached) = self.partitions.get_mut(key) else { return true };
+            if !response.records.is_empty() {
+                self.last_turn += 1;
+                cached.turn = self.last_turn;
+            }
+            cached.should_send(response)
         });
     }
 }
 
 impl CachedPartition {
-    fn unsent(params: FetchParams) -> CachedPartition {
-        CachedPartition { params, high_watermark: UNSENT, log_start: UNSENT, number: 0 }
+    fn unsent(params: FetchParams, turn: u64) -> CachedPartition {
+        CachedPartition { params, high_watermark: UNSENT, log_start: UNSENT, number: 0, turn }
     }
 
     /// True if `response` must be sent. Records it as sent.

@@ -1,34 +1,45 @@
 //! Produce: appends a producer's batches to the partitions that this broker leads.
 
-mod times;
+mod framing;
+mod record_checks;
+mod response;
 mod validation;
 
 use std::pin::Pin;
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::future;
-use host::{Elapsed, Host, buggify, timeout};
-use model::{BatchHeader, Bug, Event, KeySent, Offset, PartitionId, ProducerStamp, SequenceError, Timestamp, TopicId};
-use protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
-use protocol::messages::{ApiKey, ProduceRequest, ProduceResponse, TopicName, string, topic_name};
-use protocol::{ErrorCode, NO_ERROR};
+use host::{Host, buggify};
+use model::{Bug, Event, KeySent, Offset, PartitionId, ProducerStamp, Timestamp, TopicId};
+use protocol::ErrorCode;
+use protocol::messages::produce_request::PartitionProduceData;
+use protocol::messages::produce_response::BatchIndexAndErrorMessage;
+use protocol::messages::{ProduceRequest, TopicName, Uuid, topic_id, topic_name};
 use roles::group::Name;
-use roles::replica::{Acks, Refusal};
+use roles::replica::Acks;
 use roles::transaction::Writer;
 
-use self::validation::{keys_of, pack, validate};
-use crate::api::older_codes::code_for_version;
+use self::validation::{Validated, validate};
+use super::repeats::merge_repeats;
 use crate::api::transactions::verify_partition;
 use crate::api::{EagerHandler, Handled, RequestContext, Services};
 use crate::coordinator::is_internal;
-use crate::replication::errors::{error_code, refusal_code};
-use crate::replication::partition::{Partition, PendingAppend as PendingAcks, Transaction};
+use crate::replication::errors::error_code;
+use crate::replication::partition::{Partition, PartitionError, PendingAppend as PendingAcks, Transaction};
 
 /// First version in which the leader adds the partition to the transaction (KIP-890).
 const ADDS_PARTITIONS_SINCE: i16 = 12;
+/// First version that identifies topics by id.
+const TOPIC_IDS_SINCE: i16 = 13;
+
+/// One topic of the request. Depending on the version, it has either a name or an id.
+struct TopicOutcome {
+    name: TopicName,
+    wire_id: Uuid,
+    /// `None` if the topic is unknown.
+    id: Option<TopicId>,
+    partitions: Vec<PartitionOutcome>,
+}
 
 /// One partition of the request, appended or refused.
 struct PartitionOutcome {
@@ -37,13 +48,16 @@ struct PartitionOutcome {
 }
 
 /// The parameters that all partitions of a request share.
-#[derive(Clone)]
 struct ProduceParams {
-    acks: Acks,
+    version: i16,
+    /// `None` if the value is invalid.
+    acks: Option<Acks>,
     /// `transactional.id`, if there is one.
     transactional_id: Option<Name>,
     /// The producer does not send AddPartitionsToTxn first (KIP-890).
     adds_partitions: bool,
+    /// An error of the whole request.
+    refused: Option<Refused>,
 }
 
 type Deferred = Pin<Box<dyn Future<Output = Result<Appended, Refused>> + Send>>;
@@ -56,115 +70,149 @@ enum Accepted {
 }
 
 struct Appended {
+    id: PartitionId,
+    acks: Acks,
     pending_acks: PendingAcks,
-    /// Set if the topic uses `LogAppendTime`.
+    /// Set if the topic uses `LogAppendTime`, or the batch is a duplicate.
     append_time: Option<Timestamp>,
     /// The log start offset.
     log_start: Offset,
 }
 
+#[derive(Clone)]
 struct Refused {
     code: i16,
     message: Option<String>,
+    /// The records that made the batch fail.
+    record_errors: Vec<BatchIndexAndErrorMessage>,
+    log_start: Option<Offset>,
 }
 
 impl Refused {
     fn new(error: ErrorCode, message: impl Into<String>) -> Refused {
-        Refused { code: error.code(), message: Some(message.into()) }
+        Refused::with_code(error.code(), message)
+    }
+
+    fn with_code(code: i16, message: impl Into<String>) -> Refused {
+        Refused { code, message: Some(message.into()), record_errors: Vec::new(), log_start: None }
+    }
+
+    /// Adds the log start offset to the errors that have it in Kafka. From it the Java client sees whether its records
+    /// were deleted.
+    fn in_log(self, log_start: Offset) -> Refused {
+        use ErrorCode::{CorruptMessage, KafkaStorageError, MessageTooLarge, NotLeaderOrFollower};
+        let without = [CorruptMessage, KafkaStorageError, MessageTooLarge, NotLeaderOrFollower];
+        Refused { log_start: without.iter().all(|error| error.code() != self.code).then_some(log_start), ..self }
+    }
+}
+
+impl From<ErrorCode> for Refused {
+    fn from(error: ErrorCode) -> Refused {
+        Refused { code: error.code(), message: None, record_errors: Vec::new(), log_start: None }
+    }
+}
+
+impl From<PartitionError> for Refused {
+    fn from(error: PartitionError) -> Refused {
+        Refused::with_code(error_code(&error), error.to_string())
     }
 }
 
 impl EagerHandler for ProduceRequest {
     fn start<H: Host>(context: RequestContext<H>, request: Self) -> Handled<Self> {
-        let (services, version) = (&context.services, context.version);
-        let acks = match request.acks {
-            0 => Some(Acks::None),
-            1 => Some(Acks::Leader),
-            -1 => Some(Acks::All),
-            _ => None,
-        };
-        let params = acks.map(|acks| ProduceParams {
-            acks,
+        let RequestContext { services, session, version, .. } = context;
+        let params = ProduceParams {
+            version,
+            acks: match request.acks {
+                0 => Some(Acks::None),
+                1 => Some(Acks::Leader),
+                -1 => Some(Acks::All),
+                _ => None,
+            },
             transactional_id: request.transactional_id.as_ref().map(|id| id.as_str().into()),
             adds_partitions: ADDS_PARTITIONS_SINCE <= version,
-        });
-        let outcomes: Vec<(TopicName, Vec<PartitionOutcome>)> =
-            request.topic_data.into_iter().map(|topic| append_topic(services, topic, params.as_ref())).collect();
-        if acks == Some(Acks::None) {
-            let refused =
-                outcomes.iter().flat_map(|(_, outcomes)| outcomes).find_map(|outcome| outcome.accepted.as_ref().err());
-            if let Some(Refused { code, message }) = refused {
+            refused: framing::check_request(&request).err(),
+        };
+        let topics = request.topic_data.into_iter().map(|topic| ((topic.name, topic.topic_id), topic.partition_data));
+        let topics = merge_repeats(topics, |data| data.index, std::mem::swap).into_iter();
+        let topics: Vec<TopicOutcome> =
+            topics.map(|((name, id), partitions)| append_topic(&services, &name, id, partitions, &params)).collect();
+        if params.acks != Some(Acks::None) {
+            return Handled::later(response::respond(services, session, version, request.timeout_ms, topics));
+        }
+        match topics.iter().flat_map(|topic| &topic.partitions).find_map(|outcome| outcome.accepted.as_ref().err()) {
+            Some(Refused { code, message, .. }) => {
                 model::reached!("a producer that wants no answer was refused, and its connection closed");
                 tracing::debug!(code, error = message, "Produce with acks=0 failed; closing the connection");
-                return Handled::close();
+                Handled::close()
             }
-            return Handled::no_response();
+            None => Handled::no_response(),
         }
-        let mut wait_max = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
-        if buggify!(services.host, "a produce request was given hardly any time", 0.02) {
-            wait_max = wait_max.min(Duration::from_millis(1));
-        }
-        let host = services.host.clone();
-        Handled::later(async move {
-            let deadline = host.now() + wait_max;
-            let mut topics = Vec::with_capacity(outcomes.len());
-            for (name, outcomes) in outcomes {
-                let waits = outcomes.into_iter().map(|outcome| {
-                    let rest = deadline.since(host.now());
-                    wait_for_acks(&host, outcome, rest)
-                });
-                let mut partitions = future::join_all(waits).await;
-                for partition in &mut partitions {
-                    partition.error_code = code_for_version(ApiKey::Produce, version, partition.error_code);
-                }
-                topics.push(TopicProduceResponse::default().with_name(name).with_partition_responses(partitions));
-            }
-            ProduceResponse::default().with_responses(topics)
-        })
     }
 }
 
 fn append_topic<H: Host>(
     services: &Arc<Services<H>>,
-    topic: TopicProduceData,
-    params: Option<&ProduceParams>,
-) -> (TopicName, Vec<PartitionOutcome>) {
-    let id = services.cluster.applied.borrow().topic_ids.get(topic.name.as_str()).copied();
-    let append = |data: PartitionProduceData| {
-        let accepted = match (params, id) {
-            (None, _) => Err(Refused::new(ErrorCode::InvalidRequiredAcks, "acks must be 0, 1 or -1")),
-            (Some(params), id) => append(services, &topic.name, id, data.index, data.records, params),
-        };
-        PartitionOutcome { index: data.index, accepted }
+    name: &str,
+    wire_id: Uuid,
+    partitions: Vec<PartitionProduceData>,
+    params: &ProduceParams,
+) -> TopicOutcome {
+    let image = services.cluster.image();
+    let (topic, unknown) = if params.version < TOPIC_IDS_SINCE {
+        (image.topic_by_name(name), ErrorCode::UnknownTopicOrPartition)
+    } else {
+        (image.topics.get(&topic_id(wire_id)), ErrorCode::UnknownTopicId)
     };
-    let outcomes = topic.partition_data.into_iter().map(append).collect();
-    // Copied: the name is a slice of the request, and would keep its records in memory until the response is sent.
-    (topic_name(&topic.name), outcomes)
+    let accept = |index: i32, records: Bytes| {
+        if let Some(refused) = &params.refused {
+            return Err(refused.clone());
+        }
+        let name = topic.map_or(name, |topic| &topic.name);
+        if is_internal(name) {
+            let message = format!("Cannot append to internal topic {name}");
+            return Err(Refused::new(ErrorCode::InvalidTopicException, message));
+        }
+        let topic = topic.ok_or_else(|| services.cluster.unknown(&image, unknown))?;
+        let partition = services.replicas.local_partition_in(&image, PartitionId { topic: topic.id, index })?;
+        append(services, name, partition, framing::only_batch(records, params.version)?, params)
+    };
+    let outcome = |data: PartitionProduceData| PartitionOutcome {
+        index: data.index,
+        accepted: accept(data.index, data.records.unwrap_or_default()),
+    };
+    let partitions = partitions.into_iter().map(outcome).collect();
+    // The name is copied: as a slice of the request it would keep the records in memory until the response is sent.
+    TopicOutcome { name: topic_name(name), wire_id, id: topic.map(|topic| topic.id), partitions }
 }
 
 fn append<H: Host>(
     services: &Arc<Services<H>>,
     name: &str,
-    topic: Option<TopicId>,
-    index: i32,
-    records: Option<Bytes>,
+    partition: Arc<Partition<H>>,
+    batch: Bytes,
     params: &ProduceParams,
 ) -> Result<Accepted, Refused> {
-    if is_internal(name) {
-        return Err(Refused::new(ErrorCode::InvalidTopicException, format!("Cannot append to internal topic {name}")));
-    }
-    let id = topic.map(|topic| PartitionId { topic, index });
-    let partition =
-        services.replicas.local_partition(id).map_err(|code| Refused { code: code.code(), message: None })?;
+    let acks = params.acks.ok_or_else(|| Refused::new(ErrorCode::InvalidRequiredAcks, "acks must be 0, 1 or -1"))?;
     if buggify!(services.host, "a leader denied that it leads", 0.02) {
-        return Err(Refused { code: ErrorCode::NotLeaderOrFollower.code(), message: None });
+        return Err(ErrorCode::NotLeaderOrFollower.into());
     }
-    let records = records.unwrap_or_default();
     let mut settings = partition.settings();
     if services.host.planted().has(Bug::CompressionSettingIgnored) {
         settings.recompression = None;
     }
-    let stamp = validate(&records, settings.batch_bytes_max)?;
+    let now = services.host.wall_clock();
+    let Validated { sent, batch: records, keys, rewritten_crc } =
+        validate(batch, &settings, now).map_err(|refused| {
+            // Only the leader's settings and clock may fail a batch for good.
+            let refused =
+                partition.admit(acks).map_or_else(|refusal| PartitionError::from(refusal).into(), |()| refused);
+            refused.in_log(partition.log_start())
+        })?;
+    if let Some(crc) = rewritten_crc {
+        services.host.witness(Event::BatchRecompressed { partition: partition.id, sent: sent.crc, crc });
+    }
+    let stamp = sent.stamp();
     if let Some(stamp) = &stamp
         && services.memory.producers.refuses_unknown(stamp.first_sequence)
         && !partition.knows_producer(stamp.id)
@@ -174,19 +222,13 @@ fn append<H: Host>(
             "the broker has no memory for another producer; raise memory.budget.bytes, or wait until others expire";
         return Err(Refused::new(ErrorCode::NotEnoughReplicas, message));
     }
-    let is_transactional = BatchHeader::parse(&records).is_ok_and(|header| header.is_transactional());
-    let now = services.host.wall_clock();
     let append_time = settings.stamps_append_time.then_some(now);
-    let times = append_time.is_none().then(|| times::Limits::new(&settings, now));
-    let records = pack(records, settings, times, |sent, crc| {
-        services.host.witness(Event::BatchRecompressed { partition: partition.id, sent, crc });
-    })?;
-    let keys = if settings.log.cleanup_policy.compacts() { keys_of(&records)? } else { Vec::new() };
-    let append = Append { services: services.clone(), partition, records, stamp, acks: params.acks, append_time, keys };
-    let (Some(stamp), true) = (stamp, is_transactional) else {
+    let append = Append { services: services.clone(), partition, records, stamp, acks, append_time, keys };
+    // A transactional batch without a transactional id has failed the whole request.
+    let (Some(stamp), Some(id), true) = (stamp, &params.transactional_id, sent.is_transactional()) else {
         return append.now(Transaction::None).map(Accepted::Now);
     };
-    if params.acks != Acks::All {
+    if acks != Acks::All {
         return Err(Refused::new(ErrorCode::InvalidRequiredAcks, "a transactional producer must use acks=all"));
     }
     let key = (append.partition.id, stamp.id);
@@ -194,21 +236,15 @@ fn append<H: Host>(
     if transaction == Transaction::Open && services.append_order.is_free(key) {
         return append.now(transaction).map(Accepted::Now);
     }
-    let id = params.transactional_id.clone().ok_or_else(|| {
-        Refused::new(ErrorCode::InvalidRequest, "the request has a transactional batch but no transactional id")
-    })?;
-    let writer = Writer { id, producer: stamp.id, epoch: stamp.epoch };
+    let writer = Writer { id: id.clone(), producer: stamp.id, epoch: stamp.epoch };
     let (partition, adds, mut permit) =
-        ((Name::from(name), index), params.adds_partitions, services.append_order.take(key));
+        ((Name::from(name), key.0.index), params.adds_partitions, services.append_order.take(key));
     Ok(Accepted::Deferred(Box::pin(async move {
         permit.ready().await;
         let mut transaction = append.partition.transaction_of(&stamp);
         if transaction != Transaction::Open && !append.services.host.planted().has(Bug::UnverifiedTransaction) {
             let verified = verify_partition(&append.services, &writer, partition, adds).await;
-            verified.map_err(|code| Refused {
-                code,
-                message: Some("Partition was not added to the transaction.".into()),
-            })?;
+            verified.map_err(|code| Refused::with_code(code, "Partition was not added to the transaction."))?;
             if adds {
                 transaction = Transaction::Begun;
             }
@@ -231,46 +267,12 @@ struct Append<H: Host> {
 impl<H: Host> Append<H> {
     fn now(self, transaction: Transaction) -> Result<Appended, Refused> {
         let Append { services, partition, records, stamp, acks, append_time, keys } = self;
-        let pending_acks =
-            partition.produce(&records, stamp, transaction, acks, append_time, &keys).map_err(|error| {
-                services.replicas.handle_error(partition.id, &error);
-                Refused { code: error_code(&error), message: Some(error.to_string()) }
-            })?;
-        Ok(Appended { pending_acks, append_time, log_start: partition.log_start() })
+        let produced = partition.produce(&records, stamp, transaction, acks, append_time, &keys);
+        let log_start = partition.log_start();
+        let (pending_acks, append_time) = produced.map_err(|error| {
+            services.replicas.handle_error(partition.id, &error);
+            Refused::from(error).in_log(log_start)
+        })?;
+        Ok(Appended { id: partition.id, acks, pending_acks, append_time, log_start })
     }
-}
-
-async fn wait_for_acks<H: Host>(host: &H, outcome: PartitionOutcome, wait_max: Duration) -> PartitionProduceResponse {
-    let mut response = PartitionProduceResponse::default().with_index(outcome.index).with_base_offset(-1);
-    let appended = match outcome.accepted {
-        Ok(Accepted::Now(appended)) => Ok(appended),
-        Ok(Accepted::Deferred(later)) => later.await,
-        Err(refused) => Err(refused),
-    };
-    let refused = match appended {
-        Ok(Appended { pending_acks, append_time, log_start }) => match timeout(host, wait_max, pending_acks).await {
-            Ok(Ok(Ok(Offset(base)))) => {
-                return response
-                    .with_base_offset(base)
-                    .with_log_append_time_ms(append_time.map_or(-1, |time| time.0))
-                    .with_log_start_offset(log_start.0)
-                    .with_error_code(NO_ERROR);
-            }
-            Ok(Ok(Err(refusal))) => {
-                if let Refusal::OutOfSequence(SequenceError::UnknownProducer { log_start, .. }) = refusal {
-                    // From this the Java client sees that its records were deleted, and continues with a new epoch.
-                    response.log_start_offset = log_start.0;
-                }
-                Refused { code: refusal_code(refusal), message: Some(refusal.to_string()) }
-            }
-            // The partition dropped the sender: the node is stopping.
-            Ok(Err(_)) => Refused { code: refusal_code(Refusal::NotLeaderOrFollower), message: None },
-            Err(Elapsed) => {
-                model::reached!("a produce request's time was up before its records were committed");
-                Refused::new(ErrorCode::RequestTimedOut, "not every in-sync replica has the batch yet")
-            }
-        },
-        Err(refused) => refused,
-    };
-    response.with_error_code(refused.code).with_error_message(refused.message.as_deref().map(string))
 }

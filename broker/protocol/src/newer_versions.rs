@@ -1,0 +1,80 @@
+//! The versions of Kafka 4.2 that `proto-kafka` lacks.
+//!
+//! | message | difference from the version before | here |
+//! |---|---|---|
+//! | ListOffsets 11 | none in the layout | coded as version 10 |
+//! | AddRaftVoter 1 | the request has `AckWhenCommitted` | written as true; ignored, so a response follows the commit |
+//! | OffsetCommit 10, OffsetFetch 10 | requests name topics by id | [`offsets_by_id`] |
+
+use std::any::Any;
+
+use bytes::Buf;
+use proto_kafka::ProtoError;
+use proto_kafka::protocol::{Decodable, Encodable};
+
+use crate::bounded::Bounded;
+use crate::messages::add_raft_voter_request::Listener;
+use crate::messages::{AddRaftVoterRequest, ApiKey, ListOffsetsRequest, RequestMessage};
+use crate::offsets_by_id::{self, id, list, short, skip_tags, text_or_null};
+use crate::request::Request;
+
+/// The version in which `proto-kafka` reads and writes the response to `version`.
+pub(crate) fn response_layout(key: i16, version: i16) -> i16 {
+    match (ApiKey::try_from(key), version) {
+        (Ok(ApiKey::ListOffsets), 11) => 10,
+        (Ok(ApiKey::AddRaftVoter), 1) => 0,
+        _ => version,
+    }
+}
+
+/// Reads a request's body; `None` if `proto-kafka` has this version.
+pub(crate) fn decode_request(key: ApiKey, version: i16, body: &mut Bounded) -> Option<Result<Request, String>> {
+    Some(match (key, version) {
+        (ApiKey::ListOffsets, 11) => {
+            ListOffsetsRequest::decode(body, 10).map(Request::ListOffsets).map_err(|error| error.to_string())
+        }
+        (ApiKey::AddRaftVoter, 1) => add_voter(body).map(Request::AddRaftVoter),
+        (ApiKey::OffsetCommit, 10) => offsets_by_id::commit(body).map(Request::OffsetCommit),
+        (ApiKey::OffsetFetch, 10) => offsets_by_id::fetch(body).map(Request::OffsetFetch),
+        _ => return None,
+    })
+}
+
+/// Writes a request's body, in any version.
+pub(crate) fn encode_request<R: RequestMessage>(
+    request: &R,
+    version: i16,
+    out: &mut Vec<u8>,
+) -> Result<(), ProtoError> {
+    let any: &dyn Any = request;
+    match version {
+        11 if any.is::<ListOffsetsRequest>() => request.encode(out, 10),
+        1 if let Some(request) = any.downcast_ref() => put_add_voter(request, out),
+        10 if let Some(request) = any.downcast_ref() => offsets_by_id::put_commit(request, out),
+        10 if let Some(request) = any.downcast_ref() => {
+            offsets_by_id::put_fetch(request, out);
+            Ok(())
+        }
+        _ => request.encode(out, version),
+    }
+}
+
+fn add_voter(body: &mut Bounded) -> Result<AddRaftVoterRequest, String> {
+    let listener = |body: &mut Bounded| Listener::decode(body, 0).map_err(|error| error.to_string());
+    let request = AddRaftVoterRequest::default()
+        .with_cluster_id(text_or_null(body)?)
+        .with_timeout_ms(body.try_get_i32().map_err(short)?)
+        .with_voter_id(body.try_get_i32().map_err(short)?)
+        .with_voter_directory_id(id(body)?)
+        .with_listeners(list(body, listener)?.unwrap_or_default());
+    let _ack_when_committed = body.try_get_u8().map_err(short)?;
+    skip_tags(body)?;
+    Ok(request)
+}
+
+fn put_add_voter(request: &AddRaftVoterRequest, out: &mut Vec<u8>) -> Result<(), ProtoError> {
+    request.clone().with_unknown_tagged_fields(Default::default()).encode(out, 0)?;
+    // The new field comes before the last byte, which counts the tagged fields.
+    out.insert(out.len() - 1, u8::from(true));
+    Ok(())
+}
