@@ -8,7 +8,7 @@ use crate::messages::*;
 use crate::response::Response;
 
 /// A request type, with its API key and its response type.
-pub trait RequestMessage: Request {
+pub trait RequestMessage: Request + 'static {
     /// Wraps a response to this request in the enum of all responses.
     fn wrap(response: Self::Response) -> Response;
 
@@ -33,11 +33,6 @@ macro_rules! plain_codec {
 
         fn decode_plain_response(body: &Bytes, version: i16) -> Option<FetchResponse> {
             fetch_plain::decode_response(body, version)
-        }
-    };
-    (WriteTxnMarkers) => {
-        fn encode_plainly(&self, version: i16, out: &mut Vec<u8>) -> bool {
-            crate::txn_markers::encode(self, version, out)
         }
     };
     ($other:ident) => {};

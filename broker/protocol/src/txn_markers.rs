@@ -4,11 +4,13 @@
 //! written. The response is the same as in version 1.
 
 use bytes::{Buf, BufMut, Bytes};
+use proto_kafka::ProtoError;
 use proto_kafka::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
-use proto_kafka::messages::{ApiKey, ProducerId, WriteTxnMarkersRequest};
+use proto_kafka::messages::{ProducerId, WriteTxnMarkersRequest};
 use proto_kafka::protocol::{Decodable, Encodable};
 
 use crate::bounded::Bounded;
+use crate::fetch_plain::put_length;
 use crate::offsets_by_id::{list, short, skip_tags};
 
 /// The first version with a transaction version.
@@ -26,11 +28,6 @@ pub fn transaction_version(marker: &WritableTxnMarker) -> i8 {
 /// Sets the marker's transaction version. Version 1 of the request leaves it out.
 pub fn with_transaction_version(marker: WritableTxnMarker, version: i8) -> WritableTxnMarker {
     marker.with_unknown_tagged_field(TRANSACTION_VERSION_TAG, Bytes::from(vec![version.cast_unsigned()]))
-}
-
-/// The version in which the library encodes and decodes a response.
-pub(crate) fn response_version(api_key: i16, version: i16) -> i16 {
-    if api_key == ApiKey::WriteTxnMarkers as i16 && version == VERSION { PREVIOUS } else { version }
 }
 
 pub(crate) fn decode(body: &mut Bounded) -> Result<WriteTxnMarkersRequest, String> {
@@ -51,22 +48,15 @@ pub(crate) fn decode(body: &mut Bounded) -> Result<WriteTxnMarkersRequest, Strin
     Ok(WriteTxnMarkersRequest::default().with_markers(markers))
 }
 
-/// Encodes version 1 or 2. Returns false, and writes nothing, if it cannot.
-pub(crate) fn encode(request: &WriteTxnMarkersRequest, version: i16, out: &mut Vec<u8>) -> bool {
-    if !(PREVIOUS..=VERSION).contains(&version) {
-        return false;
-    }
-    let start = out.len();
+/// Encodes version 1 or 2.
+pub(crate) fn encode(request: &WriteTxnMarkersRequest, version: i16, out: &mut Vec<u8>) -> Result<(), ProtoError> {
     put_length(out, request.markers.len());
     for marker in &request.markers {
         out.put_i64(marker.producer_id.0);
         out.put_i16(marker.producer_epoch);
         out.put_u8(marker.transaction_result.into());
         put_length(out, marker.topics.len());
-        if marker.topics.iter().any(|topic| topic.encode(out, PREVIOUS).is_err()) {
-            out.truncate(start);
-            return false;
-        }
+        marker.topics.iter().try_for_each(|topic| topic.encode(out, PREVIOUS))?;
         out.put_i32(marker.coordinator_epoch);
         if version == VERSION {
             out.put_i8(transaction_version(marker));
@@ -75,15 +65,5 @@ pub(crate) fn encode(request: &WriteTxnMarkersRequest, version: i16, out: &mut V
         out.put_u8(0);
     }
     out.put_u8(0);
-    true
-}
-
-/// The length of a compact array: a varint of the length plus one.
-fn put_length(out: &mut Vec<u8>, length: usize) {
-    let mut number = length + 1;
-    while 0x7f < number {
-        out.put_u8(number as u8 | 0x80);
-        number >>= 7;
-    }
-    out.put_u8(number as u8);
+    Ok(())
 }

@@ -1,49 +1,38 @@
 //! OffsetDelete: deletes committed offsets of a group.
 
 use host::Host;
-use model::PartitionId;
+use protocol::ErrorCode;
 use protocol::messages::offset_delete_response::{OffsetDeleteResponsePartition, OffsetDeleteResponseTopic};
 use protocol::messages::{OffsetDeleteRequest, OffsetDeleteResponse};
-use protocol::{ErrorCode, NO_ERROR};
 use roles::group::{Answer, Ask, Groups};
 
-use super::{name, unknown_topic_code};
+use super::{OffsetPartitions, TopicKey, name};
 use crate::api::{Handler, RequestContext};
-use crate::coordinator::errors::group_code;
 
 impl Handler for OffsetDeleteRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> OffsetDeleteResponse {
         let services = &context.services;
         let image = services.cluster.image();
-        let unknown = unknown_topic_code(&services.cluster, &image, ErrorCode::UnknownTopicOrPartition);
-        let (mut partitions, mut topics) = (Vec::new(), Vec::new());
-        for topic in request.topics.into_iter().filter(|topic| !topic.partitions.is_empty()) {
-            let (id, name) = (image.topic_ids.get(topic.name.as_str()).copied(), name(&topic.name));
-            let responses = topic.partitions.iter().map(|requested| {
-                let index = requested.partition_index;
-                let response = OffsetDeleteResponsePartition::default().with_partition_index(index);
-                if id.and_then(|topic| image.partition(PartitionId { topic, index })).is_none() {
-                    return response.with_error_code(unknown);
-                }
-                partitions.push((name.clone(), index));
-                response
-            });
-            let responses = responses.collect();
-            topics.push(OffsetDeleteResponseTopic::default().with_name(topic.name).with_partitions(responses));
+        let (mut requested, mut partitions) = (OffsetPartitions::default(), Vec::new());
+        for topic in request.topics {
+            let key = TopicKey::Name(topic.name);
+            let existing =
+                requested.add((&services.cluster, &image), key, &topic.partitions, |one| one.partition_index);
+            partitions.extend(existing.into_iter().map(|(topic, one)| (topic, one.partition_index)));
         }
         let delete = Ask::DeleteOffsets { group: name(&request.group_id), partitions };
         let response = OffsetDeleteResponse::default();
-        match services.coordinators.send::<Groups>(delete).await {
-            Ok(Answer::OffsetsDeleted(results)) => {
-                let known =
-                    topics.iter_mut().flat_map(|topic| &mut topic.partitions).filter(|one| one.error_code == NO_ERROR);
-                for (partition, result) in known.zip(results) {
-                    partition.error_code = result.as_ref().map_or_else(group_code, |()| NO_ERROR);
-                }
-                response.with_topics(topics)
-            }
-            Ok(_) => response.with_error_code(ErrorCode::UnknownServerError.code()),
-            Err(error) => response.with_error_code(error.code()),
-        }
+        let results = match services.coordinators.send::<Groups>(delete).await {
+            Ok(Answer::OffsetsDeleted(results)) => results,
+            Ok(_) => return response.with_error_code(ErrorCode::UnknownServerError.code()),
+            Err(error) => return response.with_error_code(error.code()),
+        };
+        let partition =
+            |(index, code)| OffsetDeleteResponsePartition::default().with_partition_index(index).with_error_code(code);
+        let topics = requested.finish(Ok(results)).into_iter().map(|(key, codes)| {
+            let partitions = codes.into_iter().map(partition).collect();
+            OffsetDeleteResponseTopic::default().with_name(key.name()).with_partitions(partitions)
+        });
+        response.with_topics(topics.collect())
     }
 }

@@ -1,5 +1,7 @@
 //! ListTransactions: the transactional ids that this broker coordinates (KIP-664).
 
+use std::collections::BTreeSet;
+
 use futures_util::future::join_all;
 use host::Host;
 use protocol::ErrorCode;
@@ -22,8 +24,8 @@ impl Handler for ListTransactionsRequest {
         let is_known = |filter: &str| {
             Status::ALL.iter().any(|status| status.name() == filter) || TRANSIENT_STATES.contains(&filter)
         };
-        let unknown = request.state_filters.iter().filter(|filter| !is_known(filter)).cloned();
-        response.unknown_state_filters = unknown.collect();
+        let unknown: BTreeSet<_> = request.state_filters.iter().filter(|filter| !is_known(filter)).collect();
+        response.unknown_state_filters = unknown.into_iter().cloned().collect();
         let pattern = request.transactional_id_pattern.as_deref().filter(|pattern| !pattern.is_empty());
         let pattern = match pattern.map(|pattern| Regex::new(&format!("^(?:{pattern})$"))).transpose() {
             Ok(pattern) => pattern,

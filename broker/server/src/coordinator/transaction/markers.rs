@@ -130,6 +130,10 @@ pub(crate) async fn write_locally<H: Host>(
         // As in Kafka, this includes a partition that other brokers have.
         Err(_) => return ErrorCode::UnknownTopicOrPartition.code(),
     };
+    if request.marker.producer.0 < 0 || request.marker.epoch < 0 {
+        // Kafka fails to build the batch.
+        return ErrorCode::UnknownServerError.code();
+    }
     if partition.internal_topic == Some(GROUPS_TOPIC) {
         if let Err(error) = partition.check_marker(&request) {
             return error_code(&error);
