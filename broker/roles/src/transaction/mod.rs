@@ -190,9 +190,8 @@ impl Transactions {
             Ask::Describe { id } => self.describe(id),
             Ask::List => Ok(Answer::Listed(self.list(moment))),
         };
-        // As in Kafka, a producer that aborts its own transaction by InitProducerId has to retry. A new producer waits, so
-        // that its predecessor cannot take the new epoch in between.
-        let may_wait = ask.may_wait() && (was_completing || matches!(ask, Ask::Begin { known: None, .. }));
+        // As in Kafka, the InitProducerId that causes an abort has to be retried.
+        let may_wait = ask.may_wait() && was_completing;
         if let (Err(Refusal::Concurrent), Some(id), true) = (&answer, &of, may_wait)
             && let Some(transaction) = self.by_id.get_mut(id)
         {

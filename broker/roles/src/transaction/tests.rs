@@ -144,7 +144,8 @@ fn who_comes_back_aborts_what_it_left_open_and_its_former_life_is_fenced() {
     let mut world = World::new();
     let former = world.producer();
     world.add(&former);
-    assert_eq!(world.begin(), None, "the markers are on their way");
+    assert_eq!(world.begin(), Some(Err(Refusal::Concurrent)));
+    assert_eq!(world.begin(), None, "the retry waits for the markers");
     assert_eq!((world.to_write[0].is_commit, world.to_write[0].epoch), (false, former.epoch + 1));
     assert_eq!(world.end(&former, true, false), Some(Err(Refusal::Fenced)));
     let answers: Vec<_> = world.write_markers().into_iter().map(|(_, answer)| answer).collect();

@@ -90,12 +90,12 @@ pub(crate) struct MarkerRequest {
 }
 
 impl<H: Host> Partition<H> {
-    /// The state of a batch's transaction in this log.
-    pub(crate) fn transaction_of(&self, stamp: &ProducerStamp) -> Transaction {
+    /// The state in this log of the transaction of a batch that begins with `sequence`.
+    pub(crate) fn transaction_of(&self, producer: ProducerId, epoch: i16, sequence: i32) -> Transaction {
         let mut state = self.state.lock();
-        let transaction = Transaction::of(state.log.producers(), stamp.id, stamp.epoch, self.host.planted());
-        if transaction.needs_verification() && state.replica.is_leader() && !state.log.producers().knows(stamp.id) {
-            state.unknown_producers.verifying(stamp, self.host.now());
+        let transaction = Transaction::of(state.log.producers(), producer, epoch, self.host.planted());
+        if transaction.needs_verification() && 0 <= sequence && !state.log.producers().knows(producer) {
+            state.unknown_producers.verifying(producer, epoch, sequence, self.host.now());
         }
         transaction
     }

@@ -65,10 +65,10 @@ impl UnknownProducers {
         })
     }
 
-    /// The transaction coordinator is asked about this batch.
-    pub(super) fn verifying(&mut self, stamp: &ProducerStamp, at: Time) {
-        let batch = FirstBatch { epoch: stamp.epoch, sequence: stamp.first_sequence, at };
-        let first = self.first_batches.entry(stamp.id).or_insert(batch);
+    /// The transaction coordinator is asked about a batch that begins with `sequence`.
+    pub(super) fn verifying(&mut self, producer: ProducerId, epoch: i16, sequence: i32, at: Time) {
+        let batch = FirstBatch { epoch, sequence, at };
+        let first = self.first_batches.entry(producer).or_insert(batch);
         if first.epoch < batch.epoch || first.epoch == batch.epoch && batch.sequence <= first.sequence {
             *first = batch;
         }

@@ -11,13 +11,14 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use host::{Host, buggify};
-use model::{BatchHeader, Bug, Event, KeySent, Offset, PartitionId, ProducerStamp, Timestamp, TopicId};
+use model::{BatchHeader, Bug, Event, KeySent, Offset, PartitionId, ProducerId, ProducerStamp, Timestamp, TopicId};
 use protocol::ErrorCode;
 use protocol::messages::produce_request::PartitionProduceData;
 use protocol::messages::produce_response::BatchIndexAndErrorMessage;
 use protocol::messages::{ProduceRequest, TopicName, Uuid, topic_id, topic_name};
 use roles::group::Name;
 use roles::replica::Acks;
+use roles::transaction::Writer;
 
 use self::validation::{Validated, validate};
 use super::repeats::merge_repeats;
@@ -192,8 +193,7 @@ fn append<H: Host>(
         return Err(ErrorCode::NotLeaderOrFollower.into());
     }
     let header = BatchHeader::parse(&batch).ok();
-    let stamp = header.and_then(|header| header.stamp());
-    if let Some(stamp) = &stamp
+    if let Some(stamp) = header.and_then(|header| header.stamp())
         && services.memory.producers.refuses_unknown(stamp.first_sequence)
         && !partition.knows_producer(stamp.id)
     {
@@ -204,9 +204,12 @@ fn append<H: Host>(
     }
     let append = prepare(services, &partition, batch, acks);
     // A transactional batch without a transactional id has failed the whole request.
-    match (stamp.filter(|_| header.is_some_and(|header| header.is_transactional())), &params.transactional_id) {
-        (Some(stamp), Some(id)) => {
-            let batch = transactional::Batch { id: id.clone(), topic: name.into(), partition, stamp, acks, append };
+    match (header.filter(|header| header.is_transactional() && 0 <= header.producer_id), &params.transactional_id) {
+        (Some(header), Some(id)) => {
+            let writer =
+                Writer { id: id.clone(), producer: ProducerId(header.producer_id), epoch: header.producer_epoch };
+            let sequence = header.base_sequence;
+            let batch = transactional::Batch { writer, sequence, topic: name.into(), partition, acks, append };
             batch.append(services, params.version)
         }
         _ => append?.now(Transaction::None).map(Accepted::Now),

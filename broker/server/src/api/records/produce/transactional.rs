@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use host::Host;
-use model::{Bug, ProducerStamp};
+use model::Bug;
 use protocol::ErrorCode;
 use roles::group::Name;
 use roles::replica::Acks;
@@ -15,11 +15,11 @@ use crate::api::transactions::{ClientSupport, verify_partition};
 use crate::replication::partition::{Partition, Transaction};
 
 pub(super) struct Batch<H: Host> {
-    /// The transactional id.
-    pub(super) id: Name,
+    pub(super) writer: Writer,
+    /// Of its first record.
+    pub(super) sequence: i32,
     pub(super) topic: Name,
     pub(super) partition: Arc<Partition<H>>,
-    pub(super) stamp: ProducerStamp,
     pub(super) acks: Acks,
     /// As in Kafka, an invalid batch is refused only after the verification, which may add its partition.
     pub(super) append: Result<Append<H>, Refused>,
@@ -27,11 +27,12 @@ pub(super) struct Batch<H: Host> {
 
 impl<H: Host> Batch<H> {
     pub(super) fn append(self, services: &Arc<Services<H>>, version: i16) -> Result<Accepted, Refused> {
-        let Batch { id, topic, partition, stamp, acks, append } = self;
+        let Batch { writer, sequence, topic, partition, acks, append } = self;
         if partition.leads().is_none() {
             return Err(ErrorCode::NotLeaderOrFollower.into());
         }
-        let (key, transaction) = ((partition.id, stamp.id), partition.transaction_of(&stamp));
+        let (producer, epoch) = (writer.producer, writer.epoch);
+        let (key, transaction) = ((partition.id, producer), partition.transaction_of(producer, epoch, sequence));
         if transaction == Transaction::Fenced && !services.host.planted().has(Bug::UnverifiedTransaction) {
             return Err(ErrorCode::InvalidProducerEpoch.into());
         }
@@ -42,11 +43,10 @@ impl<H: Host> Batch<H> {
             // No response would wait for the verification, so the next request could overtake it.
             return Err(Refused::new(ErrorCode::InvalidRequiredAcks, "a transaction cannot begin with acks=0"));
         }
-        let writer = Writer { id, producer: stamp.id, epoch: stamp.epoch };
         let (services, mut permit) = (services.clone(), services.append_order.take(key));
         Ok(Accepted::Deferred(Box::pin(async move {
             permit.ready().await;
-            let mut transaction = partition.transaction_of(&stamp);
+            let mut transaction = partition.transaction_of(producer, epoch, sequence);
             if !services.host.planted().has(Bug::UnverifiedTransaction) {
                 let (place, support) = ((topic, partition.id.index), ClientSupport::of_produce(version));
                 transaction =
