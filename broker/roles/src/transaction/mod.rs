@@ -178,6 +178,7 @@ impl Transactions {
 
     fn asked(&mut self, moment: Moment, ticket: Ticket, ask: Ask, out: &mut Vec<Output>) {
         let of = ask.id().cloned();
+        let was_completing = of.as_ref().is_some_and(|id| self.is_completing(id));
         let answer = match &ask {
             _ if of.as_ref().is_some_and(|id| id.is_empty()) => Err(Refusal::EmptyId),
             Ask::Begin { id, timeout, known, spare } => self.init_producer(moment, id, *timeout, *known, *spare, out),
@@ -189,7 +190,9 @@ impl Transactions {
             Ask::Describe { id } => self.describe(id),
             Ask::List => Ok(Answer::Listed(self.list(moment))),
         };
-        if let (Err(Refusal::Concurrent), Some(id), true) = (&answer, &of, ask.may_wait())
+        // As in Kafka, the InitProducerId that causes an abort has to be retried.
+        let may_wait = ask.may_wait() && was_completing;
+        if let (Err(Refusal::Concurrent), Some(id), true) = (&answer, &of, may_wait)
             && let Some(transaction) = self.by_id.get_mut(id)
         {
             model::reached!("somebody waited for the markers of the transaction before");
@@ -200,6 +203,10 @@ impl Transactions {
             self.look_at_again(id);
         }
         out.push(Output::Reply { ticket, answer, of });
+    }
+
+    fn is_completing(&self, id: &Name) -> bool {
+        self.by_id.get(id).is_some_and(|transaction| transaction.state.status.is_completing())
     }
 
     /// The transaction that a producer writes in, if it may.
@@ -222,7 +229,7 @@ impl Transactions {
         out: &mut Vec<Output>,
     ) -> Result<Answer, Refusal> {
         // Checked first, because the producer may already use its next producer id.
-        if self.by_id.get(&writer.id).is_some_and(|transaction| transaction.state.status.is_completing()) {
+        if self.is_completing(&writer.id) {
             return Err(Refusal::Concurrent);
         }
         let transaction = self.written_by(writer)?;

@@ -12,6 +12,7 @@ mod list_groups;
 mod offset_commit;
 mod offset_delete;
 mod offset_fetch;
+mod offset_partitions;
 mod sync_group;
 
 use host::Host;
@@ -21,8 +22,8 @@ use protocol::messages::{StrBytes, string};
 use roles::controller::Image;
 use roles::group::{CommittedPartition, Name};
 
-pub(super) use self::offset_commit::topics_remain;
 pub(super) use self::offset_fetch::is_still_coordinator;
+pub(super) use self::offset_partitions::{OffsetPartitions, TopicKey};
 use crate::cluster::Cluster;
 
 /// The error code for an offset commit to a topic or partition that is not in the metadata. A node that has not caught

@@ -5,16 +5,17 @@ use std::sync::Arc;
 use futures_util::future::join_all;
 use host::Host;
 use model::PartitionId;
-use protocol::messages::add_partitions_to_txn_request::{AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction};
+use protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTransaction;
 use protocol::messages::add_partitions_to_txn_response::{
     AddPartitionsToTxnPartitionResult, AddPartitionsToTxnResult, AddPartitionsToTxnTopicResult,
 };
-use protocol::messages::{AddPartitionsToTxnRequest, AddPartitionsToTxnResponse};
+use protocol::messages::{AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, TopicName};
 use protocol::{ErrorCode, NO_ERROR};
 use roles::group::Name;
 use roles::transaction::{Answer, Ask};
 
 use super::{PRODUCER_FENCED_SINCE, send, writer};
+use crate::api::records::repeats::merge_repeats;
 use crate::api::{Handler, RequestContext, Services};
 use crate::coordinator::is_internal;
 
@@ -51,50 +52,53 @@ pub(super) fn add_partitions<H: Host>(
     let AddPartitionsToTxnTransaction { transactional_id, producer_id, producer_epoch, verify_only, topics, .. } =
         transaction;
     let image = services.cluster.image();
-    let exists = |topic: &AddPartitionsToTxnTopic, index: i32| {
-        let id = image.topic_ids.get(topic.name.as_str());
-        id.is_some_and(|&topic| image.partition(PartitionId { topic, index }).is_some())
-    };
-    let all = || topics.iter().flat_map(|topic| topic.partitions.iter().map(move |&index| (topic, index)));
-    let refusal = |(topic, index): (&AddPartitionsToTxnTopic, i32)| {
+    let refusal = |name: &TopicName, index: i32| {
         // The earlier versions are those of clients, which add `__consumer_offsets` by AddOffsetsToTxn.
-        if version < BATCHED_SINCE && is_internal(&topic.name) {
+        if version < BATCHED_SINCE && is_internal(name) {
             return Some(ErrorCode::TopicAuthorizationFailed);
         }
-        (!exists(topic, index)).then(|| services.cluster.unknown(&image, ErrorCode::UnknownTopicOrPartition))
+        let known = image.topic_ids.get(name.as_str()).and_then(|&topic| image.partition(PartitionId { topic, index }));
+        known.is_none().then(|| services.cluster.unknown(&image, ErrorCode::UnknownTopicOrPartition))
     };
-    let refusals: Vec<Option<ErrorCode>> = all().map(refusal).collect();
-    let partitions: Vec<(Name, i32)> = all().map(|(topic, index)| (topic.name.as_str().into(), index)).collect();
+    let mut topics: Vec<_> = topics.into_iter().map(|topic| (topic.name, topic.partitions)).collect();
+    let is_refused = each(&topics).any(|(name, index)| refusal(name, index).is_some());
+    // Otherwise Kafka's response repeats what the request repeats.
+    if is_refused || verify_only {
+        topics = merge_repeats(topics.into_iter(), |index| *index, std::mem::swap);
+    }
+    // If any partition is refused, none is added.
+    let refusals: Vec<i16> = each(&topics)
+        .map(|(name, index)| refusal(name, index).unwrap_or(ErrorCode::OperationNotAttempted).code())
+        .collect();
+    let partitions: Vec<(Name, i32)> = each(&topics).map(|(name, index)| (name.as_str().into(), index)).collect();
     let count = partitions.len();
     let writer = writer(&transactional_id, producer_id, producer_epoch);
     let command = if verify_only { Ask::Verify { writer, partitions } } else { Ask::Add { writer, partitions } };
-    let reply = refusals.iter().all(Option::is_none).then(|| send(services, command));
+    let reply = (!is_refused).then(|| send(services, command));
     async move {
-        let mut codes: Vec<i16> = match reply {
-            // If any partition is refused, none is added.
-            None => {
-                refusals.into_iter().map(|error| error.unwrap_or(ErrorCode::OperationNotAttempted).code()).collect()
-            }
+        let verified = |has| if has { NO_ERROR } else { ErrorCode::TransactionAbortable.code() };
+        let codes = match reply {
+            None => refusals,
             Some(reply) => match reply.await {
-                Ok(Answer::Verified(has)) => has
-                    .into_iter()
-                    .map(|has| if has { NO_ERROR } else { ErrorCode::TransactionAbortable.code() })
-                    .collect(),
+                Ok(Answer::Verified(has)) => has.into_iter().map(verified).collect(),
                 Ok(_) => vec![NO_ERROR; count],
                 Err(error) => vec![error.transaction_code(PRODUCER_FENCED_SINCE <= version); count],
             },
         };
-        codes.reverse();
-        let results = topics.into_iter().map(|topic| {
-            let partition = |index: i32| {
-                let code = codes.pop().unwrap_or(NO_ERROR);
+        let mut codes = codes.into_iter();
+        let results = topics.into_iter().map(|(name, indexes)| {
+            let partition = |(index, code)| {
                 AddPartitionsToTxnPartitionResult::default().with_partition_index(index).with_partition_error_code(code)
             };
-            let partitions = topic.partitions.into_iter().map(partition).collect();
-            AddPartitionsToTxnTopicResult::default().with_name(topic.name).with_results_by_partition(partitions)
+            let partitions = indexes.into_iter().zip(&mut codes).map(partition).collect();
+            AddPartitionsToTxnTopicResult::default().with_name(name).with_results_by_partition(partitions)
         });
         AddPartitionsToTxnResult::default()
             .with_topic_results(results.collect())
             .with_transactional_id(transactional_id)
     }
+}
+
+fn each(topics: &[(TopicName, Vec<i32>)]) -> impl Iterator<Item = (&TopicName, i32)> {
+    topics.iter().flat_map(|(name, indexes)| indexes.iter().map(move |&index| (name, index)))
 }

@@ -3,16 +3,14 @@
 use std::sync::Arc;
 
 use host::Host;
-use model::PartitionId;
+use protocol::ErrorCode;
 use protocol::messages::txn_offset_commit_response::{TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic};
 use protocol::messages::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
-use protocol::{ErrorCode, NO_ERROR};
-use roles::group::{Answer, Ask, CommittedPartition, Groups, Name, OffsetCommit};
+use roles::group::{Answer, Ask, CommittedPartition, Groups, OffsetCommit, Refusal};
 
 use super::{ClientSupport, verify_partition, writer};
-use crate::api::groups::{committed, name, name_or_none, topics_remain, unknown_topic_code};
+use crate::api::groups::{OffsetPartitions, TopicKey, committed, name, name_or_none};
 use crate::api::{Handler, RequestContext, Services};
-use crate::coordinator::errors::group_code;
 use crate::coordinator::{GROUPS_TOPIC, partition_of};
 use crate::replication::partition::Transaction;
 
@@ -23,49 +21,37 @@ impl Handler for TxnOffsetCommitRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> TxnOffsetCommitResponse {
         let (services, version) = (&context.services, context.version);
         let image = services.cluster.image();
-        let (mut partitions, mut topics) = (Vec::new(), Vec::new());
-        for topic in request.topics.iter().filter(|topic| !topic.partitions.is_empty()) {
-            let id = image.topic_ids.get(topic.name.as_str()).copied();
-            let topic_name: Name = topic.name.as_str().into();
-            let responses = topic.partitions.iter().map(|requested| {
-                let index = requested.partition_index;
-                let response = TxnOffsetCommitResponsePartition::default().with_partition_index(index);
-                if id.and_then(|topic| image.partition(PartitionId { topic, index })).is_none() {
-                    return response.with_error_code(unknown_topic_code(
-                        &services.cluster,
-                        &image,
-                        ErrorCode::UnknownTopicOrPartition,
-                    ));
-                }
-                let metadata = requested.committed_metadata.as_ref();
-                let (offset, epoch) = (requested.committed_offset, requested.committed_leader_epoch);
-                partitions.push(committed(&topic_name, index, offset, epoch, metadata));
-                response
-            });
-            let responses = responses.collect();
-            topics
-                .push(TxnOffsetCommitResponseTopic::default().with_name(topic.name.clone()).with_partitions(responses));
+        let (mut requested, mut partitions) = (OffsetPartitions::default(), Vec::new());
+        for topic in &request.topics {
+            let key = TopicKey::Name(topic.name.clone());
+            let existing =
+                requested.add((&services.cluster, &image), key, &topic.partitions, |one| one.partition_index);
+            partitions.extend(existing.into_iter().map(|(topic, one)| {
+                let metadata = one.committed_metadata.as_ref();
+                committed(&topic, one.partition_index, one.committed_offset, one.committed_leader_epoch, metadata)
+            }));
         }
-        let remain = topics_remain(&services.cluster, &image, &partitions);
-        let codes = match stage(services, version, &request, partitions, remain).await {
-            Ok(results) => results,
-            Err(code) => vec![code_for_version(version, code); topics.iter().map(|topic| topic.partitions.len()).sum()],
+        let results = stage(services, version, &request, partitions, requested.topics_remain(&services.cluster)).await;
+        let partition = |(index, code)| {
+            TxnOffsetCommitResponsePartition::default().with_partition_index(index).with_error_code(code)
         };
-        let requested =
-            topics.iter_mut().flat_map(|topic| &mut topic.partitions).filter(|one| one.error_code == NO_ERROR);
-        requested.zip(codes).for_each(|(partition, code)| partition.error_code = code);
-        TxnOffsetCommitResponse::default().with_topics(topics)
+        let topics = requested.finish(results.map_err(|code| code_for_version(version, code)));
+        let topics = topics.into_iter().map(|(key, codes)| {
+            let partitions = codes.into_iter().map(partition).collect();
+            TxnOffsetCommitResponseTopic::default().with_name(key.name()).with_partitions(partitions)
+        });
+        TxnOffsetCommitResponse::default().with_topics(topics.collect())
     }
 }
 
-/// Stages the offsets in the group coordinator. Returns the error code of each partition.
+/// Stages the offsets in the group coordinator. Returns the result for each partition.
 async fn stage<H: Host>(
     services: &Arc<Services<H>>,
     version: i16,
     request: &TxnOffsetCommitRequest,
     partitions: Vec<CommittedPartition>,
     topics_remain: impl FnOnce() -> bool + Send + 'static,
-) -> Result<Vec<i16>, i16> {
+) -> Result<Vec<Result<(), Refusal>>, i16> {
     if partitions.is_empty() {
         return Ok(Vec::new());
     }
@@ -97,9 +83,7 @@ async fn stage<H: Host>(
     };
     let stage = Ask::Stage { commit, producer, epoch };
     match services.coordinators.send_if::<Groups>(stage, Box::new(precondition)).await {
-        Ok(Answer::Committed(results)) => {
-            Ok(results.into_iter().map(|one| one.map_or_else(|error| group_code(&error), |()| NO_ERROR)).collect())
-        }
+        Ok(Answer::Committed(results)) => Ok(results),
         Ok(_) => Err(ErrorCode::UnknownServerError.code()),
         Err(error) => Err(error.code()),
     }

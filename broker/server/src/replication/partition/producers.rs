@@ -70,7 +70,7 @@ impl<H: Host> Partition<H> {
     }
 
     /// Whether a producer's batch is new, a duplicate, or out of sequence.
-    pub(super) fn admit(
+    pub(super) fn check_sequence(
         &self,
         state: &State<H>,
         stamp: &ProducerStamp,
