@@ -50,9 +50,9 @@ pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>) {
         let dirtiest = dirtiest(&replicas, |id| uncleanable.contains(&id) || retry_at.contains_key(&id));
         let ratio = dirtiest.as_ref().map(|(due, _)| due.dirty_ratio());
         replicas.counters.cleaner.record_check(host.now(), ratio, uncleanable.len());
-        let backoff = replicas.config.cleaner_backoff;
+        let backoff = replicas.cluster.current_config().cleaner_backoff;
         let Some((_, partition)) = dirtiest else {
-            host.sleep(backoff).await;
+            replicas.cluster.sleep_for(|config| config.cleaner_backoff).await;
             continue;
         };
         match compact(&replicas, &partition).await {
@@ -125,7 +125,7 @@ async fn run_compaction<H: Host>(
     stats: &mut Stats,
 ) -> Result<Outcome, PartitionError> {
     let host = &replicas.host;
-    let begun = partition.begin_compaction(host.wall_clock(), replicas.config.cleaner_key_bytes_max);
+    let begun = partition.begin_compaction(host.wall_clock(), replicas.cluster.current_config().cleaner_key_bytes_max);
     let Some(mut compacting) = begun else { return Ok(Outcome::Aborted) };
     if !is_fully_replicated(replicas, partition.id) && !host.planted().has(Bug::MarkerRemovedBeforeReplicated) {
         compacting.keep_markers();
@@ -141,7 +141,7 @@ async fn run_compaction<H: Host>(
                 stats.batches_rewritten += rewritten.len();
                 stats.records_kept += rewritten.iter().map(|batch| batch.kept.len()).sum::<usize>();
                 partition.will_be_rewritten(rewritten);
-                let until = host.now() + pause(bytes, replicas.config.cleaner_bytes_per_second_max);
+                let until = host.now() + pause(bytes, replicas.cluster.current_config().cleaner_bytes_per_second_max);
                 while host.now() < until && !partition.is_removed() {
                     host.sleep(until.since(host.now()).min(SLEEP_MAX)).await;
                 }
