@@ -235,7 +235,8 @@ fn end(draft: &mut Draft, producer: usize, fields: Value) {
 pub(super) fn write_markers(draft: &mut Draft) {
     let producer = transactional_producer(draft);
     let marker = json!({
-        "producer_epoch": format!("@producer{producer}.epoch{}", draft.pick(&["", "", "-1", "+1"])),
+        // After a marker from the future, Kafka never completes the producer's next transaction.
+        "producer_epoch": format!("@producer{producer}.epoch{}", draft.pick(&["", "", "-1"])),
         "transaction_result": draft.chance(30),
         "topics": draft.topics_with("partition_indexes", |_, index| json!(index)),
         // A higher epoch would fence the real coordinator, whose epoch depends on the broker's past.
