@@ -280,7 +280,7 @@ impl ServerKey {
             Shape::Topics(setting) => match setting.kind {
                 Kind::Integer { from, .. } => Some(from),
                 Kind::Boolean => None,
-                Kind::Ratio | Kind::OneOf(_) | Kind::SomeOf(_) | Kind::Replicas => return None,
+                Kind::Ratio | Kind::OneOf(_) | Kind::SomeOf(_) | Kind::Replicas | Kind::Text(_) => return None,
             },
         };
         Some(ServerKey { name, number_min })

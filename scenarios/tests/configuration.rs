@@ -36,7 +36,7 @@ fn another_value(key: &Key, default: Option<&str>) -> String {
             Kind::Boolean => vec!["true".into(), "false".into()],
             Kind::Ratio => vec!["0.25".into()],
             Kind::OneOf(all) | Kind::SomeOf(all) => words(all),
-            Kind::Replicas => words(&["*"]),
+            Kind::Replicas | Kind::Text(_) => words(&["*"]),
         },
     };
     values.into_iter().find(|value| Some(value.trim_matches('"')) != default).unwrap()

@@ -11,10 +11,11 @@ use std::sync::mpsc::channel;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
-use server::{Config, LogFormat};
+use server::{Config, LogFormat, LogLevel};
 use tracing_appender::non_blocking::{ErrorCounter, NonBlockingBuilder, WorkerGuard};
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::MakeWriter;
+use tracing_subscriber::reload::Handle;
 
 use crate::config_file;
 
@@ -25,6 +26,10 @@ const PATIENCE: Duration = Duration::from_secs(2);
 
 /// Ends with the node's log: what waits is written then, if anybody reads it.
 static QUEUE: Mutex<Option<WorkerGuard>> = Mutex::new(None);
+
+/// Replaces the filter with the initial one and these further directives.
+type SetFilter = Box<dyn Fn(&str) + Send + Sync>;
+static SET_FILTER: OnceLock<SetFilter> = OnceLock::new();
 
 /// Begins the log with who this is, and how it was set up. `RUST_LOG` has the last word over `log.level`.
 pub(crate) fn start(config: &Config) {
@@ -40,11 +45,40 @@ pub(crate) fn start(config: &Config) {
 }
 
 fn subscribe(format: LogFormat, filter: EnvFilter, queue: impl for<'a> MakeWriter<'a> + Send + Sync + 'static) {
+    let initial = filter.to_string();
     let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(queue).with_target(false);
     match format {
-        LogFormat::Text => log.with_ansi(stderr().is_terminal()).init(),
-        LogFormat::Json => log.json().flatten_event(true).with_current_span(false).with_span_list(false).init(),
+        LogFormat::Text => {
+            let log = log.with_ansi(stderr().is_terminal()).with_filter_reloading();
+            keep_handle(initial, log.reload_handle());
+            log.init();
+        }
+        LogFormat::Json => {
+            let log = log.json().flatten_event(true).with_current_span(false).with_span_list(false);
+            let log = log.with_filter_reloading();
+            keep_handle(initial, log.reload_handle());
+            log.init();
+        }
     }
+}
+
+fn keep_handle<S: 'static>(initial: String, handle: Handle<EnvFilter, S>) {
+    // Of two directives for one target the later counts.
+    let set = move |directives: &str| drop(handle.reload(EnvFilter::new(format!("{initial},{directives}"))));
+    let _first = SET_FILTER.set(Box::new(set));
+}
+
+/// See [`host::Host::set_log_filter`].
+pub(crate) fn set_filter(directives: &str) {
+    if let Some(set) = SET_FILTER.get() {
+        set(directives);
+    }
+}
+
+/// The level that `RUST_LOG` sets for all modules, if it does.
+pub(crate) fn level_of_environment() -> Option<LogLevel> {
+    let directives = EnvFilter::try_from_default_env().ok()?.to_string();
+    LogLevel::ALL.into_iter().find(|level| directives.split(',').any(|one| one.eq_ignore_ascii_case(level.name())))
 }
 
 /// Writes what still waits. Nothing that is logged after this is seen.

@@ -2,9 +2,11 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking")]
 #![allow(clippy::disallowed_methods, reason = "these tests run real processes on real files")]
 
+mod admin_requests;
 mod cluster;
 mod configuration;
 mod deploy;
+mod dynamic_settings;
 mod features;
 mod listeners;
 mod log_dump;

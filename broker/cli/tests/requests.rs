@@ -14,15 +14,15 @@ use tempfile::TempDir;
 
 use crate::support::{Running, broker, single};
 
-const TIMEOUT: Duration = Duration::from_secs(60);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 const TOPIC_RESOURCE: i8 = 2;
 
-async fn connect(home: &TempDir, address: &str) -> Channel<RealHost> {
+pub(crate) async fn connect(home: &TempDir, address: &str) -> Channel<RealHost> {
     let host = RealHost::new(home.path().join("client")).unwrap();
     Channel::connect(&host, &address.parse().unwrap(), "test", TIMEOUT).await.unwrap()
 }
 
-async fn connect_to_new_broker() -> (TempDir, Running, Channel<RealHost>) {
+pub(crate) async fn connect_to_new_broker() -> (TempDir, Running, Channel<RealHost>) {
     let home = tempfile::tempdir().unwrap();
     let (node, address) = single(home.path().join("data").to_str().unwrap());
     let channel = connect(&home, &address).await;
@@ -33,7 +33,7 @@ async fn receive<R: RequestMessage>(channel: &mut Channel<RealHost>, version: i1
     decode_response::<R>(version, channel.receive().await.unwrap().1).unwrap()
 }
 
-fn create(topic: &str) -> CreateTopicsRequest {
+pub(crate) fn create(topic: &str) -> CreateTopicsRequest {
     let topic = create_topics_request::CreatableTopic::default().with_name(topic_name(topic));
     let topic = topic.with_num_partitions(1).with_replication_factor(1);
     CreateTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(60_000)

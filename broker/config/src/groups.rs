@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use model::Planted;
-use protocol::consumer_protocol::{decode_assignment, encode_assignment};
+use protocol::consumer_protocol::{decode_assignment, encode_assignment_for};
+use roles::controller::ConsumerTimers;
 use roles::group::{AssignmentFormat, Migration, Settings};
 
 use crate::table::{INT_MAX, SHORT_MAX};
@@ -60,6 +61,22 @@ table! {
         "group.consumer.heartbeat.interval.ms" => consumer_heartbeat_interval: Duration = Duration::from_secs(5),
             milliseconds(1, INT_MAX);
 
+        /// The shortest `consumer.session.timeout.ms` that can be set for a group.
+        "group.consumer.min.session.timeout.ms" => consumer_session_timeout_min: Duration = Duration::from_secs(45),
+            milliseconds(1, INT_MAX);
+
+        /// The longest `consumer.session.timeout.ms` that can be set for a group.
+        "group.consumer.max.session.timeout.ms" => consumer_session_timeout_max: Duration = Duration::from_secs(60),
+            milliseconds(1, INT_MAX);
+
+        /// The shortest `consumer.heartbeat.interval.ms` that can be set for a group.
+        "group.consumer.min.heartbeat.interval.ms"
+            => consumer_heartbeat_interval_min: Duration = Duration::from_secs(5), milliseconds(1, INT_MAX);
+
+        /// The longest `consumer.heartbeat.interval.ms` that can be set for a group.
+        "group.consumer.max.heartbeat.interval.ms"
+            => consumer_heartbeat_interval_max: Duration = Duration::from_secs(15), milliseconds(1, INT_MAX);
+
         /// The maximum number of members of a consumer group.
         "group.consumer.max.size" => consumer_size_max: usize = INT_MAX as usize, count(1, INT_MAX);
 
@@ -74,10 +91,6 @@ table! {
 /// Kafka's keys that are accepted with a warning and have no effect. A name that ends with a dot is a prefix.
 pub(crate) const NO_EFFECT: &[&str] = &[
     "group.consumer.assignors",
-    "group.consumer.max.heartbeat.interval.ms",
-    "group.consumer.max.session.timeout.ms",
-    "group.consumer.min.heartbeat.interval.ms",
-    "group.consumer.min.session.timeout.ms",
     "group.consumer.regex.refresh.interval.ms",
     "group.coordinator.",
     "group.share.",
@@ -97,6 +110,16 @@ const POLICIES: [(&str, Migration); 4] = [
 ];
 
 impl GroupConfig {
+    /// The defaults and bounds against which the controller checks the settings of a group.
+    pub fn consumer_timers(&self) -> ConsumerTimers {
+        ConsumerTimers {
+            session_timeout: self.consumer_session_timeout,
+            session_timeouts: self.consumer_session_timeout_min..=self.consumer_session_timeout_max,
+            heartbeat_interval: self.consumer_heartbeat_interval,
+            heartbeat_intervals: self.consumer_heartbeat_interval_min..=self.consumer_heartbeat_interval_max,
+        }
+    }
+
     /// The settings of the group role.
     pub fn settings(&self, planted: Planted) -> Settings {
         Settings {
@@ -109,7 +132,7 @@ impl GroupConfig {
             offsets_retention: self.offsets_retention,
             offsets_check_interval: self.offsets_check_interval,
             migration: self.migration,
-            assignments: AssignmentFormat { read: decode_assignment, write: encode_assignment },
+            assignments: AssignmentFormat { read: decode_assignment, write: encode_assignment_for },
             planted,
         }
     }

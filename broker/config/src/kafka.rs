@@ -5,10 +5,12 @@
 
 use std::fmt::Write;
 
+use roles::controller::CLEANER_RATE;
+
 use crate::entries::{Entries, Entry, Origin, Value};
 use crate::keys::{Key, keys};
 use crate::problem::{Problem, Severity};
-use crate::{VOID, groups, node, transactions};
+use crate::{Config, VOID, groups, node, transactions};
 
 /// How one of Kafka's keys is treated.
 #[derive(Clone, Copy)]
@@ -37,7 +39,7 @@ const NO_PLUGINS: &str = "Java classes cannot be loaded: remove the key";
 const ALWAYS_ON: &str = "this cannot be turned off: remove the key";
 const USE_LISTENERS: &str = "set the host and port in `listeners`";
 const USE_ADVERTISED: &str = "set the host and port in `advertised.listeners`";
-const USE_MAX_CONNECTIONS: &str = "only `max.connections` limits connections";
+const SET_DYNAMICALLY: &str = "set it on the running cluster, for example with `kafka-configs`";
 const USE_THROTTLE: &str = "set it on the running cluster, for example with `broker reassign start --throttle`";
 
 /// A name that ends with a dot is a prefix. Among aliases of one key, the first has priority, as in Kafka.
@@ -56,9 +58,9 @@ const KEYS: &[(&str, Meaning)] = &[
     ("port", Replaced(USE_LISTENERS)),
     ("advertised.host.name", Replaced(USE_ADVERTISED)),
     ("advertised.port", Replaced(USE_ADVERTISED)),
-    ("max.connection.creation.rate", Replaced(USE_MAX_CONNECTIONS)),
-    ("max.connections.per.ip", Replaced(USE_MAX_CONNECTIONS)),
-    ("max.connections.per.ip.overrides", Replaced(USE_MAX_CONNECTIONS)),
+    ("max.connection.creation.rate", Replaced(SET_DYNAMICALLY)),
+    ("max.connections.per.ip", Replaced(SET_DYNAMICALLY)),
+    ("max.connections.per.ip.overrides", Replaced(SET_DYNAMICALLY)),
     ("leader.replication.throttled.rate", Replaced(USE_THROTTLE)),
     ("follower.replication.throttled.rate", Replaced(USE_THROTTLE)),
     ("ssl.", Refused(NO_SECURITY)),
@@ -85,14 +87,9 @@ const KEYS: &[(&str, Meaning)] = &[
     ),
 ];
 
-/// Kafka's type for this key is `double`, and its default is written as 1.7976931348623157E308.
-const DOUBLE: &str = "log.cleaner.io.max.bytes.per.second";
-
 /// Keys of the table that are only checked, and reported by DescribeConfigs.
-const STORED_ONLY: [&str; 7] = [
+const STORED_ONLY: [&str; 5] = [
     "log.cleaner.threads",
-    "log.flush.interval.messages",
-    "log.flush.interval.ms",
     "log.local.retention.bytes",
     "log.local.retention.ms",
     "log.preallocate",
@@ -127,6 +124,22 @@ pub fn canonical_name(name: &str) -> &str {
     }
 }
 
+/// Kafka's keys that are not in the table but have a value on a node with `config`: alternative names, in their own
+/// unit if the value is a whole number of it, and keys with a fixed value.
+pub fn derived_keys(config: &Config) -> impl Iterator<Item = (&'static str, Option<String>)> {
+    let value = |key| Key::named(key)?.value(config);
+    let scaled = move |key, unit: i64| {
+        let number: i64 = value(key)?.parse().ok()?;
+        (number < 0 || number % unit == 0).then(|| if number < 0 { number } else { number / unit }.to_string())
+    };
+    KEYS.iter().filter_map(move |(name, meaning)| match *meaning {
+        Alias(ours, 1) | AliasFrom(ours, _) => Some((*name, value(ours))),
+        Alias(ours, unit) => Some((*name, scaled(ours, unit))),
+        Only(allowed, _) => Some((*name, Some(allowed.into()))),
+        NoEffect | Replaced(_) | Refused(_) => None,
+    })
+}
+
 /// True for the keys of the table and for all of Kafka's that are listed here.
 pub(crate) fn is_known(name: &str) -> bool {
     Key::named(name).is_some() || meaning(name).is_some()
@@ -143,7 +156,7 @@ pub(crate) fn translate(entries: &mut Entries) -> Vec<Problem> {
             problems.push(entry.key_problem(Severity::NoEffect, format!("{} has no effect", entry.name), "remove it"));
         }
     }
-    if let Some(Entry { value: value @ (Value::Untyped(_) | Value::Fraction(_)), .. }) = entries.get_mut(DOUBLE)
+    if let Some(Entry { value: value @ (Value::Untyped(_) | Value::Fraction(_)), .. }) = entries.get_mut(CLEANER_RATE)
         && let (None, Ok(number)) = (value.integer(), value.text().parse::<f64>())
     {
         *value = Value::Integer((number as i64).to_string());

@@ -13,6 +13,7 @@
 #[macro_use]
 mod table;
 
+mod dynamic;
 mod entries;
 pub mod groups;
 mod kafka;
@@ -28,7 +29,7 @@ pub mod transactions;
 mod values;
 
 pub use entries::Value;
-pub use kafka::canonical_name;
+pub use kafka::{canonical_name, derived_keys};
 pub use node::{Config, FlushPolicy, LogFormat, LogLevel, ReplicaSelector, VOID, Voter};
 pub use problem::{ConfigError, Problem, Severity};
 pub use sources::{ENVIRONMENT_PREFIX, FILE_BYTES_MAX, Loaded, Sources, apply};

@@ -2,7 +2,9 @@
 
 use std::fmt::Write;
 
-use roles::controller::{BROKER_SETTINGS, BrokerSetting, TOPIC_SETTINGS, TopicSetting};
+use roles::controller::{
+    BrokerSetting, CLIENT_METRICS_SETTINGS, DYNAMIC_KEYS, GROUP_SETTINGS, TOPIC_SETTINGS, TopicSetting,
+};
 
 use crate::keys::{Key, Shape, Unit, keys};
 use crate::values::{Form, write};
@@ -40,11 +42,13 @@ pub fn markdown() -> String {
          A setting of a topic has the first of these values that is set:\n\n\
          1. the topic's own: `broker topic create --config`, `broker topic alter --config`, or a client's CreateTopics and \
          IncrementalAlterConfigs\n\
-         2. the cluster's, under the key of a node: `broker topic alter --cluster-wide --config`, or IncrementalAlterConfigs of the \
+         2. the broker's own, under the key of a node: IncrementalAlterConfigs of that broker; not for `min.insync.replicas`\n\
+         3. the cluster's, under the same key: `broker topic alter --cluster-wide --config`, or IncrementalAlterConfigs of the \
          broker with the empty name\n\
-         3. the one in the node's configuration file, under the same key\n\
-         4. the default\n\n\
-         Changes to the first two take effect on every replica at once, without a restart.\n\n\
+         4. the one in the node's configuration file, under the same key\n\
+         5. the default\n\n\
+         Changes to the first three take effect at once, without a restart. White space around a value is ignored, and \
+         `true` and `false` can be in any letter case.\n\n\
          | Setting of a topic | Key of a node | Type | Default | Meaning |\n|---|---|---|---|---|\n",
     );
     for key in keys() {
@@ -57,16 +61,35 @@ pub fn markdown() -> String {
         let default = if default.is_empty() { "none".into() } else { format!("`{default}`") };
         let _ = writeln!(text, "| `{name}` | | {} | {default} | {means} |", takes(&Form::of_kind(*kind)));
     }
-    text.push_str(
+    let dynamic_keys = DYNAMIC_KEYS.map(|(name, _)| format!("`{name}`")).join(", ");
+    let _ = write!(
+        text,
         "\n## Settings of running brokers\n\n\
-         These cannot be in the configuration file. Set them with IncrementalAlterConfigs, for one broker by its id, or for all \
-         brokers by the empty name. `broker reassign start --throttle` sets them for a move.\n\n\
-         | Setting of a broker | Type | Default | Meaning |\n|---|---|---|---|\n",
+         `kafka-configs` (IncrementalAlterConfigs) changes a setting for one broker, or for all with `--broker-defaults`. A \
+         broker's own value overrides the cluster's, which overrides the configuration file. This works for the defaults \
+         for topics above, and for {dynamic_keys}.\n\n\
+         The following can only be set in this way; `broker reassign start --throttle` sets the throttles for a move. Any \
+         other key is refused, including `listeners`, `listener.name.*`, `metric.reporters` and `config.providers`.\n\n{}\
+         \n## Settings of groups\n\n\
+         Set these with `kafka-configs --entity-type groups`. They can be set before the group exists, and stay when it is \
+         deleted.\n\n{}\
+         \n## Client metrics subscriptions\n\n{}\
+         \n## Loggers\n\n{}",
+        table(BrokerSetting::all()),
+        table(GROUP_SETTINGS.settings.iter()),
+        table(CLIENT_METRICS_SETTINGS.settings.iter()),
+        include_str!("reference/loggers.md"),
     );
-    for BrokerSetting { name, kind, default, means } in BROKER_SETTINGS {
-        let _ = writeln!(text, "| `{name}` | {} | `{default}` | {means} |", takes(&Form::of_kind(*kind)));
-    }
     text + &kafka::markdown()
+}
+
+fn table(settings: impl Iterator<Item = &'static BrokerSetting>) -> String {
+    let mut text = String::from("| Setting | Type | Default | Meaning |\n|---|---|---|---|\n");
+    for BrokerSetting { name, kind, default, means } in settings {
+        let default = if default.is_empty() { "none".into() } else { format!("`{default}`") };
+        let _ = writeln!(text, "| `{name}` | {} | {default} | {means} |", takes(&Form::of_kind(*kind)));
+    }
+    text
 }
 
 /// A TOML file with every key at its default. A key without a plain default is commented out.
@@ -118,7 +141,11 @@ fn takes(form: &Form) -> String {
                 Unit::Bytes => "Bytes",
                 Unit::Milliseconds => "Milliseconds",
             };
-            if *to == i64::MAX { format!("{unit}, {from} or more") } else { format!("{unit}, {from} to {to}") }
+            match (*from, *to) {
+                (i64::MIN, _) => unit.into(),
+                (_, i64::MAX) => format!("{unit}, {from} or more"),
+                _ => format!("{unit}, {from} to {to}"),
+            }
         }
         Form::Ratio => "Number from 0 to 1".into(),
         Form::Boolean => "`true` or `false`".into(),

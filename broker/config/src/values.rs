@@ -41,6 +41,7 @@ impl Form {
                 Form::Text(format!("{}, or several separated by commas", quoted(words).join(" or ")))
             }
             Kind::Replicas => Form::Text("`*`, or a list of `partition:broker` separated by commas".into()),
+            Kind::Text(syntax) => Form::Text(syntax.description().into()),
         }
     }
 

@@ -58,7 +58,7 @@ fn usual_tuning_is_accepted_with_warnings() {
                 log.cleaner.io.max.bytes.per.second=1.7976931348623157E308\n";
     let words = ["can be removed: ", "num.io.threads", "log.cleaner.threads", "fetch.max.bytes", "`metrics.listener`"];
     assert_eq!(warned(properties(text), &words), Config::default());
-    warned(properties("log.flush.interval.ms=1000"), &["can be removed: log.flush.interval.ms"]);
+    warned(properties("log.roll.jitter.ms=1000"), &["can be removed: log.roll.jitter.ms"]);
     assert_eq!(properties("max.connections=2147483647").read().unwrap().config.connections_max, 2_147_483_647);
 }
 

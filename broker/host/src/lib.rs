@@ -108,6 +108,10 @@ pub trait Host: Clone + Send + Sync + 'static {
     /// Returns memory that the allocator keeps after it was freed to the operating system. May take milliseconds.
     fn release_free_memory(&self) {}
 
+    /// Changes what the process logs. `directives` are like those of `RUST_LOG`, and replace those of the last call. A
+    /// simulated node has no log of its own.
+    fn set_log_filter(&self, _directives: &str) {}
+
     /// The bugs planted here: [`Planted::NONE`] on every real host.
     fn planted(&self) -> Planted;
 }

@@ -50,6 +50,7 @@ pub struct RealHost {
     /// For the log.
     topics: Arc<TopicNames>,
     hook: Option<Hook>,
+    log_filter: fn(&str),
 }
 
 impl RealHost {
@@ -73,13 +74,26 @@ impl RealHost {
     fn on(disk: impl FnOnce() -> io::Result<RealDisk>) -> io::Result<RealHost> {
         let runtime = Handle::try_current().map_err(|error| io::Error::new(io::ErrorKind::Unsupported, error))?;
         open_files::raise_limit();
-        Ok(RealHost { disk: disk()?, runtime, origin: Instant::now(), topics: Arc::default(), hook: None })
+        Ok(RealHost {
+            disk: disk()?,
+            runtime,
+            origin: Instant::now(),
+            topics: Arc::default(),
+            hook: None,
+            log_filter: |_| {},
+        })
     }
 
     /// Tells `hook` every event too, beside the log: metrics count there. It runs inside the broker, so it must be quick.
     #[must_use]
     pub fn with_hook(self, hook: impl Fn(&Event) + Send + Sync + 'static) -> RealHost {
         RealHost { hook: Some(Arc::new(hook)), ..self }
+    }
+
+    /// Has `set` carry out [`Host::set_log_filter`]: the log belongs to the program.
+    #[must_use]
+    pub fn with_log_filter(self, set: fn(&str)) -> RealHost {
+        RealHost { log_filter: set, ..self }
     }
 }
 
@@ -98,6 +112,10 @@ impl Host for RealHost {
 
     fn connect(&self, endpoint: &Endpoint) -> impl Future<Output = io::Result<RealConnection>> + Send {
         RealConnection::open(endpoint.clone())
+    }
+
+    fn set_log_filter(&self, directives: &str) {
+        (self.log_filter)(directives);
     }
 
     fn now(&self) -> Time {

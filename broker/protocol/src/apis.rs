@@ -58,6 +58,8 @@ macro_rules! for_each_api {
             AlterPartitionReassignments(AlterPartitionReassignmentsRequest) 0..=1, All, Exclusive, [Alter Cluster];
             ListPartitionReassignments(ListPartitionReassignmentsRequest) 0..=0, All, Query, [Describe Cluster];
             OffsetDelete(OffsetDeleteRequest) 0..=0, Broker, Exclusive, [Delete Group, Read Topic];
+            DescribeClientQuotas(DescribeClientQuotasRequest) 0..=1, All, Query, [DescribeConfigs Cluster];
+            DescribeUserScramCredentials(DescribeUserScramCredentialsRequest) 0..=0, All, Query, [Describe Cluster];
             Vote(VoteRequest) 0..=2, Controller, Exclusive, [ClusterAction Cluster];
             BeginQuorumEpoch(BeginQuorumEpochRequest) 0..=1, Controller, Exclusive, [ClusterAction Cluster];
             EndQuorumEpoch(EndQuorumEpochRequest) 0..=1, Controller, Exclusive, [ClusterAction Cluster];

@@ -59,11 +59,21 @@ impl Subscription {
 
 /// What a consumer gets.
 pub fn encode_assignment(partitions: &Partitions) -> Bytes {
+    encode_assignment_in(ASSIGNMENT_VERSION, partitions)
+}
+
+/// Encodes an assignment in the version of the member's `subscription`: an older client may reject a newer one.
+pub fn encode_assignment_for(subscription: &[u8], partitions: &Partitions) -> Bytes {
+    let version = subscription.first_chunk().map_or(0, |version| i16::from_be_bytes(*version));
+    encode_assignment_in(version.clamp(0, ASSIGNMENT_VERSION), partitions)
+}
+
+fn encode_assignment_in(version: i16, partitions: &Partitions) -> Bytes {
     let topic = |(topic, partitions): (&String, &Vec<i32>)| {
         AssignedTopic::default().with_topic(topic_name(topic)).with_partitions(partitions.clone())
     };
     let assigned = partitions.iter().map(topic).collect();
-    encode(ASSIGNMENT_VERSION, &ConsumerProtocolAssignment::default().with_assigned_partitions(assigned))
+    encode(version, &ConsumerProtocolAssignment::default().with_assigned_partitions(assigned))
 }
 
 /// None if it cannot be read. Nothing at all is nothing to read.
@@ -105,6 +115,16 @@ mod tests {
         assert_eq!(decode_assignment(&encode_assignment(&owned)), Some(owned));
         assert_eq!(decode_assignment(&Bytes::new()), Some(Partitions::new()));
         assert_eq!(Subscription::decode(&Bytes::from_static(b"\0")), None);
+    }
+
+    #[test]
+    fn an_assignment_has_the_version_of_the_subscription() {
+        let owned = Partitions::from([("orders".into(), vec![0, 2])]);
+        for (subscription, expected) in [(0, 0), (1, 1), (3, 3), (9, 3)] {
+            let assignment = encode_assignment_for(&[0, subscription], &owned);
+            assert_eq!(assignment[..2], [0, expected]);
+            assert_eq!(decode_assignment(&assignment).as_ref(), Some(&owned));
+        }
     }
 
     #[test]

@@ -39,7 +39,9 @@ pub use config::{Config, FlushPolicy, LogFormat, LogLevel, ReplicaSelector, Vote
 
 /// The table of keys, and what their values may be.
 pub mod keys {
-    pub use roles::controller::{BROKER_SETTINGS, BrokerSetting, Kind, TOPIC_SETTINGS, TopicSetting, Unit};
+    pub use roles::controller::{
+        BROKER_SETTINGS, BrokerSetting, Kind, TOPIC_SETTINGS, TopicSetting, Unit, dynamic_kind,
+    };
 
     pub use config::keys::{Draft, Key, Roles, Shape, keys};
 }

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use model::Offset;
 use protocol::records::{Compression, Level, Recompression};
 use roles::controller::{Image, Topic, TopicDefaults, TopicSetting};
 use storage::{CleanupPolicy, LogConfig};
@@ -21,6 +22,8 @@ pub(crate) struct TopicSettings {
     pub(crate) recompression: Option<Recompression>,
     /// `file.delete.delay.ms`
     pub(crate) file_delete_delay: Duration,
+    /// `flush.messages`, or 1 if `flush.ms` is set.
+    unsynced_records_max: i64,
     /// How each partition's log is kept, with nothing planted.
     pub(crate) log: LogConfig,
 }
@@ -31,7 +34,12 @@ impl TopicSettings {
         let milliseconds = |name| Duration::from_millis(said(name).number());
         // Kafka's -1 means no limit, and is no number of this kind.
         let limit = |name| u64::try_from(said(name).number::<i64>()).ok();
+        let policy = said("cleanup.policy").value();
+        // Without a policy nothing is deleted, which is `delete` without limits.
+        let retention = |name| limit(name).filter(|_| !policy.is_empty());
+        let has_flush_interval = said("flush.ms").number::<i64>() < i64::MAX;
         TopicSettings {
+            unsynced_records_max: if has_flush_interval { 1 } else { said("flush.messages").number() },
             batch_bytes_max: said("max.message.bytes").number(),
             in_sync_min: said("min.insync.replicas").number(),
             stamps_append_time: said("message.timestamp.type").value() == "LogAppendTime",
@@ -45,8 +53,8 @@ impl TopicSettings {
                 segment_age: milliseconds("segment.ms"),
                 segment_index_bytes: said("segment.index.bytes").number(),
                 index_interval_bytes: said("index.interval.bytes").number(),
-                retention_bytes: limit("retention.bytes"),
-                retention_age: limit("retention.ms").map(Duration::from_millis),
+                retention_bytes: retention("retention.bytes"),
+                retention_age: retention("retention.ms").map(Duration::from_millis),
                 timestamp_after_max: milliseconds("message.timestamp.after.max.ms"),
                 delete_retention: milliseconds("delete.retention.ms"),
                 min_cleanable_dirty_ratio: said("min.cleanable.dirty.ratio").number(),
@@ -54,10 +62,15 @@ impl TopicSettings {
                 max_compaction_lag: limit("max.compaction.lag.ms")
                     .filter(|lag| *lag < i64::MAX as u64)
                     .map(Duration::from_millis),
-                cleanup_policy: cleanup_policy(said("cleanup.policy").value()),
+                cleanup_policy: cleanup_policy(policy),
                 ..LogConfig::default()
             },
         }
+    }
+
+    /// True if the topic asks for a sync of a log that ends at `end`, even though no response waits for it.
+    pub(crate) fn is_flush_due(&self, synced: Offset, end: Offset) -> bool {
+        self.unsynced_records_max <= end.0 - synced.0
     }
 }
 
@@ -126,5 +139,24 @@ mod tests {
         let settings = TopicSettings::of(&Image::default(), &Topic::default(), &TopicDefaults::default());
         assert_eq!(settings.log, LogConfig::default());
         assert_eq!((settings.batch_bytes_max, settings.in_sync_min), (1_048_588, 1));
+    }
+
+    fn with(name: &str, value: &str) -> TopicSettings {
+        let topic = Topic { configs: [(name.into(), value.into())].into(), ..Topic::default() };
+        TopicSettings::of(&Image::default(), &topic, &TopicDefaults::default())
+    }
+
+    #[test]
+    fn an_empty_cleanup_policy_keeps_every_record() {
+        let log = with("cleanup.policy", "").log;
+        assert_eq!((log.retention_age, log.retention_bytes, log.cleanup_policy.compacts()), (None, None, false));
+    }
+
+    #[test]
+    fn flush_settings_bound_the_unsynced_records() {
+        let first_due = |name, value| (0..99).find(|end| with(name, value).is_flush_due(Offset(0), Offset(*end)));
+        assert_eq!(first_due("flush.messages", "3"), Some(3));
+        assert_eq!(first_due("flush.ms", "1000"), Some(1));
+        assert_eq!(first_due("retention.ms", "1"), None);
     }
 }

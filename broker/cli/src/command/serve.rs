@@ -60,6 +60,8 @@ impl Serve {
         let directories = config.directories();
         let data = directories.join(", ");
         logging::start(&config);
+        let config =
+            server::Config { log_level: logging::level_of_environment().unwrap_or(config.log_level), ..config };
         for warning in warnings {
             tracing::warn!("{warning}");
         }
@@ -71,7 +73,8 @@ impl Serve {
         let result = runtime.block_on(async {
             // Its roots are the data directories themselves, so that nothing the node does can leave them.
             let host = RealHost::with_directories(&directories)
-                .map_err(|error| Failure::failed(format!("cannot use the data directory {error}")))?;
+                .map_err(|error| Failure::failed(format!("cannot use the data directory {error}")))?
+                .with_log_filter(logging::set_filter);
             let open_files_max = host.disk().open_files().limit;
             tracing::info!(workers, open_files_max, "resource limits");
             let stop = stop_requested(stop_with_stdin)?;

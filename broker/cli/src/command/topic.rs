@@ -7,6 +7,7 @@ use clap::{Args, Subcommand};
 use client::{Admin, ClientConfig, NewTopic, PartitionInfo, Resource, SettingInfo, TopicPartition};
 use host::real::RealHost;
 use model::{BrokerId, Offset};
+use server::keys::{TopicSetting, dynamic_kind};
 
 use super::cluster_access::{ClusterAccess, find_topic, refused};
 use crate::failure::Failure;
@@ -120,6 +121,14 @@ impl Alter {
         let set = self.settings.into_iter().map(|(name, value)| (name, Some(value)));
         let mut settings: BTreeMap<String, Option<String>> = set.collect();
         for name in self.unset {
+            // A broker deletes any name without an error, which would hide a typo.
+            let is_known = match resource {
+                Resource::Topic(_) => TopicSetting::of_topic(&name).is_some(),
+                _ => dynamic_kind(&name).is_some(),
+            };
+            if !is_known {
+                return Err(Failure::failed(format!("unknown config \"{name}\": see docs/configuration.md")));
+            }
             if settings.insert(name.clone(), None).is_some_and(|value| value.is_some()) {
                 return Err(Failure::bad_input(format!("{name} is in both --config and --unset: choose one")));
             }

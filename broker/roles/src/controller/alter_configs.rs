@@ -1,15 +1,21 @@
-//! Settings are changed while everything runs: a topic's own, or the cluster's for all that say nothing (KIP-339, KIP-226).
+//! Changes the settings of topics, brokers and groups while the cluster runs (KIP-226, KIP-339).
+
+use std::collections::BTreeMap;
 
 use model::BrokerId;
 
-use super::draft::Draft;
+use super::named_settings::{CLIENT_METRICS_SETTINGS, GROUP_SETTINGS, NamedSettings};
 use super::record::{BrokerConfig, TopicConfig};
 use super::repeated::repeated;
-use super::topic_settings::{self, Kind, TopicSetting, items};
+use super::setting_values::{Kind, items};
+use super::topic_settings::{self, TopicSetting};
 use super::{
-    AlterConfigs, BrokerSetting, ConfigChanges, ConfigOperation, ConfigResource, Controller, Decision, Record, Refusal,
-    Reply,
+    AlterConfigs, ConfigChanges, ConfigOperation, ConfigResource, Controller, Decision, Image, Record, Refusal, Reply,
+    broker_settings, check_topic_name, dynamic_kind,
 };
+
+/// Settings by name.
+type Values = BTreeMap<String, String>;
 
 impl Controller {
     pub(super) fn alter_configs(&self, request: &AlterConfigs) -> Decision {
@@ -20,7 +26,7 @@ impl Controller {
             let records = if twice.contains(resource) {
                 Err(Refusal::InvalidRequest("duplicate resource in the request".into()))
             } else {
-                self.changes(&draft, resource, changes)
+                self.records(&draft.image, resource, changes)
             };
             results.push(records.map(|records| records.into_iter().for_each(|record| draft.push(record))));
         }
@@ -28,114 +34,173 @@ impl Controller {
         Decision { records, reply: Reply::ConfigsAltered(results) }
     }
 
-    fn changes(
+    fn records(
         &self,
-        draft: &Draft,
+        image: &Image,
         resource: &ConfigResource,
         changes: &ConfigChanges,
     ) -> Result<Vec<Record>, Refusal> {
-        match resource {
-            ConfigResource::Topic(name) => {
-                let topic = draft.image.topic_by_name(name).ok_or(Refusal::UnknownTopicOrPartition)?;
-                let value = |name: &str| {
-                    let setting = topic_settings::known(name)?;
-                    let sources = setting.sources(&draft.image, Some(topic), &self.settings.topic_defaults);
-                    Ok((setting.kind, sources.first().map_or("", |(_, value)| *value)))
-                };
-                // The controller's own notes on an internal topic are no settings, and stay.
-                let set: Vec<&str> = topic
-                    .configs
-                    .keys()
-                    .map(String::as_str)
-                    .filter(|name| TopicSetting::of_topic(name).is_some())
-                    .collect();
-                let record = |(name, value)| Record::TopicConfig(TopicConfig { topic: topic.id, name, value });
-                Ok(resolve(changes, &set, value)?.into_iter().map(record).collect())
-            }
-            ConfigResource::Broker(broker) => {
-                let value = |key: &str| {
-                    let kind = known_of_brokers(*broker, key)?;
-                    let of_topics = TopicSetting::of_broker(key);
-                    let default = of_topics.map_or("", |setting| self.settings.topic_defaults.get(setting));
-                    Ok((kind, draft.image.broker_config(*broker, key).unwrap_or(default)))
-                };
-                let set: Vec<&str> = draft.image.broker_configs_of(*broker).map(|(name, _)| name).collect();
-                let record = |(name, value)| Record::BrokerConfig(BrokerConfig { broker: *broker, name, value });
-                Ok(resolve(changes, &set, value)?.into_iter().map(record).collect())
-            }
-        }
-    }
-}
-
-/// What a broker's key takes, if it can be changed while the broker runs.
-fn known_of_brokers(broker: Option<BrokerId>, key: &str) -> Result<Kind, Refusal> {
-    if let Some(setting) = BrokerSetting::of(key) {
-        return Ok(setting.kind);
-    }
-    let Some(setting) = TopicSetting::of_broker(key) else {
-        return Err(Refusal::InvalidConfig(format!(
-            "\"{key}\" cannot be updated dynamically: set it in the brokers' configuration and restart them"
-        )));
-    };
-    if broker.is_some() {
-        return Err(Refusal::InvalidConfig(format!(
-            "\"{key}\" can only be set cluster-wide, because the replicas of a topic must agree: set it on the \
-             default broker resource (empty name)"
-        )));
-    }
-    Ok(setting.kind)
-}
-
-/// Each name with its new value; `value` gives what a name takes and what holds now, `set` are those that are set.
-fn resolve<'a>(
-    changes: &ConfigChanges,
-    set: &[&str],
-    value: impl Fn(&str) -> Result<(Kind, &'a str), Refusal>,
-) -> Result<Vec<(String, Option<String>)>, Refusal> {
-    let mut resolved: Vec<(String, Option<String>)> = Vec::new();
-    let mut take = |name: &str, new: Option<String>| {
-        if resolved.iter().any(|(other, _)| other == name) {
+        if let Some(name) = repeated(changes.names()).first() {
             return Err(Refusal::InvalidRequest(format!("duplicate config key \"{name}\"")));
         }
-        resolved.push((name.into(), new));
-        Ok(())
-    };
-    match changes {
-        ConfigChanges::Single(changes) => {
-            for (name, operation) in changes {
-                let (kind, now) = value(name)?;
-                let new = match operation {
-                    ConfigOperation::Set(new) => Some(new.clone()),
-                    ConfigOperation::Delete => None,
-                    ConfigOperation::Append(_) | ConfigOperation::Subtract(_) if !kind.is_list() => {
-                        return Err(Refusal::InvalidConfig(format!(
-                            "cannot append to or subtract from \"{name}\" because it is not a list: set or delete it \
-                             instead"
-                        )));
-                    }
-                    ConfigOperation::Append(more) => {
-                        let more = items(more).filter(|item| items(now).all(|known| known != *item));
-                        Some(items(now).chain(more).collect::<Vec<_>>().join(","))
-                    }
-                    ConfigOperation::Subtract(less) => {
-                        let rest = items(now).filter(|item| items(less).all(|gone| gone != *item));
-                        Some(rest.collect::<Vec<_>>().join(","))
-                    }
-                };
-                new.iter().try_for_each(|new| kind.check(name, new))?;
-                take(name, new)?;
+        match resource {
+            ConfigResource::Topic(name) => self.alter_topic(image, name, changes),
+            ConfigResource::Broker(broker) => self.alter_broker(image, *broker, changes),
+            ConfigResource::Group(name) => {
+                alter_named(&GROUP_SETTINGS, image, name, changes, |own| self.settings.consumer_timers.check(own))
             }
-        }
-        ConfigChanges::Whole(settings) => {
-            for (name, new) in settings {
-                let (kind, _) = value(name)?;
-                new.iter().try_for_each(|new| kind.check(name, new))?;
-                take(name, new.clone())?;
-            }
-            for name in set.iter().filter(|name| settings.iter().all(|(kept, _)| kept != *name)) {
-                take(name, None)?;
+            ConfigResource::ClientMetrics(name) => {
+                alter_named(&CLIENT_METRICS_SETTINGS, image, name, changes, |_| Ok(())).map_err(as_invalid_request)
             }
         }
     }
-    Ok(resolved)
+
+    fn alter_topic(&self, image: &Image, name: &str, changes: &ConfigChanges) -> Result<Vec<Record>, Refusal> {
+        let (topic, defaults) = (image.topic_by_name(name), &self.settings.topic_defaults);
+        // The controller's own entries for an internal topic are not settings, and stay.
+        let mut before = topic.map(|topic| topic.configs.clone()).unwrap_or_default();
+        before.retain(|name, _| TopicSetting::of_topic(name).is_some());
+        let inherited = |name: &str| {
+            let setting = TopicSetting::of_topic(name)?;
+            Some((setting.kind, setting.sources(image, None, defaults).first()?.1))
+        };
+        let requested = changed(&before, changes, inherited)?;
+        if name.is_empty() {
+            let message = "the topic name is empty: set defaults for all topics on the default broker resource";
+            return Err(Refusal::InvalidRequest(message.into()));
+        }
+        check_topic_name(name)?;
+        let after = parsed(&before, requested, |name, value| topic_settings::known(name)?.kind.parse(name, value))?;
+        topic_settings::check_together(&after, image, defaults)?;
+        // Kafka reports an invalid value first.
+        let topic = topic.ok_or(Refusal::UnknownTopicOrPartition)?.id;
+        let record = |(name, value)| Record::TopicConfig(TopicConfig { topic, name, value });
+        Ok(differences(&before, &after).map(record).collect())
+    }
+
+    fn alter_broker(
+        &self,
+        image: &Image,
+        broker: Option<BrokerId>,
+        changes: &ConfigChanges,
+    ) -> Result<Vec<Record>, Refusal> {
+        let before: Values = image.broker_configs_of(broker).map(|(name, value)| (name.into(), value.into())).collect();
+        let inherited = |key: &str| {
+            let default = TopicSetting::of_broker(key).map_or("", |setting| self.settings.topic_defaults.get(setting));
+            Some((dynamic_kind(key)?, broker.and_then(|_| image.broker_config(None, key)).unwrap_or(default)))
+        };
+        let requested = changed(&before, changes, inherited)?;
+        let after = parsed(&before, requested, broker_settings::parse).map_err(as_invalid_request)?;
+        if broker.is_some() && after.contains_key("min.insync.replicas") {
+            return Err(Refusal::InvalidConfig(
+                "min.insync.replicas can only be set cluster-wide, because the replicas of a topic must agree: set it \
+                 on the default broker resource (empty name)"
+                    .into(),
+            ));
+        }
+        let record = |(name, value)| Record::BrokerConfig(BrokerConfig { broker, name, value });
+        let records: Vec<Record> = differences(&before, &after).map(record).collect();
+        let mut next = image.clone();
+        records.iter().for_each(|record| next.apply(record));
+        broker_settings::check_together(&next, broker)?;
+        Ok(records)
+    }
+}
+
+fn alter_named(
+    table: &NamedSettings,
+    image: &Image,
+    name: &str,
+    changes: &ConfigChanges,
+    check_together: impl Fn(&Values) -> Result<(), Refusal>,
+) -> Result<Vec<Record>, Refusal> {
+    if name.is_empty() {
+        return Err(Refusal::InvalidRequest(format!("the name of the {} is empty", table.resource)));
+    }
+    let before = table.own(image, name);
+    let inherited = |setting: &str| table.known(setting).ok().map(|known| (known.kind, known.default));
+    let requested = changed(&before, changes, inherited)?;
+    let after = parsed(&before, requested, |setting, value| table.known(setting)?.kind.parse(setting, value))?;
+    check_together(&after)?;
+    Ok(differences(&before, &after).map(|(setting, value)| table.record(name, &setting, value)).collect())
+}
+
+/// Kafka's error for an invalid setting depends on the type of resource.
+fn as_invalid_request(refusal: Refusal) -> Refusal {
+    match refusal {
+        Refusal::InvalidConfig(message) => Refusal::InvalidRequest(message),
+        other => other,
+    }
+}
+
+/// A resource's own settings after `changes`, unchecked. `inherited` gives a setting's kind, and its value if it is not set.
+fn changed<'a>(
+    before: &Values,
+    changes: &ConfigChanges,
+    inherited: impl Fn(&str) -> Option<(Kind, &'a str)>,
+) -> Result<Values, Refusal> {
+    let operations = match changes {
+        ConfigChanges::Single(operations) => operations,
+        ConfigChanges::Whole(settings) => {
+            return Ok(settings.iter().filter_map(|(name, value)| Some((name.clone(), value.clone()?))).collect());
+        }
+    };
+    let list = |name: &str| match inherited(name) {
+        Some((kind, inherited)) if kind.is_list() => Ok(before.get(name).map_or(inherited, String::as_str)),
+        _ => Err(Refusal::InvalidConfig(format!(
+            "cannot append to or subtract from \"{name}\" because it is not a list: set or delete it instead"
+        ))),
+    };
+    let mut after = before.clone();
+    for (name, operation) in operations {
+        let value = match operation {
+            ConfigOperation::Set(value) => value.clone(),
+            // Any name can be deleted, as in Kafka: tools delete settings without checking that they exist.
+            ConfigOperation::Delete => {
+                after.remove(name);
+                continue;
+            }
+            ConfigOperation::Append(more) => {
+                let list = list(name)?;
+                let more = items(more).filter(|item| items(list).all(|known| known != *item));
+                items(list).chain(more).collect::<Vec<_>>().join(",")
+            }
+            ConfigOperation::Subtract(less) => {
+                let rest = items(list(name)?).filter(|item| items(less).all(|gone| gone != *item));
+                rest.collect::<Vec<_>>().join(",")
+            }
+        };
+        after.insert(name.clone(), value);
+    }
+    Ok(after)
+}
+
+/// Checks the values that differ from `before`, and gives them their canonical form.
+fn parsed(
+    before: &Values,
+    mut requested: Values,
+    parse: impl Fn(&str, &str) -> Result<String, Refusal>,
+) -> Result<Values, Refusal> {
+    for (name, value) in &mut requested {
+        if before.get(name) != Some(value) {
+            *value = parse(name, value)?;
+        }
+    }
+    Ok(requested)
+}
+
+/// The settings that differ, each with its value in `after`.
+fn differences<'a>(before: &'a Values, after: &'a Values) -> impl Iterator<Item = (String, Option<String>)> + 'a {
+    let set = after.iter().filter(|(name, value)| before.get(*name) != Some(value));
+    let deleted = before.keys().filter(|name| !after.contains_key(*name));
+    set.map(|(name, value)| (name.clone(), Some(value.clone()))).chain(deleted.map(|name| (name.clone(), None)))
+}
+
+impl ConfigChanges {
+    fn names(&self) -> Vec<&str> {
+        match self {
+            ConfigChanges::Single(operations) => operations.iter().map(|(name, _)| name.as_str()).collect(),
+            ConfigChanges::Whole(settings) => settings.iter().map(|(name, _)| name.as_str()).collect(),
+        }
+    }
 }

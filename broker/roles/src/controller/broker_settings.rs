@@ -1,13 +1,14 @@
-//! The table of what is set for brokers while they run, and nowhere else: for one of them, or for all (KIP-226).
+//! The settings of brokers that can change while they run, for one broker or for all (KIP-226). The defaults for
+//! topics can change too; they are in `topic_settings`.
 //!
 //! ```text
-//!  the broker's own ▷ the cluster's ▷ the default
+//!  the broker's own ▷ the cluster's ▷ the node's file, for `DYNAMIC_KEYS` ▷ the default
 //! ```
 
 use model::BrokerId;
 
-use super::Image;
-use super::topic_settings::{Kind, Source, Unit};
+use super::setting_values::{INT_MAX, Kind, Syntax, bytes, count, milliseconds};
+use super::{Image, Refusal, Source, TopicSetting};
 
 /// One row of the table.
 #[derive(Debug)]
@@ -20,7 +21,7 @@ pub struct BrokerSetting {
     pub means: &'static str,
 }
 
-const RATE: Kind = Kind::Integer { unit: Unit::Bytes, from: 0, to: i64::MAX };
+const RATE: Kind = bytes(0, i64::MAX);
 const NO_LIMIT: &str = "9223372036854775807";
 
 /// What a broker sends at most in a second to followers that are throttled.
@@ -47,12 +48,118 @@ static DIRECTORY_THROTTLE: BrokerSetting = BrokerSetting {
     means: "Accepted for compatibility, without effect: replicas cannot be moved between the directories of a broker.",
 };
 
-/// Every setting of brokers, by name.
+/// The replication throttles.
 pub static BROKER_SETTINGS: [&BrokerSetting; 3] = [&FOLLOWER_THROTTLE, &LEADER_THROTTLE, &DIRECTORY_THROTTLE];
 
+pub static CONNECTION_RATE: BrokerSetting = BrokerSetting {
+    name: "max.connection.creation.rate",
+    kind: count(1, INT_MAX),
+    default: "2147483647",
+    means: "How many connections a broker accepts per second; further ones wait. Controller listeners are exempt, and so is the inter-broker listener if clients have another.",
+};
+
+pub static CONNECTIONS_PER_IP: BrokerSetting = BrokerSetting {
+    name: "max.connections.per.ip",
+    kind: count(0, INT_MAX),
+    default: "2147483647",
+    means: "How many connections one IP address can have open; further ones are closed at once. This includes other brokers. Controller listeners are exempt. 0 needs `max.connections.per.ip.overrides`.",
+};
+
+pub static CONNECTIONS_PER_IP_OVERRIDES: BrokerSetting = BrokerSetting {
+    name: "max.connections.per.ip.overrides",
+    kind: Kind::Text(Syntax::AddressLimits),
+    default: "",
+    means: "Addresses with another limit than `max.connections.per.ip`. Host names are not supported.",
+};
+
+static VERIFICATION: BrokerSetting = BrokerSetting {
+    name: "transaction.partition.verification.enable",
+    kind: Kind::OneOf(&["true"]),
+    default: "true",
+    means: "Accepted for compatibility, but only as `true`: a leader always verifies that a partition is part of a transaction.",
+};
+
+const fn unused(name: &'static str, kind: Kind, default: &'static str, means: &'static str) -> BrokerSetting {
+    BrokerSetting { name, kind, default, means }
+}
+
+const NO_POOL: &str = "Accepted for compatibility, without effect: there is no such thread pool.";
+const NO_BUFFER: &str = "Accepted for compatibility, without effect: the cleaner has no such buffer.";
+const NO_REMOTE: &str = "Accepted for compatibility, without effect: there is no remote storage.";
+const POSITIVE: Kind = count(1, INT_MAX);
+
+/// Kafka's dynamic settings for parts that this broker does not have.
+static UNUSED: [BrokerSetting; 16] = [
+    unused("background.threads", POSITIVE, "10", NO_POOL),
+    unused("log.cleaner.io.buffer.load.factor", Kind::Ratio, "0.9", NO_BUFFER),
+    unused("log.cleaner.io.buffer.size", bytes(0, INT_MAX), "524288", NO_BUFFER),
+    unused("num.io.threads", POSITIVE, "8", NO_POOL),
+    unused("num.network.threads", POSITIVE, "3", NO_POOL),
+    unused("num.recovery.threads.per.data.dir", POSITIVE, "2", NO_POOL),
+    unused("num.replica.fetchers", POSITIVE, "1", NO_POOL),
+    unused("remote.fetch.max.wait.ms", milliseconds(1, INT_MAX), "500", NO_REMOTE),
+    unused("remote.list.offsets.request.timeout.ms", milliseconds(1, i64::MAX), "30000", NO_REMOTE),
+    unused("remote.log.index.file.cache.total.size.bytes", bytes(1, i64::MAX), "1073741824", NO_REMOTE),
+    unused("remote.log.manager.copier.thread.pool.size", POSITIVE, "10", NO_REMOTE),
+    unused("remote.log.manager.copy.max.bytes.per.second", bytes(1, i64::MAX), NO_LIMIT, NO_REMOTE),
+    unused("remote.log.manager.expiration.thread.pool.size", POSITIVE, "10", NO_REMOTE),
+    unused("remote.log.manager.fetch.max.bytes.per.second", bytes(1, i64::MAX), NO_LIMIT, NO_REMOTE),
+    unused("remote.log.manager.follower.thread.pool.size", POSITIVE, "2", NO_REMOTE),
+    unused("remote.log.reader.threads", POSITIVE, "10", NO_REMOTE),
+];
+
+/// Kafka's type for this key is `double`, and its default is written as 1.7976931348623157E308.
+pub const CLEANER_RATE: &str = "log.cleaner.io.max.bytes.per.second";
+
+/// The keys of a node's configuration that a dynamic setting overrides, with the ranges that they have there.
+pub const DYNAMIC_KEYS: [(&str, Kind); 6] = [
+    ("log.cleaner.backoff.ms", milliseconds(1, INT_MAX)),
+    ("log.cleaner.dedupe.buffer.size", bytes(1024, i64::MAX)),
+    (CLEANER_RATE, bytes(1024, i64::MAX)),
+    ("log.cleaner.threads", POSITIVE),
+    ("max.connections", POSITIVE),
+    ("producer.id.expiration.ms", milliseconds(1, INT_MAX)),
+];
+
+/// What a key takes, if it can change while a broker runs.
+pub fn dynamic_kind(key: &str) -> Option<Kind> {
+    let of_file = || DYNAMIC_KEYS.iter().find(|(name, _)| *name == key).map(|(_, kind)| *kind);
+    let of_topics = || TopicSetting::of_broker(key).map(|setting| setting.kind);
+    BrokerSetting::of(key).map(|setting| setting.kind).or_else(of_file).or_else(of_topics)
+}
+
+/// The canonical form of a dynamic setting's value.
+pub(super) fn parse(key: &str, value: &str) -> Result<String, Refusal> {
+    let kind = dynamic_kind(key).ok_or_else(|| {
+        Refusal::InvalidConfig(format!(
+            "\"{key}\" cannot be updated dynamically: docs/configuration.md lists the settings that can"
+        ))
+    })?;
+    match value.trim().parse::<f64>() {
+        Ok(rate) if key == CLEANER_RATE => kind.parse(key, &(rate as i64).to_string()),
+        _ => kind.parse(key, value),
+    }
+}
+
+/// Refuses limits under which no client could connect to `broker`, not even to lift them.
+pub(super) fn check_together(image: &Image, broker: Option<BrokerId>) -> Result<(), Refusal> {
+    let value = |setting: &BrokerSetting| setting.sources(image, broker).first().map(|(_, value)| *value);
+    if value(&CONNECTIONS_PER_IP) == Some("0") && value(&CONNECTIONS_PER_IP_OVERRIDES) == Some("") {
+        let message = "max.connections.per.ip can only be 0 if max.connections.per.ip.overrides is set";
+        return Err(Refusal::InvalidRequest(message.into()));
+    }
+    Ok(())
+}
+
 impl BrokerSetting {
+    /// Every setting that can only be set on a running cluster.
+    pub fn all() -> impl Iterator<Item = &'static BrokerSetting> {
+        let others = [&CONNECTION_RATE, &CONNECTIONS_PER_IP, &CONNECTIONS_PER_IP_OVERRIDES, &VERIFICATION];
+        BROKER_SETTINGS.into_iter().chain(others).chain(&UNUSED)
+    }
+
     pub fn of(name: &str) -> Option<&'static BrokerSetting> {
-        BROKER_SETTINGS.into_iter().find(|setting| setting.name == name)
+        BrokerSetting::all().find(|setting| setting.name == name)
     }
 
     /// What holds for a broker (none: for one of which nothing is said), and every source that says something, the one that holds first.

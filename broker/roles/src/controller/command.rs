@@ -131,6 +131,8 @@ pub enum ConfigResource {
     Topic(String),
     /// None: every broker of the cluster.
     Broker(Option<BrokerId>),
+    Group(String),
+    ClientMetrics(String),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

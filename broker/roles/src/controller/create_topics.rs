@@ -50,7 +50,8 @@ impl Controller {
 
     fn create_topic(&self, draft: &mut Draft, chance: &mut Chance, topic: &NewTopic) -> Result<CreatedTopic, Refusal> {
         check_name(draft, &topic.name)?;
-        let configs = topic_settings::check(&topic.configs)?;
+        let configs = topic_settings::parse(&topic.configs)?;
+        topic_settings::check_together(&configs, &draft.image, &self.settings.topic_defaults)?;
         let assignments = if topic.assignments.is_empty() {
             self.place(draft, chance, topic)?
         } else {
@@ -75,6 +76,10 @@ impl Controller {
     }
 
     fn place(&self, draft: &Draft, chance: &mut Chance, topic: &NewTopic) -> Result<Vec<Vec<BrokerId>>, Refusal> {
+        if topic.replication_factor == 0 || topic.replication_factor < -1 {
+            let available = draft.image.brokers.len();
+            return Err(Refusal::InvalidReplicationFactor { asked: topic.replication_factor, available });
+        }
         if topic.partitions == 0 || topic.partitions < -1 {
             return Err(Refusal::InvalidPartitions(topic.partitions));
         }
@@ -115,9 +120,6 @@ pub fn check_topic_name(name: &str) -> Result<(), Refusal> {
     if !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte)) {
         return invalid("it contains characters other than ASCII alphanumerics, \".\", \"_\" and \"-\"");
     }
-    if name == METADATA_TOPIC {
-        return invalid("it is reserved for the metadata log");
-    }
     Ok(())
 }
 
@@ -128,6 +130,9 @@ fn invalid_name(name: &str, why: &str) -> Refusal {
 /// The rules, and that it is not taken; metrics must be able to tell it from others too.
 fn check_name(draft: &Draft, name: &str) -> Result<(), Refusal> {
     check_topic_name(name)?;
+    if name == METADATA_TOPIC {
+        return Err(Refusal::InvalidRequest(format!("topic name \"{name}\" is reserved for the metadata log")));
+    }
     if draft.image.topic_ids.contains_key(name) {
         return Err(Refusal::TopicAlreadyExists(name.into()));
     }

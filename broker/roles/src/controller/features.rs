@@ -29,7 +29,7 @@ impl Controller {
             LevelChange::Raise if level < current => {
                 return refused(format!("metadata.version is {current}: to lower it to {level}, request a downgrade"));
             }
-            LevelChange::LowerWithoutLoss | LevelChange::LowerWithLoss if current <= level => {
+            LevelChange::LowerWithoutLoss | LevelChange::LowerWithLoss if current < level => {
                 return refused(format!("metadata.version is {current}: to raise it to {level}, request an upgrade"));
             }
             LevelChange::Raise | LevelChange::LowerWithoutLoss | LevelChange::LowerWithLoss => {}

@@ -152,7 +152,7 @@ impl Image {
 
     /// What was set for one broker, or with none for all of them.
     pub fn broker_config(&self, broker: Option<BrokerId>, name: &str) -> Option<&str> {
-        self.broker_configs_of(broker).find(|(known, _)| *known == name).map(|(_, value)| value)
+        self.broker_configs.get(&(broker, name.to_owned())).map(String::as_str)
     }
 
     /// Names and values of all that was set for one broker, or with none for all of them.

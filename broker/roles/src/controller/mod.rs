@@ -29,6 +29,7 @@ mod features;
 mod fold;
 mod image;
 mod internal_topics;
+mod named_settings;
 mod omission;
 mod placement;
 mod places;
@@ -38,6 +39,7 @@ mod record;
 mod refusal;
 mod repeated;
 mod rollback;
+mod setting_values;
 mod snapshot;
 mod take_over;
 #[cfg(test)]
@@ -50,7 +52,10 @@ use std::time::Duration;
 
 use model::{BrokerId, MetadataVersion, Planted, Time};
 
-pub use self::broker_settings::{BROKER_SETTINGS, BrokerSetting, FOLLOWER_THROTTLE, LEADER_THROTTLE};
+pub use self::broker_settings::{
+    BROKER_SETTINGS, BrokerSetting, CLEANER_RATE, CONNECTION_RATE, CONNECTIONS_PER_IP, CONNECTIONS_PER_IP_OVERRIDES,
+    DYNAMIC_KEYS, FOLLOWER_THROTTLE, LEADER_THROTTLE, dynamic_kind,
+};
 pub use self::command::{
     AlterConfigs, AlterPartition, AssignDirectories, Command, ConfigChanges, ConfigOperation, ConfigResource,
     CreatePartitions, CreateTopics, CreatedTopic, Decision, ElectLeaders, Election, Heartbeat, HeartbeatReply,
@@ -61,15 +66,21 @@ pub use self::create_topics::check_topic_name;
 use self::draft::Draft;
 pub use self::image::{Image, Partition, Registration, Topic};
 pub use self::internal_topics::{GROUPS_TOPIC, InternalTopics, TRANSACTIONS_TOPIC};
+pub use self::named_settings::{
+    CLIENT_METRICS_SETTINGS, CONSUMER_HEARTBEAT_INTERVAL, CONSUMER_SESSION_TIMEOUT, ConsumerTimers, GROUP_SETTINGS,
+    NamedSettings,
+};
 pub use self::record::{
     BrokerChange, BrokerConfig, FeatureLevel, NamedEndpoint, PartitionChange, PartitionRecord, ProducerIds, Record,
     RecordError, RegisterBroker, RemoveTopic, TopicConfig, TopicRecord, UnregisterBroker,
 };
 pub use self::refusal::Refusal;
+pub use self::repeated::repeated;
 pub use self::rollback::{DirectoryEpochs, ROLLED_BACK};
+pub use self::setting_values::{Kind, Syntax, Unit, address_limits};
 pub use self::take_over::TakeOver;
 pub use self::throttled::is_throttled;
-pub use self::topic_settings::{Kind, Source, TOPIC_SETTINGS, TopicDefaults, TopicSetting, Unit};
+pub use self::topic_settings::{Source, TOPIC_SETTINGS, TopicDefaults, TopicSetting};
 use crate::quorum::VoterSet;
 
 #[derive(Clone, Debug)]
@@ -85,6 +96,7 @@ pub struct Settings {
     pub answers_after_sync: bool,
     /// What this node's configuration says for topics that say nothing themselves.
     pub topic_defaults: TopicDefaults,
+    pub consumer_timers: ConsumerTimers,
     /// `auto.leader.rebalance.enable`; none: leaders stay where they are.
     pub leader_imbalance: Option<LeaderImbalance>,
     /// The newest level of the metadata that this program knows.

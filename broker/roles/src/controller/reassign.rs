@@ -6,6 +6,8 @@
 //! ```
 //! Nobody is taken out before all who come are in sync; a cancelled move leaves the replicas that were there before.
 
+use std::collections::BTreeMap;
+
 use model::{BrokerId, Bug, PartitionId};
 
 use super::draft::Draft;
@@ -16,22 +18,17 @@ use super::{Controller, Decision, Partition, Reassign, Reassignment, Record, Ref
 impl Controller {
     pub(super) fn reassign(&self, request: &Reassign) -> Decision {
         let mut draft = self.draft();
-        let mut results = Vec::new();
-        let twice = repeated(request.partitions.iter().map(|asked| (&asked.topic, asked.index)));
-        for asked in &request.partitions {
-            let change = if twice.contains(&(&asked.topic, asked.index)) {
-                Err(Refusal::InvalidRequest(format!(
-                    "duplicate partition {}/{} in the request",
-                    asked.topic, asked.index
-                )))
-            } else {
-                change(&draft, request, asked)
-            };
-            results.push(change.map(|change| {
-                let id = PartitionId { topic: change.topic, index: change.index };
-                draft.push(Record::PartitionChange(change));
-                self.respect_reassignment(&mut draft, id);
-            }));
+        // Of several valid entries for one partition the last counts, as in Kafka.
+        let mut changes = BTreeMap::new();
+        let results = request.partitions.iter().map(|asked| {
+            let change = change(&draft, request, asked)?;
+            changes.insert(PartitionId { topic: change.topic, index: change.index }, change);
+            Ok(())
+        });
+        let results = results.collect();
+        for (id, change) in changes {
+            draft.push(Record::PartitionChange(change));
+            self.respect_reassignment(&mut draft, id);
         }
         Decision { records: draft.records, reply: Reply::Reassigned(results) }
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-pub(super) fn repeated<T: Ord + Copy>(entries: impl IntoIterator<Item = T>) -> BTreeSet<T> {
+pub fn repeated<T: Ord + Clone>(entries: impl IntoIterator<Item = T>) -> BTreeSet<T> {
     let mut seen = BTreeSet::new();
-    entries.into_iter().filter(|entry| !seen.insert(*entry)).collect()
+    entries.into_iter().filter(|entry| !seen.insert(entry.clone())).collect()
 }

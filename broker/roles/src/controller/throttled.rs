@@ -2,7 +2,7 @@
 
 use model::BrokerId;
 
-use super::topic_settings::items;
+use super::setting_values::items;
 
 const ALL: &str = "*";
 

@@ -2,13 +2,16 @@
 //! DescribeConfigs, the configuration file and docs/configuration.md are all made from it.
 //!
 //! ```text
-//!  the topic's own ▷ the cluster's (dynamic, by the broker's key) ▷ the node's file ▷ the default
+//!  the topic's own ▷ this broker's ▷ the cluster's (both dynamic, by the broker's key) ▷ the node's file ▷ the default
 //! ```
-//! The first that says something holds.
+//! The first that is set applies.
 
 use std::collections::BTreeMap;
 
-use super::{Image, Refusal, Topic, throttled};
+use model::BrokerId;
+
+use super::setting_values::{self, INT_MAX, Kind, bytes, count};
+use super::{Image, Refusal, Topic};
 
 /// One row of the table.
 #[derive(Debug)]
@@ -21,33 +24,6 @@ pub struct TopicSetting {
     pub default: &'static str,
     /// Completed sentences, for people.
     pub means: &'static str,
-}
-
-/// Which values a setting takes.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Kind {
-    /// A whole number, both ends allowed.
-    Integer {
-        unit: Unit,
-        from: i64,
-        to: i64,
-    },
-    /// A number from 0 to 1.
-    Ratio,
-    Boolean,
-    OneOf(&'static [&'static str]),
-    /// Some of these words, with commas.
-    SomeOf(&'static [&'static str]),
-    /// Replicas: `*` for all of them, or each as `partition:broker`, with commas; none at all is allowed, too.
-    Replicas,
-}
-
-/// What a number counts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Unit {
-    Count,
-    Bytes,
-    Milliseconds,
 }
 
 /// Who says the value that holds.
@@ -64,18 +40,8 @@ pub enum Source {
     Default,
 }
 
-const INT_MAX: i64 = i32::MAX as i64;
-
-const fn bytes(from: i64, to: i64) -> Kind {
-    Kind::Integer { unit: Unit::Bytes, from, to }
-}
-
 const fn milliseconds(from: i64) -> Kind {
-    Kind::Integer { unit: Unit::Milliseconds, from, to: i64::MAX }
-}
-
-const fn count(from: i64, to: i64) -> Kind {
-    Kind::Integer { unit: Unit::Count, from, to }
+    setting_values::milliseconds(from, i64::MAX)
 }
 
 /// Every setting of a topic, by name.
@@ -85,7 +51,7 @@ pub const TOPIC_SETTINGS: &[TopicSetting] = &[
         broker_key: Some("log.cleanup.policy"),
         kind: Kind::SomeOf(&["delete", "compact"]),
         default: "delete",
-        means: "What happens to old segments. `delete` removes them by age and size, `compact` keeps the last value of each key.",
+        means: "What happens to old segments. `delete` removes them by age and size, `compact` keeps the last value of each key. With the empty list all records are kept.",
     },
     TopicSetting {
         name: "compression.gzip.level",
@@ -134,14 +100,14 @@ pub const TOPIC_SETTINGS: &[TopicSetting] = &[
         broker_key: Some("log.flush.interval.messages"),
         kind: count(1, i64::MAX),
         default: "9223372036854775807",
-        means: "Accepted for compatibility, without effect: `flush.policy` decides when a log is synced.",
+        means: "With `flush.policy = os`, a sync starts when this many records are not synced; responses do not wait for it. With `commit` every record is synced anyway.",
     },
     TopicSetting {
         name: "flush.ms",
         broker_key: Some("log.flush.interval.ms"),
         kind: milliseconds(0),
         default: "9223372036854775807",
-        means: "Accepted for compatibility, without effect: `flush.policy` decides when a log is synced.",
+        means: "With `flush.policy = os` and any value but the default, a sync starts after every append; responses do not wait for it. With `commit` every record is synced anyway.",
     },
     TopicSetting {
         name: "follower.replication.throttled.replicas",
@@ -230,7 +196,7 @@ pub const TOPIC_SETTINGS: &[TopicSetting] = &[
     TopicSetting {
         name: "min.insync.replicas",
         broker_key: Some("min.insync.replicas"),
-        kind: count(1, i16::MAX as i64),
+        kind: count(1, INT_MAX),
         default: "1",
         means: "Writes with acks=all are refused while fewer replicas than this are in sync. With 3 replicas, use 2.",
     },
@@ -265,9 +231,9 @@ pub const TOPIC_SETTINGS: &[TopicSetting] = &[
     TopicSetting {
         name: "retention.bytes",
         broker_key: Some("log.retention.bytes"),
-        kind: bytes(-1, i64::MAX),
+        kind: bytes(i64::MIN, i64::MAX),
         default: "-1",
-        means: "The oldest segments are deleted while a partition is larger than this. -1: no limit.",
+        means: "The oldest segments are deleted while a partition is larger than this. A negative number: no limit.",
     },
     TopicSetting {
         name: "retention.ms",
@@ -330,88 +296,79 @@ impl TopicSetting {
         defaults: &'a TopicDefaults,
     ) -> Vec<(Source, &'a str)> {
         let own = topic.and_then(|topic| topic.configs.get(self.name)).map(|value| (Source::Topic, value.as_str()));
-        let of_brokers = self.broker_key.and_then(|key| image.broker_config(None, key));
-        let cluster = of_brokers.map(|value| (Source::Cluster, value));
-        let node = self.broker_key.and_then(|key| defaults.0.get(key)).map(|value| (Source::Node, value.as_str()));
-        [own, cluster, node, Some((Source::Default, self.default))].into_iter().flatten().collect()
+        let dynamic = |broker| image.broker_config(broker, self.broker_key?);
+        let broker = defaults.broker.and_then(|id| dynamic(Some(id))).map(|value| (Source::Broker, value));
+        let cluster = dynamic(None).map(|value| (Source::Cluster, value));
+        let node = self.broker_key.and_then(|key| defaults.values.get(key)).map(|value| (Source::Node, value.as_str()));
+        [own, broker, cluster, node, Some((Source::Default, self.default))].into_iter().flatten().collect()
     }
-}
-
-impl Kind {
-    /// True if values of this kind are lists, to which one may add.
-    pub fn is_list(&self) -> bool {
-        matches!(self, Kind::SomeOf(_) | Kind::Replicas)
-    }
-
-    /// # Errors
-    /// `InvalidConfig`, with what `name` takes.
-    pub fn check(&self, name: &str, value: &str) -> Result<(), Refusal> {
-        let expected = match self {
-            Kind::Integer { from, to, .. } if value.parse().is_ok_and(|number| (*from..=*to).contains(&number)) => {
-                return Ok(());
-            }
-            Kind::Ratio if value.parse().is_ok_and(|ratio: f64| (0.0..=1.0).contains(&ratio)) => return Ok(()),
-            Kind::Boolean if ["true", "false"].contains(&value) => return Ok(()),
-            Kind::OneOf(words) if words.contains(&value) => return Ok(()),
-            Kind::SomeOf(words) if items(value).all(|item| words.contains(&item)) && !value.is_empty() => return Ok(()),
-            Kind::Replicas if throttled::is_list(value) => return Ok(()),
-            Kind::Integer { from, to: i64::MAX, .. } => format!("a whole number of at least {from}"),
-            Kind::Integer { from, to, .. } => format!("a whole number from {from} to {to}"),
-            Kind::Ratio => "a number from 0 to 1".into(),
-            Kind::Boolean => "true or false".into(),
-            Kind::OneOf(words) => format!("one of {}", words.join(", ")),
-            Kind::SomeOf(words) => format!("a comma-separated list of {}", words.join(", ")),
-            Kind::Replicas => "* for all replicas, or a comma-separated list of partition:broker".into(),
-        };
-        Err(Refusal::InvalidConfig(format!("invalid value \"{value}\" for \"{name}\": expected {expected}")))
-    }
-}
-
-/// The items of a list.
-pub(super) fn items(list: &str) -> impl Iterator<Item = &str> {
-    list.split(',').map(str::trim).filter(|item| !item.is_empty())
 }
 
 /// What one node's configuration says for topics that say nothing themselves, by the broker's key.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct TopicDefaults(BTreeMap<&'static str, String>);
+pub struct TopicDefaults {
+    values: BTreeMap<&'static str, String>,
+    /// The broker whose dynamic settings override them.
+    broker: Option<BrokerId>,
+}
 
 impl TopicDefaults {
+    /// Makes the dynamic settings of this broker apply, too.
+    pub fn set_broker(&mut self, broker: BrokerId) {
+        self.broker = Some(broker);
+    }
+
     /// # Errors
     /// `InvalidConfig` if no topic has such a setting, or it does not take the value.
     pub fn set(&mut self, key: &str, value: &str) -> Result<(), Refusal> {
         let known = TopicSetting::of_broker(key).and_then(|setting| Some((setting, setting.broker_key?)));
         let (setting, key) = known
             .ok_or_else(|| Refusal::InvalidConfig(format!("\"{key}\" is not a broker default for a topic config")))?;
-        setting.kind.check(key, value)?;
+        let value = setting.kind.parse(key, value)?;
         if value == setting.default {
-            self.0.remove(key);
+            self.values.remove(key);
         } else {
-            self.0.insert(key, value.into());
+            self.values.insert(key, value);
         }
         Ok(())
     }
 
     /// The value of a broker's key: the node's own, or the default.
     pub fn get<'a>(&'a self, setting: &'a TopicSetting) -> &'a str {
-        setting.broker_key.and_then(|key| self.0.get(key)).map_or(setting.default, String::as_str)
+        setting.broker_key.and_then(|key| self.values.get(key)).map_or(setting.default, String::as_str)
     }
 }
 
-/// The settings of a new topic with their values, if each is one that a topic may have.
-pub(super) fn check(configs: &[(String, Option<String>)]) -> Result<Vec<(String, String)>, Refusal> {
-    let mut checked: Vec<(String, String)> = Vec::new();
+/// The settings of a new topic in their canonical form. Of two with one name the last counts, as in Kafka.
+pub(super) fn parse(configs: &[(String, Option<String>)]) -> Result<BTreeMap<String, String>, Refusal> {
+    let mut given = BTreeMap::new();
     for (name, value) in configs {
-        let Some(value) = value else {
-            return Err(Refusal::InvalidConfig(format!("\"{name}\" has no value")));
-        };
-        if checked.iter().any(|(other, _)| other == name) {
-            return Err(Refusal::InvalidConfig(format!("duplicate config key \"{name}\"")));
-        }
-        known(name)?.kind.check(name, value)?;
-        checked.push((name.clone(), value.clone()));
+        let value = value.as_ref().ok_or_else(|| Refusal::InvalidConfig(format!("\"{name}\" has no value")))?;
+        given.insert(name, value);
     }
-    Ok(checked)
+    given.into_iter().map(|(name, value)| Ok((name.clone(), known(name)?.kind.parse(name, value)?))).collect()
+}
+
+/// The rules that a setting's range cannot express. `own` are the topic's own settings.
+pub(super) fn check_together(
+    own: &BTreeMap<String, String>,
+    image: &Image,
+    defaults: &TopicDefaults,
+) -> Result<(), Refusal> {
+    let number = |name: &str| -> Option<i64> {
+        let inherited = TopicSetting::of_topic(name)?.sources(image, None, defaults).first()?.1;
+        own.get(name).map_or(inherited, String::as_str).parse().ok()
+    };
+    if let (Some(min), Some(max)) = (number("min.compaction.lag.ms"), number("max.compaction.lag.ms"))
+        && max < min
+    {
+        let message = format!("min.compaction.lag.ms ({min}) cannot be larger than max.compaction.lag.ms ({max})");
+        return Err(Refusal::InvalidConfig(message));
+    }
+    if own.get("compression.gzip.level").is_some_and(|level| level == "0") {
+        return Err(Refusal::InvalidConfig("compression.gzip.level cannot be 0: use 1 to 9, or -1".into()));
+    }
+    Ok(())
 }
 
 /// # Errors
@@ -425,8 +382,8 @@ pub(super) fn known(name: &str) -> Result<&'static TopicSetting, Refusal> {
 mod tests {
     use super::*;
 
-    fn one(name: &str, value: Option<&str>) -> Result<Vec<(String, String)>, Refusal> {
-        check(&[(name.into(), value.map(Into::into))])
+    fn one(name: &str, value: Option<&str>) -> Result<BTreeMap<String, String>, Refusal> {
+        parse(&[(name.into(), value.map(Into::into))])
     }
 
     #[test]
@@ -449,7 +406,6 @@ mod tests {
             ("min.insync.replicas", None),
             ("segment.bytes", Some("2147483648")),
             ("cleanup.policy", Some("hoard")),
-            ("cleanup.policy", Some("")),
             ("min.cleanable.dirty.ratio", Some("NaN")),
             ("leader.replication.throttled.replicas", Some("0-1")),
             ("remote.storage.enable", Some("true")),

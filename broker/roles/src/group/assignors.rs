@@ -5,8 +5,6 @@ use std::collections::BTreeMap;
 use assignors::{Assigned, Candidate, range, uniform};
 use model::TopicId;
 
-use super::Name;
-
 /// Partitions by topic.
 pub type Partitions = assignors::Partitions<TopicId>;
 
@@ -29,11 +27,12 @@ impl Assignor {
         }
     }
 
-    pub(super) fn assign(
+    /// Assigns the partitions of `topics` to `members`, which count in the order of their keys.
+    pub(super) fn assign<M: Ord + Clone>(
         self,
-        members: &BTreeMap<Name, Candidate<TopicId>>,
+        members: &BTreeMap<M, Candidate<TopicId>>,
         topics: &BTreeMap<TopicId, i32>,
-    ) -> Assigned<Name, TopicId> {
+    ) -> Assigned<M, TopicId> {
         match self {
             Assignor::Uniform => uniform(members, topics),
             Assignor::Range => range(members, topics),

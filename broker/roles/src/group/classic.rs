@@ -108,6 +108,10 @@ impl Member {
 impl Classic {
     pub(super) fn begin_sessions(&mut self, now: Time) {
         self.members.values_mut().for_each(|member| member.lives_on(now));
+        // A group that was downgraded is recorded without a leader until it has rebalanced.
+        if self.phase == Phase::Stable && self.leader.is_none() {
+            self.phase = Phase::Preparing { until: now + self.longest_rebalance_timeout(), beginning: None };
+        }
     }
 
     pub(super) fn is_nothing(&self) -> bool {
@@ -197,11 +201,11 @@ impl Classic {
     }
 
     pub(super) fn join(&mut self, step: &mut Step<'_>, ticket: Ticket, join: JoinGroup) -> Result<(), Refusal> {
-        if !self.has_protocol_for(&join) {
-            return Err(Refusal::InconsistentGroupProtocol);
-        }
         if !self.has_room_for(step, &join.member) {
             return Err(Refusal::GroupMaxSizeReached);
+        }
+        if !self.has_protocol_for(&join) {
+            return Err(Refusal::InconsistentGroupProtocol);
         }
         match &join.instance {
             Some(instance) => match self.member_of(instance) {
@@ -352,6 +356,10 @@ impl Classic {
             Phase::Completing | Phase::Stable => (longest, None),
         };
         for member in self.members.values_mut() {
+            if self.phase == Phase::Completing {
+                // The assignment is that of the generation before.
+                member.assignment = Bytes::new();
+            }
             if let Some(waiting) = member.syncing.take() {
                 member.lives_on(now);
                 step.reply(waiting, Err(Refusal::RebalanceInProgress));
@@ -421,9 +429,6 @@ impl Classic {
         let mut told = Vec::new();
         for (id, member) in &mut self.members {
             member.is_new = false;
-            if !planted.has(Bug::PartToldTooEarly) {
-                member.assignment = Bytes::new();
-            }
             member.lives_on(now);
             told.extend(member.joining.take().map(|ticket| (ticket, id.clone())));
         }
@@ -516,17 +521,24 @@ impl Classic {
         }
     }
 
-    pub(super) fn leave(&mut self, step: &mut Step<'_>, identity: &Identity) -> Result<(), Refusal> {
+    /// All members are removed before the group rebalances, so that none of them is part of the next generation.
+    pub(super) fn leave(&mut self, step: &mut Step<'_>, members: &[Identity]) -> Vec<Result<(), Refusal>> {
+        let left: Vec<_> = members.iter().map(|identity| self.leave_one(step, identity)).collect();
+        if self.phase != Phase::Empty && left.iter().any(Result::is_ok) {
+            self.call_meeting(step);
+        }
+        left
+    }
+
+    fn leave_one(&mut self, step: &mut Step<'_>, identity: &Identity) -> Result<(), Refusal> {
         let known = match &identity.instance {
             Some(instance) if identity.member.is_empty() => self.member_of(instance).ok_or(Refusal::UnknownMemberId)?,
             _ => identity.member.clone(),
         };
-        if self.awaited.remove(&known).is_some() {
-            self.meet_if_due(step);
-            return Ok(());
+        if self.awaited.remove(&known).is_none() {
+            self.check(&known, identity.instance.as_ref())?;
+            self.forget(step, &known);
         }
-        self.check(&known, identity.instance.as_ref())?;
-        self.remove(step, &known);
         Ok(())
     }
 
@@ -557,13 +569,14 @@ impl Classic {
         Ok(())
     }
 
+    /// A member's metadata is only described once the group is stable.
     pub(super) fn described_members(&self) -> Vec<super::DescribedMember> {
         let described = |(id, member): (&Name, &Member)| super::DescribedMember {
             member: id.clone(),
             instance: member.instance.clone(),
             client_id: member.client_id.clone(),
             client_host: member.client_host.clone(),
-            metadata: self.said(member),
+            metadata: if self.phase == Phase::Stable { self.said(member) } else { Bytes::new() },
             assignment: member.assignment.clone(),
         };
         self.members.iter().map(described).collect()
@@ -587,6 +600,13 @@ impl Classic {
     }
 
     fn remove(&mut self, step: &mut Step<'_>, id: &Name) {
+        if self.members.contains_key(id) {
+            self.forget(step, id);
+            self.call_meeting(step);
+        }
+    }
+
+    fn forget(&mut self, step: &mut Step<'_>, id: &Name) {
         let Some(mut member) = self.members.remove(id) else { return };
         for waiting in [member.joining.take(), member.syncing.take()].into_iter().flatten() {
             step.reply(waiting, Err(Refusal::UnknownMemberId));
@@ -595,17 +615,15 @@ impl Classic {
         if self.leader.as_ref() == Some(id) {
             self.leader = self.members.keys().next().cloned();
         }
-        self.call_meeting(step);
     }
 
     fn has_protocol_for(&self, join: &JoinGroup) -> bool {
         if join.protocol_type.is_empty() || join.protocols.is_empty() {
             return false;
         }
-        let others: Vec<&Member> =
-            self.members.iter().filter(|(id, _)| **id != join.member).map(|(_, member)| member).collect();
-        let is_common = |protocol: &Protocol| others.iter().all(|member| member.knows(&protocol.name));
-        others.is_empty()
+        // As in Kafka, a member that rejoins must also keep one of its own protocols.
+        let is_common = |protocol: &Protocol| self.members.values().all(|member| member.knows(&protocol.name));
+        self.phase == Phase::Empty
             || self.protocol_type.as_ref() == Some(&join.protocol_type) && join.protocols.iter().any(is_common)
     }
 

@@ -22,9 +22,7 @@ use model::{Bug, Planted, Time, TopicId};
 use regex_lite::Regex;
 
 use super::assignors::{Assignor, Partitions};
-use super::{
-    Answer, ConsumerHeartbeat, ConsumerMember, Current, Guided, Name, Progress, Record, Refusal, Settings, State, Step,
-};
+use super::{Answer, ConsumerHeartbeat, ConsumerMember, Current, Guided, Name, Progress, Record, Refusal, State, Step};
 use crate::controller::Image;
 
 /// The member goes for good.
@@ -56,8 +54,9 @@ struct Member {
 }
 
 impl Member {
-    fn session_timeout(&self, settings: &Settings) -> Duration {
-        self.said.classic.as_ref().map_or(settings.consumer_session_timeout, |classic| classic.session_timeout)
+    /// A classic member chooses its own.
+    fn session_timeout(&self, of_group: Duration) -> Duration {
+        self.said.classic.as_ref().map_or(of_group, |classic| classic.session_timeout)
     }
 }
 
@@ -117,9 +116,9 @@ impl Consumers {
             && self.members.iter().all(|(id, here)| told.members.get(id).is_some_and(|there| kept(here) == kept(there)))
     }
 
-    pub(super) fn begin_sessions(&mut self, now: Time, settings: &Settings) {
+    pub(super) fn begin_sessions(&mut self, now: Time, session_timeout: Duration) {
         for member in self.members.values_mut() {
-            member.expires_at = now + member.session_timeout(settings);
+            member.expires_at = now + member.session_timeout(session_timeout);
             let gives_up = member.current.progress == Progress::Unrevoked;
             member.revokes_by = gives_up.then_some(now + member.said.rebalance_timeout);
         }
@@ -185,7 +184,7 @@ impl Consumers {
     pub(super) fn tick(&mut self, step: &mut Step<'_>) {
         let now = step.now();
         if step.settings.planted.has(Bug::SilentMemberStays) {
-            self.begin_sessions(now, step.settings);
+            self.begin_sessions(now, step.settings.consumer_session_timeout);
         }
         let is_over = |member: &Member| {
             [Some(member.expires_at), member.revokes_by, member.joins_by].into_iter().flatten().any(|by| by <= now)
@@ -194,7 +193,7 @@ impl Consumers {
             self.members.iter().filter(|(_, member)| is_over(member)).map(|(id, _)| id.clone()).collect();
         for id in gone {
             model::reached!("a member of a consumer group was silent, or gave nothing up, for too long");
-            self.remove(step, &id);
+            self.remove(step, [id]);
         }
     }
 
@@ -207,38 +206,42 @@ impl Consumers {
 
     fn leave(&mut self, step: &mut Step<'_>, heartbeat: &ConsumerHeartbeat) -> Result<Answer, Refusal> {
         let ConsumerHeartbeat { member: id, epoch, instance, .. } = heartbeat;
-        let id = match instance.as_ref().and_then(|instance| self.member_of(instance)) {
-            Some(known) if known == *id || id.is_empty() => known,
-            Some(_) => return Err(Refusal::FencedInstanceId),
-            None if self.members.contains_key(id) => id.clone(),
-            None => return Err(Refusal::UnknownMemberId),
-        };
+        let current = self.identify(id, instance.as_ref())?.current.clone();
         if *epoch == PAUSES {
-            let current = self.members[&id].current.clone();
-            self.move_to(step, &id, Current { epoch: PAUSES, ..current });
+            // It reads nothing any more, so what it had to revoke is free.
+            let (progress, revoking) = (Progress::Stable, Partitions::new());
+            self.move_to(step, id, Current { epoch: PAUSES, progress, revoking, ..current });
         } else {
-            self.remove(step, &id);
+            self.remove(step, [id.clone()]);
         }
-        Ok(Answer::Guided(Guided { member: id, epoch: *epoch, assigned: None }))
+        Ok(Answer::Guided(Guided { member: id.clone(), epoch: *epoch, assigned: None }))
+    }
+
+    /// The member with this id, if it is also the one that `instance` belongs to.
+    fn identify(&self, id: &Name, instance: Option<&Name>) -> Result<&Member, Refusal> {
+        if let Some(instance) = instance
+            && self.member_of(instance).ok_or(Refusal::UnknownMemberId)? != *id
+        {
+            return Err(Refusal::FencedInstanceId);
+        }
+        self.members.get(id).ok_or(Refusal::UnknownMemberId)
     }
 
     fn goes_on(&mut self, step: &mut Step<'_>, heartbeat: ConsumerHeartbeat) -> Result<Answer, Refusal> {
         let ConsumerHeartbeat { member: id, epoch, owned, .. } = &heartbeat;
-        if let Some(pattern) = &heartbeat.pattern {
-            whole(pattern)?;
-        }
         let changes_wants = if *epoch == 0 { self.join(step, &heartbeat)? } else { self.hear(step, &heartbeat)? };
         let has_changed = self.lead(step, id, owned.as_ref(), changes_wants)?;
         if *epoch == 0 || !step.settings.planted.has(Bug::HeartbeatUnheard) {
             self.lives_on(step, id);
         }
-        // Whoever says all that it has may have missed an answer.
-        let is_told = *epoch == 0 || has_changed || owned.is_some();
         let Current { epoch, assigned, .. } = &self.members.get(id).ok_or(Refusal::UnknownMemberId)?.current;
+        // After a lost response a client sends all fields again. This project's client only sends what it owns.
+        let may_have_missed = owned.as_ref().is_some_and(|owned| heartbeat.has_all_fields() || owned != assigned);
+        let is_told = heartbeat.epoch == 0 || has_changed || may_have_missed;
         Ok(Answer::Guided(Guided { member: id.clone(), epoch: *epoch, assigned: is_told.then(|| assigned.clone()) }))
     }
 
-    /// Leads a member on by a step, who says that it has `owned`. True if it has something else to read now, or another epoch.
+    /// Leads a member on by a step, who says that it has `owned`. True if it has something else to read now.
     fn lead(
         &mut self,
         step: &mut Step<'_>,
@@ -250,7 +253,7 @@ impl Consumers {
         let wanted = self.wanted(cluster)?;
         let topics_hash = hash(&wanted, cluster);
         let has_grown = topics_hash != self.topics_hash && !step.settings.planted.has(Bug::GrownTopicUnnoticed);
-        if changes_wants || has_grown {
+        if changes_wants || has_grown || self.epoch == 0 {
             self.next_epoch(step, topics_hash);
         }
         if self.target_epoch < self.epoch {
@@ -258,7 +261,7 @@ impl Consumers {
         }
         let before = self.members[id].current.clone();
         let next = self.reconciled(id, &wanted, owned, step.settings.planted);
-        let has_changed = next.assigned != before.assigned || next.epoch != before.epoch;
+        let has_changed = next.assigned != before.assigned;
         if next != before {
             self.move_to(step, id, next);
         }
@@ -268,21 +271,24 @@ impl Consumers {
     /// It was heard.
     fn lives_on(&mut self, step: &Step<'_>, id: &Name) {
         if let Some(member) = self.members.get_mut(id) {
-            member.expires_at = step.now() + member.session_timeout(step.settings);
+            let of_group = step.settings.consumer_session_timeout_of(step.moment.cluster, step.group);
+            member.expires_at = step.now() + member.session_timeout(of_group);
         }
     }
 
     /// A member lives, and may want something else. True if that is for others too.
     fn hear(&mut self, step: &mut Step<'_>, heartbeat: &ConsumerHeartbeat) -> Result<bool, Refusal> {
-        let ConsumerHeartbeat { member: id, epoch, owned, .. } = heartbeat;
-        let Member { said: before, current, .. } = self.members.get(id).ok_or(Refusal::UnknownMemberId)?;
+        let ConsumerHeartbeat { member: id, epoch, instance, owned, .. } = heartbeat;
+        let Member { said: before, current, .. } = self.identify(id, instance.as_ref())?;
         // It did not hear of its last step, if it has nothing that it had not then.
-        let is_behind_by_one =
-            *epoch == current.previous_epoch && owned.as_ref().is_some_and(|owned| is_within(owned, &current.assigned));
+        let is_behind_by_one = *epoch < current.epoch
+            && *epoch == current.previous_epoch
+            && owned.as_ref().is_some_and(|owned| is_within(owned, &current.assigned));
         if *epoch != current.epoch && !is_behind_by_one {
             model::reached!("a member of a consumer group came back at another epoch");
             return Err(Refusal::FencedMemberEpoch);
         }
+        heartbeat.check_pattern()?;
         let said = heartbeat.over(before);
         let wants_other = !said.wants_as(before);
         if said != *before {
@@ -294,25 +300,25 @@ impl Consumers {
     /// A member comes, or comes again with nothing. True if others may have to read something else for it.
     fn join(&mut self, step: &mut Step<'_>, heartbeat: &ConsumerHeartbeat) -> Result<bool, Refusal> {
         let id = &heartbeat.member;
-        let said = heartbeat.over(&ConsumerMember::default());
-        let known = said.instance.as_ref().and_then(|instance| self.member_of(instance));
-        if let Some(known) = known.filter(|known| known != id) {
-            let earlier = &self.members[&known];
-            if earlier.current.epoch != PAUSES {
-                return Err(Refusal::UnreleasedInstanceId);
-            }
-            let wants_other = !said.wants_as(&earlier.said);
-            self.replace(step, &known, id, said);
-            return Ok(wants_other);
+        let earlier = heartbeat.instance.as_ref().and_then(|instance| self.member_of(instance));
+        let earlier = earlier.filter(|earlier| earlier != id);
+        let known = self.members.get(earlier.as_ref().unwrap_or(id));
+        // A static member of the classic protocol does not say that it stops.
+        let is_running = |known: &Member| known.current.epoch != PAUSES && known.said.classic.is_none();
+        if earlier.is_some() && known.is_some_and(is_running) {
+            return Err(Refusal::UnreleasedInstanceId);
         }
-        let before = self.members.get(id);
-        if before.is_none() && step.settings.consumer_size_max <= self.members.len() {
+        if known.is_none() && step.settings.consumer_size_max <= self.members.len() {
             return Err(Refusal::GroupMaxSizeReached);
         }
-        let wants_other = before.is_none_or(|member| !said.wants_as(&member.said));
-        self.says(step, id, said);
-        // It has let go all that it had.
-        self.move_to(step, id, Current::default());
+        heartbeat.check_pattern()?;
+        let before = known.map(|known| known.said.clone()).unwrap_or_default();
+        let said = heartbeat.over(&before);
+        let wants_other = !said.wants_as(&before);
+        match earlier {
+            Some(earlier) => self.replace(step, &earlier, id, said),
+            None => self.says(step, id, said),
+        }
         Ok(wants_other)
     }
 
@@ -339,21 +345,22 @@ impl Consumers {
         let has_any = |partitions: &Partitions| {
             owned.is_none_or(|owned| each(partitions).any(|(topic, partition)| has(owned, topic, partition)))
         };
-        let epoch = match current.progress {
+        let wants = |topic: &TopicId| wanted.get(id).is_some_and(|topics| topics.contains(topic));
+        match current.progress {
             Progress::Stable if current.epoch == self.target_epoch => return current.clone(),
             Progress::Unrevoked if has_any(&current.revoking) && !planted.has(Bug::GivenUpUnasked) => {
-                return current.clone();
+                // Topics that it no longer subscribes to are revoked at once, too.
+                let (kept, unwanted): (Vec<_>, Vec<_>) = each(&current.assigned).partition(|(topic, _)| wants(topic));
+                let revoking = collect(each(&current.revoking).chain(unwanted).collect());
+                return Current { assigned: collect(kept), revoking, ..current.clone() };
             }
-            // What it had to give up for the next epoch is given up.
-            Progress::Unrevoked => (current.epoch + 1).min(self.target_epoch),
-            Progress::Stable | Progress::Unreleased => current.epoch,
-        };
-        let wants = |topic: &TopicId| wanted.get(id).is_some_and(|topics| topics.contains(topic));
+            Progress::Stable | Progress::Unrevoked | Progress::Unreleased => {}
+        }
+        let (epoch, previous_epoch) = (current.epoch, current.epoch);
         let is_meant = |(topic, partition): &(TopicId, i32)| wants(topic) && has(target, *topic, *partition);
         let (kept, revoking): (Vec<_>, Vec<_>) = each(&current.assigned).partition(is_meant);
         let (mut assigned, revoking) = (collect(kept), collect(revoking));
         if !revoking.is_empty() && has_any(&revoking) {
-            let previous_epoch = current.epoch;
             return Current { epoch, previous_epoch, progress: Progress::Unrevoked, assigned, revoking };
         }
         let mut progress = Progress::Stable;
@@ -365,21 +372,23 @@ impl Consumers {
                 }
             }
         }
-        let previous_epoch = if current.epoch == self.target_epoch { current.previous_epoch } else { current.epoch };
         Current { epoch: self.target_epoch, previous_epoch, progress, assigned, revoking: Partitions::new() }
     }
 
     /// Decides anew who is to read what.
     fn assign(&mut self, step: &mut Step<'_>, wanted: &BTreeMap<Name, BTreeSet<TopicId>>, cluster: &Image) {
+        let assignor = self.preferred();
         let candidate = |(id, member): (&Name, &Member)| {
             let topics = wanted.get(id).cloned().unwrap_or_default();
-            (id.clone(), Candidate { topics, had: member.target.clone() })
+            // Static members come first, by instance id, so that a restart does not change their ranges.
+            let instance = member.said.instance.clone().filter(|_| assignor == Assignor::Range);
+            ((instance.is_none(), instance, id.clone()), Candidate { topics, had: member.target.clone() })
         };
-        let candidates: BTreeMap<Name, Candidate<TopicId>> = self.members.iter().map(candidate).collect();
+        let candidates: BTreeMap<_, Candidate<TopicId>> = self.members.iter().map(candidate).collect();
         let topics: BTreeSet<TopicId> = wanted.values().flatten().copied().collect();
         let left_out = i32::from(step.settings.planted.has(Bug::LastPartitionUnassigned));
         let counts = topics.into_iter().map(|topic| (topic, partition_count(cluster, topic) - left_out)).collect();
-        for (id, target) in self.preferred().assign(&candidates, &counts) {
+        for ((_, _, id), target) in assignor.assign(&candidates, &counts) {
             if self.members[&id].target != target {
                 self.aims_at(step, &id, target);
             }
@@ -435,9 +444,17 @@ impl Consumers {
         self.members.iter().find(|(_, member)| is(member)).map(|(id, _)| id.clone())
     }
 
-    fn remove(&mut self, step: &mut Step<'_>, id: &Name) {
-        self.forget(step, id);
-        self.next_epoch(step, self.topics_hash);
+    /// Removes members in one epoch.
+    fn remove(&mut self, step: &mut Step<'_>, ids: impl IntoIterator<Item = Name>) {
+        ids.into_iter().for_each(|id| self.forget(step, &id));
+        // After a downgrade the members' epoch is the classic group's generation, so they can still commit offsets.
+        if !self.is_due_for_downgrade(step.settings) {
+            self.next_epoch(step, self.current_hash(step.moment.cluster));
+        }
+    }
+
+    fn current_hash(&self, cluster: &Image) -> u64 {
+        self.wanted(cluster).map_or(self.topics_hash, |wanted| hash(&wanted, cluster))
     }
 
     fn forget(&mut self, step: &mut Step<'_>, id: &Name) {
@@ -479,10 +496,12 @@ impl Consumers {
     fn move_to(&mut self, step: &mut Step<'_>, id: &Name, current: Current) {
         let now = step.now();
         let gives_up = current.progress == Progress::Unrevoked;
+        // The member has its whole rebalance timeout for each revocation.
+        let is_same = self.members.get(id).is_some_and(|member| member.current.revoking == current.revoking);
         let record = Record::Current { group: step.group.clone(), member: id.clone(), current: Some(current) };
         self.put(step, record);
         if let Some(member) = self.members.get_mut(id) {
-            let by = member.revokes_by.unwrap_or(now + member.said.rebalance_timeout);
+            let by = member.revokes_by.filter(|_| is_same).unwrap_or(now + member.said.rebalance_timeout);
             member.revokes_by = gives_up.then_some(by);
         }
     }
@@ -495,6 +514,16 @@ impl Consumers {
 }
 
 impl ConsumerHeartbeat {
+    fn has_all_fields(&self) -> bool {
+        self.rebalance_timeout.is_some() && (self.topics.is_some() || self.pattern.is_some()) && self.owned.is_some()
+    }
+
+    pub(super) fn check_pattern(&self) -> Result<(), Refusal> {
+        let Some(pattern) = &self.pattern else { return Ok(()) };
+        // By itself too, since `a)(b` is valid in parentheses.
+        compile(pattern).and_then(|_| whole(pattern)).map(drop)
+    }
+
     /// What it leaves unsaid is as before.
     fn over(&self, before: &ConsumerMember) -> ConsumerMember {
         let pattern = self
@@ -516,15 +545,19 @@ impl ConsumerHeartbeat {
 }
 
 impl ConsumerMember {
-    /// Is it all the same for who reads what?
+    /// True if the subscription is the same. As in Kafka, another assignor takes effect with the next rebalance.
     fn wants_as(&self, other: &ConsumerMember) -> bool {
-        (&self.topics, &self.pattern, &self.assignor) == (&other.topics, &other.pattern, &other.assignor)
+        (&self.topics, &self.pattern) == (&other.topics, &other.pattern)
     }
 }
 
 /// A pattern stands for whole names.
 pub(super) fn whole(pattern: &str) -> Result<Regex, Refusal> {
-    Regex::new(&format!("^(?:{pattern})$")).map_err(|error| Refusal::InvalidRegularExpression(error.to_string()))
+    compile(&format!("^(?:{pattern})$"))
+}
+
+fn compile(pattern: &str) -> Result<Regex, Refusal> {
+    Regex::new(pattern).map_err(|error| Refusal::InvalidRegularExpression(error.to_string()))
 }
 
 fn partition_count(cluster: &Image, topic: TopicId) -> i32 {
@@ -550,7 +583,7 @@ fn has(partitions: &Partitions, topic: TopicId, partition: i32) -> bool {
 }
 
 fn is_within(some: &Partitions, all: &Partitions) -> bool {
-    each(some).all(|(topic, partition)| has(all, topic, partition))
+    some.iter().all(|(topic, partitions)| all.get(topic).is_some_and(|all| partitions.is_subset(all)))
 }
 
 fn collect(each: Vec<(TopicId, i32)>) -> Partitions {

@@ -1,7 +1,7 @@
 //! What a coordinator tells of its groups.
 
 use super::consumer::classic_members::CONSUMER;
-use super::{Answer, Described, DescribedConsumers, Group, Groups, Kind, Listed, Name, Reader, Refusal};
+use super::{Answer, Described, DescribedConsumers, Group, Groups, Kind, Listed, Name, Reader, Refusal, State};
 
 impl Groups {
     pub(super) fn list(&self) -> Vec<Listed> {
@@ -37,7 +37,7 @@ impl Groups {
         Ok(Answer::Described(Described {
             state: classic.state(),
             protocol_type: classic.protocol_type().cloned().unwrap_or_default(),
-            protocol: classic.protocol().cloned().unwrap_or_default(),
+            protocol: classic.protocol().filter(|_| classic.state() == State::Stable).cloned().unwrap_or_default(),
             members: classic.described_members(),
         }))
     }

@@ -50,7 +50,7 @@ pub use self::record::{
     ClassicMember, ClassicProtocols, ClassicState, Committed, ConsumerMember, Current, GroupEpoch, Progress, Record,
 };
 use self::staged::Staged;
-use crate::controller::Image;
+use crate::controller::{CONSUMER_SESSION_TIMEOUT, GROUP_SETTINGS, Image};
 use crate::replica::Ticket;
 
 /// The name of a group, a member, a protocol or a topic.
@@ -82,6 +82,13 @@ pub struct Settings {
     pub planted: Planted,
 }
 
+impl Settings {
+    /// The session timeout of a group's members that use the consumer protocol.
+    fn consumer_session_timeout_of(&self, cluster: &Image, group: &str) -> Duration {
+        GROUP_SETTINGS.duration(cluster, group, CONSUMER_SESSION_TIMEOUT).unwrap_or(self.consumer_session_timeout)
+    }
+}
+
 /// Where a group with members may go from one protocol to the other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Migration {
@@ -99,7 +106,8 @@ pub type NamedPartitions = BTreeMap<String, Vec<i32>>;
 pub struct AssignmentFormat {
     /// None: it cannot be read.
     pub read: fn(&Bytes) -> Option<NamedPartitions>,
-    pub write: fn(&NamedPartitions) -> Bytes,
+    /// Encodes the partitions for the member with this subscription.
+    pub write: fn(&[u8], &NamedPartitions) -> Bytes,
 }
 
 /// When a step happens, its share of chance, and the cluster as it is then.
@@ -233,11 +241,11 @@ impl Groups {
     }
 
     /// The log is taken in: members are given their whole session to make themselves heard.
-    pub fn begin(&mut self, now: Time) {
+    pub fn begin(&mut self, now: Time, cluster: &Image) {
         self.groups.retain(|_, group| !group.is_nothing());
         for (name, group) in &mut self.groups {
             group.classic.begin_sessions(now);
-            group.consumers.begin_sessions(now, &self.settings);
+            group.consumers.begin_sessions(now, self.settings.consumer_session_timeout_of(cluster, name));
             group.due = group.deadline();
             self.due.extend(group.due.map(|at| (at, name.clone())));
         }
@@ -273,6 +281,8 @@ impl Groups {
         if let Err(refusal) = self.check_sizes(&ask) {
             return out.push(Output::Reply { ticket, answer: Err(refusal), of: None });
         }
+        // A renewed session depends on no record that is still uncommitted.
+        let is_heartbeat = matches!(ask, Ask::Heartbeat(_));
         let group = ask.group().cloned();
         let answer = match ask {
             Ask::Join(join) => self.join(moment, ticket, join, out),
@@ -291,18 +301,7 @@ impl Groups {
                 };
                 goes_on.map(|()| Some(Answer::Done))
             }),
-            Ask::Leave { group, members } => self.with(moment, &group, out, |group, step| {
-                let leaves = |member: &Identity| {
-                    if group.consumers.is_empty() {
-                        group.classic.leave(step, member)
-                    } else {
-                        group.consumers.leave_classic(step, member)
-                    }
-                };
-                let left = members.iter().map(leaves).collect();
-                group.goes_back(step);
-                Ok(Some(Answer::Left(left)))
-            }),
+            Ask::Leave { group, members } => self.leave(moment, &group, &members, out).map(Some),
             Ask::Commit(commit) => self.commit(moment, &commit, out).map(Some),
             Ask::Stage { commit, producer, epoch } => self.stage(moment, &commit, producer, epoch, out).map(Some),
             Ask::EndTransaction(marker) => {
@@ -322,8 +321,7 @@ impl Groups {
             Ok(None) => {}
             Ok(Some(answer)) => {
                 let of = match answer {
-                    // A session that goes on rests on nothing that is still on its way.
-                    Answer::Done => None,
+                    Answer::Done if is_heartbeat => None,
                     // A marker is of no group, or of many.
                     Answer::TransactionEnded => Some(Name::default()),
                     _ => group,
@@ -354,7 +352,8 @@ impl Groups {
             }
             self.groups.insert(name.clone(), Group::default());
         }
-        let joined = self.with(moment, &name, out, |group, step| {
+        // A group that gets no member stays, as in Kafka, until the next check for expired offsets.
+        self.with(moment, &name, out, |group, step| {
             if !group.consumers.is_empty() {
                 model::reached!("a member of a consumer group spoke the classic protocol");
                 let joined = group.consumers.join_classic(step, join);
@@ -362,16 +361,36 @@ impl Groups {
                 return joined.map(Some);
             }
             if !group.consumers.is_nothing() {
+                if !join.member.is_empty() {
+                    return Err(Refusal::UnknownMemberId);
+                }
                 model::reached!("a consumer group went on as a classic one");
                 let epoch = group.consumers.end(step);
                 group.classic.go_on_from(step, epoch);
             }
             group.classic.join(step, ticket, join).map(|()| None)
-        });
-        if self.groups.get(&name).is_some_and(Group::is_nothing) {
-            self.forget(&name);
+        })
+    }
+
+    fn leave(
+        &mut self,
+        moment: Moment<'_>,
+        name: &Name,
+        members: &[Identity],
+        out: &mut Vec<Output>,
+    ) -> Result<Answer, Refusal> {
+        if name.is_empty() {
+            return Err(Refusal::InvalidGroupId);
         }
-        joined
+        let left = self.visit(moment, name, out, |group, step| {
+            if group.consumers.is_empty() {
+                return group.classic.leave(step, members);
+            }
+            let left = group.consumers.leave_classic(step, members);
+            group.goes_back(step);
+            left
+        });
+        Ok(Answer::Left(left.unwrap_or_else(|| vec![Err(Refusal::UnknownMemberId); members.len()])))
     }
 
     fn guide(
@@ -381,23 +400,22 @@ impl Groups {
         out: &mut Vec<Output>,
     ) -> Result<Answer, Refusal> {
         let name = heartbeat.group.clone();
+        let is_new = !self.groups.contains_key(&name);
         if heartbeat.epoch == 0 && !name.is_empty() {
             self.groups.entry(name.clone()).or_default();
         }
         let guided = self.with(moment, &name, out, |group, step| {
-            if !group.classic.is_empty() && (heartbeat.epoch != 0 || !group.goes_over(step)) {
+            if heartbeat.epoch != 0 && !group.classic.is_empty() {
                 return Err(Refusal::GroupIdNotFound);
             }
             if heartbeat.epoch == 0 && !group.classic.is_nothing() {
-                model::reached!("a classic group went on as a consumer group");
-                let generation = std::mem::take(&mut group.classic).give_up(step);
-                group.consumers.adopt(step, generation, Vec::new());
+                group.upgrade(step, &heartbeat)?;
             }
             let guided = group.consumers.heartbeat(step, heartbeat);
             group.goes_back(step);
             guided
         });
-        if self.groups.get(&name).is_some_and(Group::is_nothing) {
+        if is_new && self.groups.get(&name).is_some_and(Group::is_nothing) {
             self.forget(&name);
         }
         guided
@@ -454,9 +472,6 @@ impl Groups {
                 group.goes_back(step);
             });
             assert!(ticked.is_some(), "a group with a due timer must exist");
-            if self.groups.get(&name).is_some_and(Group::is_nothing) {
-                self.forget(&name);
-            }
         }
         if self.check_offsets_at <= moment.now {
             self.check_offsets_at = moment.now + self.settings.offsets_check_interval;
@@ -476,21 +491,33 @@ impl Group {
         self.classic.is_empty() && self.consumers.is_empty()
     }
 
-    /// Has the members of a classic group go on as those of a consumer group, for the sake of one who speaks its protocol. False if they cannot.
-    fn goes_over(&mut self, step: &mut Step<'_>) -> bool {
-        if !step.settings.migration.to_consumer || step.settings.consumer_size_max <= self.classic.size() {
-            return false;
+    /// Turns a classic group into a consumer group, unless `joining` is going to be refused.
+    fn upgrade(&mut self, step: &mut Step<'_>, joining: &ConsumerHeartbeat) -> Result<(), Refusal> {
+        let Settings { migration, consumer_size_max, assignments, .. } = *step.settings;
+        let members = if self.classic.is_empty() {
+            Some(Vec::new())
+        } else {
+            let is_allowed = migration.to_consumer && self.classic.size() <= consumer_size_max;
+            self.classic.readable_members(assignments).filter(|_| is_allowed)
+        };
+        let members = members.ok_or(Refusal::GroupIdNotFound)?;
+        if consumer_size_max <= members.len() {
+            return Err(Refusal::GroupMaxSizeReached);
         }
-        let Some(members) = self.classic.readable_members(step.settings.assignments) else { return false };
-        model::reached!("a classic group became a consumer group while it read");
+        joining.check_pattern()?;
+        if members.is_empty() {
+            model::reached!("a classic group went on as a consumer group");
+        } else {
+            model::reached!("a classic group became a consumer group while it read");
+        }
         let generation = std::mem::take(&mut self.classic).give_up(step);
         self.consumers.adopt(step, generation, members);
-        true
+        Ok(())
     }
 
     /// Has the members of a consumer group go on as those of a classic one, once none of them speaks its protocol.
     fn goes_back(&mut self, step: &mut Step<'_>) {
-        if step.settings.migration.to_classic && self.consumers.are_all_classic() {
+        if self.consumers.is_due_for_downgrade(step.settings) {
             model::reached!("a consumer group became a classic one while it read");
             self.classic = Classic::recovered(self.consumers.give_back(step));
             self.classic.begin_again(step);

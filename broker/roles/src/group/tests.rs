@@ -1,4 +1,5 @@
 mod extremes;
+mod membership;
 mod migration;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,7 +26,7 @@ fn settings() -> Settings {
         offsets_retention: Duration::from_secs(3_600),
         offsets_check_interval: Duration::from_secs(600),
         migration: Migration { to_consumer: true, to_classic: true },
-        assignments: AssignmentFormat { read, write },
+        assignments: AssignmentFormat { read, write: |_, partitions| write(partitions) },
         planted: Planted::NONE,
     }
 }
@@ -128,7 +129,7 @@ impl World {
                     Entry::Marker(marker) => next.replay_marker(&marker),
                 }
             }
-            next.begin(self.now);
+            next.begin(self.now, &self.cluster);
             next
         };
         let whole = knows(&self.log);

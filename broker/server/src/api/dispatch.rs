@@ -9,7 +9,9 @@ use bytes::Bytes;
 use host::Host;
 use model::Time;
 use protocol::messages::ApiKey;
-use protocol::{Header, Listeners, Processing, Request, RequestError, decode_request_as, refuse_api_versions};
+use protocol::{
+    Header, Listeners, Processing, Request, RequestError, Response, decode_request_as, refuse_api_versions,
+};
 use thiserror::Error;
 
 use super::{EagerHandler, Outcome, RequestContext, Services, Session};
@@ -113,7 +115,11 @@ impl<H: Host> Dispatcher<H> {
     pub(crate) fn start(&self, accepted: Accepted, previous_response_at: Option<Time>) -> Started {
         let Accepted { mut header, request, traits } = accepted;
         let Some(request) = request else {
-            let (header, response) = refuse_api_versions(self.services.config.metadata_version_max, &header);
+            let (header, mut response) = refuse_api_versions(self.services.config.metadata_version_max, &header);
+            // As in Kafka, the client only learns which version of this request to send.
+            if let Response::ApiVersions(response) = &mut response {
+                response.api_keys.retain(|api| api.api_key == header.api_key);
+            }
             return Started { header, traits, outcome: Outcome::Ready(response.into()) };
         };
         let context = RequestContext {

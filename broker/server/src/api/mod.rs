@@ -1,6 +1,7 @@
 //! Requests: the dispatcher, and a handler for each API of the table in `protocol`.
 
 mod admin;
+mod authorized_operations;
 mod context;
 mod controller;
 pub(crate) mod discovery;
@@ -20,6 +21,7 @@ use model::BrokerId;
 use protocol::messages;
 
 use self::admin::auto_create::AutoCreate;
+use self::admin::loggers::Loggers;
 use self::context::RequestContext;
 pub(crate) use self::context::{ListenerScope, Session};
 pub(crate) use self::dispatch::{Accepted, Dispatcher, Rejection, Started, Traits};
@@ -45,6 +47,7 @@ pub(crate) struct Services<H: Host> {
     fetch_sessions: FetchSessions,
     append_order: AppendOrder,
     auto_create: AutoCreate,
+    loggers: Loggers,
 }
 
 impl<H: Host> Services<H> {
@@ -63,6 +66,7 @@ impl<H: Host> Services<H> {
             ),
             append_order: AppendOrder::default(),
             auto_create: AutoCreate::default(),
+            loggers: Loggers::default(),
             config,
             host,
             cluster,

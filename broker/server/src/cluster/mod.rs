@@ -11,6 +11,7 @@ mod peers;
 mod producer_ids;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use config::Config;
 use host::Host;
@@ -30,7 +31,9 @@ use crate::failure::Failure;
 
 /// What this node knows of its cluster, and how it reaches the other nodes.
 pub(crate) struct Cluster<H: Host> {
+    /// As the node was started. For a key that can change while it runs, use [`Cluster::current_config`].
     pub(crate) config: Arc<Config>,
+    current_config: watch::Sender<Arc<Config>>,
     pub(crate) host: H,
     pub(crate) id: ClusterId,
     pub(crate) metadata: Metadata<H>,
@@ -72,6 +75,7 @@ impl<H: Host> Cluster<H> {
     ) -> Cluster<H> {
         Cluster {
             controller: ControllerChannel::new(dialer.clone(), metadata.clone(), config.request_timeout),
+            current_config: watch::Sender::new(config.clone()),
             config,
             host,
             id: directories.cluster_id.clone(),
@@ -91,6 +95,35 @@ impl<H: Host> Cluster<H> {
 
     pub(crate) fn image(&self) -> Arc<Image> {
         self.applied.borrow().clone()
+    }
+
+    /// Makes metadata that the partitions have applied visible to the rest of the node.
+    pub(crate) fn publish(&self, image: Arc<Image>) {
+        if !image.has_broker_configs_of(&self.image()) {
+            let config = self.config.with_dynamic_settings(&image);
+            if config != *self.current_config() {
+                self.current_config.send_replace(Arc::new(config));
+            }
+        }
+        self.applied.send_replace(image);
+    }
+
+    /// The configuration with the dynamic settings of this broker and of the cluster.
+    pub(crate) fn current_config(&self) -> Arc<Config> {
+        self.current_config.borrow().clone()
+    }
+
+    /// Sleeps for a duration of the configuration. If that changes meanwhile, the new one applies to this sleep.
+    pub(crate) async fn sleep_for(&self, duration: fn(&Config) -> Duration) {
+        let (start, mut config) = (self.host.now(), self.current_config.subscribe());
+        loop {
+            let end = start + duration(&config.borrow_and_update());
+            tokio::select! {
+                biased;
+                () = self.host.sleep_until(end) => return,
+                Ok(()) = config.changed() => {}
+            }
+        }
     }
 
     /// The error for a topic that `image` lacks: `error`, or a retriable one while the metadata may be out of date.

@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -27,7 +27,7 @@ const NEWEST_EVICTABLE: usize = 16;
 const IDLE_CHECKS_MAX: u32 = 16;
 
 pub(crate) struct Connections {
-    max: usize,
+    max: AtomicUsize,
     idle_max: Duration,
     open: Mutex<Open>,
     /// Connections that were closed because they held memory without making progress.
@@ -112,7 +112,12 @@ impl Drop for Slot {
 
 impl Connections {
     pub(crate) fn new(max: usize, idle_max: Duration) -> Connections {
-        Connections { max, idle_max, open: Mutex::default(), stalled: Count::default() }
+        Connections { max: max.into(), idle_max, open: Mutex::default(), stalled: Count::default() }
+    }
+
+    /// A lower limit closes no connection until a new one arrives.
+    pub(super) fn set_max(&self, max: usize) {
+        self.max.store(max, Ordering::Relaxed);
     }
 
     pub(crate) fn count(&self) -> usize {
@@ -123,7 +128,7 @@ impl Connections {
     /// reached.
     pub(super) fn admit(self: &Arc<Connections>, now: Time) -> (Option<Slot>, bool) {
         let mut open = self.open.lock();
-        let is_full = self.max <= open.slots.len();
+        let is_full = self.max.load(Ordering::Relaxed) <= open.slots.len();
         if is_full {
             match open.eviction_candidate() {
                 Some(number) => drop(open.slots.remove(&number)),

@@ -7,6 +7,7 @@ use host::{Connection, Host, Listener};
 use model::Time;
 use parking_lot::Mutex;
 
+use super::admission::Admission;
 use super::connection::{self, CloseReason};
 use super::limits::Connections;
 use crate::api::{Dispatcher, ListenerScope, Rejection, Services, Session};
@@ -33,6 +34,7 @@ impl Warning {
 pub(crate) async fn accept<H: Host>(
     services: Arc<Services<H>>,
     connections: Arc<Connections>,
+    admission: Arc<Admission>,
     scope: ListenerScope,
     listener: H::Listener,
 ) {
@@ -47,19 +49,27 @@ pub(crate) async fn accept<H: Host>(
                 continue;
             }
         };
-        let now = services.host.now();
+        let peer = connection.peer();
+        let Some(admitted) = admission.admit(&services.cluster, &scope, &peer).await else {
+            if too_many.is_due(services.host.now()) {
+                tracing::warn!(peer, "max.connections.per.ip reached; closing the new connection");
+            }
+            continue;
+        };
+        let (now, max) = (services.host.now(), services.cluster.current_config().connections_max);
+        connections.set_max(max);
         let (slot, is_full) = connections.admit(now);
         if is_full {
             services.counters.connections_refused.add(1);
             if too_many.is_due(now) {
-                let (max, refused) = (services.config.connections_max, services.counters.connections_refused.get());
+                let refused = services.counters.connections_refused.get();
                 tracing::warn!(max, refused, "max.connections reached; closing the longest-idle connection");
             }
         }
         let Some(mut slot) = slot else { continue };
         let (host, services, listener, rejected) = (&services.host, services.clone(), scope.clone(), rejected.clone());
         host.spawn_detached(async move {
-            let peer = connection.peer();
+            let _admitted = admitted;
             let client_host = format!("/{}", peer.rsplit_once(':').map_or(&*peer, |(host, _port)| host)).into();
             let account = slot.activity.account.get_or_init(|| Account::new(&services.memory)).clone();
             let dispatcher = Dispatcher { services, session: Arc::new(Session { listener, client_host, account }) };

@@ -25,6 +25,7 @@ use crate::counters::Counters;
 use crate::disks::data_directory::{self, DataDirectories, DataDirectoryError};
 use crate::failure::Failure;
 use crate::memory::Memory;
+use crate::network::admission::Admission;
 use crate::network::limits::{self, Connections};
 use crate::network::listener;
 use crate::replication::{
@@ -85,6 +86,7 @@ pub async fn run<H: Host>(
     ready: impl FnOnce(&Endpoint) + Send,
 ) -> Result<(), StartError> {
     let mut stop = pin!(stop);
+    config.topic_defaults.set_broker(config.node_id);
     let dialer = Dialer::new(host.clone(), config.node_id);
     let Opened { directories, listeners, metrics_listener, metadata } = tokio::select! {
         biased;
@@ -110,9 +112,13 @@ pub async fn run<H: Host>(
         host.witness(Event::LogDirectoryFailed { directory: directory.into(), replicas: Vec::new() });
     }
     let mut tasks: Vec<Task> = Vec::new();
+    let admission = Arc::new(Admission::default());
     for (configured, bound) in config.listeners().zip(listeners) {
         let scope = ListenerScope::new(&config, &configured);
-        tasks.push(spawn(&host, listener::accept(services.clone(), connections.clone(), scope, bound)));
+        tasks.push(spawn(
+            &host,
+            listener::accept(services.clone(), connections.clone(), admission.clone(), scope, bound),
+        ));
     }
     tasks.push(spawn(&host, limits::close_inactive(host.clone(), connections.clone(), memory.clone())));
     if let Some(listener) = metrics_listener {
@@ -270,7 +276,7 @@ async fn apply_metadata<H: Host>(replicas: Arc<ReplicaManager<H>>, coordinators:
             applied = image.clone();
             *cluster.partitions_end.lock() = image.end;
         }
-        cluster.applied.send_replace(image);
+        cluster.publish(image);
         tokio::select! {
             biased;
             changed = images.changed() => if changed.is_err() { return },

@@ -57,7 +57,7 @@ pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>) {
             None => Outcome::Aborted,
         };
         if outcome != Outcome::Done {
-            replicas.host.sleep(replicas.config.cleaner_backoff).await;
+            replicas.cluster.sleep_for(|config| config.cleaner_backoff).await;
         }
     }
 }
@@ -121,7 +121,7 @@ async fn run_compaction<H: Host>(
     stats: &mut Stats,
 ) -> Result<Outcome, PartitionError> {
     let host = &replicas.host;
-    let begun = partition.begin_compaction(host.wall_clock(), replicas.config.cleaner_key_bytes_max);
+    let begun = partition.begin_compaction(host.wall_clock(), replicas.cluster.current_config().cleaner_key_bytes_max);
     let Some(mut compacting) = begun else { return Ok(Outcome::Aborted) };
     loop {
         if partition.is_removed() {
@@ -134,7 +134,7 @@ async fn run_compaction<H: Host>(
                 stats.batches_rewritten += rewritten.len();
                 stats.records_kept += rewritten.iter().map(|batch| batch.kept.len()).sum::<usize>();
                 partition.will_be_rewritten(rewritten);
-                let until = host.now() + pause(bytes, replicas.config.cleaner_bytes_per_second_max);
+                let until = host.now() + pause(bytes, replicas.cluster.current_config().cleaner_bytes_per_second_max);
                 while host.now() < until && !partition.is_removed() {
                     host.sleep(until.since(host.now()).min(SLEEP_MAX)).await;
                 }

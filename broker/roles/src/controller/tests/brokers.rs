@@ -143,6 +143,7 @@ fn a_new_controller_gives_every_broker_a_whole_session() {
         session_timeout: Duration::from_secs(9),
         answers_after_sync: true,
         topic_defaults: TopicDefaults::default(),
+        consumer_timers: cluster.controller.settings.consumer_timers.clone(),
         leader_imbalance: None,
         metadata_version_max: MetadataVersion::NEWEST,
         planted: Planted::NONE,

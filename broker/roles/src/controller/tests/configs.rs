@@ -61,7 +61,8 @@ fn lists_grow_and_shrink_and_nothing_else_does() {
     assert_eq!(holds(&cluster, "cleanup.policy").1, "delete,compact");
     alter(&mut cluster, orders(), subtract("delete")).unwrap();
     assert_eq!(holds(&cluster, "cleanup.policy").1, "compact");
-    assert!(matches!(alter(&mut cluster, orders(), subtract("compact")), Err(Refusal::InvalidConfig(_))));
+    alter(&mut cluster, orders(), subtract("compact")).unwrap();
+    assert_eq!(holds(&cluster, "cleanup.policy"), (Source::Topic, String::new()));
     let number = single("retention.ms", ConfigOperation::Append("5".into()));
     assert!(matches!(alter(&mut cluster, orders(), number), Err(Refusal::InvalidConfig(_))));
 }
@@ -89,7 +90,7 @@ fn a_throttle_holds_for_one_broker_before_it_holds_for_all() {
     alter(&mut cluster, ConfigResource::Broker(Some(id(1))), taken_back).unwrap();
     assert_eq!(rate(&cluster, 1), Some(500));
     let negative = alter(&mut cluster, ConfigResource::Broker(None), set(FOLLOWER_THROTTLE.name, "-1"));
-    assert!(matches!(negative, Err(Refusal::InvalidConfig(_))));
+    assert!(matches!(negative, Err(Refusal::InvalidRequest(_))));
 }
 
 #[test]
@@ -129,10 +130,20 @@ fn what_cannot_change_is_refused_whole_and_says_why() {
     assert!(matches!(alter(&mut cluster, orders(), two), Err(Refusal::InvalidConfig(_))));
     let unknown = ConfigResource::Topic("payments".into());
     assert_eq!(alter(&mut cluster, unknown, set("retention.ms", "5")), Err(Refusal::UnknownTopicOrPartition));
-    for (broker, key) in [(None, "node.id"), (None, "retention.ms"), (Some(id(1)), "log.retention.ms")] {
+    for (broker, key) in [(None, "node.id"), (None, "retention.ms"), (Some(id(1)), "log.retention.hours")] {
         let refused = alter(&mut cluster, ConfigResource::Broker(broker), set(key, "5"));
-        assert!(matches!(refused, Err(Refusal::InvalidConfig(_))), "{broker:?} {key}");
+        assert!(matches!(refused, Err(Refusal::InvalidRequest(_))), "{broker:?} {key}");
     }
+    for (resource, name, value) in [
+        (ConfigResource::Broker(Some(id(1))), "min.insync.replicas", "2"),
+        (orders(), "compression.gzip.level", "0"),
+        (ConfigResource::Group("billing".into()), "consumer.session.timeout.ms", "44999"),
+        (ConfigResource::Group("billing".into()), "retention.ms", "5"),
+    ] {
+        assert!(matches!(alter(&mut cluster, resource, set(name, value)), Err(Refusal::InvalidConfig(_))), "{name}");
+    }
+    let lockout = alter(&mut cluster, ConfigResource::Broker(None), set("max.connections.per.ip", "0"));
+    assert!(matches!(lockout, Err(Refusal::InvalidRequest(_))));
     assert_eq!(cluster.end(), end, "nothing was changed");
 }
 
@@ -144,4 +155,38 @@ fn what_is_only_validated_changes_nothing() {
     assert!(decision.records.is_empty());
     let Reply::ConfigsAltered(results) = decision.reply else { panic!() };
     assert!(results.iter().all(|result| matches!(result, Err(Refusal::InvalidRequest(_)))), "one topic, twice");
+}
+
+#[test]
+fn a_brokers_own_default_for_topics_applies_on_that_broker_only() {
+    let mut cluster = cluster();
+    alter(&mut cluster, ConfigResource::Broker(None), set("log.retention.ms", "7")).unwrap();
+    alter(&mut cluster, ConfigResource::Broker(Some(id(1))), set("log.retention.ms", " 5")).unwrap();
+    let on = |broker| {
+        let mut defaults = TopicDefaults::default();
+        defaults.set_broker(id(broker));
+        let sources =
+            TopicSetting::of_topic("retention.ms").unwrap().sources(cluster.controller.image(), None, &defaults);
+        (sources[0].0, sources[0].1.to_owned())
+    };
+    assert_eq!([on(1), on(2)], [(Source::Broker, "5".into()), (Source::Cluster, "7".into())]);
+}
+
+#[test]
+fn the_minimum_compaction_lag_cannot_exceed_the_maximum() {
+    let mut cluster = cluster();
+    alter(&mut cluster, orders(), set("max.compaction.lag.ms", "5")).unwrap();
+    alter(&mut cluster, orders(), set("min.compaction.lag.ms", "5")).unwrap();
+    assert!(matches!(alter(&mut cluster, orders(), set("min.compaction.lag.ms", "6")), Err(Refusal::InvalidConfig(_))));
+}
+
+#[test]
+fn group_settings_survive_a_snapshot_in_records_of_the_first_metadata_version() {
+    let mut cluster = cluster();
+    alter(&mut cluster, ConfigResource::Group("a/b".into()), set(CONSUMER_SESSION_TIMEOUT, "50000")).unwrap();
+    assert_eq!(cluster.records.last().unwrap().level(), model::MetadataVersion::OLDEST);
+    let image = Image::from_records(&cluster.controller.image().records(model::Planted::NONE), cluster.end());
+    assert_eq!(GROUP_SETTINGS.get(&image, "a/b", CONSUMER_SESSION_TIMEOUT), Some("50000"));
+    assert_eq!(GROUP_SETTINGS.get(&image, "a", CONSUMER_SESSION_TIMEOUT), None);
+    assert_eq!(GROUP_SETTINGS.names(&image), ["a/b"].into());
 }

@@ -67,7 +67,6 @@ fn a_controller_that_does_not_know_the_level_or_does_not_follow_the_order_is_in_
         (MetadataVersion(3), LevelChange::Raise),
         (MetadataVersion(0), LevelChange::LowerWithLoss),
         (TWO, LevelChange::LowerWithoutLoss),
-        (ONE, LevelChange::LowerWithLoss),
     ] {
         assert!(
             matches!(ask(&mut cluster, update(level, change)), Err(Refusal::InvalidLevel(_))),

@@ -135,9 +135,10 @@ fn minus_one_takes_the_defaults() {
 fn a_name_is_fit_for_directories_and_metrics_or_refused() {
     let mut cluster = Cluster::of(1);
     let long = "a".repeat(250);
-    for name in ["", ".", "..", "a/b", "naïve", long.as_str(), "__cluster_metadata"] {
+    for name in ["", ".", "..", "a/b", "naïve", long.as_str()] {
         assert!(matches!(cluster.create(topic(name, 1, 1)), Err(Refusal::InvalidTopic(_))), "{name}");
     }
+    assert!(matches!(cluster.create(topic("__cluster_metadata", 1, 1)), Err(Refusal::InvalidRequest(_))));
     cluster.create(topic(&long[1..], 1, 1)).unwrap();
     cluster.create(topic("a.b", 1, 1)).unwrap();
     assert!(matches!(cluster.create(topic("a_b", 1, 1)), Err(Refusal::InvalidTopic(_))));

@@ -52,6 +52,5 @@ impl Classic {
     pub(in crate::group) fn begin_again(&mut self, step: &mut Step<'_>) {
         self.begin_sessions(step.now());
         self.save(step);
-        self.call_meeting(step);
     }
 }

@@ -6,7 +6,7 @@
 //! To the coordinator they are members like the others, led from epoch to epoch. To them each epoch is a generation that begins as soon as they
 //! ask to join, without a leader and without a wait: a heartbeat tells them to join again when there is a next step for them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use model::TopicId;
 
@@ -15,7 +15,7 @@ use crate::controller::Image;
 use crate::group::classic::new_identity;
 use crate::group::{
     Answer, ClassicMember, ClassicProtocols, ClassicState, ConsumerMember, Current, Heartbeat, Identity, JoinGroup,
-    Joined, Name, NamedPartitions, Partitions, Progress, Record, Refusal, Step, SyncGroup, Synced,
+    Joined, Name, NamedPartitions, Partitions, Progress, Protocol, Record, Refusal, Settings, Step, SyncGroup, Synced,
 };
 
 /// The protocol type of consumers.
@@ -32,8 +32,6 @@ impl Consumers {
     /// Takes over the members of a classic group: its generation is their epoch, and they keep what they have.
     pub(in crate::group) fn adopt(&mut self, step: &mut Step<'_>, generation: i32, members: Vec<Adopted>) {
         let group = step.group.clone();
-        let epoch = crate::group::GroupEpoch { epoch: generation, topics_hash: 0 };
-        self.put(step, Record::Epoch { group: group.clone(), epoch: Some(epoch) });
         for Adopted { member, said, has } in members {
             let assigned = with_ids(&has, step.moment.cluster);
             self.says(step, &member, said);
@@ -42,12 +40,16 @@ impl Consumers {
             self.move_to(step, &member, Current { epoch, previous_epoch, assigned, ..Current::default() });
             self.lives_on(step, &member);
         }
+        let epoch = crate::group::GroupEpoch { epoch: generation, topics_hash: self.current_hash(step.moment.cluster) };
+        self.put(step, Record::Epoch { group: group.clone(), epoch: Some(epoch) });
         self.put(step, Record::TargetEpoch { group, epoch: Some(generation) });
     }
 
-    /// Is there nobody left who speaks the consumer protocol?
-    pub(in crate::group) fn are_all_classic(&self) -> bool {
-        !self.members.is_empty() && self.members.values().all(|member| member.said.classic.is_some())
+    /// True if no member uses the consumer protocol any more, and the group may become a classic one.
+    pub(in crate::group) fn is_due_for_downgrade(&self, settings: &Settings) -> bool {
+        settings.migration.to_classic
+            && (1..=settings.size_max).contains(&self.members.len())
+            && self.members.values().all(|member| member.said.classic.is_some())
     }
 
     /// About how many bytes the other classic members would add to the record of a classic group.
@@ -60,7 +62,7 @@ impl Consumers {
         self.members.iter().filter(|(id, _)| *id != member).filter_map(bytes).sum()
     }
 
-    /// Ends the group. What is left is a classic one with the same members.
+    /// Ends the group. What is left is a classic one with the same members, and without a leader until it rebalances.
     pub(in crate::group) fn give_back(&mut self, step: &mut Step<'_>) -> ClassicState {
         let protocols = |member: &Member| member.said.classic.clone().map_or(Vec::new(), |classic| classic.protocols);
         let knows = |member: &Member, name: &Name| protocols(member).iter().any(|(known, _)| known == name);
@@ -71,6 +73,7 @@ impl Consumers {
         let member = |(id, member): (&Name, &Member)| {
             let said = &member.said;
             let metadata = protocols(member).into_iter().find(|(name, _)| Some(name) == protocol.as_ref());
+            let subscription = metadata.map(|(_, metadata)| metadata).unwrap_or_default();
             ClassicMember {
                 member: id.clone(),
                 instance: said.instance.clone(),
@@ -81,23 +84,27 @@ impl Consumers {
                     .classic
                     .as_ref()
                     .map_or(said.rebalance_timeout, |classic| classic.session_timeout),
-                subscription: metadata.map(|(_, metadata)| metadata).unwrap_or_default(),
                 topics: Some(said.topics.iter().cloned().collect()),
-                assignment: write(&with_names(&member.current.assigned, step.moment.cluster)),
+                assignment: write(&subscription, &with_names(&member.current.assigned, step.moment.cluster)),
+                subscription,
             }
         };
         let members: Vec<ClassicMember> = self.members.iter().map(member).collect();
-        let leader = members.first().map(|first| first.member.clone());
         let (protocol_type, generation, since) = (CONSUMER.into(), self.epoch, step.moment.clock);
         for member in &members {
             self.forget(step, &member.member);
         }
         self.end(step);
-        ClassicState { protocol_type, generation, protocol, leader, since, members }
+        ClassicState { protocol_type, generation, protocol, leader: None, since, members }
     }
 
     pub(in crate::group) fn join_classic(&mut self, step: &mut Step<'_>, join: JoinGroup) -> Result<Answer, Refusal> {
-        let subscription = join.protocols.first().filter(|_| &*join.protocol_type == CONSUMER);
+        let is_common = |offered: &Protocol| {
+            let mut classic = self.members.values().filter_map(|member| member.said.classic.as_ref());
+            classic.all(|classic| classic.protocols.iter().any(|(name, _)| *name == offered.name))
+        };
+        let is_compatible = &*join.protocol_type == CONSUMER && join.protocols.iter().any(is_common);
+        let subscription = join.protocols.first().filter(|_| is_compatible);
         let Some((topics, owned)) = subscription.and_then(|said| Some((said.topics.clone()?, said.owned.clone())))
         else {
             return Err(Refusal::InconsistentGroupProtocol);
@@ -130,7 +137,7 @@ impl Consumers {
             classic: Some(ClassicProtocols { session_timeout, protocols }),
             ..ConsumerMember::default()
         };
-        let changes_wants = before.as_ref().is_none_or(|before| !said.wants_as(before));
+        let changes_wants = !said.wants_as(&before.clone().unwrap_or_default());
         match earlier.filter(|earlier| *earlier != id) {
             Some(earlier) => self.replace(step, &earlier, &id, said),
             None if before.as_ref() != Some(&said) => self.says(step, &id, said),
@@ -162,7 +169,10 @@ impl Consumers {
             self.calls(step, &sync.member);
             return Err(Refusal::RebalanceInProgress);
         }
-        let assignment = (step.settings.assignments.write)(&with_names(&current.assigned, step.moment.cluster));
+        let classic = self.members.get(&sync.member).and_then(|member| member.said.classic.as_ref());
+        let subscription = classic.and_then(|classic| classic.protocols.first()).map_or(&[][..], |(_, bytes)| bytes);
+        let partitions = with_names(&current.assigned, step.moment.cluster);
+        let assignment = (step.settings.assignments.write)(subscription, &partitions);
         Ok(Answer::Synced(Synced { protocol_type: CONSUMER.into(), protocol, assignment }))
     }
 
@@ -189,31 +199,28 @@ impl Consumers {
         Ok(())
     }
 
-    pub(in crate::group) fn leave_classic(&mut self, step: &mut Step<'_>, who: &Identity) -> Result<(), Refusal> {
-        let known = who.instance.as_ref().and_then(|instance| self.member_of(instance));
-        let id = match (&who.instance, known) {
-            (Some(_), Some(known)) if who.member.is_empty() || known == who.member => known,
-            (Some(_), Some(_)) => return Err(Refusal::FencedInstanceId),
-            (Some(_), None) => return Err(Refusal::UnknownMemberId),
-            (None, _) => who.member.clone(),
+    pub(in crate::group) fn leave_classic(
+        &mut self,
+        step: &mut Step<'_>,
+        members: &[Identity],
+    ) -> Vec<Result<(), Refusal>> {
+        let identify = |Identity { member, instance }: &Identity| {
+            // An operator removes a static member by its instance id alone.
+            let by_instance = instance.as_ref().filter(|_| member.is_empty()).and_then(|one| self.member_of(one));
+            let id = by_instance.unwrap_or_else(|| member.clone());
+            self.identify(&id, instance.as_ref()).map(|_| id.clone())
         };
-        if !self.members.contains_key(&id) {
-            return Err(Refusal::UnknownMemberId);
+        let found: Vec<Result<Name, Refusal>> = members.iter().map(identify).collect();
+        let ids: BTreeSet<Name> = found.iter().flatten().cloned().collect();
+        if !ids.is_empty() {
+            self.remove(step, ids);
         }
-        self.remove(step, &id);
-        Ok(())
+        found.into_iter().map(|found| found.map(drop)).collect()
     }
 
     /// The protocol that such a member was told, and where it is.
     fn classic_member(&self, id: &Name, instance: Option<&Name>, generation: i32) -> Result<(Name, Current), Refusal> {
-        if let Some(instance) = instance {
-            match self.member_of(instance) {
-                Some(known) if known == *id => {}
-                Some(_) => return Err(Refusal::FencedInstanceId),
-                None => return Err(Refusal::UnknownMemberId),
-            }
-        }
-        let member = self.members.get(id).ok_or(Refusal::UnknownMemberId)?;
+        let member = self.identify(id, instance)?;
         let classic = member.said.classic.as_ref().ok_or(Refusal::UnknownMemberId)?;
         if member.current.epoch != generation {
             return Err(Refusal::IllegalGeneration);

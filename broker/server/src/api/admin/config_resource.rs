@@ -1,49 +1,41 @@
-//! Config resources and config sources, as the protocol encodes them.
+//! The types of config resources, as the protocol encodes them.
 
 use model::BrokerId;
-use protocol::ErrorCode;
-use roles::controller::{ConfigResource, Source, TopicSetting};
+use roles::controller::{ConfigResource, Refusal};
 
 pub(super) const TOPIC: i8 = 2;
 pub(super) const BROKER: i8 = 4;
+pub(super) const BROKER_LOGGER: i8 = 8;
+pub(super) const CLIENT_METRICS: i8 = 16;
+pub(super) const GROUP: i8 = 32;
 
-/// Parses the type and name of a resource. The error is a code and a message.
-pub(super) fn resource(kind: i8, name: &str) -> Result<ConfigResource, (i16, String)> {
+pub(super) const TYPES: [i8; 5] = [TOPIC, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP];
+
+/// Parses the type and name of a resource whose settings are in the metadata.
+pub(super) fn resource(kind: i8, name: &str) -> Result<ConfigResource, Refusal> {
     match (kind, name) {
         (TOPIC, name) => Ok(ConfigResource::Topic(name.into())),
+        (GROUP, name) => Ok(ConfigResource::Group(name.into())),
+        (CLIENT_METRICS, name) => Ok(ConfigResource::ClientMetrics(name.into())),
         (BROKER, "") => Ok(ConfigResource::Broker(None)),
         (BROKER, id) => match id.parse() {
             Ok(id @ 0..) => Ok(ConfigResource::Broker(Some(BrokerId(id)))),
-            Ok(_) | Err(_) => {
-                let message = format!(
-                    "invalid broker id \"{id}\"; use a non-negative integer, or an empty name for the \
-                     cluster-wide default"
-                );
-                Err((ErrorCode::InvalidRequest.code(), message))
-            }
+            Ok(_) | Err(_) => Err(Refusal::InvalidRequest(format!(
+                "invalid broker id \"{id}\"; use a non-negative integer, or an empty name for the cluster-wide default"
+            ))),
         },
-        (kind, _) => {
-            let message = format!("unsupported resource type {kind}; only topics (2) and brokers (4) have configs");
-            Err((ErrorCode::InvalidRequest.code(), message))
-        }
+        (kind, _) => Err(unsupported(kind)),
     }
 }
 
-/// The protocol's code for a config source (KIP-226).
-pub(super) fn source_code(source: Source) -> i8 {
-    match source {
-        Source::Topic => 1,
-        Source::Broker => 2,
-        Source::Cluster => 3,
-        Source::Node => 4,
-        Source::Default => 5,
-    }
+pub(super) fn unsupported(kind: i8) -> Refusal {
+    Refusal::InvalidRequest(format!("this request does not support resource type {kind}"))
 }
 
-/// The name of a setting in this source.
-pub(super) fn name_in(source: Source, setting: &TopicSetting) -> &'static str {
-    match source {
-        Source::Topic => setting.name,
-        Source::Broker | Source::Cluster | Source::Node | Source::Default => setting.broker_key.unwrap_or(setting.name),
+/// Refuses a resource that only another node can serve.
+pub(super) fn check_is_own(own: BrokerId, name: &str) -> Result<(), Refusal> {
+    if name.parse() == Ok(own.0) {
+        return Ok(());
     }
+    Err(Refusal::InvalidRequest(format!("this is broker {own}; send a request for broker \"{name}\" to that broker")))
 }

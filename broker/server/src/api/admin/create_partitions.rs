@@ -1,5 +1,7 @@
 //! CreatePartitions. Other nodes forward it to the active controller, and respond once they have applied the result.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use host::Host;
 use model::BrokerId;
 use protocol::NO_ERROR;
@@ -27,7 +29,7 @@ impl Handler for CreatePartitionsRequest {
             let outcomes = request.topics.iter().zip(results).map(|(topic, result)| {
                 let outcome = CreatePartitionsTopicResult::default().with_name(topic.name.clone());
                 match result {
-                    Ok(()) => outcome,
+                    Ok(()) => outcome.with_error_message(None),
                     Err(refusal) => outcome
                         .with_error_code(controller_code(&refusal))
                         .with_error_message(Some(error_message(&refusal.to_string()))),
@@ -36,7 +38,7 @@ impl Handler for CreatePartitionsRequest {
             Some(CreatePartitionsResponse::default().with_results(outcomes.collect()))
         })
         .await;
-        let response = result.unwrap_or_else(|error| {
+        let mut response = result.unwrap_or_else(|error| {
             let refused = |topic: &CreatePartitionsTopic| {
                 CreatePartitionsTopicResult::default()
                     .with_name(topic.name.clone())
@@ -45,17 +47,17 @@ impl Handler for CreatePartitionsRequest {
             };
             CreatePartitionsResponse::default().with_results(request.topics.iter().map(refused).collect())
         });
+        // A repeated name has one result.
+        let mut seen = BTreeSet::new();
+        response.results.retain(|result| seen.insert(result.name.clone()));
         if !request.validate_only {
-            let created: Vec<_> = response
-                .results
-                .iter()
-                .zip(&request.topics)
-                .filter(|(result, _)| result.error_code == NO_ERROR)
-                .collect();
+            let counts: BTreeMap<_, _> = request.topics.iter().map(|topic| (&topic.name, topic.count)).collect();
             wait_until_applied(cluster, request_timeout(request.timeout_ms), |image| {
-                created.iter().all(|(_, topic)| {
-                    let known = image.topic_by_name(&topic.name).map_or(0, |topic| topic.partitions.len());
-                    usize::try_from(topic.count).is_ok_and(|count| count <= known)
+                response.results.iter().filter(|result| result.error_code == NO_ERROR).all(|result| {
+                    let known = image.topic_by_name(&result.name).map_or(0, |topic| topic.partitions.len());
+                    counts
+                        .get(&result.name)
+                        .is_none_or(|count| usize::try_from(*count).is_ok_and(|count| count <= known))
                 })
             })
             .await;

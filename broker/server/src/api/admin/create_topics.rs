@@ -1,6 +1,6 @@
 //! CreateTopics. Other nodes forward it to the active controller, and respond once they have applied the result.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use host::{Disk, Host, OpenFiles, TooManyFiles, on_disk};
@@ -11,9 +11,10 @@ use protocol::messages::{
     CreateTopicsRequest, CreateTopicsResponse, TopicName, error_message, string, topic_id, topic_name, uuid,
 };
 use protocol::{ErrorCode, NO_ERROR};
-use roles::controller::{Command, CreateTopics, CreatedTopic, NewTopic, Refusal, Reply};
+use roles::controller::{Command, CreateTopics, CreatedTopic, NewTopic, Refusal, Reply, Topic};
+use roles::limits::PARTITIONS_CREATED_AT_ONCE_MAX;
 
-use super::describe_configs::describe_topic;
+use super::config_entries::Describer;
 use crate::api::forward::{ApiError, request_timeout, submit_or_forward, wait_until_applied};
 use crate::api::{Handler, RequestContext, Services};
 use crate::cluster::errors::controller_code;
@@ -26,9 +27,12 @@ impl Handler for CreateTopicsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> CreateTopicsResponse {
         let (services, version) = (&context.services, context.version);
         let wait_max = request_timeout(request.timeout_ms);
-        let response = create(services, request).await;
+        let mut response = create(services, request.clone()).await;
+        // A repeated name has one result.
+        let mut seen = BTreeSet::new();
+        response.topics.retain(|topic| seen.insert(topic.name.clone()));
         wait_until_created(services, &response, wait_max).await;
-        for_version(version, with_settings(services, response))
+        for_version(version, with_settings(services, &request, response))
     }
 }
 
@@ -96,12 +100,14 @@ async fn refuse_too_many_files<H: Host>(
 ) -> Vec<CreatableTopicResult> {
     let own = services.config.node_id;
     let brokers = services.cluster.image().brokers.len().max(1);
+    let partitions = |topic: &CreatableTopic| usize::try_from(topic.num_partitions).unwrap_or(0);
     let share = |topic: &CreatableTopic| {
         let here = topic.assignments.iter().filter(|one| one.broker_ids.iter().any(|id| id.0 == own.0)).count();
-        let replicas = i64::from(topic.num_partitions.max(0)) * i64::from(topic.replication_factor.max(1));
-        here + usize::try_from(replicas).unwrap_or(0).div_ceil(brokers)
+        let factor = usize::try_from(topic.replication_factor).unwrap_or(1).clamp(1, brokers);
+        here + (partitions(topic) * factor).div_ceil(brokers)
     };
-    if !services.config.is_broker {
+    // The controller refuses a request that is too large as a whole.
+    if !services.config.is_broker || PARTITIONS_CREATED_AT_ONCE_MAX < request.topics.iter().map(partitions).sum() {
         return Vec::new();
     }
     let disk = services.host.disk().clone();
@@ -129,8 +135,11 @@ async fn refuse_too_many_files<H: Host>(
 
 fn new_topic(topic: &CreatableTopic) -> NewTopic {
     let brokers = |ids: &[protocol::messages::BrokerId]| ids.iter().map(|id| BrokerId(id.0)).collect();
-    let assignments: BTreeMap<i32, Vec<BrokerId>> =
-        topic.assignments.iter().map(|each| (each.partition_index, brokers(&each.broker_ids))).collect();
+    let mut assignments: BTreeMap<i32, Vec<BrokerId>> = BTreeMap::new();
+    for each in &topic.assignments {
+        // A partition that is assigned twice gets no replicas, which the controller refuses.
+        assignments.entry(each.partition_index).and_modify(Vec::clear).or_insert_with(|| brokers(&each.broker_ids));
+    }
     let config = |each: &CreatableTopicConfig| (each.name.to_string(), each.value.as_ref().map(ToString::to_string));
     NewTopic {
         name: topic.name.to_string(),
@@ -145,6 +154,7 @@ fn outcome(name: &str, result: Result<CreatedTopic, Refusal>) -> CreatableTopicR
     let response = CreatableTopicResult::default().with_name(topic_name(name));
     match result {
         Ok(created) => response
+            .with_error_message(None)
             .with_topic_id(created.id.map_or_else(Default::default, uuid))
             .with_num_partitions(created.partitions)
             .with_replication_factor(created.replication_factor)
@@ -177,16 +187,25 @@ fn created(response: &CreateTopicsResponse) -> impl Iterator<Item = &CreatableTo
     response.topics.iter().filter(|topic| topic.error_code == NO_ERROR && !topic.topic_id.is_nil())
 }
 
-/// Adds the configuration of each created topic (KIP-525).
-fn with_settings<H: Host>(services: &Services<H>, mut response: CreateTopicsResponse) -> CreateTopicsResponse {
+/// Adds the configuration of each topic that was created or validated (KIP-525), with its own values as requested.
+fn with_settings<H: Host>(
+    services: &Services<H>,
+    request: &CreateTopicsRequest,
+    mut response: CreateTopicsResponse,
+) -> CreateTopicsResponse {
     let image = services.cluster.image();
-    for topic in &mut response.topics {
-        let Some(known) = image.topics.get(&topic_id(topic.topic_id)) else { continue };
-        let settings = describe_topic(&services.config, &image, known).into_iter().map(|setting| {
+    let describer = Describer { config: &services.config, image: &image };
+    let requested: BTreeMap<_, _> = request.topics.iter().map(|topic| (&topic.name, &topic.configs)).collect();
+    for topic in response.topics.iter_mut().filter(|topic| topic.error_code == NO_ERROR) {
+        let mut configs =
+            image.topics.get(&topic_id(topic.topic_id)).map(|known| known.configs.clone()).unwrap_or_default();
+        let own = requested.get(&topic.name).copied().into_iter().flatten();
+        configs.extend(own.filter_map(|own| Some((own.name.to_string(), own.value.as_ref()?.to_string()))));
+        let settings = describer.topic(&Topic { configs, ..Topic::default() }).into_iter().map(|entry| {
             CreatableTopicConfigs::default()
-                .with_name(setting.name)
-                .with_value(setting.value)
-                .with_config_source(setting.config_source)
+                .with_name(string(entry.name))
+                .with_value(entry.value.as_deref().map(string))
+                .with_config_source(entry.source)
         });
         topic.configs = Some(settings.collect());
     }

@@ -1,5 +1,7 @@
 //! DeleteTopics. Other nodes forward it to the active controller, and respond once they have applied the result.
 
+use std::collections::BTreeSet;
+
 use host::Host;
 use model::TopicId;
 use protocol::messages::delete_topics_request::DeleteTopicState;
@@ -8,7 +10,7 @@ use protocol::messages::{
     DeleteTopicsRequest, DeleteTopicsResponse, TopicName, Uuid, error_message, topic_id, topic_name, uuid,
 };
 use protocol::{ErrorCode, NO_ERROR};
-use roles::controller::{Command, Refusal, Reply, TopicReference};
+use roles::controller::{Command, Image, Refusal, Reply, TopicReference, repeated};
 
 use crate::api::forward::{request_timeout, submit_or_forward, wait_until_applied};
 use crate::api::{Handler, RequestContext};
@@ -31,7 +33,10 @@ impl Handler for DeleteTopicsRequest {
             topics.map(|topic| (topic.name, topic.topic_id)).collect()
         };
         let known = cluster.image();
-        let response = delete(cluster, &named, request.timeout_ms).await;
+        let (named, duplicates) = split_duplicates(&known, &named);
+        let mut response = delete(cluster, &named, request.timeout_ms).await;
+        let refused = || Err(Refusal::InvalidRequest("duplicate topic in the request".into()));
+        response.responses.extend(duplicates.iter().map(|duplicate| outcome(duplicate, refused())));
         let deleted: Vec<TopicId> = response
             .responses
             .iter()
@@ -45,6 +50,23 @@ impl Handler for DeleteTopicsRequest {
         .await;
         for_version(version, response)
     }
+}
+
+/// Separates the topics that the request has more than once, whether by name, by id or by both. Each has one result.
+fn split_duplicates(image: &Image, named: &[NameOrId]) -> (Vec<NameOrId>, BTreeSet<NameOrId>) {
+    let mut duplicates = repeated(named.iter().filter(|(name, id)| name.is_some() == id.is_nil()).cloned());
+    let mut single: Vec<NameOrId> = named.iter().filter(|one| !duplicates.contains(*one)).cloned().collect();
+    let ids: BTreeSet<Uuid> = named.iter().filter(|(name, _)| name.is_none()).map(|(_, id)| *id).collect();
+    let mut also_by_name = BTreeSet::new();
+    single.retain(|(name, id)| {
+        let known = name.as_ref().filter(|_| id.is_nil()).and_then(|name| image.topic_ids.get(name.as_str()));
+        let Some(id) = known.map(|id| uuid(*id)).filter(|id| ids.contains(id)) else { return true };
+        also_by_name.insert(id);
+        duplicates.insert((name.clone(), id));
+        false
+    });
+    single.retain(|(name, id)| name.is_some() || !also_by_name.contains(id));
+    (single, duplicates)
 }
 
 async fn delete<H: Host>(cluster: &Cluster<H>, named: &[NameOrId], timeout_ms: i32) -> DeleteTopicsResponse {

@@ -9,7 +9,7 @@ use protocol::messages::{ElectLeadersRequest, ElectLeadersResponse, error_messag
 use protocol::{ErrorCode, NO_ERROR};
 use roles::controller::{Command, ElectLeaders, Election, Image, Reply};
 
-use crate::api::forward::{request_timeout, submit_or_forward, wait_until_applied};
+use crate::api::forward::{ApiError, request_timeout, submit_or_forward, wait_until_applied};
 use crate::api::{Handler, RequestContext};
 use crate::cluster::Cluster;
 use crate::cluster::errors::controller_code;
@@ -25,7 +25,10 @@ impl Handler for ElectLeadersRequest {
         let (cluster, version) = (&context.services.cluster, context.version);
         let mut response = match election(request.election_type) {
             Some(election) => elect(cluster, &request, election).await,
-            None => ElectLeadersResponse::default().with_error_code(ErrorCode::InvalidRequest.code()),
+            None => {
+                let message = "the election type must be 0 (preferred) or 1 (unclean)".into();
+                refuse_all(&request, &ApiError { code: ErrorCode::InvalidRequest.code(), message })
+            }
         };
         let elected: Vec<(String, i32)> = elected(&response).collect();
         if !cluster.host.planted().has(Bug::UncleanElectionAnsweredOnly) {
@@ -64,23 +67,48 @@ async fn elect<H: Host>(
     let command = Command::ElectLeaders(ElectLeaders { election, partitions: named });
     let result = submit_or_forward(cluster, VERSION, request, command, |reply| {
         let Reply::LeadersElected(results) = reply else { return None };
-        let mut topics: BTreeMap<String, Vec<PartitionResult>> = BTreeMap::new();
-        for ((topic, index), result) in results {
-            let outcome = PartitionResult::default().with_partition_id(index).with_error_message(None);
-            topics.entry(topic).or_default().push(match result {
-                Ok(()) => outcome,
-                Err(refusal) => outcome
-                    .with_error_code(controller_code(&refusal))
-                    .with_error_message(Some(error_message(&refusal.to_string()))),
-            });
-        }
-        let result = |(topic, partitions): (String, _)| {
-            ReplicaElectionResult::default().with_topic(topic_name(&topic)).with_partition_result(partitions)
+        let mut results = results.into_iter().map(|((topic, index), result)| {
+            let (code, message) = result.err().map(|refusal| (controller_code(&refusal), refusal.to_string())).unzip();
+            (topic, partition_result(index, code.unwrap_or(NO_ERROR), message.as_deref()))
+        });
+        let topics = match &request.topic_partitions {
+            Some(requested) => {
+                let topics = requested.iter().map(|requested| {
+                    let partitions = results.by_ref().take(requested.partitions.len()).map(|(_, result)| result);
+                    topic_result(&requested.topic, partitions.collect())
+                });
+                topics.collect()
+            }
+            None => {
+                // Kafka lists every topic, even if none of its partitions needed an election.
+                let mut topics: BTreeMap<String, Vec<PartitionResult>> =
+                    cluster.image().topic_ids.keys().map(|name| (name.clone(), Vec::new())).collect();
+                results.for_each(|(topic, result)| topics.entry(topic).or_default().push(result));
+                topics.into_iter().map(|(topic, partitions)| topic_result(&topic, partitions)).collect()
+            }
         };
-        Some(ElectLeadersResponse::default().with_replica_election_results(topics.into_iter().map(result).collect()))
+        Some(ElectLeadersResponse::default().with_replica_election_results(topics))
     })
     .await;
-    result.unwrap_or_else(|error| ElectLeadersResponse::default().with_error_code(error.code))
+    result.unwrap_or_else(|error| refuse_all(request, &error))
+}
+
+/// The error is repeated for each partition, because version 0 has no other place for it.
+fn refuse_all(request: &ElectLeadersRequest, error: &ApiError) -> ElectLeadersResponse {
+    let topics = request.topic_partitions.iter().flatten().map(|requested| {
+        let refused = |&index: &i32| partition_result(index, error.code, Some(&error.message));
+        topic_result(&requested.topic, requested.partitions.iter().map(refused).collect())
+    });
+    ElectLeadersResponse::default().with_error_code(error.code).with_replica_election_results(topics.collect())
+}
+
+fn topic_result(topic: &str, partitions: Vec<PartitionResult>) -> ReplicaElectionResult {
+    ReplicaElectionResult::default().with_topic(topic_name(topic)).with_partition_result(partitions)
+}
+
+fn partition_result(index: i32, code: i16, message: Option<&str>) -> PartitionResult {
+    let result = PartitionResult::default().with_partition_id(index).with_error_code(code);
+    result.with_error_message(message.map(error_message))
 }
 
 fn elected(response: &ElectLeadersResponse) -> impl Iterator<Item = (String, i32)> {

@@ -1,37 +1,44 @@
-//! ListConfigResources: the resources that have a configuration (KIP-1142).
-//!
-//! Version 0 lists only client metrics subscriptions, and there are none.
+//! ListConfigResources: the resources that have a configuration (KIP-1142). Version 0 lists only client metrics
+//! subscriptions.
 
 use host::Host;
 use protocol::ErrorCode;
 use protocol::messages::list_config_resources_response::ConfigResource;
 use protocol::messages::{ListConfigResourcesRequest, ListConfigResourcesResponse, string};
+use roles::controller::{CLIENT_METRICS_SETTINGS, GROUP_SETTINGS, Image};
 
-use super::config_resource::{BROKER, TOPIC};
+use super::config_resource::{BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC, TYPES};
 use crate::api::{Handler, RequestContext};
-
-const CLIENT_METRICS: i8 = 16;
 
 impl Handler for ListConfigResourcesRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> ListConfigResourcesResponse {
-        let (cluster, version) = (&context.services.cluster, context.version);
-        let image = cluster.image();
+        let (image, version) = (context.services.cluster.image(), context.version);
         let response = ListConfigResourcesResponse::default();
         let types: &[i8] = match (version, request.resource_types.as_slice()) {
             (0, _) => &[CLIENT_METRICS],
-            (_, []) => &[TOPIC, BROKER],
+            (_, []) => &TYPES,
             (_, requested) => requested,
         };
-        if types.iter().any(|kind| ![TOPIC, BROKER, CLIENT_METRICS].contains(kind)) {
+        if types.iter().any(|kind| !TYPES.contains(kind)) {
             return response.with_error_code(ErrorCode::UnsupportedVersion.code());
         }
-        let named = |kind: i8, name: &str| {
-            let resource = ConfigResource::default().with_resource_name(string(name));
-            // Version 0 has no types.
-            if version == 0 { resource } else { resource.with_resource_type(kind) }
-        };
-        let topics = image.topic_ids.keys().map(|name| named(TOPIC, name)).filter(|_| types.contains(&TOPIC));
-        let brokers = image.brokers.keys().map(|id| named(BROKER, &id.to_string())).filter(|_| types.contains(&BROKER));
-        response.with_config_resources(topics.chain(brokers).collect())
+        let resources = TYPES.into_iter().rev().filter(|kind| types.contains(kind)).flat_map(|kind| {
+            names(&image, kind).into_iter().map(move |name| {
+                let resource = ConfigResource::default().with_resource_name(string(&name));
+                // Version 0 has no types.
+                if version == 0 { resource } else { resource.with_resource_type(kind) }
+            })
+        });
+        response.with_config_resources(resources.collect())
+    }
+}
+
+fn names(image: &Image, kind: i8) -> Vec<String> {
+    match kind {
+        TOPIC => image.topic_ids.keys().cloned().collect(),
+        BROKER | BROKER_LOGGER => image.brokers.keys().map(ToString::to_string).collect(),
+        GROUP => GROUP_SETTINGS.names(image).into_iter().map(Into::into).collect(),
+        CLIENT_METRICS => CLIENT_METRICS_SETTINGS.names(image).into_iter().map(Into::into).collect(),
+        _ => Vec::new(),
     }
 }

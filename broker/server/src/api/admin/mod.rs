@@ -3,6 +3,7 @@
 mod acls;
 mod alter_configs;
 pub(super) mod auto_create;
+mod config_entries;
 mod config_resource;
 mod create_partitions;
 mod create_topics;
@@ -12,6 +13,8 @@ mod describe_log_dirs;
 mod describe_quorum;
 mod elect_leaders;
 mod list_config_resources;
+pub(super) mod loggers;
+mod quotas;
 mod raft_voters;
 mod reassignments;
 mod unregister_broker;

@@ -2,6 +2,8 @@
 //!
 //! The active controller decides on reassignments. Any node lists those in its own metadata.
 
+use std::collections::BTreeMap;
+
 use host::Host;
 use model::BrokerId;
 use protocol::NO_ERROR;
@@ -52,11 +54,13 @@ impl Handler for AlterPartitionReassignmentsRequest {
             base.with_error_code(error.code).with_error_message(Some(error_message(&error.message)))
         });
         if response.error_code == NO_ERROR {
+            let requested = request.topics.iter().flat_map(reassignments).zip(accepted(&response));
+            let last: BTreeMap<_, _> = requested
+                .filter(|(_, accepted)| *accepted)
+                .map(|(one, _)| ((one.topic.clone(), one.index), one))
+                .collect();
             wait_until_applied(cluster, request_timeout(request.timeout_ms), |image| {
-                let requested = request.topics.iter().flat_map(reassignments);
-                requested
-                    .zip(accepted(&response))
-                    .all(|(requested, accepted)| !accepted || is_applied(image, &requested))
+                last.values().all(|requested| is_applied(image, requested))
             })
             .await;
         }

@@ -29,39 +29,22 @@ impl Handler for UpdateFeaturesRequest {
         let updated = update(cluster, normalize_request(version, request)).await;
         let response = UpdateFeaturesResponse::default().with_error_message(None);
         match updated {
-            Ok(response) if version <= VERSION => response,
             // From version 2, the response has no per-feature results.
-            Ok(response) => match response.results.iter().find(|result| result.error_code != NO_ERROR).cloned() {
-                Some(refused) => UpdateFeaturesResponse::default()
-                    .with_error_code(refused.error_code)
-                    .with_error_message(refused.error_message),
-                None => response.with_results(Vec::new()),
-            },
-            Err(ApiError { code, message }) if VERSION < version || is_top_level(code) => {
+            Ok(()) if VERSION < version => response,
+            Ok(()) => {
+                let result = |feature| UpdatableFeatureResult::default().with_feature(feature).with_error_message(None);
+                response.with_results(features.into_iter().map(result).collect())
+            }
+            Err(ApiError { code, message }) => {
                 response.with_error_code(code).with_error_message(Some(error_message(&message)))
             }
-            Err(ApiError { code, message }) => response.with_results(
-                features
-                    .into_iter()
-                    .map(|feature| result(feature, code).with_error_message(Some(error_message(&message))))
-                    .collect(),
-            ),
         }
     }
 }
 
-/// True for an error that is not about the feature: the client should retry, or use another node.
-fn is_top_level(code: i16) -> bool {
-    code != ErrorCode::InvalidUpdateVersion.code()
-}
-
-fn result(feature: protocol::messages::StrBytes, code: i16) -> UpdatableFeatureResult {
-    UpdatableFeatureResult::default().with_feature(feature).with_error_code(code).with_error_message(None)
-}
-
 /// Converts Kafka's level numbers to ours, and the `allow_downgrade` flag of version 0 to an upgrade type.
 fn normalize_request(version: i16, mut request: UpdateFeaturesRequest) -> UpdateFeaturesRequest {
-    for update in &mut request.feature_updates {
+    for update in request.feature_updates.iter_mut().filter(|update| *update.feature == *MetadataVersion::FEATURE) {
         update.max_version_level = kafka_levels::normalize(update.max_version_level);
     }
     for update in request.feature_updates.iter_mut().filter(|_| version == 0) {
@@ -71,25 +54,29 @@ fn normalize_request(version: i16, mut request: UpdateFeaturesRequest) -> Update
     request
 }
 
-async fn update<H: Host>(
-    cluster: &Cluster<H>,
-    request: UpdateFeaturesRequest,
-) -> Result<UpdateFeaturesResponse, ApiError> {
-    let [update] = &request.feature_updates[..] else {
-        return Err(invalid("a request must update exactly one feature: metadata.version".into()));
-    };
-    let (level, change) = parse_update(update)?;
+async fn update<H: Host>(cluster: &Cluster<H>, mut request: UpdateFeaturesRequest) -> Result<(), ApiError> {
+    // A feature with a fixed level can only be set to that level, which changes nothing.
+    request.feature_updates.retain(|update| {
+        !api_versions::FIXED_FEATURES.contains(&(update.feature.as_str(), update.max_version_level))
+            || !(UPGRADE..=UNSAFE_DOWNGRADE).contains(&update.upgrade_type)
+    });
+    request.feature_updates.iter().try_for_each(|update| parse_update(update).map(drop))?;
+    // Of several updates of one feature the last counts, as in Kafka.
+    let Some(update) = request.feature_updates.pop() else { return Ok(()) };
+    request.feature_updates = vec![update.clone()];
+    let (level, change) = parse_update(&update)?;
     let controllers = if cluster.is_active_controller() { voter_versions(cluster).await? } else { Vec::new() };
     let command =
         Command::UpdateLevel(UpdateLevel { level, change, controllers, validate_only: request.validate_only });
-    submit_or_forward(cluster, VERSION, &request, command, |reply| match reply {
-        Reply::LevelUpdated => {
-            let updated = result(update.feature.clone(), NO_ERROR);
-            Some(UpdateFeaturesResponse::default().with_error_message(None).with_results(vec![updated]))
-        }
-        _ => None,
-    })
-    .await
+    let to_response = |reply| (reply == Reply::LevelUpdated).then(UpdateFeaturesResponse::default);
+    let response = submit_or_forward(cluster, VERSION, &request, command, to_response).await?;
+    // A controller of an earlier release reports the error with the feature.
+    let of_features = response.results.into_iter().map(|result| (result.error_code, result.error_message));
+    let mut results = std::iter::once((response.error_code, response.error_message)).chain(of_features);
+    match results.find(|(code, _)| *code != NO_ERROR) {
+        Some((code, message)) => Err(ApiError { code, message: message.unwrap_or_default().to_string() }),
+        None => Ok(()),
+    }
 }
 
 fn parse_update(update: &FeatureUpdateKey) -> Result<(MetadataVersion, LevelChange), ApiError> {
@@ -104,16 +91,12 @@ fn parse_update(update: &FeatureUpdateKey) -> Result<(MetadataVersion, LevelChan
         SAFE_DOWNGRADE => LevelChange::LowerWithoutLoss,
         UNSAFE_DOWNGRADE => LevelChange::LowerWithLoss,
         other => {
-            return Err(invalid(format!(
+            return Err(refused(format!(
                 "unknown upgrade type {other}; use 1 (upgrade), 2 (safe downgrade) or 3 (unsafe downgrade)"
             )));
         }
     };
     Ok((MetadataVersion(level), change))
-}
-
-fn invalid(message: String) -> ApiError {
-    ApiError { code: ErrorCode::InvalidRequest.code(), message }
 }
 
 /// The metadata versions that each other voter supports. Brokers report theirs when they register, but a dedicated
@@ -157,11 +140,11 @@ mod tests {
         };
         assert_eq!(read("metadata.version", 2, 1), Ok((MetadataVersion(2), LevelChange::Raise)));
         assert_eq!(read("metadata.version", 1, 3), Ok((MetadataVersion(1), LevelChange::LowerWithLoss)));
-        let (version, request) = (ErrorCode::InvalidUpdateVersion.code(), ErrorCode::InvalidRequest.code());
+        let version = ErrorCode::InvalidUpdateVersion.code();
         assert_eq!(read("group.version", 1, 1), Err(version));
         assert_eq!(read("metadata.version", 0, 2), Err(version));
         assert_eq!(read("metadata.version", -3, 1), Err(version));
-        assert_eq!(read("metadata.version", 2, 9), Err(request));
+        assert_eq!(read("metadata.version", 2, 9), Err(version));
     }
 
     #[test]

@@ -15,10 +15,12 @@ use crate::cluster::dialer::Purpose;
 /// First version with the client's software name in the request and features in the response.
 const FEATURES_VERSION: i16 = 3;
 
-/// The feature by which clients choose their transaction protocol (KIP-890).
-const TRANSACTION_VERSION: &str = "transaction.version";
-/// The level at which the producer epoch is bumped with every transaction.
-const EPOCH_BUMP_LEVEL: i16 = 2;
+/// First version in which a supported feature can start at level 0. Clients before Kafka 3.9 fail on such a range.
+const LEVEL_ZERO_VERSION: i16 = 4;
+
+/// The features that are always at their highest level: consumer groups (KIP-848), and a new producer epoch for each
+/// transaction (KIP-890).
+pub(crate) const FIXED_FEATURES: [(&str, i16); 2] = [("group.version", 1), ("transaction.version", 2)];
 
 impl Handler for ApiVersionsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> ApiVersionsResponse {
@@ -39,31 +41,25 @@ impl Handler for ApiVersionsRequest {
         }
         let reported = |level| kafka_levels::level_for_client(&request.client_software_name, on_the_wire(level));
         let known = MetadataVersions::up_to(newest);
-        let supported = SupportedFeatureKey::default()
-            .with_name(string(MetadataVersion::FEATURE))
-            .with_min_version(reported(known.oldest))
-            .with_max_version(reported(known.newest));
-        let transactions = SupportedFeatureKey::default()
-            .with_name(string(TRANSACTION_VERSION))
-            .with_min_version(0)
-            .with_max_version(EPOCH_BUMP_LEVEL);
-        let response = served.with_supported_features(vec![supported, transactions]);
+        let fixed = FIXED_FEATURES.into_iter().filter(|_| LEVEL_ZERO_VERSION <= version);
+        let supported = [(MetadataVersion::FEATURE, reported(known.oldest), reported(known.newest))]
+            .into_iter()
+            .chain(fixed.map(|(name, level)| (name, 0, level)))
+            .map(|(name, min, max)| {
+                SupportedFeatureKey::default().with_name(string(name)).with_min_version(min).with_max_version(max)
+            });
+        let response = served.with_supported_features(supported.collect());
         let image = cluster.image();
         if image.end.0 == 0 {
             // This node has no metadata yet, so it does not know the finalized features.
             return response;
         }
-        let level = reported(image.metadata_version());
-        let finalized = FinalizedFeatureKey::default()
-            .with_name(string(MetadataVersion::FEATURE))
-            .with_min_version_level(level)
-            .with_max_version_level(level);
-        let transactions = FinalizedFeatureKey::default()
-            .with_name(string(TRANSACTION_VERSION))
-            .with_min_version_level(EPOCH_BUMP_LEVEL)
-            .with_max_version_level(EPOCH_BUMP_LEVEL);
-        let finalized = vec![finalized, transactions];
-        response.with_finalized_features_epoch(image.end.0).with_finalized_features(finalized)
+        let levels = [(MetadataVersion::FEATURE, reported(image.metadata_version()))].into_iter().chain(FIXED_FEATURES);
+        let finalized = levels.map(|(name, level)| {
+            let feature = FinalizedFeatureKey::default().with_name(string(name));
+            feature.with_min_version_level(level).with_max_version_level(level)
+        });
+        response.with_finalized_features_epoch(image.end.0).with_finalized_features(finalized.collect())
     }
 }
 

@@ -6,6 +6,7 @@ use protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use protocol::messages::{DescribeClusterRequest, DescribeClusterResponse, string};
 
 use super::metadata::some_live_broker;
+use crate::api::authorized_operations::{CLUSTER, OMITTED};
 use crate::api::{Handler, RequestContext, wire_id};
 
 /// Endpoint types (KIP-919).
@@ -19,7 +20,11 @@ impl Handler for DescribeClusterRequest {
         let endpoint_type = if version < 1 { BROKERS } else { request.endpoint_type };
         let response = DescribeClusterResponse::default()
             .with_cluster_id(string(&cluster.id.0))
-            .with_cluster_authorized_operations(i32::MIN);
+            .with_cluster_authorized_operations(if request.include_cluster_authorized_operations {
+                CLUSTER
+            } else {
+                OMITTED
+            });
         let image = cluster.image();
         match endpoint_type {
             BROKERS => {
@@ -52,7 +57,7 @@ impl Handler for DescribeClusterRequest {
                     .with_controller_id(wire_id(cluster.metadata.leader().map(|(id, _)| id)))
                     .with_brokers(cluster.metadata.voters().iter().map(describe).collect())
             }
-            _ => response
+            _ => DescribeClusterResponse::default()
                 .with_error_code(ErrorCode::UnsupportedEndpointType.code())
                 .with_error_message(Some(string("endpoint type must be 1 (brokers) or 2 (controllers)")))
                 .with_controller_id(wire_id(None)),

@@ -1,15 +1,15 @@
 //! DescribeTopicPartitions: topics in pages, so that the size of a response does not grow with the cluster (KIP-966).
 
 use host::Host;
+use protocol::ErrorCode;
 use protocol::messages::describe_topic_partitions_response::{
     Cursor, DescribeTopicPartitionsResponsePartition, DescribeTopicPartitionsResponseTopic,
 };
 use protocol::messages::{DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, topic_name, uuid};
-use protocol::{ErrorCode, NO_ERROR};
 use roles::controller::{Image, Partition, check_topic_name};
 
 use super::metadata::offline_replicas;
-use crate::api::{Handler, RequestContext, wire_id, wire_ids};
+use crate::api::{Handler, RequestContext, authorized_operations, wire_id, wire_ids};
 use crate::coordinator::is_internal;
 
 /// Upper limit on the partitions in one response (`max.request.partition.size.limit`).
@@ -17,6 +17,13 @@ const PARTITIONS_MAX: usize = 2000;
 
 impl Handler for DescribeTopicPartitionsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> DescribeTopicPartitionsResponse {
+        if !has_valid_cursor(&request) {
+            let refused = request.topics.into_iter().map(|topic| {
+                let result = DescribeTopicPartitionsResponseTopic::default().with_name(Some(topic.name));
+                result.with_error_code(ErrorCode::InvalidRequest.code())
+            });
+            return DescribeTopicPartitionsResponse::default().with_topics(refused.collect());
+        }
         let cluster = &context.services.cluster;
         let image = cluster.image();
         let mut remaining = usize::try_from(request.response_partition_limit).unwrap_or(0).clamp(1, PARTITIONS_MAX);
@@ -38,30 +45,34 @@ impl Handler for DescribeTopicPartitionsRequest {
             if remaining == 0 {
                 return response.with_next_cursor(Some(cursor(name, first)));
             }
+            let result = DescribeTopicPartitionsResponseTopic::default()
+                .with_name(Some(topic_name(name)))
+                .with_is_internal(is_internal(name))
+                .with_topic_authorized_operations(authorized_operations::TOPIC);
             let Some(topic) = image.topic_by_name(name) else {
                 let is_name = check_topic_name(name).is_ok();
                 let error = if is_name { ErrorCode::UnknownTopicOrPartition } else { ErrorCode::InvalidTopicException };
-                let unknown = DescribeTopicPartitionsResponseTopic::default().with_name(Some(topic_name(name)));
-                response.topics.push(unknown.with_error_code(error.code()));
+                response.topics.push(result.with_error_code(error.code()));
                 continue;
             };
             let page = topic.partitions.iter().enumerate().skip(first).take(remaining);
             let described: Vec<_> = page.map(|(index, partition)| describe(&image, index, partition)).collect();
             let end = first + described.len();
             remaining -= described.len();
-            response.topics.push(
-                DescribeTopicPartitionsResponseTopic::default()
-                    .with_name(Some(topic_name(name)))
-                    .with_topic_id(uuid(topic.id))
-                    .with_is_internal(is_internal(&topic.name))
-                    .with_partitions(described),
-            );
+            response.topics.push(result.with_topic_id(uuid(topic.id)).with_partitions(described));
             if end < topic.partitions.len() {
                 return response.with_next_cursor(Some(cursor(name, end)));
             }
         }
         response
     }
+}
+
+fn has_valid_cursor(request: &DescribeTopicPartitionsRequest) -> bool {
+    request.cursor.as_ref().is_none_or(|cursor| {
+        let is_requested = request.topics.is_empty() || request.topics.iter().any(|one| one.name == cursor.topic_name);
+        is_requested && 0 <= cursor.partition_index
+    })
 }
 
 fn cursor(topic: &str, partition: usize) -> Cursor {
@@ -71,9 +82,7 @@ fn cursor(topic: &str, partition: usize) -> Cursor {
 }
 
 fn describe(image: &Image, index: usize, partition: &Partition) -> DescribeTopicPartitionsResponsePartition {
-    let error = if partition.leader.is_none() { ErrorCode::LeaderNotAvailable.code() } else { NO_ERROR };
     DescribeTopicPartitionsResponsePartition::default()
-        .with_error_code(error)
         .with_partition_index(i32::try_from(index).unwrap_or(i32::MAX))
         .with_leader_id(wire_id(partition.leader))
         .with_leader_epoch(partition.leader_epoch.0)

@@ -1,16 +1,19 @@
 //! Metadata: the live brokers, and the leader and replicas of each partition.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use host::Host;
 use model::BrokerId;
+use protocol::messages::metadata_request::MetadataRequestTopic;
 use protocol::messages::metadata_response::{MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic};
-use protocol::messages::{MetadataRequest, MetadataResponse, TopicName, string, topic_id, topic_name, uuid};
+use protocol::messages::{MetadataRequest, MetadataResponse, TopicName, Uuid, string, topic_id, topic_name, uuid};
 use protocol::{ErrorCode, NO_ERROR};
 use roles::controller::{Image, Partition, Topic, check_topic_name};
 
 use crate::api::admin::auto_create;
+use crate::api::authorized_operations::{CLUSTER, OMITTED, TOPIC};
 use crate::api::{Handler, RequestContext, Services, wire_id, wire_ids};
 use crate::cluster::Cluster;
 use crate::coordinator::is_internal;
@@ -19,10 +22,24 @@ use crate::coordinator::is_internal;
 /// would not retry for a long time, and metadata from before the restart would give it stale leaders and topics.
 const START_WAIT_MAX: Duration = Duration::from_secs(5);
 
+/// First version in which a request can name topics by id.
+const TOPIC_IDS_SINCE: i16 = 12;
+
 impl Handler for MetadataRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> MetadataResponse {
         let (services, version, listener) =
             (&context.services, context.version, &*context.session.listener.advertised_name);
+        let requested = request.topics.as_deref().unwrap_or_default();
+        if !is_valid(version, requested) {
+            let refused = requested.iter().map(|topic| {
+                MetadataResponseTopic::default()
+                    .with_error_code(ErrorCode::InvalidRequest.code())
+                    .with_name(Some(topic.name.clone().unwrap_or_default()))
+                    .with_topic_id(topic.topic_id)
+            });
+            let response = MetadataResponse::default().with_error_code(ErrorCode::InvalidRequest.code());
+            return response.with_topics(refused.collect());
+        }
         let is_ready = |image: &Image| has_live_broker(image) && services.cluster.is_caught_up(image);
         if !is_ready(&services.cluster.image()) {
             model::reached!("a client asked a broker that did not know the cluster yet");
@@ -34,6 +51,14 @@ impl Handler for MetadataRequest {
     }
 }
 
+fn is_valid(version: i16, requested: &[MetadataRequestTopic]) -> bool {
+    if requested.iter().any(|topic| !topic.topic_id.is_nil()) {
+        TOPIC_IDS_SINCE <= version
+    } else {
+        requested.iter().all(|topic| topic.name.is_some())
+    }
+}
+
 fn has_live_broker(image: &Image) -> bool {
     image.brokers.values().any(|registration| !registration.fenced)
 }
@@ -42,8 +67,9 @@ fn has_live_broker(image: &Image) -> bool {
 struct View<'a> {
     image: &'a Image,
     listener: &'a str,
-    /// The error for a leader that lacks this listener. Older clients do not know LISTENER_NOT_FOUND.
-    unreachable: ErrorCode,
+    version: i16,
+    /// The authorized operations of a topic.
+    operations: i32,
 }
 
 fn build_response<H: Host>(
@@ -53,28 +79,24 @@ fn build_response<H: Host>(
     request: MetadataRequest,
 ) -> MetadataResponse {
     let image = services.cluster.image();
-    let unreachable = if version < 6 { ErrorCode::LeaderNotAvailable } else { ErrorCode::ListenerNotFound };
-    let view = View { image: &image, listener, unreachable };
+    let operations = if request.include_topic_authorized_operations { TOPIC } else { OMITTED };
+    let view = View { image: &image, listener, version, operations };
     // Version 0 has no null list: an empty one requests all topics (KIP-4).
     let all = request.topics.is_none() || (version == 0 && request.topics.as_ref().is_some_and(Vec::is_empty));
+    let requested = request.topics.unwrap_or_default();
+    let mut ids = BTreeSet::new();
+    let by_id = requested.iter().map(|topic| topic.topic_id).filter(|id| !id.is_nil() && ids.insert(*id));
+    let by_id: Vec<_> = by_id.map(|id| view.topic_by_id(id)).collect();
     let topics = if all {
         image.topics.values().map(|topic| view.topic(topic)).collect()
+    } else if !by_id.is_empty() {
+        // With any id in the request Kafka ignores all names. The Java client sends an empty name with each id.
+        by_id
     } else {
-        let requested = request.topics.unwrap_or_default();
         let may_create = services.config.auto_create_topics && (version < 4 || request.allow_auto_topic_creation);
-        let mut to_create = Vec::new();
-        let topics = requested
-            .into_iter()
-            .map(|topic| match topic.name {
-                Some(name) => by_name(services, &view, name, may_create.then_some(&mut to_create)),
-                None => match image.topics.get(&topic_id(topic.topic_id)) {
-                    Some(known) => view.topic(known),
-                    None => MetadataResponseTopic::default()
-                        .with_error_code(ErrorCode::UnknownTopicId.code())
-                        .with_topic_id(topic.topic_id),
-                },
-            })
-            .collect();
+        let (mut to_create, mut seen) = (Vec::new(), BTreeSet::new());
+        let names = requested.into_iter().filter_map(|topic| topic.name).filter(|name| seen.insert(name.clone()));
+        let topics = names.map(|name| by_name(services, &view, name, may_create.then_some(&mut to_create))).collect();
         auto_create::create(services, to_create);
         topics
     };
@@ -93,6 +115,11 @@ fn build_response<H: Host>(
         .with_cluster_id(Some(string(&services.cluster.id.0)))
         .with_controller_id(wire_id(some_live_broker(&services.cluster, &image)))
         .with_topics(topics)
+        .with_cluster_authorized_operations(if request.include_cluster_authorized_operations {
+            CLUSTER
+        } else {
+            OMITTED
+        })
 }
 
 /// The broker that clients should send admin requests to. Any live broker forwards them, but the controller saves a
@@ -117,16 +144,30 @@ fn by_name<H: Host>(
         ErrorCode::InvalidTopicException
     } else if !services.cluster.is_caught_up(view.image) {
         ErrorCode::LeaderNotAvailable
-    } else if let Some(to_create) = to_create {
-        to_create.push(name.clone());
-        ErrorCode::LeaderNotAvailable
     } else {
+        if let Some(to_create) = to_create {
+            to_create.push(name.clone());
+        }
         ErrorCode::UnknownTopicOrPartition
     };
-    MetadataResponseTopic::default().with_error_code(error.code()).with_name(Some(name))
+    MetadataResponseTopic::default()
+        .with_error_code(error.code())
+        .with_is_internal(is_internal(&name))
+        .with_name(Some(name))
+        .with_topic_authorized_operations(view.operations)
 }
 
 impl View<'_> {
+    fn topic_by_id(&self, id: Uuid) -> MetadataResponseTopic {
+        match self.image.topics.get(&topic_id(id)) {
+            Some(topic) => self.topic(topic),
+            None => MetadataResponseTopic::default()
+                .with_error_code(ErrorCode::UnknownTopicId.code())
+                .with_name(None)
+                .with_topic_id(id),
+        }
+    }
+
     fn topic(&self, topic: &Topic) -> MetadataResponseTopic {
         let partitions = (0..).zip(&topic.partitions).map(|(index, partition)| self.partition(index, partition));
         MetadataResponseTopic::default()
@@ -134,15 +175,24 @@ impl View<'_> {
             .with_topic_id(uuid(topic.id))
             .with_is_internal(is_internal(&topic.name))
             .with_partitions(partitions.collect())
+            .with_topic_authorized_operations(self.operations)
     }
 
     fn partition(&self, index: i32, partition: &Partition) -> MetadataResponsePartition {
         let lacks_listener = |leader: &BrokerId| {
             self.image.brokers.get(leader).is_some_and(|known| known.endpoint_by(self.listener).is_none())
         };
+        // Clients of version 0 look up the address of every replica, so they only get those that have one.
+        let is_listed = |id: &BrokerId| {
+            0 < self.version || self.image.brokers.get(id).is_some_and(|known| !known.fenced) && !lacks_listener(id)
+        };
+        let listed = |ids: &[BrokerId]| ids.iter().filter(|id| is_listed(id)).map(|id| wire_id(Some(*id))).collect();
+        // Older clients do not know LISTENER_NOT_FOUND.
+        let unreachable = if self.version < 6 { ErrorCode::LeaderNotAvailable } else { ErrorCode::ListenerNotFound };
         let (leader, error) = match partition.leader {
             None => (None, ErrorCode::LeaderNotAvailable.code()),
-            Some(leader) if lacks_listener(&leader) => (None, self.unreachable.code()),
+            Some(leader) if lacks_listener(&leader) => (None, unreachable.code()),
+            leader if !partition.replicas.iter().all(is_listed) => (leader, ErrorCode::ReplicaNotAvailable.code()),
             leader => (leader, NO_ERROR),
         };
         MetadataResponsePartition::default()
@@ -150,8 +200,8 @@ impl View<'_> {
             .with_partition_index(index)
             .with_leader_id(wire_id(leader))
             .with_leader_epoch(partition.leader_epoch.0)
-            .with_replica_nodes(wire_ids(&partition.replicas))
-            .with_isr_nodes(wire_ids(&partition.in_sync))
+            .with_replica_nodes(listed(&partition.replicas))
+            .with_isr_nodes(listed(&partition.in_sync))
             .with_offline_replicas(wire_ids(&offline_replicas(self.image, partition)))
     }
 }

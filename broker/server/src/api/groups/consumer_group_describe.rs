@@ -8,10 +8,11 @@ use protocol::messages::{
     ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, GroupId, string, topic_name, uuid,
 };
 use roles::controller::Image;
-use roles::group::{Answer, Ask, ConsumerDescribed, Groups, Partitions};
+use roles::group::{Answer, Ask, ConsumerDescribed, Partitions};
 
 use super::list_groups::state;
-use super::{name, wire};
+use super::{name, send_to_named_group, wire};
+use crate::api::authorized_operations::{GROUP, OMITTED};
 use crate::api::{Handler, RequestContext};
 use crate::coordinator::CoordinatorError;
 
@@ -24,14 +25,16 @@ impl Handler for ConsumerGroupDescribeRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> ConsumerGroupDescribeResponse {
         let (services, version) = (&context.services, context.version);
         let image = services.cluster.image();
+        let operations = if request.include_authorized_operations { GROUP } else { OMITTED };
         let describe = |group: GroupId| {
             let image = &image;
-            let reply = services.coordinators.send::<Groups>(Ask::DescribeConsumers { group: name(&group) });
+            let reply = send_to_named_group(services, Ask::DescribeConsumers { group: name(&group) });
             async move {
                 let response = DescribedGroup::default().with_group_id(group);
                 match reply.await {
                     Ok(Answer::DescribedConsumers(group)) => response
                         .with_group_state(string(state(group.state)))
+                        .with_authorized_operations(operations)
                         .with_group_epoch(group.epoch)
                         .with_assignment_epoch(group.target_epoch)
                         .with_assignor_name(string(group.assignor))
@@ -65,7 +68,7 @@ fn member(image: &Image, version: i16, member: ConsumerDescribed) -> Member {
         .with_client_id(wire(&metadata.client_id))
         .with_client_host(wire(&metadata.client_host))
         .with_subscribed_topic_names(metadata.topics.iter().map(|topic| topic_name(topic)).collect())
-        .with_subscribed_topic_regex(metadata.pattern.as_ref().map(wire))
+        .with_subscribed_topic_regex(Some(metadata.pattern.as_ref().map(wire).unwrap_or_default()))
         .with_assignment(assignment(image, &assigned))
         .with_target_assignment(assignment(image, &target));
     let kind = if metadata.classic.is_some() { CLASSIC_MEMBER } else { CONSUMER_MEMBER };

@@ -7,18 +7,22 @@ use protocol::messages::consumer_group_heartbeat_response::{Assignment, TopicPar
 use protocol::messages::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, StrBytes, string, topic_id, uuid,
 };
+use roles::controller::{CONSUMER_HEARTBEAT_INTERVAL, GROUP_SETTINGS};
 use roles::group::{Answer, Ask, ConsumerHeartbeat, Groups, Name, Partitions, Refusal};
 
+use super::join_group::duration;
 use super::{name, name_or_none, wire};
 use crate::api::{Handler, RequestContext};
 use crate::coordinator::CoordinatorError;
 
 const ASSIGNORS: [&str; 2] = ["uniform", "range"];
+/// First version in which the client must generate its member id (KIP-1082).
+const OWN_MEMBER_ID_SINCE: i16 = 1;
 
 impl Handler for ConsumerGroupHeartbeatRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> ConsumerGroupHeartbeatResponse {
         let services = &context.services;
-        if let Err(refusal) = check(&request) {
+        if let Err(refusal) = check(context.version, &request) {
             return refused(&CoordinatorError::Refused(refusal));
         }
         let owned = request.topic_partitions.map(|topics| {
@@ -41,13 +45,16 @@ impl Handler for ConsumerGroupHeartbeatRequest {
             rack: name_or_none(request.rack_id.as_ref()),
             client_id: context.client_id.as_ref().map_or("", StrBytes::as_str).into(),
             client_host: context.session.client_host.clone(),
-            rebalance_timeout: u64::try_from(request.rebalance_timeout_ms).ok().map(Duration::from_millis),
+            rebalance_timeout: (request.rebalance_timeout_ms != -1).then(|| duration(request.rebalance_timeout_ms)),
             topics: request.subscribed_topic_names.map(|topics| topics.iter().map(|topic| name(topic)).collect()),
             pattern: name_or_none(request.subscribed_topic_regex.as_ref()),
             assignor: name_or_none(request.server_assignor.as_ref()),
             owned,
         };
-        let interval = services.config.groups.consumer_heartbeat_interval;
+        let own = GROUP_SETTINGS.duration(&services.cluster.image(), &heartbeat.group, CONSUMER_HEARTBEAT_INTERVAL);
+        let is_leaving = heartbeat.epoch < 0;
+        let interval =
+            if is_leaving { Duration::ZERO } else { own.unwrap_or(services.config.groups.consumer_heartbeat_interval) };
         match services.coordinators.send::<Groups>(Ask::Guide(heartbeat)).await {
             Ok(Answer::Guided(guided)) => ConsumerGroupHeartbeatResponse::default()
                 .with_member_id(Some(wire(&guided.member)))
@@ -76,7 +83,7 @@ fn refused(error: &CoordinatorError) -> ConsumerGroupHeartbeatResponse {
 }
 
 /// The checks that Kafka makes before it looks up the group.
-fn check(request: &ConsumerGroupHeartbeatRequest) -> Result<(), Refusal> {
+fn check(version: i16, request: &ConsumerGroupHeartbeatRequest) -> Result<(), Refusal> {
     let is_blank = |text: Option<&StrBytes>| text.is_some_and(|text| text.trim().is_empty());
     let invalid = |error| Err(Refusal::InvalidRequest(error));
     let epoch = request.member_epoch;
@@ -89,14 +96,14 @@ fn check(request: &ConsumerGroupHeartbeatRequest) -> Result<(), Refusal> {
     if epoch < -2 {
         return invalid("MemberEpoch is invalid.");
     }
-    if epoch != 0 && request.member_id.is_empty() {
+    if (OWN_MEMBER_ID_SINCE <= version || !matches!(epoch, 0 | -2)) && is_blank(Some(&request.member_id)) {
         return invalid("MemberId can't be empty.");
     }
     if epoch == -2 && request.instance_id.is_none() {
         return invalid("InstanceId can't be null.");
     }
     if epoch == 0 {
-        if request.rebalance_timeout_ms < 0 {
+        if request.rebalance_timeout_ms == -1 {
             return invalid("RebalanceTimeoutMs must be provided in first request.");
         }
         if request.topic_partitions.as_ref().is_none_or(|owned| !owned.is_empty()) {

@@ -1,5 +1,7 @@
 //! DeleteGroups: deletes empty groups and their committed offsets.
 
+use std::collections::BTreeSet;
+
 use futures_util::future::join_all;
 use host::Host;
 use protocol::NO_ERROR;
@@ -20,7 +22,9 @@ impl Handler for DeleteGroupsRequest {
                 DeletableGroupResult::default().with_group_id(group).with_error_code(code)
             }
         };
-        let results: Vec<_> = request.groups_names.into_iter().map(delete).collect();
+        let mut seen = BTreeSet::new();
+        let results: Vec<_> =
+            request.groups_names.into_iter().filter(|group| seen.insert(group.clone())).map(delete).collect();
         DeleteGroupsResponse::default().with_results(join_all(results).await)
     }
 }

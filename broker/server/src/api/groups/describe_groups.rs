@@ -9,6 +9,7 @@ use roles::group::{Answer, Ask, DescribedMember, Groups, Refusal, State};
 
 use super::list_groups::state;
 use super::{name, wire};
+use crate::api::authorized_operations::{GROUP, OMITTED};
 use crate::api::{Handler, RequestContext};
 use crate::coordinator::CoordinatorError;
 
@@ -18,13 +19,15 @@ const GROUP_NOT_FOUND_SINCE: i16 = 6;
 impl Handler for DescribeGroupsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> DescribeGroupsResponse {
         let (services, version) = (&context.services, context.version);
+        let operations = if request.include_authorized_operations { GROUP } else { OMITTED };
         let describe = |group: GroupId| {
             let reply = services.coordinators.send::<Groups>(Ask::Describe { group: name(&group) });
             async move {
-                let response = DescribedGroup::default().with_group_id(group).with_authorized_operations(i32::MIN);
+                let response = DescribedGroup::default().with_group_id(group);
                 match reply.await {
                     Ok(Answer::Described(group)) => response
                         .with_group_state(string(state(group.state)))
+                        .with_authorized_operations(operations)
                         .with_protocol_type(wire(&group.protocol_type))
                         .with_protocol_data(wire(&group.protocol))
                         .with_members(group.members.into_iter().map(member).collect()),
@@ -32,7 +35,7 @@ impl Handler for DescribeGroupsRequest {
                     Err(CoordinatorError::Refused(Refusal::GroupIdNotFound)) => {
                         let dead = response.with_group_state(string(state(State::Dead)));
                         if version < GROUP_NOT_FOUND_SINCE {
-                            return dead;
+                            return dead.with_authorized_operations(operations);
                         }
                         dead.with_error_code(ErrorCode::GroupIdNotFound.code())
                             .with_error_message(Some(error_message(&Refusal::GroupIdNotFound.to_string())))

@@ -3,9 +3,9 @@
 use host::Host;
 use protocol::NO_ERROR;
 use protocol::messages::{HeartbeatRequest, HeartbeatResponse};
-use roles::group::{Ask, Groups, Heartbeat};
+use roles::group::{Ask, Heartbeat};
 
-use super::{name, name_or_none};
+use super::{name, name_or_none, send_to_named_group};
 use crate::api::{Handler, RequestContext};
 use crate::coordinator::CoordinatorError;
 
@@ -18,9 +18,7 @@ impl Handler for HeartbeatRequest {
             instance: name_or_none(request.group_instance_id.as_ref()),
             generation: request.generation_id,
         };
-        let code = services
-            .coordinators
-            .send::<Groups>(Ask::Heartbeat(heartbeat))
+        let code = send_to_named_group(services, Ask::Heartbeat(heartbeat))
             .await
             .map_or_else(|error| code(&error), |_| NO_ERROR);
         HeartbeatResponse::default().with_error_code(code)

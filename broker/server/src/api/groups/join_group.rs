@@ -6,9 +6,9 @@ use host::Host;
 use protocol::ErrorCode;
 use protocol::messages::join_group_response::JoinGroupResponseMember;
 use protocol::messages::{JoinGroupRequest, JoinGroupResponse, StrBytes, string};
-use roles::group::{Answer, Ask, Groups, JoinGroup, Joined, JoinedMember, Name, Protocol, Refusal};
+use roles::group::{Answer, Ask, JoinGroup, Joined, JoinedMember, Name, Protocol, Refusal};
 
-use super::{name, name_or_none, wire};
+use super::{name, name_or_none, send_to_named_group, wire};
 use crate::api::{Handler, RequestContext};
 use crate::coordinator::CoordinatorError;
 use crate::coordinator::group::records::subscription;
@@ -49,11 +49,14 @@ impl Handler for JoinGroupRequest {
             takes_identity_first: MEMBER_ID_REQUIRED_SINCE <= version,
             may_skip_assignment: SKIP_ASSIGNMENT_SINCE <= version,
         };
-        match services.coordinators.send::<Groups>(Ask::Join(join)).await {
+        match send_to_named_group(services, Ask::Join(join)).await {
             Ok(Answer::Joined(joined)) => joined_response(version, joined),
             Ok(_) => refused(version, member, ErrorCode::UnknownServerError.code()),
             Err(CoordinatorError::Refused(Refusal::MemberIdRequired(given))) => {
                 refused(version, wire(&given), ErrorCode::MemberIdRequired.code())
+            }
+            Err(error @ CoordinatorError::Refused(Refusal::GroupMaxSizeReached)) => {
+                refused(version, StrBytes::default(), error.code())
             }
             Err(error) => refused(version, member, error.code()),
         }
@@ -70,7 +73,9 @@ fn joined_response(version: i16, joined: Joined) -> JoinGroupResponse {
     JoinGroupResponse::default()
         .with_generation_id(joined.generation)
         .with_protocol_type(Some(wire(&joined.protocol_type)))
-        .with_protocol_name(Some(wire(&joined.protocol)))
+        .with_protocol_name(
+            Some(wire(&joined.protocol)).filter(|name| version < NULL_PROTOCOL_SINCE || !name.is_empty()),
+        )
         .with_leader(wire(&joined.leader))
         .with_skip_assignment(SKIP_ASSIGNMENT_SINCE <= version && joined.skips_assignment)
         .with_member_id(wire(&joined.member))
@@ -85,6 +90,7 @@ fn refused(version: i16, member: StrBytes, code: i16) -> JoinGroupResponse {
         .with_member_id(member)
 }
 
-fn duration(milliseconds: i32) -> Duration {
+/// A negative time counts as zero.
+pub(super) fn duration(milliseconds: i32) -> Duration {
     Duration::from_millis(u64::try_from(milliseconds).unwrap_or(0))
 }

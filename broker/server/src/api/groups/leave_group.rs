@@ -5,9 +5,9 @@ use protocol::messages::leave_group_request::MemberIdentity;
 use protocol::messages::leave_group_response::MemberResponse;
 use protocol::messages::{LeaveGroupRequest, LeaveGroupResponse};
 use protocol::{ErrorCode, NO_ERROR};
-use roles::group::{Answer, Ask, Groups, Identity};
+use roles::group::{Answer, Ask, Identity};
 
-use super::{name, name_or_none};
+use super::{name, name_or_none, send_to_named_group};
 use crate::api::{Handler, RequestContext};
 use crate::coordinator::errors::group_code;
 
@@ -28,7 +28,7 @@ impl Handler for LeaveGroupRequest {
         };
         let leave = Ask::Leave { group: name(&request.group_id), members: members.iter().map(identity).collect() };
         let response = LeaveGroupResponse::default();
-        match services.coordinators.send::<Groups>(leave).await {
+        match send_to_named_group(services, leave).await {
             Ok(Answer::Left(left)) => {
                 let codes = left.iter().map(|one| one.as_ref().map_or_else(group_code, |()| NO_ERROR));
                 if version < BATCHED_SINCE {

@@ -8,12 +8,13 @@ use roles::group::{Answer, Ask, Groups, Kind, Listed, State};
 
 use super::wire;
 use crate::api::{Handler, RequestContext};
+use crate::coordinator::CoordinatorError;
 
 impl Handler for ListGroupsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> ListGroupsResponse {
         let services = &context.services;
         let replies = services.coordinators.send_to_all::<Groups>(&Ask::List);
-        let ListGroupsRequest { states_filter, types_filter, .. } = request;
+        let states_filter: Vec<StrBytes> = request.states_filter.iter().map(|state| string(state.trim())).collect();
         let passes = |filter: &[StrBytes], value: &str| {
             filter.is_empty() || filter.iter().any(|entry| entry.eq_ignore_ascii_case(value))
         };
@@ -21,13 +22,14 @@ impl Handler for ListGroupsRequest {
         for reply in join_all(replies).await {
             match reply {
                 Ok(Answer::Listed(listed)) => groups.extend(listed),
-                Ok(_) => {}
+                // The next coordinator lists those groups.
+                Ok(_) | Err(CoordinatorError::NotCoordinator) => {}
                 // The list is incomplete, and the client must know that.
                 Err(error) => error_code = error.code(),
             }
         }
         groups.retain(|group: &Listed| {
-            passes(&states_filter, state(group.state)) && passes(&types_filter, kind(group.kind))
+            passes(&states_filter, state(group.state)) && passes(&request.types_filter, kind(group.kind))
         });
         groups.sort_unstable_by(|one, other| one.group.cmp(&other.group));
         let listed = |group: Listed| {

@@ -19,9 +19,19 @@ use model::LeaderEpoch;
 use protocol::ErrorCode;
 use protocol::messages::{StrBytes, string};
 use roles::controller::Image;
-use roles::group::{CommittedPartition, Name};
+use roles::group::{Answer, Ask, CommittedPartition, Groups, Name, Refusal};
 
+use crate::api::Services;
 use crate::cluster::Cluster;
+use crate::coordinator::CoordinatorError;
+
+/// Sends a request that needs a group id. Every broker refuses an empty one, not only its coordinator.
+async fn send_to_named_group<H: Host>(services: &Services<H>, ask: Ask) -> Result<Answer, CoordinatorError> {
+    if ask.group().is_some_and(|group| group.is_empty()) {
+        return Err(CoordinatorError::Refused(Refusal::InvalidGroupId));
+    }
+    services.coordinators.send::<Groups>(ask).await
+}
 
 /// The error code for an offset commit to a topic or partition that is not in the metadata. A node that has not caught
 /// up cannot be sure of that, so it returns NOT_COORDINATOR.

@@ -3,9 +3,9 @@
 use host::Host;
 use protocol::ErrorCode;
 use protocol::messages::{SyncGroupRequest, SyncGroupResponse};
-use roles::group::{Answer, Ask, Groups, SyncGroup};
+use roles::group::{Answer, Ask, SyncGroup};
 
-use super::{name, name_or_none, wire};
+use super::{name, name_or_none, send_to_named_group, wire};
 use crate::api::{Handler, RequestContext};
 
 impl Handler for SyncGroupRequest {
@@ -25,7 +25,7 @@ impl Handler for SyncGroupRequest {
                 .collect(),
         };
         let refused = |code| SyncGroupResponse::default().with_error_code(code);
-        match services.coordinators.send::<Groups>(Ask::Sync(sync)).await {
+        match send_to_named_group(services, Ask::Sync(sync)).await {
             Ok(Answer::Synced(synced)) => SyncGroupResponse::default()
                 .with_protocol_type(Some(wire(&synced.protocol_type)))
                 .with_protocol_name(Some(wire(&synced.protocol)))

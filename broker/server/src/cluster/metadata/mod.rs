@@ -280,6 +280,7 @@ pub(crate) async fn open<H: Host>(
         session_timeout: config.broker_session_timeout,
         answers_after_sync: config.flush_policy == FlushPolicy::Commit,
         topic_defaults: config.topic_defaults.clone(),
+        consumer_timers: config.groups.consumer_timers(),
         leader_imbalance: config.auto_leader_rebalance.then_some(LeaderImbalance {
             check_interval: config.leader_imbalance_check_interval,
             percentage_max: config.leader_imbalance_percentage,

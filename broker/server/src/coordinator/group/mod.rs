@@ -72,7 +72,7 @@ impl Role for Groups {
     }
 
     fn begin(&mut self, moment: Moment<'_>, _out: &mut Vec<Decision<Groups>>) {
-        self.begin(moment.now);
+        self.begin(moment.now, moment.cluster);
     }
 
     fn deadline(&self) -> Time {

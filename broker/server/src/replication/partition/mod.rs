@@ -580,7 +580,7 @@ impl<H: Host> Partition<H> {
     fn is_sync_due(&self, log: &Log<H::Disk>) -> bool {
         match self.flush_policy {
             FlushPolicy::Commit => log.has_unsynced(),
-            FlushPolicy::Os => log.has_much_unsynced(),
+            FlushPolicy::Os => log.has_much_unsynced() || self.settings().is_flush_due(log.synced(), log.end()),
         }
     }
 

@@ -1,0 +1,94 @@
+//! The limits on new connections that an operator sets on a running cluster: their rate, and their number per address.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::time::Duration;
+
+use host::Host;
+use model::Time;
+use parking_lot::Mutex;
+use protocol::Listeners;
+use roles::controller::{CONNECTION_RATE, CONNECTIONS_PER_IP, CONNECTIONS_PER_IP_OVERRIDES, address_limits};
+
+use crate::api::ListenerScope;
+use crate::cluster::Cluster;
+
+const RATE_WINDOW: Duration = Duration::from_secs(1);
+
+/// Shared by all listeners of a node.
+#[derive(Default)]
+pub(crate) struct Admission {
+    open: Mutex<BTreeMap<IpAddr, usize>>,
+    window: Mutex<Window>,
+}
+
+/// The connections that were accepted since `start`.
+#[derive(Default)]
+struct Window {
+    start: Time,
+    accepted: u64,
+}
+
+/// Counts a connection for its address until it is dropped.
+pub(super) struct Admitted(Option<(Arc<Admission>, IpAddr)>);
+
+impl Admission {
+    /// Waits for `max.connection.creation.rate`. `None` if the peer has reached `max.connections.per.ip`.
+    pub(super) async fn admit<H: Host>(
+        self: &Arc<Self>,
+        cluster: &Cluster<H>,
+        listener: &ListenerScope,
+        peer: &str,
+    ) -> Option<Admitted> {
+        let Cluster { config, host, .. } = cluster;
+        if !listener.serves(Listeners::Broker) {
+            return Some(Admitted(None));
+        }
+        let image = cluster.image();
+        let has_client_listener =
+            config.more_listeners.iter().any(|other| !config.controller_listener_names.contains(&other.name));
+        if !(has_client_listener && *listener.name == *config.listener_name) {
+            let rate = CONNECTION_RATE.number(&image, config.node_id).unwrap_or(u64::MAX);
+            let (now, turn) = (host.now(), self.window.lock().take_turn(host.now(), rate));
+            if now < turn {
+                host.sleep_until(turn).await;
+            }
+        }
+        let Ok(address) = peer.parse::<SocketAddr>().map(|peer| peer.ip().to_canonical()) else {
+            return Some(Admitted(None));
+        };
+        let overrides = CONNECTIONS_PER_IP_OVERRIDES.sources(&image, Some(config.node_id));
+        let own = overrides.first().and_then(|(_, list)| address_limits(list).find(|(known, _)| *known == address));
+        let max = own.map(|(_, max)| max as u64).or_else(|| CONNECTIONS_PER_IP.number(&image, config.node_id));
+        let mut open = self.open.lock();
+        let count = open.get(&address).copied().unwrap_or(0);
+        if max.is_some_and(|max| max <= count as u64) {
+            return None;
+        }
+        open.insert(address, count + 1);
+        Some(Admitted(Some((self.clone(), address))))
+    }
+}
+
+impl Window {
+    /// When the next connection may be served.
+    fn take_turn(&mut self, now: Time, rate: u64) -> Time {
+        let end = self.start + RATE_WINDOW;
+        if end <= now || rate <= self.accepted {
+            *self = Window { start: now.max(end), accepted: 0 };
+        }
+        self.accepted += 1;
+        self.start
+    }
+}
+
+impl Drop for Admitted {
+    fn drop(&mut self) {
+        let Some((admission, address)) = &self.0 else { return };
+        let mut open = admission.open.lock();
+        if let Some(count @ 2..) = open.remove(address) {
+            open.insert(*address, count - 1);
+        }
+    }
+}
