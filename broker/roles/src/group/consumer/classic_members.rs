@@ -73,6 +73,7 @@ impl Consumers {
         let member = |(id, member): (&Name, &Member)| {
             let said = &member.said;
             let metadata = protocols(member).into_iter().find(|(name, _)| Some(name) == protocol.as_ref());
+            let subscription = metadata.map(|(_, metadata)| metadata).unwrap_or_default();
             ClassicMember {
                 member: id.clone(),
                 instance: said.instance.clone(),
@@ -83,9 +84,9 @@ impl Consumers {
                     .classic
                     .as_ref()
                     .map_or(said.rebalance_timeout, |classic| classic.session_timeout),
-                subscription: metadata.map(|(_, metadata)| metadata).unwrap_or_default(),
                 topics: Some(said.topics.iter().cloned().collect()),
-                assignment: write(&with_names(&member.current.assigned, step.moment.cluster)),
+                assignment: write(&subscription, &with_names(&member.current.assigned, step.moment.cluster)),
+                subscription,
             }
         };
         let members: Vec<ClassicMember> = self.members.iter().map(member).collect();
