@@ -27,6 +27,7 @@ async fn a_batch_that_consumers_could_not_read_is_refused() {
     let unreadable = [
         ("too few records", plain(2, RECORD)),
         ("too many records", plain(1, &RECORD.repeat(2))),
+        ("repeated offsets", plain(2, &RECORD.repeat(2))),
         ("no records", plain(0, b"")),
         ("a value beyond its record", plain(1, b"\x0e\0\0\0\x01\x08v\0")),
         ("a record longer than its fields", plain(1, b"\x10\0\0\0\x01\x02v\0\0")),
@@ -73,9 +74,10 @@ async fn a_partition_takes_exactly_one_intact_batch_of_magic_2_from_offset_0() {
 }
 
 #[tokio::test]
-async fn records_with_wrong_offset_deltas_are_numbered_again() {
+async fn compressed_records_with_wrong_offset_deltas_are_numbered_again() {
     let (_home, _node, mut client) = start(&[]).await;
-    assert_eq!(client.produce(0, batch_of(Compression::None, 3, &RECORD.repeat(3))).await.error_code, NO_ERROR);
+    let frame = [&b"\x04\x22\x4d\x18\x60\x40\x82\x18\0\0\x80"[..], &RECORD.repeat(3), &[0; 4]].concat();
+    assert_eq!(client.produce(0, batch_of(Compression::Lz4, 3, &frame)).await.error_code, NO_ERROR);
     let request = client.fetch_request(&[(0, 0, 1 << 20)]);
     assert_eq!(offsets_in(&client.fetch(request).await[0]), [0, 1, 2]);
 }

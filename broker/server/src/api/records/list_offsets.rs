@@ -33,11 +33,11 @@ const DEBUGGING_REPLICA_ID: i32 = -2;
 impl Handler for ListOffsetsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> ListOffsetsResponse {
         let (services, version) = (&context.services, context.version);
-        let requester = match request.replica_id.0 {
-            CONSUMER_REPLICA_ID => Requester::Consumer(Isolation::of_wire(request.isolation_level)),
+        let requester = Isolation::of_wire(request.isolation_level).map(|isolation| match request.replica_id.0 {
+            CONSUMER_REPLICA_ID => Requester::Consumer(isolation),
             DEBUGGING_REPLICA_ID => Requester::Debugger,
             _ => Requester::Replica,
-        };
+        });
         let entry = |request: ListOffsetsPartition| (request.partition_index, Ok(request));
         let topics = request.topics.into_iter();
         let topics = topics.map(|topic| (topic.name, topic.partitions.into_iter().map(entry).collect()));
@@ -59,10 +59,11 @@ type Found = Result<Option<(Offset, Timestamp, LeaderEpoch)>, i16>;
 fn look_up<H: Host>(
     services: &Services<H>,
     version: i16,
-    requester: Requester,
+    requester: Option<Requester>,
     topic: Option<TopicId>,
     request: &ListOffsetsPartition,
 ) -> Found {
+    let requester = requester.ok_or(ErrorCode::InvalidRequest.code())?;
     let special = SPECIAL_TIMESTAMPS.iter().find(|(time, since, _)| *time == request.timestamp && *since <= version);
     let lookup = match special {
         Some(&(_, _, lookup)) => lookup,

@@ -289,6 +289,8 @@ impl<H: Host> Partition<H> {
                 self.step(&mut state, Input::Repeated { ticket, acks, base, end })?;
                 return Ok((receiver, max_timestamp_of(&state.log, base, end).or(append_time)));
             }
+            // No response will report it, so it must fail at once to close the connection.
+            Err(why) if acks == Acks::None => return Err(Refusal::OutOfSequence(why).into()),
             Err(why) => {
                 let (ticket, receiver) = expect_response(&mut state);
                 self.step(&mut state, Input::OutOfSequence { ticket, why })?;

@@ -42,8 +42,13 @@ pub(crate) enum Isolation {
 }
 
 impl Isolation {
-    pub(crate) fn of_wire(level: i8) -> Isolation {
-        if level == 1 { Isolation::ReadCommitted } else { Isolation::ReadUncommitted }
+    /// `None` for an unknown level.
+    pub(crate) fn of_wire(level: i8) -> Option<Isolation> {
+        match level {
+            0 => Some(Isolation::ReadUncommitted),
+            1 => Some(Isolation::ReadCommitted),
+            _ => None,
+        }
     }
 }
 

@@ -19,6 +19,7 @@ use storage::{ReadLimits, Records};
 
 pub(crate) use self::failed_send::check_failed_send;
 pub(crate) use self::partition_response::PartitionResponse;
+use self::partition_response::UNKNOWN;
 use super::fetch_sessions::{FetchParams, Key, PartitionRequest, PartitionResult, SessionContext, SessionFetch, Topic};
 use super::leader_hints::LeaderHints;
 use crate::api::older_codes::code_for_version;
@@ -75,13 +76,17 @@ impl EagerHandler for FetchRequest {
                 }
             };
         let bytes_max = usize::try_from(request.max_bytes).unwrap_or(0).min(RESPONSE_BYTES_MAX);
+        let (mut partitions, isolation) = (resolve(services, requests), Isolation::of_wire(request.isolation_level));
+        if isolation.is_none() {
+            partitions.iter_mut().for_each(|requested| requested.replica = Err(ErrorCode::InvalidRequest));
+        }
         let fetch = Fetch {
-            partitions: resolve(services, requests),
+            partitions,
             services: services.clone(),
             listener: context.session.listener.advertised_name.clone(),
             version,
             fetcher,
-            isolation: Isolation::of_wire(request.isolation_level),
+            isolation: isolation.unwrap_or(Isolation::ReadUncommitted),
             rack_replicas: rack_replicas(services, version, &request),
             sent_after: context.previous_response_at,
             context: session,
@@ -275,9 +280,9 @@ impl<H: Host> Fetch<H> {
         // The first batch of a response is sent whatever the limits are, so that the fetcher makes progress (KIP-74).
         let limits = ReadLimits { bytes_max: bytes_max.max(usize::from(is_first)), memory_bytes_max };
         let mut response = self.read_partition(requested, pass, limits);
-        let is_consumer = !matches!(self.fetcher, Fetcher::Follower { .. });
+        let is_consumer = self.is_consumer();
         if is_consumer && !is_first && bytes_max < response.records.len() {
-            (response.records, response.aborted, response.backlog) = (Records::default(), Vec::new(), Backlog::None);
+            (response.records, response.aborted, response.backlog) = (Records::default(), None, Backlog::None);
             reads.is_urgent = true;
         }
         // Kafka fills the limit with a partial batch. Whole batches alone might never add up to the minimum.
@@ -340,6 +345,10 @@ impl<H: Host> Fetch<H> {
         has_lost_leader
     }
 
+    fn is_consumer(&self) -> bool {
+        !matches!(self.fetcher, Fetcher::Follower { .. })
+    }
+
     fn is_serving_follower(&self) -> bool {
         let serves = self.services.config.replica_selector == ReplicaSelector::RackAware;
         serves && matches!(self.fetcher, Fetcher::Follower { .. })
@@ -381,7 +390,13 @@ impl<H: Host> Fetch<H> {
             }
         };
         match read {
-            Ok(read) => from_read(read),
+            Ok(mut read) => {
+                let lists_aborted = self.is_consumer() && self.isolation == Isolation::ReadCommitted;
+                PartitionResponse {
+                    aborted: lists_aborted.then_some(std::mem::take(&mut read.aborted)),
+                    ..from_read(read)
+                }
+            }
             Err(PartitionError::Refused(Refusal::Diverging { epoch, end })) => {
                 PartitionResponse { diverging_epoch: Some((epoch, end)), ..from_read(partition.offsets()) }
             }
@@ -428,8 +443,8 @@ impl<H: Host> Fetch<H> {
             }
         }
         let services = &self.services;
+        let is_consumer = self.is_consumer();
         let results = self.partitions.into_iter().zip(responses);
-        let is_consumer = !matches!(self.fetcher, Fetcher::Follower { .. });
         let results = results.inspect(|(requested, response)| {
             if let Ok(partition) = &requested.replica {
                 let Traffic { bytes_out, replication_bytes_out, .. } = &partition.traffic;
@@ -442,14 +457,17 @@ impl<H: Host> Fetch<H> {
             PartitionResult { key: requested.key, params: requested.params, response }
         });
         let mut results: Vec<PartitionResult> = results.collect();
+        // As in Kafka, unknown topic ids and then unknown partitions come last.
+        results.sort_by_key(|result| UNKNOWN.iter().position(|error| error.code() == result.response.error_code));
         let ended =
             services.fetch_sessions.end(services.host.now(), &self.context, &mut results, || services.host.entropy());
         let response = FetchResponse::default();
         match ended {
             Ok(id) => {
-                let (topics, in_files) = by_topic(results, self.isolation);
-                let response =
-                    response.with_session_id(id).with_responses(topics).with_node_endpoints(hints.for_fetch());
+                let (topics, in_files) = by_topic(results);
+                // A follower has the addresses in its own metadata.
+                let endpoints = if is_consumer { hints.for_fetch() } else { Vec::new() };
+                let response = response.with_session_id(id).with_responses(topics).with_node_endpoints(endpoints);
                 Reply { response, in_files, charge: Some(charge) }
             }
             Err((error, id)) => response.with_session_id(id).with_error_code(error.code()).into(),
@@ -458,15 +476,12 @@ impl<H: Host> Fetch<H> {
 }
 
 /// Groups adjacent partitions by topic. Also returns, by partition, the ranges to be sent directly from files.
-fn by_topic(
-    results: Vec<PartitionResult>,
-    isolation: Isolation,
-) -> (Vec<FetchableTopicResponse>, Vec<Option<FileRange>>) {
+fn by_topic(results: Vec<PartitionResult>) -> (Vec<FetchableTopicResponse>, Vec<Option<FileRange>>) {
     let mut in_files = Vec::new();
     let mut topics: Vec<FetchableTopicResponse> = Vec::new();
     let mut last = None;
     for (number, PartitionResult { key, response, .. }) in results.into_iter().enumerate() {
-        let (partition, in_file) = response.into_wire(key.index, isolation);
+        let (partition, in_file) = response.into_wire(key.index);
         if in_file.is_some() {
             in_files.resize(number, None);
             in_files.push(in_file);
@@ -489,14 +504,13 @@ fn by_topic(
 }
 
 fn from_read(read: Read) -> PartitionResponse {
-    let Read { records, high_watermark, log_start, stable_end, aborted, is_settled, backlog } = read;
+    let Read { records, high_watermark, log_start, stable_end, is_settled, backlog, .. } = read;
     let (high_watermark, stable_end, log_start) = (high_watermark.0, stable_end.0, log_start.0);
     PartitionResponse {
         high_watermark,
         stable_end,
         log_start,
         records,
-        aborted,
         is_settled,
         backlog,
         ..PartitionResponse::default()

@@ -9,7 +9,10 @@ use protocol::{ErrorCode, NO_ERROR};
 use storage::Records;
 
 use crate::api::wire_id;
-use crate::replication::partition::{Backlog, Isolation};
+use crate::replication::partition::Backlog;
+
+/// The errors of a partition that the metadata does not have.
+pub(super) const UNKNOWN: [ErrorCode; 2] = [ErrorCode::UnknownTopicId, ErrorCode::UnknownTopicOrPartition];
 
 /// Offsets and the error code have their protocol values.
 #[derive(Debug, Default)]
@@ -19,8 +22,8 @@ pub(crate) struct PartitionResponse {
     pub(crate) stable_end: i64,
     pub(crate) log_start: i64,
     pub(crate) records: Records,
-    /// The aborted transactions among the records: producer id and first offset.
-    pub(crate) aborted: Vec<(ProducerId, Offset)>,
+    /// The aborted transactions among the records: producer id and first offset. `None` without read_committed.
+    pub(crate) aborted: Option<Vec<(ProducerId, Offset)>>,
     /// The follower's log diverges from the leader's, in which this epoch ends at this offset.
     pub(crate) diverging_epoch: Option<(LeaderEpoch, Offset)>,
     /// A follower in the consumer's rack to fetch from instead (KIP-392).
@@ -42,19 +45,19 @@ impl PartitionResponse {
 
     /// True if the metadata has no such partition.
     pub(crate) fn is_unknown(&self) -> bool {
-        [ErrorCode::UnknownTopicId.code(), ErrorCode::UnknownTopicOrPartition.code()].contains(&self.error_code)
+        UNKNOWN.iter().any(|error| error.code() == self.error_code)
     }
 
     /// The memory that its records and aborted transactions take until they are sent.
     pub(crate) fn memory_bytes(&self) -> usize {
         let records = if let Records::InMemory(bytes) = &self.records { bytes.len() } else { 0 };
-        records + self.aborted.len() * size_of::<AbortedTransaction>()
+        records + self.aborted.as_ref().map_or(0, Vec::len) * size_of::<AbortedTransaction>()
     }
 
     /// Records that are in a file are left out of the data and returned separately.
-    pub(crate) fn into_wire(self, partition: i32, isolation: Isolation) -> (PartitionData, Option<FileRange>) {
-        // As in Kafka, the list is null unless the log was read with read_committed.
-        let lists_aborted = self.is_unknown() || (isolation == Isolation::ReadCommitted && !self.is_urgent());
+    pub(crate) fn into_wire(self, partition: i32) -> (PartitionData, Option<FileRange>) {
+        // As in Kafka, an unknown partition has an empty list where other errors have none.
+        let listed = if self.is_unknown() { Some(Vec::new()) } else { self.aborted };
         let (records, in_file) = match self.records {
             Records::InMemory(bytes) => (bytes, None),
             Records::InFile(range) => (Bytes::new(), Some(range)),
@@ -67,7 +70,7 @@ impl PartitionResponse {
         let aborted = |(producer, first): (ProducerId, Offset)| {
             AbortedTransaction::default().with_producer_id(WireProducerId(producer.0)).with_first_offset(first.0)
         };
-        data.aborted_transactions = lists_aborted.then(|| self.aborted.into_iter().map(aborted).collect());
+        data.aborted_transactions = listed.map(|listed| listed.into_iter().map(aborted).collect());
         data.log_start_offset = self.log_start;
         data.records = Some(records);
         data.preferred_read_replica = wire_id(self.preferred_replica);

@@ -100,8 +100,8 @@ impl Refused {
     /// Adds the log start offset to the errors that have it in Kafka. From it the Java client sees whether its records
     /// were deleted.
     fn in_log(self, log_start: Offset) -> Refused {
-        use ErrorCode::{CorruptMessage, KafkaStorageError, MessageTooLarge, NotLeaderOrFollower};
-        let without = [CorruptMessage, KafkaStorageError, MessageTooLarge, NotLeaderOrFollower];
+        use ErrorCode::{CorruptMessage, KafkaStorageError, MessageTooLarge, NotLeaderOrFollower, RecordListTooLarge};
+        let without = [CorruptMessage, KafkaStorageError, MessageTooLarge, NotLeaderOrFollower, RecordListTooLarge];
         Refused { log_start: without.iter().all(|error| error.code() != self.code).then_some(log_start), ..self }
     }
 }

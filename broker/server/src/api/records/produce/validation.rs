@@ -14,6 +14,9 @@ use crate::topic_settings::TopicSettings;
 /// The attributes that only a broker sets: the timestamp type LogAppendTime, and the delete horizon.
 const BROKER_ATTRIBUTES: i16 = 1 << 3 | 1 << 6;
 
+/// Kafka allows no smaller `segment.bytes`. This broker does, and lets a batch exceed such a segment.
+const KAFKA_SEGMENT_BYTES_MIN: u64 = 1 << 20;
+
 /// A batch as it will be stored, except for its offsets and append time.
 pub(super) struct Validated {
     /// The header as the producer sent it.
@@ -41,6 +44,10 @@ pub(super) fn validate(mut batch: Bytes, settings: &TopicSettings, now: Timestam
     let records = checks.finish()?;
 
     let target = settings.recompression.filter(|target| target.codec != codec);
+    // Kafka renumbers the records wherever a codec is involved. Otherwise it stores offsets that make consumers skip.
+    if !records.has_consecutive_offsets && codec == Compression::None && target.is_none() {
+        return Err(invalid("the offset deltas of a batch's records must count from 0"));
+    }
     let must_rebuild = target.is_some() || !records.has_consecutive_offsets;
     let max_timestamp = if settings.stamps_append_time { sent.max_timestamp } else { records.max_timestamp };
     let header = BatchHeader { attributes: sent.attributes & !BROKER_ATTRIBUTES, max_timestamp, ..sent };
@@ -52,6 +59,11 @@ pub(super) fn validate(mut batch: Bytes, settings: &TopicSettings, now: Timestam
         batch = rebuild(&header, &batch, target, bytes_max).map_err(undecodable)?;
         model::reached!("a leader packed a batch as its topic wants it");
         check_size(&batch, settings, "with the topic's compression.type the batch")?;
+    }
+    let segment_bytes = settings.log.segment_bytes;
+    if segment_bytes.max(KAFKA_SEGMENT_BYTES_MIN) < batch.len() as u64 {
+        let message = format!("the batch has {} bytes, which exceeds segment.bytes ({segment_bytes})", batch.len());
+        return Err(Refused::new(ErrorCode::RecordListTooLarge, message));
     }
     let rewritten_crc = (must_rebuild || header != sent).then(|| batch_checksum(&batch));
     Ok(Validated { sent, batch, keys: records.keys, rewritten_crc })
