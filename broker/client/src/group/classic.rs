@@ -145,6 +145,8 @@ impl<H: Host> Membership<H> {
             .with_generation_id(joined.generation_id)
             .with_member_id(string(&self.standing.member))
             .with_group_instance_id(self.config.instance.as_deref().map(string))
+            .with_protocol_type(Some(string(PROTOCOL_TYPE)))
+            .with_protocol_name(joined.protocol_name.clone())
             .with_assignments(assignments);
         let wait_max = self.config.poll_interval_max + MEETING_MARGIN;
         let answer = self.coordinator.ask(|_version| request.clone(), wait_max).await?;
