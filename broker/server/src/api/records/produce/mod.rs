@@ -188,7 +188,6 @@ fn append<H: Host>(
     batch: Bytes,
     params: &ProduceParams,
 ) -> Result<Accepted, Refused> {
-    let acks = params.acks.ok_or_else(|| Refused::new(ErrorCode::InvalidRequiredAcks, "acks must be 0, 1 or -1"))?;
     if buggify!(services.host, "a leader denied that it leads", 0.02) {
         return Err(ErrorCode::NotLeaderOrFollower.into());
     }
@@ -202,7 +201,10 @@ fn append<H: Host>(
             "the broker has no memory for another producer; raise memory.budget.bytes, or wait until others expire";
         return Err(Refused::new(ErrorCode::NotEnoughReplicas, message));
     }
-    let append = prepare(services, &partition, batch, acks);
+    let acks = params.acks;
+    let append = acks
+        .ok_or_else(|| Refused::new(ErrorCode::InvalidRequiredAcks, "acks must be 0, 1 or -1"))
+        .and_then(|acks| prepare(services, &partition, batch, acks));
     // A transactional batch without a transactional id has failed the whole request.
     match (header.filter(|header| header.is_transactional() && 0 <= header.producer_id), &params.transactional_id) {
         (Some(header), Some(id)) => {

@@ -20,7 +20,8 @@ pub(super) struct Batch<H: Host> {
     pub(super) sequence: i32,
     pub(super) topic: Name,
     pub(super) partition: Arc<Partition<H>>,
-    pub(super) acks: Acks,
+    /// `None` if the value is invalid.
+    pub(super) acks: Option<Acks>,
     /// As in Kafka, an invalid batch is refused only after the verification, which may add its partition.
     pub(super) append: Result<Append<H>, Refused>,
 }
@@ -39,7 +40,7 @@ impl<H: Host> Batch<H> {
         if !transaction.needs_verification() && services.append_order.is_free(key) {
             return append?.now(transaction).map(Accepted::Now);
         }
-        if acks == Acks::None {
+        if acks == Some(Acks::None) {
             // No response would wait for the verification, so the next request could overtake it.
             return Err(Refused::new(ErrorCode::InvalidRequiredAcks, "a transaction cannot begin with acks=0"));
         }
