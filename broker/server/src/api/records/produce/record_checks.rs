@@ -70,8 +70,7 @@ impl<'a> RecordChecks<'a> {
     }
 
     fn check(&self, timestamp: Timestamp) -> Option<Fault> {
-        let claims_append_time = self.header.has_log_append_time();
-        if claims_append_time && (self.settings.stamps_append_time || self.header.max_timestamp == NO_TIMESTAMP) {
+        if self.header.has_log_append_time() {
             return Some(Fault::ClaimsAppendTime);
         }
         if self.settings.stamps_append_time || timestamp == NO_TIMESTAMP {

@@ -11,8 +11,8 @@ use super::Refused;
 use super::record_checks::RecordChecks;
 use crate::topic_settings::TopicSettings;
 
-/// The attributes that only a broker sets: the timestamp type LogAppendTime, and the delete horizon.
-const BROKER_ATTRIBUTES: i16 = 1 << 3 | 1 << 6;
+/// An attribute that only compaction may set, or tombstones would be removed too early.
+const DELETE_HORIZON: i16 = 1 << 6;
 
 /// Kafka allows no smaller `segment.bytes`. This broker does, and lets a batch exceed such a segment.
 const KAFKA_SEGMENT_BYTES_MIN: u64 = 1 << 20;
@@ -50,7 +50,7 @@ pub(super) fn validate(mut batch: Bytes, settings: &TopicSettings, now: Timestam
     }
     let must_rebuild = target.is_some() || !records.has_consecutive_offsets;
     let max_timestamp = if settings.stamps_append_time { sent.max_timestamp } else { records.max_timestamp };
-    let header = BatchHeader { attributes: sent.attributes & !BROKER_ATTRIBUTES, max_timestamp, ..sent };
+    let header = BatchHeader { attributes: sent.attributes & !DELETE_HORIZON, max_timestamp, ..sent };
     if header != sent {
         batch = header.encode(&batch[BATCH_HEADER_LENGTH..]).into();
     }
