@@ -167,6 +167,8 @@ impl Job {
             }
         }
         member.commit().await;
+        // Otherwise it would seem to own its partitions still when the group has expired and counts its generations again.
+        self.context.recorder.notice(host.world_time(), member.identity.process(), Action::Crash);
         member.consumer.close().await;
     }
 
