@@ -31,10 +31,10 @@ pub enum TransactionError {
     /// Nothing else can be done with it.
     #[error("a record of the transaction was not written: abort the transaction")]
     MustAbort,
-    /// Every later call fails in the same way: begin anew.
+    /// Every later call fails in the same way. Create a new producer.
     #[error("the producer is fenced: a newer producer has the same transactional id, or its transaction timed out")]
     Fenced,
-    /// The outcome is unknown. Try again if the error is retriable, and otherwise begin anew.
+    /// The outcome is unknown. Try again if the error is retriable, and otherwise create a new producer.
     #[error(transparent)]
     Client(#[from] ClientError),
 }
