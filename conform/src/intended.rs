@@ -8,7 +8,7 @@ use serde_json::Value;
 use thiserror::Error;
 
 use crate::compare::{Difference, RESPONSE, WAITED};
-use crate::program::Step;
+use crate::program::{Reply, Step};
 use crate::report::plain;
 use crate::wire::{NO_ERROR, find, is_error_field, schema};
 
@@ -115,6 +115,9 @@ impl Entry {
         if self.apis.is_empty() || self.fields.is_empty() {
             return Err("`apis` and `fields` must not be empty".into());
         }
+        if self.request.values().any(|patterns| patterns.is_empty() || patterns.iter().any(|pattern| pattern == "*")) {
+            return Err("each field of `request` needs patterns, and `*` alone matches every request".into());
+        }
         match self.apis.iter().find(|name| schema::api(name).is_none()) {
             Some(unknown) => Err(format!("unknown API {unknown}; use a name such as OffsetFetch")),
             None => Ok(()),
@@ -144,7 +147,8 @@ impl Entry {
     fn may_excuse(&self, difference: &Difference) -> bool {
         let field = difference.field();
         let fails_only_here = is_error_field(field) && difference.reference == NO_ERROR;
-        let is_data = DATA.contains(&field) || difference.path.contains("records[");
+        let is_data = DATA.contains(&field) && difference.reference != Reply::NO_RESPONSE
+            || difference.path.contains("records[");
         !self.request.is_empty() || !(fails_only_here || is_data && difference.beside_error.is_none())
     }
 }

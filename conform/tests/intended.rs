@@ -49,6 +49,7 @@ fn a_failure_or_other_data_is_excused_only_for_named_requests() {
 fn an_entry_needs_its_reasons() {
     let error = Intended::parse(&entry("fields = ['*']").replace("'c'", "' '")).unwrap_err();
     assert_eq!(error.to_string(), "difference 1: `what`, `reason` and `clients` must not be empty");
+    assert!(Intended::parse(&entry("fields = ['*']\nrequest = { version = ['*'] }")).is_err());
 }
 
 #[test]

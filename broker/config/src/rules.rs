@@ -64,7 +64,7 @@ const LIMITS: &[Limit] = &[
         larger: "log.segment.bytes",
         may_be_equal: true,
         severity: Severity::Warning,
-        consequence: "a batch of that size makes its segment larger than the limit",
+        consequence: "a batch that is larger than both a segment and 1 MiB is refused",
     },
 ];
 
