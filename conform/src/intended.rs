@@ -147,8 +147,8 @@ impl Entry {
     fn may_excuse(&self, difference: &Difference) -> bool {
         let field = difference.field();
         let fails_only_here = is_error_field(field) && difference.reference == NO_ERROR;
-        let is_data = DATA.contains(&field) && difference.reference != Reply::NO_RESPONSE
-            || difference.path.contains("records[");
+        let is_data =
+            DATA.contains(&field) && difference.reference != Reply::NO_RESPONSE || difference.path.contains("records[");
         !self.request.is_empty() || !(fails_only_here || is_data && difference.beside_error.is_none())
     }
 }

@@ -5,8 +5,8 @@ use serde_json::{Value, json};
 use super::draft::{Draft, padded};
 use crate::program::symbols::{UNKNOWN_UUID, split_offset};
 use crate::program::{Step, scope};
-use crate::wire::{ZERO_UUID, find};
 use crate::wire::schema::{self, Entity, Field, Kind};
+use crate::wire::{ZERO_UUID, find};
 
 /// Another value would make the response depend on timing or on other programs, or cost the broker dearly. The episodes
 /// vary these themselves.

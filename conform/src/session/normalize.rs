@@ -166,7 +166,7 @@ impl<'a> Normalizer<'a> {
     fn scalar(&self, field: &Field, value: &mut Value) {
         let broker_id = self.symbols.broker_id;
         let is_broker_id = field.entity == Some(Entity::BrokerId) && *value == broker_id
-            || field.name == "resource_name" && *value == broker_id.to_string();
+            || field.name == "resource_name" && value.as_str().and_then(|name| name.parse().ok()) == Some(broker_id);
         match id_kind(field) {
             _ if is_broker_id => *value = json!("@broker"),
             Some(kind) => self.id(kind, value),

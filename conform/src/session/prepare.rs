@@ -30,7 +30,8 @@ impl<H: Host> Session<H> {
     /// # Errors
     /// If the broker cannot be reached.
     pub async fn close(&mut self) -> Result<(), Error> {
-        self.delete_topics(&[self.prefix.clone()]).await
+        let topics = [self.prefix.clone()];
+        self.delete_topics(&topics).await
     }
 
     async fn find_broker(&mut self) -> Result<(), Error> {

@@ -208,13 +208,13 @@ impl<'a> Campaign<'a> {
         let hash = xxhash_rust::xxh3::xxh3_64(signature.as_bytes()) as u32;
         let path = self.arguments.out.join(format!("{}-{hash:08x}.jsonl", finding.difference.api));
         write_file(&path, finding.case.to_text().as_bytes())?;
-        let mut replay = format!("{} conform {}", program(), quoted(&path.to_string_lossy()));
+        let mut replay = format!("{} conform {}", program(), quoted(path.to_string_lossy()));
         if let Some(subject) = &self.arguments.subject {
-            replay += &format!(" --subject {}", quoted(&subject.to_string()));
+            replay += &format!(" --subject {}", quoted(subject.to_string()));
             replay += if finding.case.program.is_cluster_wide() { " --disposable" } else { "" };
         }
         if let Some(intended) = &self.arguments.intended {
-            replay += &format!(" --intended {}", quoted(&intended.to_string_lossy()));
+            replay += &format!(" --intended {}", quoted(intended.to_string_lossy()));
         }
         let mut state = self.state.lock();
         let (number, name) = (state.confirmed.len() + 1, finding.case.name.escape_debug());
