@@ -1,5 +1,6 @@
 //! Compares the subject's replies with the reference's, field by field.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
@@ -44,7 +45,13 @@ pub struct Comparison {
 
 pub fn compare(program: &Program, expected: &[Reply], actual: &[Reply], intended: &Intended) -> Comparison {
     let mut comparison = Comparison::default();
-    for (index, (step, (expected, actual))) in program.steps.iter().zip(expected.iter().zip(actual)).enumerate() {
+    let mut steps: Vec<_> = program.steps.iter().zip(expected.iter().zip(actual)).enumerate().collect();
+    // A response that was held back is judged after the request that first released it, which may be the cause.
+    steps.sort_by_key(|(index, (_, (expected, actual)))| {
+        let waited = [expected, actual].into_iter().filter(|reply| reply.body != Reply::NO_RESPONSE);
+        (index.saturating_add(waited.map(|reply| reply.waited).min().unwrap_or(0)), Reverse(*index))
+    });
+    for (index, (step, (expected, actual))) in steps {
         if expected.body == Reply::VARIES {
             continue;
         }

@@ -109,6 +109,9 @@ async fn partitions_are_described_page_by_page() {
 #[tokio::test(flavor = "multi_thread")]
 async fn topics_and_brokers_are_listed_as_having_settings() {
     let answer = Broker::with_orders("1").ask(1, ListConfigResourcesRequest::default()).await;
-    let names: Vec<&str> = answer.config_resources.iter().map(|one| one.resource_name.as_str()).collect();
-    assert_eq!(names, ["orders", "1"]);
+    let mut listed: Vec<(i8, &str)> =
+        answer.config_resources.iter().map(|one| (one.resource_type, one.resource_name.as_str())).collect();
+    listed.sort_unstable();
+    // A topic, a broker, and the broker's loggers.
+    assert_eq!(listed, [(2, "orders"), (4, "1"), (8, "1")]);
 }

@@ -324,7 +324,8 @@ fn a_forgotten_partition_is_not_read_until_it_is_listed_again() {
     let topic = ForgottenTopic::default().with_topic(topic_name("orders")).with_partitions(vec![0, 1]);
     let forgets = request(id, 3, &[]).with_forgotten_topics_data(vec![topic]);
     assert_eq!(fixture.reads(at(10), FOLLOWER, &forgets), [2]);
-    assert_eq!(fixture.reads(at(11), FOLLOWER, &request(id, 4, &[(0, 0)])), [0, 2]);
+    // As in Kafka, a partition that is added goes to the end.
+    assert_eq!(fixture.reads(at(11), FOLLOWER, &request(id, 4, &[(0, 0)])), [2, 0]);
 }
 
 #[test]
