@@ -10,6 +10,7 @@
 //! run                     one run: setup, drive, recover, judge
 //! results                 what is computed from a finished run
 //! faults                  node, network, disk and clock faults, and the operator
+//! old                     the past of a cluster that starts old
 //! workload                producers, consumers, pipelines and administrators
 //! nodes                   the simulated machines, and what can be done to them
 //! view                    leaders and in-sync sets, according to the trace

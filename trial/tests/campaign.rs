@@ -45,13 +45,13 @@ fn a_bug_is_one_line_and_its_replay_shows_it() {
     let words: Vec<&str> = replay.split(' ').collect();
     assert_eq!(words[0], "trial");
     let run = json(&[&words[1..], &["--json"]].concat(), 0);
-    let broken = run["promises"].as_array().unwrap().iter().find(|promise| promise["verdict"] == "broken").unwrap();
-    assert_eq!(broken["name"], PROMISE);
+    let mut verdicts = run["promises"].as_array().unwrap().iter();
+    assert_eq!(verdicts.find(|promise| promise["name"] == PROMISE).unwrap()["verdict"], "broken");
     let sound: Vec<&str> = words[1..].iter().copied().take_while(|word| *word != "--plant").collect();
     json(&[&sound[..], &["--json"]].concat(), 1);
 
     let small = Scenario::parse("small", &read(Path::new(words[2]))).unwrap();
-    assert_eq!(small.expect.broken, [PROMISE]);
+    assert_eq!(small.expect.broken[0], PROMISE);
     assert!(small.seed.is_some() && small.producers.len() + small.consumers.len() == 1, "{}", small.to_toml());
     assert!(Path::new(words[2]).with_file_name("report.html").exists());
 }

@@ -204,8 +204,9 @@ fn a_crate_that_only_runs_scenarios_builds_no_http_server_and_no_argument_parser
 }
 
 /// The modules of trial's library, lowest layer first.
-const TRIAL_LAYERS: &[&str] =
-    &["cluster", "view", "nodes", "workload", "faults", "results", "run", "subject", "serve", "shrink", "assert"];
+const TRIAL_LAYERS: &[&str] = &[
+    "cluster", "view", "nodes", "workload", "old", "faults", "results", "run", "subject", "serve", "shrink", "assert",
+];
 
 #[test]
 fn a_module_of_the_trial_library_imports_only_from_lower_layers() {

@@ -17,6 +17,7 @@ use storage::{Log, LogConfig, StorageError};
 
 use super::{EXPIRING_IDS, TRANSACTIONAL_IDS};
 use crate::nodes::Nodes;
+use crate::workload::old_producer::old_producer;
 use crate::workload::pipeline::transactional_id;
 
 /// The logs that a run begins with.
@@ -127,7 +128,7 @@ fn topic_logs(scenario: &Scenario, config: &Config, now: Timestamp) -> Vec<OldLo
         });
         let plans = scenario.producers.iter().flat_map(|plan| (0..plan.count).map(move |_| plan));
         let own = (1..).zip(plans).filter(|(_, plan)| plan.idempotent && plan.topic == topic.name);
-        let lasting = own.filter_map(|(number, _)| super::producer(scenario, number)).map(|old| {
+        let lasting = own.filter_map(|(number, _)| old_producer(scenario, number)).map(|old| {
             batch(now, ProducerFields { id: old.id.0, epoch: old.epoch, base_sequence: old.next_sequence - 1 })
         });
         let batches: Vec<Bytes> = expiring.chain(lasting).collect();

@@ -12,7 +12,7 @@ mod requests;
 
 use std::time::Duration;
 
-use model::{Endpoint, ProducerId};
+use model::Endpoint;
 use scenarios::Scenario;
 
 pub(crate) use self::logs::OldLogs;
@@ -22,30 +22,9 @@ use crate::workload::tasks;
 /// How long the requests may take.
 const REQUESTS_MAX: Duration = Duration::from_secs(1_800);
 
-/// Far above the ids that the controller allocates during a run. Each kind has a range of its own.
-const IDEMPOTENT_IDS: i64 = 1 << 40;
+/// Ranges of producer ids, above those of `workload/old_producer`.
 const TRANSACTIONAL_IDS: i64 = 2 << 40;
 const EXPIRING_IDS: i64 = 3 << 40;
-
-/// An idempotent producer that has been writing since long before the run.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct OldProducer {
-    pub(crate) id: ProducerId,
-    pub(crate) epoch: i16,
-    /// The same in each partition that its topic is created with.
-    pub(crate) next_sequence: i32,
-}
-
-/// The past of the run's producer with this number, from 1, if it is idempotent.
-pub(crate) fn producer(scenario: &Scenario, number: u32) -> Option<OldProducer> {
-    let scenarios::Old { epochs_left, sequences_left, .. } = scenario.old;
-    epochs_left.or(sequences_left)?;
-    Some(OldProducer {
-        id: ProducerId(IDEMPOTENT_IDS + i64::from(number)),
-        epoch: epochs_left.map_or(0, |left| i16::MAX - i16::try_from(left).unwrap_or(i16::MAX)),
-        next_sequence: sequences_left.map_or(1, |left| i32::MAX - i32::try_from(left).unwrap_or(i32::MAX) + 1),
-    })
-}
 
 /// The share of a run's time limit that is set aside for [`finish`].
 pub(crate) fn duration_max(scenario: &Scenario) -> Duration {

@@ -69,7 +69,7 @@ impl ClientStarter<'_> {
                     context: self.context.clone(),
                     number,
                     plan: plan.clone(),
-                    old: crate::old::producer(self.scenario, number).filter(|_| plan.idempotent),
+                    old: super::old_producer::old_producer(self.scenario, number).filter(|_| plan.idempotent),
                     from,
                     to: to.map_or(end, |to| to.min(end)),
                     stream,

@@ -9,6 +9,7 @@ pub(crate) mod consumer;
 pub(crate) mod extremes;
 pub(crate) mod job;
 mod member;
+pub(crate) mod old_producer;
 pub(crate) mod phases;
 pub(crate) mod pipeline;
 pub(crate) mod producer;

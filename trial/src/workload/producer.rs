@@ -18,7 +18,7 @@ use sim::{SimHost, Stream};
 
 use super::{Identity, WorkloadContext, sleep_until};
 use crate::nodes::ClientStatus;
-use crate::old::OldProducer;
+use crate::workload::old_producer::OldProducer;
 
 /// One send in so many is of several records.
 const BURST_ODDS: u64 = 10;
