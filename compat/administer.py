@@ -84,9 +84,10 @@ def settings_change(admin):
     rate = "leader.replication.throttled.rate"
     throttle = ConfigEntry(rate, "1000000", incremental_operation=AlterConfigOpType.SET)
     done(admin.incremental_alter_configs([ConfigResource(ResourceType.BROKER, "1", incremental_configs=[throttle])]))
-    described = lambda node: done(admin.describe_configs([ConfigResource(ResourceType.BROKER, node)]))[rate]
-    until(lambda: described("1").value == "1000000")
-    assert described("1").source == ConfigSource.DYNAMIC_BROKER_CONFIG.value and described("2").is_default
+    described = lambda node: done(admin.describe_configs([ConfigResource(ResourceType.BROKER, node)])).get(rate)
+    until(lambda: described("1") is not None and described("1").value == "1000000")
+    # As in Kafka, a throttle that is not set is not listed.
+    assert described("1").source == ConfigSource.DYNAMIC_BROKER_CONFIG.value and described("2") is None
     change(admin, "orders", "leader.replication.throttled.replicas", AlterConfigOpType.APPEND, "0:1,0:2")
     until(lambda: settings(admin, "orders")["leader.replication.throttled.replicas"].value == "0:1,0:2")
     node = done(admin.describe_configs([ConfigResource(ResourceType.BROKER, "1")]))
@@ -104,7 +105,7 @@ def settings_are_written_back(admin):
              "replica.alter.log.dirs.io.max.bytes.per.second"]
     entries = [ConfigEntry(rate, None, incremental_operation=AlterConfigOpType.DELETE) for rate in rates]
     done(admin.incremental_alter_configs([ConfigResource(ResourceType.BROKER, "1", incremental_configs=entries)]))
-    until(lambda: done(admin.describe_configs([ConfigResource(ResourceType.BROKER, "1")]))[rates[0]].is_default)
+    until(lambda: rates[0] not in done(admin.describe_configs([ConfigResource(ResourceType.BROKER, "1")])))
 
 
 def times(admin, bootstrap):

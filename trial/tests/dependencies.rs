@@ -216,8 +216,12 @@ fn a_module_of_the_trial_library_imports_only_from_lower_layers() {
         let Some(own) = path.split(['/', '.']).nth(2).and_then(layer) else { continue };
         seen.insert(own);
         for import in code.split("crate::").skip(1) {
-            let module = import.split(|c: char| !c.is_alphanumeric() && c != '_').next().unwrap();
-            assert!(layer(module).is_some_and(|used| used <= own), "{path} may not import crate::{module}");
+            // rustfmt joins `use crate::a; use crate::b;` into one list.
+            let list = import.strip_prefix('{').and_then(|list| list.split_once('}'));
+            for name in list.map_or(vec![import], |(names, _)| names.split(", ").collect()) {
+                let module = name.split(|c: char| !c.is_alphanumeric() && c != '_').next().unwrap();
+                assert!(layer(module).is_some_and(|used| used <= own), "{path} may not import crate::{module}");
+            }
         }
     }
     assert_eq!(seen.len(), TRIAL_LAYERS.len(), "TRIAL_LAYERS names a module that does not exist");

@@ -67,6 +67,16 @@ pub(super) fn acls(draft: &mut Draft) {
     }
 }
 
+/// Of a user that does not exist.
+pub(super) fn describe_user(draft: &mut Draft) {
+    if draft.chance(50) {
+        let components = [json!({ "entity_type": "user", "match": "$user0" })];
+        unchanged(draft, "DescribeClientQuotas", json!({ "components": components }));
+    } else {
+        unchanged(draft, "DescribeUserScramCredentials", json!({ "users": [{ "name": "$user0" }] }));
+    }
+}
+
 /// One that is far too new, or has been removed from the protocol.
 pub(super) fn unsupported_version(draft: &mut Draft) {
     let name = draft.pick(&["ApiVersions", "ApiVersions", "Metadata", "Fetch", "ListOffsets", "CreateTopics"]);

@@ -253,6 +253,7 @@ impl Theme {
                 (5, cluster::describe_cluster),
                 (3, cluster::describe_quorum),
                 (4, cluster::acls),
+                (2, cluster::describe_user),
                 (3, cluster::unsupported_version),
                 (4, cluster::controller_request),
                 (3, cluster::update_features),

@@ -16,9 +16,11 @@ pub(crate) const GROUP_RESOURCE: i64 = 32;
 const HARMLESS: &[&str] = &[
     "ApiVersions",
     "DescribeAcls",
+    "DescribeClientQuotas",
     "DescribeCluster",
     "DescribeConfigs",
     "DescribeQuorum",
+    "DescribeUserScramCredentials",
     "ListConfigResources",
     "ListGroups",
     "ListTransactions",
