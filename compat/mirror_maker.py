@@ -130,11 +130,13 @@ def migrate(source: Site, target: Site, configuration: str, jars: pathlib.Path, 
         wait_until(lambda: target.read() == expected, "the target has the same records")
         wait_until(target.has_no_lag, "the group's offsets have arrived")
         wait_until(target.has_settings, "the topics' settings have arrived")
+        # While it stops, MirrorMaker may log errors about the clients that it has just closed.
+        logged = log.read_text()
         mirror.terminate()
         mirror.wait(TIMEOUT)
     finally:
         mirror.kill()
-    if errors := re.findall(ERRORS, log.read_text(), re.MULTILINE):
+    if errors := re.findall(ERRORS, logged, re.MULTILINE):
         sys.exit(f"{log} has {len(errors)} errors; the first is: {errors[0]}")
     target.run_application(f"after {file.stem}")
     print(f"MirrorMaker, {file.stem}: {sum(map(len, expected.values()))} records, settings and group offsets copied; no error", flush=True)
