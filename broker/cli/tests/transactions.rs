@@ -157,3 +157,23 @@ async fn a_transaction_that_no_coordinator_knows_is_found_and_ended() {
     assert_eq!(client.committed().await, ["next"]);
     assert_eq!(printed(at(&["transaction", "hanging"])), "no hanging transactions\n");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_transaction_cannot_commit_after_any_of_its_records_has_failed() {
+    let home = tempfile::tempdir().unwrap();
+    let (_broker, bootstrap) = single(home.path().join("data").to_str().unwrap());
+    let client = Client::of(&home, &bootstrap);
+    Admin::new(client.host.clone(), client.config.clone()).create_topic(&orders()).await.unwrap();
+    let mut producer = client.producer().await;
+    let too_large = "x".repeat(ProducerConfig::new(client.config.clone()).request_bytes_max + 1);
+    for (topic, partition, value) in [("orders", 0, too_large), ("orders", 7, "x".into()), ("no topic", 0, "x".into())]
+    {
+        send(&mut producer, "half").await;
+        producer.send(&topic.into(), Some(partition), Message::new(value)).await.unwrap_err();
+        assert_eq!(producer.commit().await, Err(TransactionError::MustAbort), "{topic}/{partition}");
+        producer.abort().await.unwrap();
+    }
+    send(&mut producer, "whole").await;
+    producer.commit().await.unwrap();
+    assert_eq!(client.committed().await, ["whole"]);
+}

@@ -70,17 +70,27 @@ pub(super) struct Wanted {
 }
 
 impl<H: Host> Consumer<H> {
-    /// Sends what is to be sent and waits for one piece of news, but not beyond `deadline`.
+    /// Sends what is to be sent and waits for news, but not beyond `deadline`.
     pub(super) async fn advance(&mut self, deadline: Time) {
         self.start_refresh();
         self.start_look_ups();
         self.send_fetches().await;
         let wake = self.wake_at().map_or(deadline, |wake| wake.min(deadline));
-        match self.news(wake).await {
-            Some(News::Errand(errand)) => self.finish(errand),
-            Some(News::Answer(endpoint, answer)) => self.take(&endpoint, answer),
-            None => self.drop_overdue(),
+        let host = self.host.clone();
+        let mut next = tokio::select! {
+            biased;
+            news = self.news() => Some(news),
+            () = host.sleep_until(wake) => None,
+        };
+        // Takes every response that has arrived. Otherwise the first brokers' next responses would always come first.
+        while let Some(news) = next {
+            match news {
+                News::Errand(errand) => self.finish(errand),
+                News::Answer(endpoint, answer) => self.take(&endpoint, answer),
+            }
+            next = self.news().now_or_never();
         }
+        self.drop_overdue();
     }
 
     /// The next moment at which something is to be done though nothing happens.
@@ -156,8 +166,8 @@ impl<H: Host> Consumer<H> {
         wanted
     }
 
-    /// Waits until `wake` for an errand to end or a broker to answer.
-    async fn news(&mut self, wake: Time) -> Option<News<H>> {
+    /// Waits for an errand to end or a broker to answer.
+    async fn news(&mut self) -> News<H> {
         let answers = self.links.iter_mut().filter(|(_, link)| link.fetch.is_some()).map(|(endpoint, link)| {
             let answer = link.node.channel.receive();
             async move { News::Answer(endpoint.clone(), answer.await.map(|(_, frame)| frame)) }.boxed()
@@ -166,9 +176,9 @@ impl<H: Host> Consumer<H> {
         let mut answers: FuturesUnordered<_> = answers.collect();
         tokio::select! {
             biased;
-            Some(errand) = self.errands.next() => Some(News::Errand(errand)),
-            Some(answer) = answers.next() => Some(answer),
-            () = self.host.sleep_until(wake) => None,
+            Some(errand) = self.errands.next() => News::Errand(errand),
+            Some(answer) = answers.next() => answer,
+            else => std::future::pending().await,
         }
     }
 

@@ -1,14 +1,12 @@
 //! A batch on its way: its bytes, who waits for it, and what is known of its fate.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
-
 use bytes::{Bytes, BytesMut};
 use model::{Offset, Time, mark_transactional, stamp_batch};
 use protocol::ErrorCode;
 use protocol::records::{Compression, ProducerFields, Record, encode_batch};
 use tokio::sync::oneshot;
 
+use super::buffer::Buffer;
 use super::sequences::Stamp;
 use super::{Reason, SendError, Sent};
 use crate::{CallError, TopicPartition};
@@ -105,8 +103,8 @@ impl Batch {
         }
     }
 
-    pub(super) fn succeed(self, base: Option<Offset>, buffered: &Arc<AtomicUsize>) {
-        buffered.fetch_sub(self.size, Ordering::Relaxed);
+    pub(super) fn succeed(self, base: Option<Offset>, buffer: &Buffer) {
+        buffer.written(self.size);
         for (index, reply) in self.replies.into_iter().enumerate() {
             let offset = base.map(|base| base.plus(index as i64));
             // Whoever dropped the future does not want to know.
@@ -114,8 +112,8 @@ impl Batch {
         }
     }
 
-    pub(super) fn fail(self, reason: &Reason, buffered: &Arc<AtomicUsize>) {
-        buffered.fetch_sub(self.size, Ordering::Relaxed);
+    pub(super) fn fail(self, reason: &Reason, buffer: &Buffer) {
+        buffer.failed(self.size);
         let definite = !self.may_be_written(reason);
         if !definite {
             model::reached!("a producer gave up a batch that may have been written");
@@ -200,9 +198,10 @@ mod tests {
         open.push(Record::default(), 10, reply);
         let mut batch = open.close(TopicPartition::new("orders", 0), 0, Compression::None);
         attempts.iter().for_each(|reason| batch.note(reason));
-        let buffered = Arc::new(AtomicUsize::new(10));
-        batch.fail(attempts.last().unwrap(), &buffered);
-        assert_eq!(buffered.load(Ordering::Relaxed), 0);
+        let buffer = Buffer::default();
+        buffer.add(10);
+        batch.fail(attempts.last().unwrap(), &buffer);
+        assert_eq!((buffer.bytes(), buffer.has_failed()), (0, true));
         answer.try_recv().unwrap().unwrap_err()
     }
 

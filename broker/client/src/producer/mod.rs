@@ -10,6 +10,7 @@
 
 mod announced;
 mod batch;
+mod buffer;
 mod connection;
 mod queues;
 mod sender;
@@ -17,7 +18,6 @@ mod sequences;
 mod transactions;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -29,6 +29,7 @@ use thiserror::Error;
 use tokio::sync::{mpsc, oneshot};
 
 use crate::{CallError, ClientConfig, ClientError, Cluster};
+use buffer::Buffer;
 use sender::{Command, Sender, Submitted};
 use sequences::Identity;
 pub use transactions::{TransactionError, TransactionVersion, TransactionalProducer};
@@ -165,7 +166,6 @@ pub enum Reason {
 struct InTransactions {
     id: Arc<str>,
     version: TransactionVersion,
-    has_failed: Arc<AtomicBool>,
     fatal: transactions::Fatal,
 }
 
@@ -173,7 +173,7 @@ struct InTransactions {
 pub struct Producer<H: Host> {
     host: H,
     commands: mpsc::UnboundedSender<Command>,
-    buffered: Arc<AtomicUsize>,
+    buffer: Arc<Buffer>,
     buffer_bytes_max: usize,
     request_bytes_max: usize,
     delivery_timeout: Duration,
@@ -187,7 +187,7 @@ impl<H: Host> Producer<H> {
     }
 
     /// One whose batches are part of transactions. It writes nothing before it is told who it is, and nothing more under that identity once
-    /// something was not written, which `has_failed` says.
+    /// something was not written.
     fn in_transactions(host: H, config: ProducerConfig, transactions: InTransactions) -> Producer<H> {
         let config = ProducerConfig { acks: Acks::All, retries: true, idempotent: true, ..config };
         Producer::begin(host, config, Some(transactions))
@@ -195,14 +195,14 @@ impl<H: Host> Producer<H> {
 
     fn begin(host: H, config: ProducerConfig, transactions: Option<InTransactions>) -> Producer<H> {
         let (commands, received) = mpsc::unbounded_channel();
-        let buffered = Arc::new(AtomicUsize::new(0));
+        let buffer = Arc::new(Buffer::default());
         let version = transactions.as_ref().map(|transactions| transactions.version).unwrap_or_default();
         let cluster = Cluster::with_transactions(host.clone(), config.client.clone(), version);
         let (buffer_bytes_max, request_bytes_max) = (config.buffer_bytes_max, config.request_bytes_max);
         let delivery_timeout = config.delivery_timeout;
-        let sender = Sender::new(cluster, config, transactions, Arc::clone(&buffered));
+        let sender = Sender::new(cluster, config, transactions, Arc::clone(&buffer));
         let task = host::spawn(&host, sender.run(received));
-        Producer { host, commands, buffered, buffer_bytes_max, request_bytes_max, delivery_timeout, _sender: task }
+        Producer { host, commands, buffer, buffer_bytes_max, request_bytes_max, delivery_timeout, _sender: task }
     }
 
     /// Takes a record now, in the order of calls, and gives a future of what becomes of it. Without a partition, its key
@@ -216,7 +216,7 @@ impl<H: Host> Producer<H> {
         message: Message,
     ) -> impl Future<Output = Result<Sent, SendError>> + Send + 'static + use<H> {
         let (reply, answer) = oneshot::channel();
-        let refused = self.submit(topic, partition, message, reply).err();
+        let refused = self.submit(topic, partition, message, reply).inspect_err(|_| self.buffer.note_failure()).err();
         async move {
             match refused {
                 Some(reason) => Err(SendError::NotWritten(reason)),
@@ -256,10 +256,10 @@ impl<H: Host> Producer<H> {
         if size > self.request_bytes_max {
             return Err(Reason::TooLarge(size));
         }
-        if self.buffered.load(Ordering::Relaxed) + size > self.buffer_bytes_max {
+        if self.buffer.bytes() + size > self.buffer_bytes_max {
             return Err(Reason::BufferFull);
         }
-        self.buffered.fetch_add(size, Ordering::Relaxed);
+        self.buffer.add(size);
         let deadline = self.host.now() + self.delivery_timeout;
         let submitted = Submitted { topic: Arc::clone(topic), partition, record, size, deadline, reply };
         self.commands.send(Command::Submit(submitted)).map_err(|_| Reason::Closed)

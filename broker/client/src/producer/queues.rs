@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
-use std::sync::atomic::AtomicUsize;
 
 use model::Time;
 use protocol::ErrorCode;
 
 use super::Reason;
 use super::batch::{Batch, OpenBatch};
+use super::buffer::Buffer;
 use super::sequences::{Break, Sequences};
 use crate::TopicPartition;
 
@@ -80,7 +80,7 @@ impl Queue {
         partition: &TopicPartition,
         sequences: &mut Sequences,
         is_transactional: bool,
-        buffered: &Arc<AtomicUsize>,
+        buffer: &Buffer,
     ) -> bool {
         if let Some(why) = sequences.broken(partition) {
             if !self.in_flight.is_empty() {
@@ -89,7 +89,7 @@ impl Queue {
             model::reached!("an idempotent producer began a new epoch");
             for mut batch in std::mem::take(&mut self.ready) {
                 if why == Break::InDoubt && batch.in_doubt {
-                    batch.fail(&Reason::Refused(ErrorCode::OutOfOrderSequenceNumber), buffered);
+                    batch.fail(&Reason::Refused(ErrorCode::OutOfOrderSequenceNumber), buffer);
                 } else {
                     batch.stamp = None;
                     self.ready.push_back(batch);

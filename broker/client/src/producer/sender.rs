@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 
 use host::{Host, Task, buggify};
 use model::{BatchHeader, Endpoint, Event, PartitionId, ProducerId, Time, TopicId};
@@ -13,6 +12,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::announced::Announced;
 use super::batch::{Batch, OpenBatch, Outcome, Reply, breaks_sequences, is_retriable};
+use super::buffer::Buffer;
 use super::connection::{Done, ProduceConnection};
 use super::queues::{Queue, Queues};
 use super::sequences::{Break, Identity, Sequences};
@@ -63,7 +63,7 @@ pub(super) struct Sender<H: Host> {
     transactions: Option<InTransactions>,
     /// None if leaders see to it.
     announced: Option<Announced<H>>,
-    buffered: Arc<AtomicUsize>,
+    buffer: Arc<Buffer>,
     queues: Queues,
     /// Records of topics whose partitions are not known yet.
     unplaced: BTreeMap<Arc<str>, VecDeque<Submitted>>,
@@ -91,7 +91,7 @@ impl<H: Host> Sender<H> {
         cluster: Cluster<H>,
         config: ProducerConfig,
         transactions: Option<InTransactions>,
-        buffered: Arc<AtomicUsize>,
+        buffer: Arc<Buffer>,
     ) -> Sender<H> {
         let sequences = config.is_idempotent().then(Sequences::default);
         let announces = transactions.as_ref().filter(|transactions| transactions.version == TransactionVersion::One);
@@ -104,7 +104,7 @@ impl<H: Host> Sender<H> {
             config,
             transactions,
             announced,
-            buffered,
+            buffer,
             queues: Queues::default(),
             unplaced: BTreeMap::new(),
             sticky: BTreeMap::new(),
@@ -152,8 +152,8 @@ impl<H: Host> Sender<H> {
                 Input::Refreshed(refreshed) => self.learn(refreshed),
                 Input::Identified(identified) => self.identify(identified),
                 Input::Announced(told) => {
-                    if let (Err(_), Some(transactions)) = (told, &self.transactions) {
-                        transactions.has_failed.store(true, Ordering::Relaxed);
+                    if told.is_err() {
+                        self.buffer.note_failure();
                     }
                 }
                 Input::Command(command) => self.take(command),
@@ -282,12 +282,12 @@ impl<H: Host> Sender<H> {
             }
             while let Some(batch) = queue.ready.pop_front_if(|batch| batch.deadline <= now) {
                 break_off(&mut self.sequences, &batch, &Reason::NoLeader);
-                batch.fail(&Reason::NoLeader, &self.buffered);
+                batch.fail(&Reason::NoLeader, &self.buffer);
             }
         }
         for waiting in self.unplaced.values_mut() {
             while let Some(submitted) = waiting.pop_front_if(|submitted| submitted.deadline <= now) {
-                fail_unplaced(submitted, Reason::NoLeader, &self.buffered);
+                fail_unplaced(submitted, Reason::NoLeader, &self.buffer);
             }
         }
         self.unplaced.retain(|_, waiting| !waiting.is_empty());
@@ -295,11 +295,10 @@ impl<H: Host> Sender<H> {
 
     /// Of a transaction of which something was not written, nothing else need be.
     fn give_up_transaction(&mut self) {
-        let has_failed = |transactions: &InTransactions| transactions.has_failed.load(Ordering::Relaxed);
-        if self.transactions.as_ref().is_some_and(has_failed) {
+        if self.transactions.is_some() && self.buffer.has_failed() {
             for (_, _, queue) in self.queues.iter_mut() {
                 let reason = Reason::Refused(ErrorCode::InvalidTxnState);
-                queue.ready.drain(..).for_each(|batch| batch.fail(&reason, &self.buffered));
+                queue.ready.drain(..).for_each(|batch| batch.fail(&reason, &self.buffer));
             }
         }
     }
@@ -332,7 +331,7 @@ impl<H: Host> Sender<H> {
                 continue;
             }
             if let Some(sequences) = &mut self.sequences
-                && !queue.number(partition, sequences, self.transactions.is_some(), &self.buffered)
+                && !queue.number(partition, sequences, self.transactions.is_some(), &self.buffer)
             {
                 continue;
             }
@@ -344,7 +343,7 @@ impl<H: Host> Sender<H> {
                     .is_some_and(|count| !(0..count).contains(&partition.partition))
                 {
                     let reason = Reason::NoPartition(partition.partition);
-                    queue.ready.drain(..).for_each(|batch| batch.fail(&reason, &self.buffered));
+                    queue.ready.drain(..).for_each(|batch| batch.fail(&reason, &self.buffer));
                 } else {
                     self.refresh_needed = true;
                 }
@@ -414,7 +413,7 @@ impl<H: Host> Sender<H> {
                     if let (Some(sequences), Some(stamp)) = (&mut self.sequences, batch.stamp) {
                         sequences.note_taken(&batch.partition, stamp, &done.endpoint);
                     }
-                    batch.succeed(base, &self.buffered);
+                    batch.succeed(base, &self.buffer);
                 }
                 Outcome::Failed(reason) => {
                     // Whatever it was, the leader may be another by now.
@@ -456,16 +455,12 @@ impl<H: Host> Sender<H> {
             transactions.fatal.note(self.cluster.host(), ApiKey::Produce, *code, stamp.identity.fenced());
         }
         let breaks_transaction = matches!(reason, Reason::Refused(code) if breaks_sequences(*code));
-        if let Some(transactions) = self.transactions.as_ref().filter(|_| breaks_transaction) {
-            transactions.has_failed.store(true, Ordering::Relaxed);
-            return batch.fail(reason, &self.buffered);
+        if self.transactions.is_some() && breaks_transaction {
+            return batch.fail(reason, &self.buffer);
         }
         if !self.config.retries || !is_retriable(reason) || batch.deadline <= now {
-            if let Some(transactions) = &self.transactions {
-                transactions.has_failed.store(true, Ordering::Relaxed);
-            }
             break_off(&mut self.sequences, &batch, reason);
-            return batch.fail(reason, &self.buffered);
+            return batch.fail(reason, &self.buffer);
         }
         model::reached!(model::coverage::PRODUCER_RETRIED);
         batch.note(reason);
@@ -518,7 +513,7 @@ impl<H: Host> Sender<H> {
             Err(error) => {
                 let reason = Reason::NoProducerId(error);
                 for (_, _, queue) in self.queues.iter_mut() {
-                    queue.ready.drain(..).for_each(|batch| batch.fail(&reason, &self.buffered));
+                    queue.ready.drain(..).for_each(|batch| batch.fail(&reason, &self.buffer));
                 }
             }
         }
@@ -535,7 +530,7 @@ impl<H: Host> Sender<H> {
             }
             for (topic, code) in errors.into_iter().filter(|(_, code)| !code.is_retriable()) {
                 for submitted in self.unplaced.remove(&topic).into_iter().flatten() {
-                    fail_unplaced(submitted, Reason::Refused(code), &self.buffered);
+                    fail_unplaced(submitted, Reason::Refused(code), &self.buffer);
                 }
             }
         }
@@ -588,8 +583,8 @@ async fn producer_id<H: Host>(cluster: &Cluster<H>) -> Identified {
     }
 }
 
-fn fail_unplaced(submitted: Submitted, reason: Reason, buffered: &Arc<AtomicUsize>) {
-    buffered.fetch_sub(submitted.size, std::sync::atomic::Ordering::Relaxed);
+fn fail_unplaced(submitted: Submitted, reason: Reason, buffer: &Buffer) {
+    buffer.failed(submitted.size);
     // Whoever dropped the future does not want to know.
     let _ = submitted.reply.send(Err(super::SendError::NotWritten(reason)));
 }

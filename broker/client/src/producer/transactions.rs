@@ -6,7 +6,6 @@
 //! Each transaction has an epoch of its own, so that nothing late falls into the next one. [`TransactionVersion::One`] is how it was before.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -58,8 +57,6 @@ pub struct TransactionalProducer<H: Host> {
     timeout: Duration,
     version: TransactionVersion,
     identity: Identity,
-    /// Something that belongs to the transaction that is open was not written.
-    has_failed: Arc<AtomicBool>,
     is_open: bool,
     fatal: Fatal,
 }
@@ -92,10 +89,8 @@ impl<H: Host> TransactionalProducer<H> {
     ) -> Result<TransactionalProducer<H>, TransactionError> {
         let cluster = Cluster::with_transactions(host.clone(), config.client.clone(), version);
         let coordinator = Coordinator::of_transactions(cluster.clone(), id);
-        let has_failed = Arc::new(AtomicBool::new(false));
         let fatal = Fatal::default();
-        let transactions =
-            InTransactions { id: id.into(), version, has_failed: has_failed.clone(), fatal: fatal.clone() };
+        let transactions = InTransactions { id: id.into(), version, fatal: fatal.clone() };
         let producer = Producer::in_transactions(host, config, transactions);
         let (id, identity) = (id.to_owned(), Identity { id: ProducerId(-1), epoch: -1 });
         let mut begun = TransactionalProducer {
@@ -106,7 +101,6 @@ impl<H: Host> TransactionalProducer<H> {
             timeout,
             version,
             identity,
-            has_failed,
             is_open: false,
             fatal,
         };
@@ -144,7 +138,7 @@ impl<H: Host> TransactionalProducer<H> {
 
     fn go_on_as(&mut self, identity: Identity) {
         self.identity = identity;
-        self.has_failed.store(false, Ordering::Relaxed);
+        self.producer.buffer.clear_failure();
         self.producer.go_on_as(identity);
     }
 
@@ -192,7 +186,7 @@ impl<H: Host> TransactionalProducer<H> {
         if self.version == TransactionVersion::One
             && let Err(error) = self.announce(group).await
         {
-            self.has_failed.store(true, Ordering::Relaxed);
+            self.producer.buffer.note_failure();
             return Err(error);
         }
         let mut coordinator = Coordinator::new(self.cluster.clone(), group);
@@ -202,7 +196,7 @@ impl<H: Host> TransactionalProducer<H> {
             codes.into_iter().find(|code| *code != 0).unwrap_or(0)
         });
         if let Err(error) = staged.await {
-            self.has_failed.store(true, Ordering::Relaxed);
+            self.producer.buffer.note_failure();
             return Err(error);
         }
         Ok(())
@@ -224,7 +218,7 @@ impl<H: Host> TransactionalProducer<H> {
     /// `MustAbort` if something of it was not written: it never counts. After a retriable error the outcome is unknown: call it again.
     pub async fn commit(&mut self) -> Result<(), TransactionError> {
         self.producer.flush().await;
-        if self.has_failed.load(Ordering::Relaxed) {
+        if self.producer.buffer.has_failed() {
             return Err(TransactionError::MustAbort);
         }
         self.end(true).await
@@ -259,7 +253,7 @@ impl<H: Host> TransactionalProducer<H> {
         let answer = requester.ask(&mut self.coordinator, &request, code).await?;
         if !keeps_epoch {
             self.go_on_as(Identity { id: ProducerId(answer.producer_id.0), epoch: answer.producer_epoch });
-        } else if self.has_failed.load(Ordering::Relaxed) {
+        } else if self.producer.buffer.has_failed() {
             // What is still on its way could fall into the next one.
             self.introduce().await?;
         } else {
