@@ -284,6 +284,19 @@ fn a_data_directory_of_another_cluster_or_node_is_refused() {
 }
 
 #[test]
+fn a_directory_of_apache_kafka_is_refused_and_left_unchanged() {
+    let (_directory, data) = directory();
+    std::fs::create_dir_all(&data).unwrap();
+    let meta = "#\n#Mon Jan 08 10:27:11 UTC 2024\nnode.id=1\nversion=1\ncluster.id=VDS2ofhKYyd38QQJUvcAAQ\n";
+    std::fs::write(format!("{data}/meta.properties"), meta).unwrap();
+    std::fs::write(format!("{data}/bootstrap.checkpoint"), "").unwrap();
+    let said = refused(run(&["serve", "--listen", "127.0.0.1:0", "--data", &data]), 1);
+    assert!(said.contains("formatted by Apache Kafka"), "{said}");
+    assert_eq!(std::fs::read_dir(&data).unwrap().count(), 2);
+    assert_eq!(std::fs::read_to_string(format!("{data}/meta.properties")).unwrap(), meta);
+}
+
+#[test]
 fn wrong_usage_and_wrong_input_exit_with_2() {
     let (directory, _data) = directory();
     let file = directory.path().join("wrong.toml");

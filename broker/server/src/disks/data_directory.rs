@@ -110,6 +110,7 @@ pub(crate) async fn open<H: Host>(config: &Config, host: &H) -> Result<DataDirec
     if !paths.contains(&metadata) {
         paths.push(metadata);
     }
+    paths.iter().try_for_each(|path| refuse_kafkas(host.disk(), path))?;
     let mut locks = Vec::new();
     let mut found: BTreeMap<&str, Result<Option<Meta>, String>> = BTreeMap::new();
     let mut clean_epochs: BTreeMap<&str, BrokerEpoch> = BTreeMap::new();
@@ -194,6 +195,7 @@ pub(crate) async fn open<H: Host>(config: &Config, host: &H) -> Result<DataDirec
 pub(crate) fn lock<H: Host>(config: &Config, host: &H) -> Result<Locked, DataDirectoryError> {
     let mut locked = Locked { metadata_id: None, _locks: Vec::new() };
     for directory in config.directories() {
+        refuse_kafkas(host.disk(), &directory)?;
         locked._locks.push(lock_one(host.disk(), &directory)?);
         let known = read_meta(config, host.disk(), &directory)?;
         if directory == config.metadata_directory() {
@@ -201,6 +203,18 @@ pub(crate) fn lock<H: Host>(config: &Config, host: &H) -> Result<Locked, DataDir
         }
     }
     Ok(locked)
+}
+
+/// Recovery would take Kafka's metadata log for a damaged one, and truncate it. Kafka begins its `meta.properties` with
+/// a comment; where that is gone, an earlier release has already taken the directory over.
+fn refuse_kafkas<D: Disk>(disk: &D, directory: &str) -> Result<(), DataDirectoryError> {
+    let is_formatted = disk.list(directory).is_ok_and(|names| names.iter().any(|name| name == "bootstrap.checkpoint"));
+    let meta = || storage::checkpoint::read_file(disk, &format!("{directory}/{FILE}")).ok().flatten();
+    if is_formatted && meta().is_some_and(|text| text.starts_with(b"#")) {
+        let reason = "it was formatted by Apache Kafka; use an empty directory, and copy the topics with MirrorMaker 2";
+        return Err(DataDirectoryError::Disk { directory: directory.into(), source: std::io::Error::other(reason) });
+    }
+    Ok(())
 }
 
 fn lock_one<D: Disk>(disk: &D, directory: &str) -> Result<Box<dyn Send + Sync>, DataDirectoryError> {
