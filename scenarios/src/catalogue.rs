@@ -187,6 +187,7 @@ const FILES: &[ScenarioFile] = files![
     "operating/empty-voters-meet-the-survivor.toml",
     "operating/survivor-joins-the-wrong-cluster.toml",
     "operating/metadata-log-is-damaged.toml",
+    "operating/read-errors-at-start.toml",
     "operating/restore-a-backup.toml",
     "operating/restore-live-snapshots.toml",
     "operating/rolling-upgrade.toml",

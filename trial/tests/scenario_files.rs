@@ -36,6 +36,7 @@ tales! {
     live_snapshot_starts_first: "operating/live-snapshot-starts-first.toml",
     metadata_disk_is_not_mounted: "operating/metadata-disk-is-not-mounted.toml",
     metadata_log_is_damaged: "operating/metadata-log-is-damaged.toml",
+    read_errors_at_start: "operating/read-errors-at-start.toml",
     old_snapshot_of_a_voter: "operating/old-snapshot-of-a-voter.toml",
     old_snapshot_starts_first: "operating/old-snapshot-starts-first.toml",
     recover_a_lost_majority: "operating/recover-a-lost-majority.toml",

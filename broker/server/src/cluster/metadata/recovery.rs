@@ -21,6 +21,9 @@ use crate::disks::{partition_directories, set_aside};
 /// With fewer voters each of them has every committed record, so one that lost its log may go on voting.
 const VOTERS_FOR_ABSTENTION_MIN: usize = 3;
 
+/// How often opening the metadata must fail in the same way before it counts as damaged.
+const DAMAGE_ATTEMPTS: usize = 8;
+
 /// Why a node cannot take part in the metadata.
 #[derive(Debug, Error)]
 pub(crate) enum OpenError {
@@ -39,6 +42,8 @@ pub(crate) enum OpenError {
         "the metadata log in {directory} starts at offset {start}, and no complete snapshot covers the earlier records"
     )]
     SnapshotMissing { directory: String, start: Offset },
+    #[error("{0}. Each attempt to read the metadata fails differently: check the disk, and start the node again")]
+    Unreliable(Box<OpenError>),
     #[error("this release is too old to read its metadata snapshot: {0}")]
     SnapshotTooNew(String),
     #[error(
@@ -126,7 +131,7 @@ pub(super) async fn find<H: Host>(
             check_no_partitions(config, disk)?;
         }
     }
-    let stored = match open_stored(config, host, free_space, has_other_voters).await {
+    let stored = match open_repeatedly(config, host, free_space, has_other_voters).await {
         Err(error) if error.is_damage() && !has_other_voters => return Err(OpenError::OnlyCopyDamaged(error.into())),
         Err(error) if error.is_damage() && !host.planted().has(Bug::DamagedMetadataStopsNode) => {
             model::reached!("a damaged metadata log was set aside");
@@ -165,6 +170,30 @@ pub(super) async fn find<H: Host>(
     }
     let voters = VoterHistory::recovered(configured, recorded, stored.voter_records.clone());
     Ok(Found { stored, state, voters, checkpoint })
+}
+
+/// Reports damage only if every attempt fails in the same way. A voter that sets its log aside abstains, so a disk that
+/// fails some reads for a moment could otherwise leave the quorum without a majority for good.
+async fn open_repeatedly<H: Host>(
+    config: &Config,
+    host: &H,
+    free_space: &Arc<FreeSpace<H::Disk>>,
+    verifies_all: bool,
+) -> Result<Stored<H>, OpenError> {
+    let first = match open_stored(config, host, free_space, verifies_all).await {
+        Err(error) if error.is_damage() => error,
+        result => return result,
+    };
+    for _ in 1..DAMAGE_ATTEMPTS {
+        match open_stored(config, host, free_space, verifies_all).await {
+            Err(error) if error.to_string() == first.to_string() => {}
+            result => {
+                model::reached!("a read error in the metadata log did not repeat");
+                return result.map_err(|error| OpenError::Unreliable(error.into()));
+            }
+        }
+    }
+    Err(first)
 }
 
 /// With `verifies_all` it also reads the batches that the newest snapshot covers, which followers may still fetch.
