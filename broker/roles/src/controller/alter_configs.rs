@@ -162,7 +162,8 @@ fn changed<'a>(
             }
             ConfigOperation::Append(more) => {
                 let list = list(name)?;
-                let more = items(more).filter(|item| items(list).all(|known| known != *item));
+                // An empty item stays, so that a list of fixed words refuses it, as in Kafka.
+                let more = more.split(',').map(str::trim).filter(|item| items(list).all(|known| known != *item));
                 items(list).chain(more).collect::<Vec<_>>().join(",")
             }
             ConfigOperation::Subtract(less) => {

@@ -39,6 +39,8 @@ pub(super) struct Classic {
     protocol: Option<Name>,
     leader: Option<Name>,
     members: BTreeMap<Name, Member>,
+    /// The topics of the current generation; `None` if they are not known.
+    subscribed: Option<BTreeSet<Name>>,
     /// Who has an identity and has not come with it yet, and until when it may.
     awaited: BTreeMap<Name, Time>,
     phase: Phase,
@@ -157,10 +159,15 @@ impl Classic {
         self.protocol.as_ref()
     }
 
-    /// May a member want this topic?
+    /// Whether the current generation may subscribe to this topic.
     pub(super) fn reads(&self, topic: &Name) -> bool {
-        let wants = |protocol: &Protocol| protocol.topics.as_ref().is_none_or(|topics| topics.contains(topic));
-        self.members.values().flat_map(|member| &member.protocols).any(wants)
+        !self.members.is_empty() && self.subscribed.as_ref().is_none_or(|topics| topics.contains(topic))
+    }
+
+    fn update_subscribed(&mut self) {
+        let topics = self.members.values().map(|member| member.said_with(self.protocol.as_ref())?.topics.as_ref());
+        let topics: Option<Vec<_>> = topics.collect();
+        self.subscribed = topics.map(|topics| topics.into_iter().flatten().cloned().collect());
     }
 
     /// Are its members consumers, so that their topics are known?
@@ -277,7 +284,8 @@ impl Classic {
             is_new: true,
             expires_at: now + GROUP_FIRST_JOIN_MAX,
         };
-        self.leader.get_or_insert_with(|| id.clone());
+        // A downgraded group has members but no leader.
+        self.leader.get_or_insert_with(|| self.members.keys().next().unwrap_or(&id).clone());
         self.members.insert(id, member);
         if let Phase::Preparing { beginning: Some(beginning), .. } = &mut self.phase {
             beginning.has_grown = true;
@@ -306,6 +314,7 @@ impl Classic {
         }
         self.members.insert(id.clone(), member);
         if self.phase == Phase::Stable && self.select_protocol() == self.protocol && !self.leaves_out(step) {
+            self.update_subscribed();
             self.save(step);
             let mut joined = self.joined(&id);
             if was_leader && join.may_skip_assignment {
@@ -422,6 +431,7 @@ impl Classic {
             self.generation += 1;
         }
         self.protocol = self.select_protocol();
+        self.update_subscribed();
         self.phase = Phase::Completing;
         self.since = step.moment.clock;
         self.unsynced = self.members.keys().cloned().collect();
@@ -442,6 +452,7 @@ impl Classic {
     fn end(&mut self, step: &mut Step<'_>) {
         self.generation += 1;
         (self.phase, self.protocol, self.leader) = (Phase::Empty, None, None);
+        self.update_subscribed();
         self.unsynced.clear();
         self.sync_by = None;
         self.since = step.moment.clock;

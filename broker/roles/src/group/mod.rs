@@ -356,8 +356,11 @@ impl Groups {
         self.with(moment, &name, out, |group, step| {
             if !group.consumers.is_empty() {
                 model::reached!("a member of a consumer group spoke the classic protocol");
+                let may_replace = join.instance.is_some();
                 let joined = group.consumers.join_classic(step, join);
-                group.goes_back(step);
+                if may_replace {
+                    group.goes_back(step);
+                }
                 return joined.map(Some);
             }
             if !group.consumers.is_nothing() {

@@ -229,7 +229,8 @@ impl Groups {
             let is_expired = |topic: &Name, committed: &Committed| {
                 let idle_since = if is_empty { committed.at.max(since) } else { committed.at };
                 let at = committed.expires_at.unwrap_or(Timestamp(idle_since.0.saturating_add(retention)));
-                at <= moment.clock && !group.reads(topic)
+                // The next generation may subscribe to the topic.
+                at <= moment.clock && !group.reads(topic) && !group.classic.meets()
             };
             // The tombstone would also delete an offset that an open transaction has staged.
             let expired = group.offsets.each().filter(|&(topic, partition, committed)| {

@@ -220,6 +220,10 @@ async fn fetch<H: Host>(
     channel: &mut Option<Channel<H>>,
     request: &FetchRequest,
 ) -> Result<FetchResponse, CallError> {
+    if buggify!(replicas.host, "a follower's fetch arrived after its retry", 0.005) {
+        replicas.cluster.send_late(leader, FETCH_VERSION, request);
+        return Err(CallError::Closed);
+    }
     let timeout = replicas.config.request_timeout;
     let channel = match channel {
         Some(channel) => channel,

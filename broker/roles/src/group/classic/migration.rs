@@ -2,7 +2,7 @@
 
 use super::{Classic, Member, Phase};
 use crate::group::consumer::classic_members::Adopted;
-use crate::group::{AssignmentFormat, ClassicProtocols, ConsumerMember, Name, Record, Refusal, Step};
+use crate::group::{AssignmentFormat, ClassicProtocols, ConsumerMember, Name, NamedPartitions, Record, Refusal, Step};
 
 impl Classic {
     /// Its members with what they have, if all are consumers and what they say can be read.
@@ -12,9 +12,12 @@ impl Classic {
         }
         let read = |(id, member): (&Name, &Member)| {
             let said = member.protocols.first()?;
-            // Who has come to a meeting has said what it keeps; its part of the next generation is not told yet.
-            let keeps_owned = member.joining.is_some() || self.phase == Phase::Completing;
-            let has = if keeps_owned { said.owned.clone() } else { (format.read)(&member.assignment)? };
+            let mut has =
+                if member.assignment.is_empty() { NamedPartitions::new() } else { (format.read)(&member.assignment)? };
+            // A member that has rejoined may have missed its last assignment, and still own what it reports.
+            if member.joining.is_some() || self.phase == Phase::Completing {
+                said.owned.iter().for_each(|(topic, owned)| has.entry(topic.clone()).or_default().extend(owned));
+            }
             let protocols = member.protocols.iter().map(|known| (known.name.clone(), known.metadata.clone())).collect();
             let said = ConsumerMember {
                 instance: member.instance.clone(),

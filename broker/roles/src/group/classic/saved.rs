@@ -32,7 +32,10 @@ impl Classic {
         let members: BTreeMap<Name, Member> = members.into_iter().map(member).collect();
         let phase = if members.is_empty() { Phase::Empty } else { Phase::Stable };
         let protocol_type = Some(protocol_type).filter(|known| !known.is_empty());
-        Classic { protocol_type, generation, protocol, leader, members, phase, since, ..Classic::default() }
+        let mut group =
+            Classic { protocol_type, generation, protocol, leader, members, phase, since, ..Classic::default() };
+        group.update_subscribed();
+        group
     }
 
     /// About how many bytes the other members add to the group's record, apart from their assignments.

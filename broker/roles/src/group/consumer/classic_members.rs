@@ -103,12 +103,9 @@ impl Consumers {
             let mut classic = self.members.values().filter_map(|member| member.said.classic.as_ref());
             classic.all(|classic| classic.protocols.iter().any(|(name, _)| *name == offered.name))
         };
-        let is_compatible = &*join.protocol_type == CONSUMER && join.protocols.iter().any(is_common);
-        let subscription = join.protocols.first().filter(|_| is_compatible);
-        let Some((topics, owned)) = subscription.and_then(|said| Some((said.topics.clone()?, said.owned.clone())))
-        else {
+        if &*join.protocol_type != CONSUMER || !join.protocols.iter().any(is_common) {
             return Err(Refusal::InconsistentGroupProtocol);
-        };
+        }
         let earlier = join.instance.as_ref().and_then(|instance| self.member_of(instance));
         let id = match (&join.instance, &earlier) {
             (Some(_), Some(known)) if !join.member.is_empty() && *known != join.member => {
@@ -121,6 +118,8 @@ impl Consumers {
             _ if join.member.is_empty() => new_identity(step, &join),
             _ => join.member.clone(),
         };
+        let subscription = join.protocols.first().and_then(|first| Some((first.topics.clone()?, first.owned.clone())));
+        let (topics, owned) = subscription.ok_or(Refusal::InconsistentGroupProtocol)?;
         let before = self.members.get(earlier.as_ref().unwrap_or(&id)).map(|member| member.said.clone());
         if before.is_none() && step.settings.consumer_size_max <= self.members.len() {
             return Err(Refusal::GroupMaxSizeReached);
@@ -129,13 +128,15 @@ impl Consumers {
         let protocols: Vec<_> = protocols.into_iter().map(|protocol| (protocol.name, protocol.metadata)).collect();
         let protocol = protocols.first().map(|(name, _)| name.clone()).unwrap_or_default();
         let said = ConsumerMember {
-            instance,
+            instance: instance.or_else(|| before.as_ref()?.instance.clone()),
             client_id,
             client_host,
             topics: topics.into_iter().collect(),
             rebalance_timeout,
             classic: Some(ClassicProtocols { session_timeout, protocols }),
-            ..ConsumerMember::default()
+            pattern: None,
+            // The rack and the assignor of a static member that has changed its protocol.
+            ..before.clone().unwrap_or_default()
         };
         let changes_wants = !said.wants_as(&before.clone().unwrap_or_default());
         match earlier.filter(|earlier| *earlier != id) {

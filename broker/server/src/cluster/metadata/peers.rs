@@ -13,7 +13,7 @@ use std::time::Duration;
 use client::{CallError, Channel};
 use host::{Host, Task, buggify, spawn};
 use model::{BrokerId, Bug, Endpoint, MetadataVersion};
-use protocol::messages::StrBytes;
+use protocol::messages::{RequestMessage, StrBytes};
 use roles::controller::RecordError;
 use roles::quorum::{Request, RequestId, VoterSet};
 use tokio::sync::{mpsc, watch};
@@ -182,6 +182,24 @@ struct Peer<H: Host> {
     completions: mpsc::Sender<Completion>,
 }
 
+/// One request to a voter.
+struct Call<'a, H: Host> {
+    dialer: &'a Dialer<H>,
+    channel: &'a mut Channel<H>,
+    endpoint: &'a Endpoint,
+    timeout: Duration,
+}
+
+impl<H: Host> Call<'_, H> {
+    async fn send<R: RequestMessage + Sync>(self, version: i16, request: &R) -> Result<R::Response, CallError> {
+        if buggify!(self.dialer.host, "a request to a voter arrived after its retry", 0.02) {
+            self.dialer.send_late(self.endpoint.clone(), version, request);
+            return Err(CallError::Closed);
+        }
+        self.channel.call(version, request, self.timeout).await
+    }
+}
+
 impl<H: Host> Peer<H> {
     async fn run(mut self, mut queue: mpsc::Receiver<Queued>) {
         let mut next = queue.recv().await;
@@ -225,29 +243,24 @@ impl<H: Host> Peer<H> {
                 return if is_gone { Outcome::Refused } else { Outcome::Failed };
             }
         };
-        let (timeout, newest) = (self.timeout, self.newest);
+        let (newest, version) = (self.newest, wire::version_at(level));
+        let call = Call { dialer: &self.dialer, channel: &mut channel, endpoint: &endpoint, timeout: self.timeout };
         let response = match request {
-            PeerRequest::Vote(request) => channel
-                .call(wire::VOTE_VERSION, &request, timeout)
-                .await
-                .map(|response| wire::parse_vote_response(&response)),
-            PeerRequest::BeginEpoch(request) => channel
-                .call(wire::version_at(level), &request, timeout)
-                .await
-                .map(|response| wire::parse_begin_response(&response)),
-            PeerRequest::EndEpoch(request) => channel
-                .call(wire::version_at(level), &request, timeout)
-                .await
-                .map(|response| wire::parse_end_response(&response)),
+            PeerRequest::Vote(request) => {
+                call.send(wire::VOTE_VERSION, &request).await.map(|response| wire::parse_vote_response(&response))
+            }
+            PeerRequest::BeginEpoch(request) => {
+                call.send(version, &request).await.map(|response| wire::parse_begin_response(&response))
+            }
+            PeerRequest::EndEpoch(request) => {
+                call.send(version, &request).await.map(|response| wire::parse_end_response(&response))
+            }
             PeerRequest::Fetch(request) => {
-                let version = wire::fetch_version(&request);
-                channel
-                    .call(version, &request, timeout)
-                    .await
-                    .map(|response| wire::parse_fetch_response(response, newest))
+                let response = call.send(wire::fetch_version(&request), &request).await;
+                response.map(|response| wire::parse_fetch_response(response, newest))
             }
             PeerRequest::FetchSnapshot(request) => {
-                channel.call(wire::version_at(level), &request, timeout).await.map(wire::parse_fetch_snapshot_response)
+                call.send(version, &request).await.map(wire::parse_fetch_snapshot_response)
             }
         };
         match response {

@@ -197,15 +197,17 @@ impl<H: Host> Partition<H> {
 
     /// Appends the marker that ends a producer's transaction. The result arrives once it is committed.
     pub(crate) fn append_marker(&self, request: &MarkerRequest) -> Result<PendingAppend, PartitionError> {
+        let now = self.host.wall_clock();
+        let append_time = self.settings().stamps_append_time.then_some(now);
         let mut state = self.state.lock();
         let epoch = state.replica.admit(Acks::All)?;
         check_marker(state.log.producers(), request, self.host.planted())?;
         // Written even where nothing is open: a batch that was confirmed before is refused by it.
-        let batch: Bytes = request.marker.encode(self.host.wall_clock()).into();
+        let batch: Bytes = request.marker.encode(now).into();
         if let Ok(header) = BatchHeader::parse(&batch) {
             self.host.witness(Event::BatchSent { partition: self.id, crc: header.crc });
         }
-        self.append_as_leader(&mut state, epoch, &batch, Acks::All, None, &[])
+        self.append_as_leader(&mut state, epoch, &batch, Acks::All, append_time, &[])
     }
 }
 

@@ -14,6 +14,9 @@ const LOG_OVERHEAD: usize = 12;
 const LENGTH_MIN: usize = 14;
 const MAGIC_POSITION: usize = 16;
 const MAGIC: u8 = 2;
+/// The low byte of the attributes.
+const CODEC_POSITION: usize = 22;
+const CODEC_MASK: u8 = 0b111;
 /// First version that may use zstd (KIP-110).
 const ZSTD_SINCE: i16 = 7;
 
@@ -44,8 +47,9 @@ pub(super) fn only_batch(mut records: Bytes, version: i16) -> Result<Bytes, Refu
     if batch[MAGIC_POSITION] != MAGIC {
         return Err(invalid("only record batches with magic 2 are supported"));
     }
-    let is_zstd = |header: BatchHeader| header.compression() == Compression::Zstd as i16;
-    if version < ZSTD_SINCE && BatchHeader::parse(&batch).is_ok_and(is_zstd) {
+    // Kafka checks this before the rest of the header.
+    let codec = batch.get(CODEC_POSITION).map(|attributes| attributes & CODEC_MASK);
+    if version < ZSTD_SINCE && codec == Some(Compression::Zstd as u8) {
         return Err(Refused::new(ErrorCode::UnsupportedCompressionType, "zstd needs version 7 of Produce or later"));
     }
     if first_size(&records)?.is_some() {

@@ -165,6 +165,7 @@ fn append_topic<H: Host>(
         }
         let name = topic.map_or(name, |topic| &topic.name);
         if is_internal(name) {
+            framing::only_batch(records, params.version)?;
             let message = format!("Cannot append to internal topic {name}");
             return Err(Refused::new(ErrorCode::InvalidTopicException, message));
         }

@@ -42,6 +42,7 @@ pub(super) fn validate(mut batch: Bytes, settings: &TopicSettings, now: Timestam
     let mut checks = RecordChecks::new(&sent, settings, now);
     walk_records(&sent, &batch, bytes_max, |record| checks.visit(record)).map_err(undecodable)?;
     let records = checks.finish()?;
+    check_producer(&sent)?;
 
     let target = settings.recompression.filter(|target| target.codec != codec);
     // Kafka renumbers the records wherever a codec is involved. Otherwise it stores offsets that make consumers skip.
@@ -97,13 +98,21 @@ fn check_header(header: &BatchHeader) -> Result<Compression, Refused> {
     if header.is_control() {
         return Err(invalid("clients cannot write control records"));
     }
+    if 0 <= header.producer_id && header.base_sequence < 0 {
+        return Err(invalid("a batch with a producer id must have a sequence number"));
+    }
+    Ok(codec)
+}
+
+/// Kafka accepts these batches, so its own checks come first.
+fn check_producer(header: &BatchHeader) -> Result<(), Refused> {
     if header.is_transactional() && header.producer_id < 0 {
         return Err(invalid("a transactional batch must have a producer id"));
     }
-    if 0 <= header.producer_id && (header.producer_epoch < 0 || header.base_sequence < 0) {
-        return Err(invalid("a batch with a producer id must have a producer epoch and a sequence number"));
+    if 0 <= header.producer_id && header.producer_epoch < 0 {
+        return Err(invalid("a batch with a producer id must have a producer epoch"));
     }
-    Ok(codec)
+    Ok(())
 }
 
 fn invalid(message: &str) -> Refused {
