@@ -8,9 +8,9 @@ use serde_json::{Value, json};
 use crate::intended::Intended;
 use crate::program::{Program, Reply, Step};
 use crate::report::printable;
-use crate::session::identity;
+use crate::session::{identity, partition_count};
 use crate::wire::schema::{Field, Kind};
-use crate::wire::{NO_ERROR, error_codes, is_error_field};
+use crate::wire::{NO_ERROR, error_codes, is_error_field, items};
 
 /// The place of a difference in the whole response, such as a closed connection.
 pub(crate) const RESPONSE: &str = "(response)";
@@ -18,6 +18,9 @@ pub(crate) const RESPONSE: &str = "(response)";
 pub(crate) const WAITED: &str = "(requests sent while it waited)";
 pub(crate) const ABSENT: &str = "(absent)";
 const PRESENT: &str = "(present)";
+const UNEXPECTED_ERROR: &str = "UNKNOWN_SERVER_ERROR";
+/// The error codes of requests that may have changed a broker.
+const MAY_CHANGE_STATE: &[&str] = &[NO_ERROR, "MEMBER_ID_REQUIRED", UNEXPECTED_ERROR];
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Difference {
@@ -57,11 +60,14 @@ pub fn compare(program: &Program, expected: &[Reply], actual: &[Reply], intended
         }
         comparison.judged.push(index);
         let differences = differences(index, step, expected, actual);
-        let has_diverged = actual.body == Reply::UNREACHABLE
+        let mut has_diverged = actual.body == Reply::UNREACHABLE
             || !step.is_read_only() && differences.iter().any(Difference::implies_other_state);
         for difference in differences {
-            match intended.entry_for(step, &difference) {
-                Some(entry) => _ = comparison.intended.insert(entry),
+            match intended.entry_for(program, &difference) {
+                Some(entry) => {
+                    has_diverged |= intended.is_about_state(entry);
+                    comparison.intended.insert(entry);
+                }
                 None => comparison.differences.push(difference),
             }
         }
@@ -106,7 +112,9 @@ impl Difference {
     fn implies_other_state(&self) -> bool {
         match self.field() {
             RESPONSE | WAITED => true,
-            field if is_error_field(field) => self.reference == NO_ERROR || self.subject == NO_ERROR,
+            field if is_error_field(field) => [&self.reference, &self.subject]
+                .into_iter()
+                .any(|code| MAY_CHANGE_STATE.iter().any(|known| code == known)),
             _ if self.path.contains("configs") || self.beside_error.is_some() => false,
             field => !["error_message", "protocol_type", "protocol_name"].contains(&field),
         }
@@ -125,6 +133,10 @@ fn differences(index: usize, step: &Step, expected: &Reply, actual: &Reply) -> V
         walk.values(WAITED, &json!(expected.waited), &json!(actual.waited), None);
     } else {
         walk.structs("", &step.api.response, &expected.body, &actual.body, None);
+    }
+    // After an exception the reference builds its whole response in another way.
+    if walk.found.iter().any(|difference| difference.reference == UNEXPECTED_ERROR) {
+        walk.found.retain(|difference| difference.reference == UNEXPECTED_ERROR);
     }
     walk.found
 }
@@ -148,6 +160,8 @@ impl Walk {
             error = expected.as_str().filter(|code| *code != NO_ERROR).or(error);
         }
         let stable_end = expected["last_stable_offset"].as_i64();
+        let fetched_last = |partition: &Value| items(&partition["records"]).last()?["last_offset"].as_i64();
+        let shared_last = fetched_last(expected).min(fetched_last(actual));
         for field in fields {
             let (expected, actual) = (field.value_in(expected), field.value_in(actual));
             match (field.kind, expected, actual) {
@@ -163,6 +177,16 @@ impl Walk {
                 {
                     let shared = expected.len().min(actual.len());
                     self.values(&path_of(field), &json!(expected[..shared]), &json!(actual[..shared]), error);
+                }
+                // It may also list aborted transactions that begin after its last record.
+                (Kind::Struct, Value::Array(expected), Value::Array(actual))
+                    if field.name == "aborted_transactions" =>
+                {
+                    let is_fetched =
+                        |aborted: &&Value| Some(aborted["first_offset"].as_i64().unwrap_or(0)) <= shared_last;
+                    let [expected, actual] =
+                        [expected, actual].map(|all| all.iter().filter(is_fetched).cloned().collect());
+                    self.lists(&path_of(field), &field.fields, [&expected, &actual], error);
                 }
                 (Kind::Struct, Value::Array(expected), Value::Array(actual)) => {
                     self.lists(&path_of(field), &field.fields, [expected, actual], error);
@@ -201,6 +225,10 @@ impl Walk {
         let absent = json!(ABSENT);
         match (expected, actual) {
             _ if expected == actual || expected == Reply::VARIES => {}
+            // Assignments are only counted on a broker that had several members, which a later request can decide.
+            (count @ Value::String(_), topics @ Value::Array(_))
+            | (topics @ Value::Array(_), count @ Value::String(_))
+                if partition_count(topics) == *count => {}
             (Value::Object(one), Value::Object(other)) => {
                 for name in one.keys().chain(other.keys()).collect::<BTreeSet<_>>() {
                     let [expected, actual] = [one, other].map(|object| object.get(name).unwrap_or(&absent));

@@ -8,7 +8,7 @@ use serde_json::Value;
 use thiserror::Error;
 
 use crate::compare::{Difference, RESPONSE, WAITED};
-use crate::program::{Reply, Step};
+use crate::program::{Program, Reply, Step};
 use crate::report::plain;
 use crate::wire::{NO_ERROR, find, is_error_field, schema};
 
@@ -54,10 +54,18 @@ struct Entry {
     /// Only where both report the same error.
     #[serde(default)]
     beside_error: bool,
-    /// Only for requests that have, at any depth, each of these fields with a value that matches one of its patterns.
+    /// Only for requests that meet this condition.
     #[serde(default)]
-    request: BTreeMap<String, Vec<String>>,
+    request: Condition,
+    /// Only once requests of the program have met each of these conditions, which leave the brokers in different states.
+    #[serde(default)]
+    after: Vec<Condition>,
 }
+
+/// Met by a request that has, at any depth, each of these fields with a value that matches its patterns. A key may name
+/// several fields, separated by `|`, of which one must match.
+#[derive(Clone, Debug, Default, Deserialize)]
+struct Condition(BTreeMap<String, Vec<String>>);
 
 #[derive(Debug, Error)]
 pub enum IntendedError {
@@ -102,8 +110,13 @@ impl Intended {
         table
     }
 
-    pub(crate) fn entry_for(&self, step: &Step, difference: &Difference) -> Option<usize> {
-        self.entries.iter().position(|entry| entry.matches(step, difference) && entry.may_excuse(difference))
+    pub(crate) fn entry_for(&self, program: &Program, difference: &Difference) -> Option<usize> {
+        self.entries.iter().position(|entry| entry.matches(program, difference) && entry.may_excuse(difference))
+    }
+
+    /// Whether a difference that this entry excuses shows that the brokers' states differ.
+    pub(crate) fn is_about_state(&self, entry: usize) -> bool {
+        !self.entries[entry].after.is_empty()
     }
 }
 
@@ -115,8 +128,13 @@ impl Entry {
         if self.apis.is_empty() || self.fields.is_empty() {
             return Err("`apis` and `fields` must not be empty".into());
         }
-        if self.request.values().any(|patterns| patterns.is_empty() || patterns.iter().any(|pattern| pattern == "*")) {
-            return Err("each field of `request` needs patterns, and `*` alone matches every request".into());
+        let mut patterns = self.after.iter().chain([&self.request]).flat_map(|condition| condition.0.values());
+        if patterns.any(|patterns| patterns.is_empty() || patterns.iter().any(|pattern| pattern == "*"))
+            || self.after.iter().any(|condition| condition.0.is_empty())
+        {
+            return Err(
+                "each field of `request` and `after` needs patterns, and `*` alone matches every request".into()
+            );
         }
         match self.apis.iter().find(|name| schema::api(name).is_none()) {
             Some(unknown) => Err(format!("unknown API {unknown}; use a name such as OffsetFetch")),
@@ -124,22 +142,15 @@ impl Entry {
         }
     }
 
-    fn matches(&self, step: &Step, difference: &Difference) -> bool {
-        let any = |patterns: &[String], value: &Value| {
-            patterns.is_empty() || patterns.iter().any(|pattern| is_match(pattern, &plain(value)))
-        };
-        let is_requested = |(field, patterns): (&String, &Vec<String>)| {
-            let mut request = step.request.clone();
-            schema::complete(&step.api.request, step.layout(), &mut request);
-            request["version"] = step.version.into();
-            find(&request, &|name| name == field).into_iter().any(|value| any(patterns, value))
-        };
+    fn matches(&self, program: &Program, difference: &Difference) -> bool {
+        let so_far = &program.steps[..=difference.step];
         self.apis.iter().any(|api| api == difference.api)
             && self.fields.iter().any(|pattern| is_match(pattern, &difference.path))
-            && any(&self.reference, &difference.reference)
-            && any(&self.subject, &difference.subject)
+            && is_accepted(&self.reference, &difference.reference)
+            && is_accepted(&self.subject, &difference.subject)
             && (!self.beside_error || difference.beside_error.is_some())
-            && self.request.iter().all(is_requested)
+            && self.request.is_met_by(&so_far[difference.step])
+            && self.after.iter().all(|condition| so_far.iter().any(|step| condition.is_met_by(step)))
     }
 
     /// A request that fails only on the subject, or returns other data, is excused only by an entry that says which
@@ -149,8 +160,36 @@ impl Entry {
         let fails_only_here = is_error_field(field) && difference.reference == NO_ERROR;
         let is_data =
             DATA.contains(&field) && difference.reference != Reply::NO_RESPONSE || difference.path.contains("records[");
-        !self.request.is_empty() || !(fails_only_here || is_data && difference.beside_error.is_none())
+        let names_requests = !self.request.0.is_empty() || !self.after.is_empty();
+        names_requests || !(fails_only_here || is_data && difference.beside_error.is_none())
     }
+}
+
+impl Condition {
+    fn is_met_by(&self, step: &Step) -> bool {
+        // Another member may have no id yet, and the symbol is then sent as the empty string.
+        let may_be_empty = |value: &Value| {
+            let owner = value.as_str().and_then(|text| text.strip_prefix('@')?.strip_suffix(".id"));
+            owner.zip(step.actor.as_deref()).is_some_and(|(owner, actor)| owner.starts_with("member") && owner != actor)
+        };
+        let mut request = step.request.clone();
+        schema::complete(&step.api.request, step.layout(), &mut request);
+        (request["api"], request["version"]) = (step.api.name.into(), step.version.into());
+        self.0.iter().all(|(fields, patterns)| {
+            let values = find(&request, &|name| fields.split('|').any(|field| field == name));
+            values
+                .into_iter()
+                .any(|value| is_accepted(patterns, value) || may_be_empty(value) && is_accepted(patterns, &"".into()))
+        })
+    }
+}
+
+/// The value must match one of the plain patterns, if there are any, and none of those that begin with `!`.
+fn is_accepted(patterns: &[String], value: &Value) -> bool {
+    let text = plain(value);
+    let (excluded, included): (Vec<_>, Vec<_>) = patterns.iter().partition(|pattern| pattern.starts_with('!'));
+    (included.is_empty() || included.iter().any(|pattern| is_match(pattern, &text)))
+        && !excluded.iter().any(|pattern| is_match(&pattern[1..], &text))
 }
 
 fn is_match(pattern: &str, text: &str) -> bool {

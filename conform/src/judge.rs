@@ -9,9 +9,9 @@ use crate::program::{Program, Reply, Step, scope};
 use crate::session::{Error, Pace};
 use crate::wire::error_codes;
 
-/// How often the reference must give a response before the subject is judged by it. A response that is one of two by
-/// chance passes this one time in sixteen.
-const CONFIRMING_RUNS: usize = 5;
+/// How often the reference must give a response before the subject is judged by it, in two rounds. A response that is one
+/// of two by chance passes the first one time in 32, which is too often for thousands of programs.
+const CONFIRMING_RUNS: [usize; 2] = [5, 10];
 /// Each attempt to shrink runs a program once or twice.
 const ATTEMPTS_MAX: usize = 150;
 
@@ -92,8 +92,8 @@ pub fn investigate(
     let program = Program { steps: steps[..end.map_or(steps.len(), |end| suspected.step + end + 1)].to_vec() };
     let Some(finding) = search.check(&program, 1)? else { return Ok(None) };
     let small = search.shrink(finding)?;
-    match search.check(&small, CONFIRMING_RUNS)? {
-        None if small != program => search.check(&program, CONFIRMING_RUNS),
+    match search.confirm(&small)? {
+        None if small != program => search.confirm(&program),
         confirmed => Ok(confirmed),
     }
 }
@@ -107,6 +107,11 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
+    fn confirm(&mut self, program: &Program) -> Result<Option<Finding>, Error> {
+        let [first, second] = CONFIRMING_RUNS;
+        if self.check(program, first)?.is_none() { Ok(None) } else { self.check(program, second) }
+    }
+
     fn check(&mut self, program: &Program, reference_runs: usize) -> Result<Option<Finding>, Error> {
         let actual = self.subject.run(program, Pace::Careful)?;
         let expected = record(self.reference, program, reference_runs)?;

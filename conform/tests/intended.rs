@@ -46,6 +46,27 @@ fn a_failure_or_other_data_is_excused_only_for_named_requests() {
 }
 
 #[test]
+fn a_condition_can_exclude_values_and_name_several_fields() {
+    let with = |request| excuses(&format!("fields = ['*']\nrequest = {request}"), json!({}), json!({ "offset": 3 }));
+    assert!(with("{ replica_id = ['!-1'] }") && !with("{ replica_id = ['-*', '!-2'] }"));
+    assert!(with("{ 'isolation_level|replica_id' = ['-2'] }") && !with("{ 'isolation_level|api' = ['-2'] }"));
+}
+
+#[test]
+fn an_entry_about_state_applies_from_its_requests_on_and_ends_the_comparison() {
+    let list = r#"{"api":"ListOffsets","version":7,"request":{}}"#;
+    let program = case(&[list, r#"{"api":"DeleteRecords","version":2,"request":{}}"#, list, list]).program;
+    let [expected, actual] = [1, 2].map(|offset| {
+        let listed = json!({ "topics": [{ "name": "$a", "partitions": [{ "offset": offset }] }] });
+        [listed.clone(), json!({}), listed.clone(), listed].map(|body| Reply { body, waited: 0 })
+    });
+    let intended = Intended::parse(&entry("fields = ['*']\nafter = [{ api = ['DeleteRecords'] }]")).unwrap();
+    let comparison = compare(&program, &expected, &actual, &intended);
+    assert_eq!(comparison.differences.iter().map(|difference| difference.step).collect::<Vec<_>>(), [0]);
+    assert_eq!((comparison.intended.len(), comparison.judged), (1, vec![0, 1, 2]));
+}
+
+#[test]
 fn an_entry_needs_its_reasons() {
     let error = Intended::parse(&entry("fields = ['*']").replace("'c'", "' '")).unwrap_err();
     assert_eq!(error.to_string(), "difference 1: `what`, `reason` and `clients` must not be empty");

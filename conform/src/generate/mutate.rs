@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::draft::{Draft, padded};
-use crate::program::symbols::{UNKNOWN_UUID, split_offset};
+use crate::program::symbols::{UNKNOWN_PRODUCER_ID, UNKNOWN_UUID, split_offset};
 use crate::program::{Step, scope};
 use crate::wire::schema::{self, Entity, Field, Kind};
 use crate::wire::{ZERO_UUID, find};
@@ -47,10 +47,10 @@ pub(super) fn mutated(draft: &mut Draft, original: &Step) -> Option<Step> {
         }
     });
     schema::minimize(fields, version, &mut step.request);
-    (is_comparable(&step) && !scope::is_cluster_wide(&step)).then_some(step)
+    (is_comparable(original, &step) && !scope::is_cluster_wide(&step)).then_some(step)
 }
 
-fn is_comparable(step: &Step) -> bool {
+fn is_comparable(original: &Step, step: &Step) -> bool {
     match step.api.name {
         // Without topics it pages through those of all programs.
         "DescribeTopicPartitions" => step.request.get("topics").is_some(),
@@ -58,6 +58,11 @@ fn is_comparable(step: &Step) -> bool {
         "JoinGroup" => {
             let names = find(&step.request["protocols"], &|field| field == "name");
             names.iter().enumerate().all(|(index, name)| !names[..index].contains(name))
+        }
+        // If a member rejoins with another instance id, Kafka keeps it under both.
+        "ConsumerGroupHeartbeat" if step.request.get("member_epoch").is_none() => {
+            let is_same = |field: &str| step.request[field] == original.request[field];
+            is_same("instance_id") && (is_same("member_id") || step.request["instance_id"].is_null())
         }
         _ => true,
     }
@@ -99,7 +104,9 @@ fn other_element(draft: &mut Draft, field: &Field, value: &Value) -> Value {
     match field.kind {
         Kind::Bool => json!(value != true),
         // Not one that a broker may have given to another program.
-        Kind::Integer { .. } if field.entity == Some(Entity::ProducerId) => json!(draft.pick(&[-1, -2, 1i64 << 50])),
+        Kind::Integer { .. } if field.entity == Some(Entity::ProducerId) => {
+            json!(draft.pick(&[-1, -2, UNKNOWN_PRODUCER_ID]))
+        }
         Kind::Integer { .. } if field.entity == Some(Entity::BrokerId) => {
             draft.pick(&[json!(-1), json!(-2), json!(1_000_000), json!("@broker")])
         }

@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 
 use super::draft::{Draft, LONG_TIMEOUT_MS, PRODUCERS, named_topic, with};
 use super::{offsets, records};
+use crate::program::symbols::UNKNOWN_PRODUCER_ID;
 
 fn actor(producer: usize) -> Option<String> {
     Some(format!("producer{producer}"))
@@ -46,7 +47,7 @@ fn mistake(draft: &mut Draft, producer: usize) -> Value {
         (3, json!({ "producer_epoch": epoch("-1") })),
         (1, json!({ "producer_epoch": i16::MAX })),
         (1, json!({ "producer_id": format!("@producer{producer}.old_id") })),
-        (1, json!({ "producer_id": 1i64 << 50 })),
+        (1, json!({ "producer_id": UNKNOWN_PRODUCER_ID })),
     ])
 }
 

@@ -22,6 +22,8 @@ use crate::wire::{NO_ERROR, ZERO_UUID, items};
 
 /// The id of a topic that has never existed.
 pub(crate) const UNKNOWN_UUID: &str = "7e570000-0000-4000-8000-000000000000";
+/// Higher than any producer id that a broker has given out.
+pub(crate) const UNKNOWN_PRODUCER_ID: i64 = 1 << 50;
 /// Keeps the timestamps that a program chooses apart from those that a broker takes from its clock.
 const TIME_BEFORE_START_MS: i64 = 600_000;
 const PADDED_BYTES_MAX: u64 = 16 << 20;
@@ -32,7 +34,7 @@ pub(crate) struct Symbols {
     pub(crate) broker_id: i64,
     pub(crate) start_ms: i64,
     values: BTreeMap<String, Value>,
-    /// Every id that each symbol has had, oldest first.
+    /// The ids that each symbol was the first to have, oldest first.
     pub(crate) ids: BTreeMap<String, Vec<Value>>,
     /// The first sequence number of the last batch, and the next one, by `sequence_key`.
     sequences: BTreeMap<String, (i64, i64)>,
@@ -100,8 +102,8 @@ impl Symbols {
             ("member", "id") => json!(""),
             ("member", "old_id") => json!("unknown-member"),
             ("member", "assignment") => json!([]),
-            ("member" | "session", "epoch") | ("session", "id" | "old_id") => json!(0),
-            ("producer", "id" | "old_id" | "epoch") => json!(-1),
+            ("member" | "session" | "producer", "epoch") | ("session", "id" | "old_id") => json!(0),
+            ("producer", "id" | "old_id") => json!(UNKNOWN_PRODUCER_ID),
             _ => return Err(format!("unknown symbol {text}")),
         };
         let value = self.values.get(symbol).unwrap_or(&unbound);
@@ -151,9 +153,10 @@ impl Symbols {
         if let Some(old) = self.values.insert(format!("@{owner}.id"), id.clone()).filter(|old| old != id) {
             self.values.insert(format!("@{owner}.old_id"), old);
         }
-        let ids = self.ids.entry(owner.to_owned()).or_default();
-        if !ids.contains(id) {
-            ids.push(id.clone());
+        // An id keeps its first owner, so that a later request does not change how an earlier response is shown.
+        let mut of_kind = self.ids.iter().filter(|(other, _)| kind_of(other) == kind_of(owner));
+        if !of_kind.any(|(_, ids)| ids.contains(id)) {
+            self.ids.entry(owner.to_owned()).or_default().push(id.clone());
         }
     }
 
@@ -185,6 +188,11 @@ impl Symbols {
         let name = topic["name"].as_str().and_then(|name| name.strip_prefix(&self.prefix));
         name.and_then(|name| self.values.get(&format!("@{name}.id"))).unwrap_or(&topic["topic_id"]).clone()
     }
+}
+
+/// The kind of id that the owner of a symbol has.
+pub(crate) fn kind_of(owner: &str) -> &'static str {
+    ["member", "producer", "session"].into_iter().find(|kind| owner.starts_with(kind)).unwrap_or("topic")
 }
 
 fn sequence_key(topic_id: &Value, partition: i64, batch: &Value) -> String {

@@ -24,7 +24,7 @@ use serde_json::Value;
 use thiserror::Error;
 
 use self::clean_up::Leftovers;
-pub(crate) use self::normalize::{identity, is_ignored};
+pub(crate) use self::normalize::{identity, is_ignored, partition_count};
 use crate::program::CLIENT_ID;
 use crate::wire::{Connection, Received, Versions, decode_response, encode_request, schema};
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
-use crate::program::symbols::Symbols;
+use crate::program::symbols::{Symbols, kind_of};
 use crate::program::{Program, Step, scope};
 use crate::wire::schema::{self, Entity, Field, Kind};
 use crate::wire::{NO_ERROR, ZERO_UUID, find, items};
@@ -67,11 +67,11 @@ impl<'a> Normalizer<'a> {
     pub(super) fn new(program: &Program, requests: &[Value], symbols: &'a Symbols) -> Normalizer<'a> {
         let mut labels = BTreeMap::new();
         for (owner, ids) in &symbols.ids {
-            let kind = ["member", "producer", "session"].into_iter().find(|kind| owner.starts_with(kind));
+            let kind = kind_of(owner);
             let owner = &owner[..owner.floor_char_boundary(20)];
             for (number, id) in (1..).zip(ids) {
                 let label = if number == 1 { format!("@{owner}.id") } else { format!("@{owner}.id#{number}") };
-                labels.entry((kind.unwrap_or("topic"), id.to_string())).or_insert(label);
+                labels.insert((kind, id.to_string()), label);
             }
         }
         let (mut sent_ids, mut sent_names) = (BTreeSet::new(), BTreeSet::new());
@@ -240,7 +240,7 @@ pub(crate) fn identity(fields: &[Field], element: &Value) -> String {
     found.unwrap_or_default()
 }
 
-fn partition_count(topics: &Value) -> Value {
+pub(crate) fn partition_count(topics: &Value) -> Value {
     match items(topics).iter().map(|topic| items(&topic["partitions"]).len()).sum::<usize>() {
         0 => json!([]),
         count => json!(format!("({count} partitions)")),

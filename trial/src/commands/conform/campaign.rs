@@ -19,6 +19,7 @@ use crate::commands::{Exit, print, print_stderr, program, write_file};
 /// What differs between so many runs of the reference is not saved as its response.
 const RECORDED_RUNS: usize = 4;
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(30);
+const PROGRAMS_NAMED_MAX: usize = 10;
 
 pub(super) enum Programs {
     Generated { options: Options, first_seed: u64, count: u64 },
@@ -45,8 +46,8 @@ struct State {
     judged: usize,
     /// In how many programs each intended difference occurred, by its index.
     intended: BTreeMap<usize, u64>,
-    /// In how many programs each kind of difference occurred, by its signature. Includes those being investigated.
-    kinds: BTreeMap<String, u64>,
+    /// The programs in which each kind of difference occurred, by its signature. Includes those being investigated.
+    kinds: BTreeMap<String, Vec<String>>,
     /// The signatures of those that were confirmed.
     confirmed: Vec<String>,
     unconfirmed: u64,
@@ -167,8 +168,11 @@ impl<'a> Campaign<'a> {
             }
         }
         for (signature, difference) in kinds {
-            let count = *self.state.lock().kinds.entry(signature.clone()).and_modify(|count| *count += 1).or_insert(1);
-            if count > 1 {
+            let mut state = self.state.lock();
+            let is_known = state.kinds.contains_key(&signature);
+            state.kinds.entry(signature.clone()).or_default().push(case.name.clone());
+            drop(state);
+            if is_known {
                 continue;
             }
             match self.confirm(brokers, &case, &actual, difference) {
@@ -265,6 +269,10 @@ impl<'a> Campaign<'a> {
         };
         let mut confirmed: Vec<&String> = state.confirmed.iter().collect();
         confirmed.sort();
-        confirmed.into_iter().fold(text, |text, kind| format!("{text}  {:>6}  {kind}\n", state.kinds[kind]))
+        confirmed.into_iter().fold(text, |text, kind| {
+            let programs = &state.kinds[kind];
+            let first = programs[..programs.len().min(PROGRAMS_NAMED_MAX)].join(", ");
+            format!("{text}  {:>6}  {kind} ({first})\n", programs.len())
+        })
     }
 }
