@@ -132,6 +132,13 @@ impl History {
         History { claims, operations: Vec::new(), holes: BTreeMap::new() }
     }
 
+    /// Adds the operations of other processes in the order of their times, and numbers all again.
+    pub fn merge(&mut self, operations: Vec<Operation>) {
+        self.operations.extend(operations);
+        self.operations.sort_by_key(|operation| operation.time);
+        (0..).zip(&mut self.operations).for_each(|(index, operation)| operation.index = index);
+    }
+
     /// Takes out each topic that has a record which nobody here has sent: somebody else writes to it, too, and nobody wrote down what.
     pub fn forget_topics_of_others(&mut self) {
         let of_all = || self.operations.iter().flat_map(|operation| operation.action.micro_operations());

@@ -167,6 +167,20 @@ fn every_wrong_line_is_refused_with_its_place_and_a_remedy() {
 }
 
 #[test]
+fn a_completion_must_repeat_the_sends_of_its_invoke() {
+    let pair = |outcome: &str, sends: &str| {
+        let line = |index: u64, kind: &str, sends: &str| {
+            format!("{{\"index\":{index},\"process\":1,\"type\":\"{kind}\",\"f\":\"send\",\"value\":[{sends}]}}\n")
+        };
+        line(1, "invoke", r#"["send","a/0",1],["send","a/0",2]"#) + &line(2, outcome, sends)
+    };
+    assert!(refused(&pair("ok", r#"["send","a/0",[0,1]],["send","a/0",[1,3]]"#)).contains("has a send of 3 to a/0"));
+    assert!(refused(&pair("ok", r#"["send","a/0",[0,1]],["send","b/0",[0,2]]"#)).contains("has a send of 2 to b/0"));
+    assert!(refused(&pair("ok", r#"["send","a/0",[0,1]]"#)).contains("has 1 sends"));
+    read(&(HEADER.to_owned() + &pair("info", r#"["send","a/0",1]"#)));
+}
+
+#[test]
 fn lines_out_of_order_and_acts_after_the_end_are_refused() {
     let line = |index: u64, process: u64, kind: &str| {
         format!(

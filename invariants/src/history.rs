@@ -16,6 +16,7 @@ mod anomaly;
 mod available_after_healing;
 mod case;
 mod commits;
+pub(crate) mod consumers_keep_up;
 mod cycles;
 mod deletions;
 pub(crate) mod groups_settle;

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use evidence::{Claims, Entry, History, HistoryError, Key, OperatorStep, Table, What};
+use evidence::{Acks, Claims, Entry, History, HistoryError, Key, OperatorStep, Table, What};
 use model::{Event, Offset, PartitionId, TopicId};
 
 use crate::both_sides;
-use crate::history::{Calm, Case, groups_settle, judge, members_go_on};
+use crate::history::{Calm, Case, consumers_keep_up, groups_settle, judge, members_go_on};
 use crate::trace::{
     COMPACTION, ConvergesAfterHealing, Frequent, Invariant, NodeId, RETENTION, World, invariants, whereabouts,
 };
@@ -112,6 +112,13 @@ impl Watch {
     pub fn name_topic(&mut self, name: &str, topic: TopicId) {
         self.world.name_topic(name, topic);
         self.topics.insert(name.to_owned(), topic);
+    }
+
+    /// A client has asked for less than the scenario's own producers do.
+    pub fn lower_acks(&mut self, acks: Acks) {
+        if self.expectations.claims.acks == Acks::All {
+            self.expectations.claims.acks = acks;
+        }
     }
 
     /// The topics that have these names by now: one that was made again has the name of the one before.
@@ -227,6 +234,7 @@ impl Watch {
             verdicts.extend(case.into_report().verdicts);
         });
         verdicts.push(groups_settle::judge(&self.calm, table));
+        verdicts.push(consumers_keep_up::judge(&self.calm, table));
         verdicts.extend(both_sides::judge(history, &self.world, &self.topics(table)));
         if let Some(bound) = self.expectations.unavailable_at_most {
             verdicts.push(self.calm.judge(table, bound));

@@ -439,6 +439,8 @@ fn every_invariant_has_a_planted_violation_and_a_legal_twin() {
     twins.extend(both_sides(true, true, 900));
     planted.extend([group(&[0], 2), group(&[0, 1], 0), group(&[0, 1], 3)].concat());
     twins.extend(group(&[0, 1], 2));
+    planted.push(crate::watch::keeping_up(false, 10_000));
+    twins.push(crate::watch::keeping_up(false, 2_000));
 
     let everything = Expectations { unavailable_at_most: Some(Duration::from_secs(1)), ..expectations() };
     let catalogue: BTreeSet<&str> =

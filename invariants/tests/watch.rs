@@ -281,3 +281,26 @@ fn what_one_side_saw_and_the_other_missed_is_told() {
     assert_eq!((missed.latent.len(), missed.missed), (0, vec![SURVIVE]));
     assert!(compare(&[inside, outside]).is_empty());
 }
+
+/// A record is acknowledged at 1 s. A consumer polls every 100 ms, and gets it at `read_ms`.
+pub(crate) fn keeping_up(has_fault: bool, read_ms: u64) -> Verdict {
+    let run = if has_fault { TraceBuilder::begin().fault(500, 600) } else { TraceBuilder::begin() };
+    let (consumer, key, at) = (run.recorder.process(), Key::new("orders", 0), |ms: u64| Time(ms * 1_000_000));
+    run.recorder.invoke(at(0), consumer, Action::Assign(vec![key.clone()]));
+    run.recorder.ok(at(0), consumer, Action::Assign(vec![key.clone()]));
+    let run = run.sends(900, 1_000).what(20_000, "world", What::DiskMended);
+    for ms in (1_100..=read_ms).step_by(100) {
+        let records = (ms == read_ms).then(|| (key.clone(), vec![(0, Value::Integer(0))]));
+        run.recorder.invoke(at(ms), consumer, Action::Poll(vec![MicroOperation::Poll]));
+        run.recorder.ok(at(ms), consumer, Action::Poll(vec![MicroOperation::Polled(records.into_iter().collect())]));
+    }
+    let verdicts = run.watch.finish(&run.recorder.into_history()).unwrap();
+    verdicts.into_iter().find(|verdict| verdict.promise == "consumers keep up without faults").unwrap()
+}
+
+#[test]
+fn a_consumer_that_polls_in_vain_for_seconds_needs_a_fault_to_explain_it() {
+    assert_eq!(keeping_up(false, 2_000).outcome, Outcome::Kept);
+    assert_eq!(keeping_up(false, 10_000).outcome, Outcome::Broken);
+    assert_eq!(keeping_up(true, 10_000).outcome, Outcome::Unknown);
+}

@@ -270,6 +270,7 @@ pub const INVARIANTS: &[&str] = &[
     "a partition has one owner in its group",
     "a member goes on where its group had committed",
     "a group settles, and every partition has an owner",
+    "consumers keep up without faults",
     "available again within a bound after healing",
     "one leader an epoch",
     "epochs never fall",

@@ -188,6 +188,7 @@ pub(crate) fn translate(message: &str) -> Mistake {
         let expected = match expected {
             "u8" | "u16" | "u32" | "u64" | "usize" | "i32" | "i64" => "a whole number",
             "a sequence" => "a list, such as [1, 2]",
+            other if other.starts_with("struct ") => "a table, such as { key = \"value\" }",
             other => other,
         };
         return Mistake::new(format!("unexpected {found}"), format!("write {expected}"));

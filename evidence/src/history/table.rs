@@ -283,6 +283,7 @@ impl Table {
             }
             (_, Some(asked)) => {
                 state.pending = None;
+                self.check_completion(asked, outcome, draft)?;
                 self.tell(asked, moment, outcome, draft)?;
                 state.is_over = outcome == Outcome::Info;
             }
@@ -326,6 +327,28 @@ impl Table {
         let (outcome, lists) = (Outcome::Info, (lists, lists));
         self.rows.push(Row { process, kind: draft.kind, outcome, asked, told: None, sends, lists, detail });
         Ok(operation)
+    }
+
+    /// A completion must repeat the sends of its invoke. One that did not succeed may leave some or all of them out.
+    fn check_completion(&self, operation: u32, outcome: Outcome, draft: &Draft) -> Result<(), String> {
+        let row = &self.rows[operation as usize];
+        let is_invoked = |record: u32| self.records.senders[record as usize] == operation;
+        let other = draft.sends.iter().map(|(record, _)| *record).find(|record| !is_invoked(*record));
+        let invoked = self.sends(row).len();
+        let problem = match other {
+            Some(record) => {
+                let (value, key) = (self.records.told(record), self.keys.get(self.records.key(record)));
+                format!("has a send of {value} to {key}, which its invoke")
+            }
+            None if outcome == Outcome::Ok && !draft.sends.is_empty() && draft.sends.len() != invoked => {
+                format!("has {} sends, a number that its invoke", draft.sends.len())
+            }
+            None => return Ok(()),
+        };
+        let (kind, outcome, index) = (row.kind.name(), outcome.name(), row.asked.index);
+        Err(format!(
+            "this {kind} {outcome} {problem} (index {index}) does not have: write the same sends in both lines"
+        ))
     }
 
     fn tell(&mut self, operation: u32, told: Moment, outcome: Outcome, draft: &mut Draft) -> Result<(), String> {

@@ -1,0 +1,106 @@
+//! Consumers keep up: without a fault, a consumer that polls gets each committed record of its partitions soon.
+//!
+//! Violated if a consumer polls for [`DELAY_MAX`] without getting a record that was acknowledged before, and gets it later. Only
+//! periods without faults, leader changes and admin requests are judged. Partitions with transactions are not, because an open
+//! transaction holds consumers back, and neither are runs in which an acknowledgement does not mean that the record is committed.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use evidence::history::{Detail, Kind};
+use evidence::{Acks, Outcome, Table};
+use model::Time;
+
+use super::available_after_healing::Calm;
+use crate::Verdict;
+
+const NAME: &str = "consumers keep up without faults";
+
+/// Allows for a few retries with the longest backoff, which rare paths cause without any fault.
+const DELAY_MAX: Duration = Duration::from_secs(5);
+/// A slow consumer needs one poll to send its fetch and another to get the response.
+const POLLS_MIN: usize = 5;
+/// After a fault, a consumer may wait on a dead connection until its request times out.
+const AFTER_FAULTS: Duration = Duration::from_secs(45);
+
+#[derive(Default)]
+struct Consumer {
+    /// When each of its successful polls began.
+    polls: Vec<Time>,
+    /// When it was last assigned each key, or last read from it.
+    served: BTreeMap<u32, Time>,
+}
+
+pub(crate) fn judge(calm: &Calm, table: &Table) -> Verdict {
+    let (periods, committed) = (quiet_periods(calm), commit_times(table));
+    let mut consumers: BTreeMap<u32, Consumer> = BTreeMap::new();
+    let (mut judged, mut broken) = (0_u64, None);
+    for row in table.answered().iter().map(|&row| table.row(row)).filter(|row| row.outcome == Outcome::Ok) {
+        let (Some(began), Some(now)) = (row.asked.time, row.told.and_then(|told| told.time)) else { continue };
+        if let (Kind::Assign | Kind::Assigned, Some(Detail::Keys(keys) | Detail::Membership { keys, .. })) =
+            (row.kind, table.detail(row))
+        {
+            consumers.entry(row.process).or_default().served.extend(keys.iter().map(|&key| (key, now)));
+        }
+        if row.kind != Kind::Poll {
+            continue;
+        }
+        let Some(consumer) = consumers.get_mut(&row.process) else { continue };
+        for (key, reads) in table.lists(row) {
+            let (Some(first), Some(served)) = (reads.first(), consumer.served.insert(key, now)) else { continue };
+            let Some(since) = committed[first.record as usize].map(|time| time.max(served)) else { continue };
+            let overlapping = periods[periods.partition_point(|(_, to)| *to <= since)..].iter();
+            for &(from, to) in overlapping.take_while(|(from, _)| *from < now) {
+                judged += 1;
+                let place = |time: Time| consumer.polls.partition_point(|poll| *poll < time);
+                let in_vain = &consumer.polls[place(from.max(since))..place(to)];
+                if let [early, .., late] = in_vain
+                    && POLLS_MIN <= in_vain.len()
+                    && DELAY_MAX < *late - *early
+                {
+                    let (process, key, offset) = (table.process(row.process), table.keys.get(key), first.offset);
+                    let (polls, seconds) = (in_vain.len(), (*late - *early).as_secs_f64());
+                    broken.get_or_insert(format!(
+                        "consumer {process} polled {polls} times in {seconds:.1} s without a fault and did not get the \
+                         committed offset {offset} of {key} (line {})",
+                        row.last_line()
+                    ));
+                }
+            }
+        }
+        consumer.polls.push(began);
+    }
+    let (outcome, detail) = match broken {
+        Some(why) => (crate::Outcome::Broken, why),
+        None if judged == 0 => (crate::Outcome::Unknown, "no committed record was read without a fault".into()),
+        None => (crate::Outcome::Kept, format!("{judged} reads")),
+    };
+    Verdict { promise: NAME, outcome, detail, at: None }
+}
+
+/// The periods that are judged, in order.
+fn quiet_periods(calm: &Calm) -> Vec<(Time, Time)> {
+    let mut periods = Vec::new();
+    for (from, to) in calm.windows(calm.end()) {
+        let from = if from == Time::ZERO { from } else { from + AFTER_FAULTS };
+        let unrest = &calm.unrest()[calm.unrest().partition_point(|time| *time <= from)..];
+        let within = unrest.iter().copied().take_while(|time| *time < to);
+        let bounds: Vec<Time> = [from].into_iter().chain(within).chain([to]).collect();
+        periods.extend(bounds.windows(2).map(|pair| (pair[0], pair[1])).filter(|(from, to)| *from + DELAY_MAX < *to));
+    }
+    periods
+}
+
+/// By record: when it was acknowledged, if consumers could read it from then on.
+fn commit_times(table: &Table) -> Vec<Option<Time>> {
+    let mut times = vec![None; table.records.len()];
+    let in_transactions = table.rows().iter().filter(|row| row.kind == Kind::Txn).flat_map(|row| table.sends(row));
+    let transactional: BTreeSet<u32> = in_transactions.map(|sent| table.records.key(sent.record)).collect();
+    let acknowledged = table.rows().iter().filter(|row| row.kind == Kind::Send && row.outcome == Outcome::Ok);
+    for row in acknowledged.filter(|_| table.claims.acks == Acks::All) {
+        for sent in table.sends(row).iter().filter(|sent| !transactional.contains(&table.records.key(sent.record))) {
+            times[sent.record as usize] = row.told.and_then(|told| told.time);
+        }
+    }
+    times
+}
