@@ -4,7 +4,8 @@ use std::fmt::{Debug, Display};
 use std::path::PathBuf;
 use std::str::FromStr;
 
-use ::trial::serve::{Contents, Recorded, Stored};
+use ::trial::audit::Expectation;
+use ::trial::serve::{Contents, Feed, Recorded, ScheduledFault, Stored};
 use evidence::{History, Table};
 use model::Endpoint;
 use scenarios::{
@@ -43,6 +44,9 @@ pub(crate) fn words(data: &[u8]) {
     word::<Selector>(text);
     word::<PartitionName>(text);
     word::<Endpoint>(text);
+    word::<Expectation>(text);
+    word::<Feed>(text);
+    let _parsed = text.parse::<ScheduledFault>();
 }
 
 fn word<W: FromStr + Display + PartialEq + Debug>(text: &str) {

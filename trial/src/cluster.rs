@@ -99,15 +99,20 @@ pub(crate) fn configuration(cluster: &Cluster) -> BTreeMap<String, String> {
     asked.into_iter().map(|(key, value)| (key.to_owned(), value.to_string())).collect()
 }
 
-/// Gives each broker a listener for whoever comes from outside, and has it tell them where they find it.
-pub(crate) fn open_outside(plans: &mut [Plan], found: &[SocketAddr]) -> Vec<Endpoint> {
+/// Gives each broker a listener for external clients. It advertises its address in `found`, or that port on `host`.
+pub(crate) fn open_outside(
+    plans: &mut [Plan],
+    cluster: &Cluster,
+    found: &[SocketAddr],
+    host: Option<&str>,
+) -> Vec<Endpoint> {
     let brokers = plans.iter_mut().filter(|plan| plan.config.is_broker).zip(found);
     let open = brokers.map(|(plan, found)| {
         let endpoint = Endpoint::new(plan.name.clone(), OUTSIDE_PORT);
-        let advertised = Some(Endpoint::new(found.ip().to_string(), found.port()));
+        let advertised = Some(Endpoint::new(host.map_or(found.ip().to_string(), str::to_owned), found.port()));
         plan.config.more_listeners.push(Listener { name: "OUTSIDE".into(), endpoint: endpoint.clone(), advertised });
-        // As real clients are used to.
-        plan.config.auto_create_topics = true;
+        // Kafka's default, which real clients are used to.
+        plan.config.auto_create_topics |= !cluster.config.contains_key("auto.create.topics.enable");
         endpoint
     });
     open.collect()

@@ -18,6 +18,7 @@ mod coverage;
 pub(crate) mod new;
 pub(crate) mod run;
 pub(crate) mod serve;
+pub(crate) mod test;
 
 use std::io::Write;
 use std::path::{Path, PathBuf};

@@ -2,7 +2,7 @@
 //!
 //! [`run()`] takes a scenario and a seed, and returns [`Finished`]: verdicts, trace, history and digest.
 //! [`assert_scenario`] does the same from `cargo test`, [`shrink()`] reduces a failing scenario, and [`serve`] opens a
-//! simulated cluster to external clients.
+//! simulated cluster to external clients. [`with_cluster`] does that for one test, and judges its clients.
 //!
 //! ```text
 //! assert, shrink, serve   the entry points above
@@ -33,11 +33,13 @@ mod view;
 mod workload;
 
 pub use assert::{assert_random, assert_scenario, assert_scenario_seeds, assert_scenario_with};
+pub use audit;
 pub use results::Finished;
 pub use results::lesson::{is_green, shows_surprise};
 pub use results::reason::Reason;
 pub use results::records::Records;
 pub use run::{Options, quoted, run};
+pub use serve::with_cluster;
 pub use shrink::{Failure, Seen, ShrinkLimits, Small, shrink};
 pub use subject::SimulatedBroker;
 

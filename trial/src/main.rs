@@ -7,7 +7,7 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
 
-use self::commands::{Exit, bench, campaign, catalogue, conform, course, new, run, serve};
+use self::commands::{Exit, bench, campaign, catalogue, conform, course, new, run, serve, test};
 
 #[global_allocator]
 static ALLOCATOR: allocator::Mimalloc = allocator::Mimalloc;
@@ -24,6 +24,8 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
+    /// Run your application against a simulated cluster under faults, and report what it lost, duplicated or skipped
+    Test(Box<test::Arguments>),
     /// Run scenarios, with one seed or several
     Run(run::Arguments),
     /// Run random scenarios, and shrink those that fail
@@ -40,8 +42,8 @@ enum Command {
     Replay(serve::ReplayArguments),
     /// Inject a fault into a served cluster, such as: trial fault crash leader of orders/0 for 5s
     Fault(serve::client::Fault),
-    /// End every fault in a served cluster
-    Heal(serve::client::ControlArguments),
+    /// End every fault in a served cluster, or one
+    Heal(serve::client::Heal),
     /// Print the state of a served cluster as JSON
     Status(serve::client::ControlArguments),
     /// Show a saved run again, or run a scenario and write its report
@@ -85,6 +87,7 @@ fn main() -> ExitCode {
     };
     let result = match &arguments.command {
         None => run::first::first(),
+        Some(Command::Test(arguments)) => test::test(arguments),
         Some(Command::Run(arguments)) => run::run(arguments),
         Some(Command::Fuzz(arguments)) => campaign::fuzz::fuzz(arguments),
         Some(Command::Shrink(arguments)) => campaign::shrink::shrink(arguments),

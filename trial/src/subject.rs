@@ -71,8 +71,9 @@ where
 
 /// The node, and its listener for clients.
 fn plan() -> (Plan, Endpoint) {
-    let mut plans = cluster::plans(&Cluster { brokers: 1, ..Cluster::default() });
-    let endpoint = cluster::open_outside(&mut plans, &[SocketAddr::from((Ipv4Addr::LOCALHOST, 19092))]).remove(0);
+    let single = Cluster { brokers: 1, ..Cluster::default() };
+    let (mut plans, address) = (cluster::plans(&single), SocketAddr::from((Ipv4Addr::LOCALHOST, 19092)));
+    let endpoint = cluster::open_outside(&mut plans, &single, &[address], None).remove(0);
     let mut plan = plans.remove(0);
     // Scenarios shorten the timeouts of groups, which clients can see.
     let simulated = std::mem::replace(&mut plan.config.groups, Config::default().groups);

@@ -23,9 +23,11 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("invariants", &["model", "evidence"]),
     ("reports", &["model", "evidence", "invariants", "scenarios"]),
     ("conform", &["model", "compression", "host"]),
+    ("audit", &["model", "protocol", "evidence", "invariants"]),
     (
         "trial",
         &[
+            "audit",
             "conform",
             "model",
             "protocol",

@@ -1,6 +1,7 @@
 //! `trial serve` as its users meet it: real connections, questions by hand, and the same run again.
 #![allow(clippy::disallowed_methods, reason = "a test of a real process with real files")]
 
+mod application;
 mod kept;
 
 use std::io::{ErrorKind, Read, Write};
@@ -257,7 +258,7 @@ fn nothing_at_the_control_port_takes_the_cluster_away() {
     let two = site.fault("slow { of = 'broker 2', latency = '2ms' }\n[[faults]]\nat = '0s'\ncrash = 'broker 1'");
     assert_eq!(two.status.code(), Some(2), "{}", text(&two.stdout));
     for words in ["pause all clients", "crash all clients"] {
-        assert!(site.fault(words).status.success(), "{words}");
+        assert_eq!(site.fault(words).status.code(), Some(2), "{words}");
         assert!(100 < ask(site.first, &VERSIONS).len(), "{words}");
     }
     site.stop(served);

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use evidence::history::Kind;
+use evidence::history::{Detail, Kind};
 use evidence::{Key, Outcome, Table};
 
 /// Positions of all consumers of a page; more would make it slow.
@@ -29,9 +29,16 @@ pub(super) fn positions(table: &Table, until: u64) -> BTreeMap<Key, Vec<Position
     let mut last: BTreeMap<(u32, u32), (u64, Positions)> = BTreeMap::new();
     let mut count = 0;
     for row in table.rows() {
-        if row.kind == Kind::Crash {
-            for ((_, _), (before, positions)) in last.iter_mut().filter(|((_, process), _)| *process == row.process) {
-                let now = row.asked.time.map_or(*before, |time| super::micros(time).max(*before));
+        // A client continues under a new process after an operation whose outcome is unknown.
+        let has_ended = row.kind == Kind::Crash || row.outcome == Outcome::Info && row.told.is_some();
+        let given_up = match (row.kind, table.detail(row)) {
+            (Kind::Revoked | Kind::Lost, Some(Detail::Membership { keys, .. })) => keys.as_slice(),
+            _ => &[],
+        };
+        if has_ended || !given_up.is_empty() {
+            let own = last.range_mut((row.process, 0)..=(row.process, u32::MAX));
+            for (_, (before, positions)) in own.filter(|((_, key), _)| has_ended || given_up.contains(key)) {
+                let now = row.told.and_then(|told| told.time).map_or(*before, |time| super::micros(time).max(*before));
                 positions.extend([(now - *before) as i64, -1]);
                 *before = now;
             }
@@ -43,7 +50,7 @@ pub(super) fn positions(table: &Table, until: u64) -> BTreeMap<Key, Vec<Position
         }
         for (key, reads) in table.lists(row) {
             let Some(read) = reads.last().filter(|_| count < POSITIONS_MAX) else { continue };
-            let (before, positions) = last.entry((key, row.process)).or_default();
+            let (before, positions) = last.entry((row.process, key)).or_default();
             let now = super::micros(told).max(*before);
             positions.extend([(now - *before) as i64, read.offset + 1]);
             *before = now;
@@ -51,7 +58,7 @@ pub(super) fn positions(table: &Table, until: u64) -> BTreeMap<Key, Vec<Position
         }
     }
     let mut of_keys: BTreeMap<Key, Vec<Positions>> = BTreeMap::new();
-    for ((key, _), (_, positions)) in last {
+    for ((_, key), (_, positions)) in last {
         of_keys.entry(table.keys.key(key)).or_default().push(positions);
     }
     of_keys

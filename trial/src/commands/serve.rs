@@ -3,12 +3,13 @@
 pub(crate) mod client;
 mod control;
 
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use audit::{Audit, Expectation};
 use clap::Args;
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use miette::{IntoDiagnostic, WrapErr, miette};
@@ -17,7 +18,10 @@ use reports::{Finding, findings};
 use scenarios::{Scenario, Setting};
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::flag;
-use trial::serve::{Command, Folder, Gate, Hand, Header, Kept, Live, Outside, Pace, Replay, ServeError, listen, now};
+use trial::serve::{
+    Command, Folder, Gate, Hand, Header, Judged, Kept, Live, Outside, Pace, Plan, Replay, ServeError, listen, now,
+    run_with,
+};
 use trial::{Finished, Options, quoted};
 
 use self::control::Control;
@@ -41,9 +45,13 @@ pub(crate) struct Serve {
     /// A scenario file, or a name that `trial scenarios` lists [default: three brokers, no faults]
     #[arg(value_name = "SCENARIO")]
     scenario: Option<String>,
-    /// The bootstrap address for clients. The brokers listen on the ports that follow it [default: 127.0.0.1:9092]
+    /// The bootstrap address for clients. The brokers listen on the ports that follow it, or with port 0 on any
+    /// free ones [default: 127.0.0.1:9092]
     #[arg(long, value_name = "ADDRESS")]
     listen: Option<SocketAddr>,
+    /// The host that brokers tell clients to connect to, such as host.docker.internal [default: that of --listen]
+    #[arg(long, value_name = "HOST", value_parser = parse_host)]
+    advertise: Option<String>,
     /// The address for `trial fault`, `trial heal` and `trial status`
     #[arg(long, value_name = "ADDRESS", default_value = control::ADDRESS)]
     control: SocketAddr,
@@ -59,11 +67,14 @@ pub(crate) struct Serve {
     /// Keep the cluster's disks in this folder, so that they survive a restart or a kill. `trial replay` repeats the
     /// last session
     #[arg(long, value_name = "DIR", value_parser = PathBufValueParser::new().try_map(folder))]
-    #[arg(conflicts_with = "check")]
+    #[arg(conflicts_with_all = ["check", "audit", "expectations"])]
     data: Option<PathBuf>,
     /// Write the bootstrap address to this file when the cluster is ready
     #[arg(long, value_name = "FILE")]
     ready_file: Option<PathBuf>,
+    /// Print {"bootstrap": ADDRESS, "control": ADDRESS} as the first line of standard output when the cluster is ready
+    #[arg(long)]
+    ready_json: bool,
     /// Stop after this time, such as 60s [default: on ctrl-c]
     #[arg(long = "for", value_name = "SPAN", value_parser = parse_span)]
     time: Option<Duration>,
@@ -71,6 +82,12 @@ pub(crate) struct Serve {
     /// verdict
     #[arg(long)]
     check: bool,
+    /// As --check, but a finding about the application also makes the exit code 1
+    #[arg(long)]
+    audit: bool,
+    /// With --audit, check a pipeline as `trial test` does, such as 'orders -> invoices: exactly-once'
+    #[arg(long = "expect", value_name = "PIPELINE", requires = "audit")]
+    expectations: Vec<Expectation>,
 }
 
 #[derive(Args)]
@@ -89,13 +106,25 @@ pub(crate) struct ReplayArguments {
     trace: bool,
 }
 
+impl Serve {
+    fn is_checked(&self) -> bool {
+        self.check || self.audit
+    }
+}
+
 pub(crate) fn serve(arguments: &Serve) -> miette::Result<Exit> {
     let data = arguments.data.as_deref().map(Folder::open).transpose().map_err(|error| miette!("{error}"))?;
     let mut header = requested_cluster(arguments, data.as_ref().and_then(Folder::header))?;
     let scenario = Scenario::parse_ground(&header.source, &header.scenario)?;
-    let first = bootstrap_address(&header.brokers).unwrap_or(ADDRESS);
+    let first = arguments.listen.or(bootstrap_address(&header.brokers)).unwrap_or(ADDRESS);
     let addresses: Vec<SocketAddr> = std::iter::once(first).chain(header.brokers.iter().copied()).collect();
     let listeners = listen(&addresses).map_err(in_use)?;
+    header.brokers = listeners.iter().map(TcpListener::local_addr).collect::<Result<_, _>>().into_diagnostic()?;
+    let first = header.brokers.remove(0);
+    let mut plan = Plan::default();
+    (plan.advertised_host, plan.is_audited) = (arguments.advertise.clone(), arguments.audit);
+    plan.expectations.clone_from(&arguments.expectations);
+    header.plan = plan.clone();
     let control = Control::listen(arguments.control)?;
     arguments.ready_file.as_deref().map_or(Ok(()), remove_stale)?;
     let (outside, hand, pace): (Box<dyn Outside>, _, _) = match data {
@@ -116,12 +145,12 @@ pub(crate) fn serve(arguments: &Serve) -> miette::Result<Exit> {
         print_stderr(&format!("resuming  the cluster in {}", folder.display()));
     }
     let Header { source, seed, brokers, epoch, .. } = header;
+    supervise(arguments, [first, control.address()?], &hand, &pace)?;
     control.start(hand.clone(), pace.clone());
-    supervise(arguments, first, &hand, &pace)?;
     // Whoever tests an application is served on, whatever the cluster has done.
     let options = Options { source, without_trace: true, to_the_end: true, ..Options::default() };
-    let gate = Gate { brokers, outside, is_checked: arguments.check, epoch };
-    let mut finished = trial::serve::run(&scenario, seed, &options, gate);
+    let gate = Gate { brokers, outside, is_checked: arguments.is_checked(), epoch };
+    let Judged { mut finished, audit, .. } = run_with(&scenario, seed, &options, gate, &plan);
     hand.end(&finished.run.digest).map_err(|error| {
         let help = "free some space in that folder and start again; it holds everything that was acknowledged";
         miette!(help = help, "the cluster stopped because its data cannot be saved: {error}")
@@ -134,10 +163,10 @@ pub(crate) fn serve(arguments: &Serve) -> miette::Result<Exit> {
     if folder.is_some() {
         print_stderr(&format!("replay    {}", finished.run.replay));
     }
-    if arguments.check {
+    if arguments.is_checked() {
         // A served run keeps no trace and may have no recording, so this is the only chance to list its invariants.
         print(&in_full(&finished));
-        return Ok(conclude(&finished, &findings(&finished.run, &finished.history)));
+        return Ok(conclude(&finished, &findings(&finished.run, &finished.history), audit.as_ref(), &plan));
     }
     for reason in finished.run.disappointments() {
         print_stderr(&format!("the simulated cluster misbehaved: {reason}"));
@@ -147,24 +176,27 @@ pub(crate) fn serve(arguments: &Serve) -> miette::Result<Exit> {
 
 /// The world that is asked for. What nobody says is as in the one that was kept, if there is one; what somebody says must be.
 fn requested_cluster(arguments: &Serve, kept: Option<&Header>) -> miette::Result<Header> {
-    let named = match (&arguments.scenario, kept) {
-        (Some(name), _) => read_served_scenario(name, &arguments.settings)?,
-        (None, Some(kept)) if arguments.settings.is_empty() => NamedScenario {
+    let NamedScenario { source, mut scenario } = match kept {
+        Some(kept) if arguments.scenario.is_none() && arguments.settings.is_empty() => NamedScenario {
             source: kept.source.clone(),
             scenario: Scenario::parse_ground(&kept.source, &kept.scenario)?,
         },
-        (None, _) => {
-            let mut settings = arguments.settings.iter();
-            let text = settings.try_fold(PLAIN.to_owned(), |text, setting| setting.apply("the cluster", &text))?;
-            NamedScenario { source: "the cluster".into(), scenario: Scenario::parse_ground("the cluster", &text)? }
-        }
+        _ => served_scenario(arguments.scenario.as_deref(), &arguments.settings)?,
     };
-    let NamedScenario { source, scenario } = named;
+    if arguments.audit {
+        let mut plan = Plan::default();
+        plan.expectations.clone_from(&arguments.expectations);
+        plan.complete(&mut scenario);
+    }
     let seed = arguments.seed.or(kept.map(|kept| kept.seed)).or(scenario.seed).unwrap_or(SEED_DEFAULT);
     let first = arguments.listen.or_else(|| bootstrap_address(&kept?.brokers)).unwrap_or(ADDRESS);
-    let brokers = broker_addresses(first, scenario.cluster.brokers)?;
+    let brokers = match first.port() {
+        // A kept cluster must be at the same addresses in each session.
+        0 if arguments.data.is_none() => vec![first; scenario.cluster.brokers as usize],
+        _ => broker_addresses(first, scenario.cluster.brokers)?,
+    };
     let Some(kept) = kept else {
-        return Ok(Header::new(scenario.to_toml(), source, seed, brokers, arguments.check, now()));
+        return Ok(Header::new(scenario.to_toml(), source, seed, brokers, arguments.is_checked(), now()));
     };
     let is_same = Scenario::parse_ground(&kept.source, &kept.scenario)? == scenario;
     if !is_same || kept.seed != seed || kept.brokers != brokers {
@@ -174,6 +206,25 @@ fn requested_cluster(arguments: &Serve, kept: Option<&Header>) -> miette::Result
         ));
     }
     Ok(kept.clone())
+}
+
+/// The named scenario, or three brokers.
+pub(super) fn served_scenario(name: Option<&str>, settings: &[Setting]) -> miette::Result<NamedScenario> {
+    if let Some(name) = name {
+        return read_served_scenario(name, settings);
+    }
+    let text = settings.iter().try_fold(PLAIN.to_owned(), |text, setting| setting.apply("the cluster", &text))?;
+    Ok(NamedScenario { source: "the cluster".into(), scenario: Scenario::parse_ground("the cluster", &text)? })
+}
+
+fn parse_host(text: &str) -> Result<String, String> {
+    let is_name =
+        (1..=253).contains(&text.len()) && text.chars().all(|c| c.is_ascii_alphanumeric() || "-._".contains(c));
+    if is_name || text.parse::<IpAddr>().is_ok() {
+        Ok(text.into())
+    } else {
+        Err("expected a host name or an IP address, without a port".into())
+    }
 }
 
 /// The address that leads to any broker has the port before those that lead to one each.
@@ -213,7 +264,7 @@ fn remove_stale(file: &Path) -> miette::Result<()> {
 
 /// Says when the cluster is ready and when it is late, and ends it.
 #[allow(clippy::disallowed_methods, reason = "a served world lasts in the real one")]
-fn supervise(arguments: &Serve, listen: SocketAddr, hand: &Hand, pace: &Pace) -> miette::Result<()> {
+fn supervise(arguments: &Serve, [listen, control]: [SocketAddr; 2], hand: &Hand, pace: &Pace) -> miette::Result<()> {
     // Until the cluster is ready it hears nobody, and has nothing to lose: a signal ends the process. So does a second one.
     let (ends_at_once, is_signalled) = (Arc::new(AtomicBool::new(true)), Arc::new(AtomicBool::new(false)));
     for signal in [SIGINT, SIGTERM] {
@@ -221,12 +272,15 @@ fn supervise(arguments: &Serve, listen: SocketAddr, hand: &Hand, pace: &Pace) ->
         flag::register(signal, is_signalled.clone()).into_diagnostic()?;
     }
     let (hand, pace, time) = (hand.clone(), pace.clone(), arguments.time);
-    let ready = arguments.ready_file.clone();
+    let (ready, prints_json) = (arguments.ready_file.clone(), arguments.ready_json);
     std::thread::spawn(move || {
         // The first answer comes when the cluster has formed.
         while hand.ask(Command::Status).is_err() {}
         ends_at_once.store(false, Ordering::SeqCst);
         print_stderr(&format!("ready     clients connect to {listen}"));
+        if prints_json {
+            print(&format!("{}\n", serde_json::json!({ "bootstrap": listen, "control": control })));
+        }
         if let Some(file) = ready
             && let Err(error) = write_file(&file, format!("{listen}\n").as_bytes())
         {
@@ -250,12 +304,12 @@ fn supervise(arguments: &Serve, listen: SocketAddr, hand: &Hand, pace: &Pace) ->
 
 pub(crate) fn replay(arguments: &ReplayArguments) -> miette::Result<Exit> {
     let (outside, header, then) = Replay::read(&arguments.recording).map_err(|error| miette!("{error}"))?;
-    let Header { scenario, source, seed, brokers, is_checked, epoch, .. } = header;
+    let Header { scenario, source, seed, brokers, is_checked, epoch, plan, .. } = header;
     let scenario = Scenario::parse_ground(&source, &scenario)?;
     let difference = outside.difference();
     let options = Options { source, plant: arguments.plant, to_the_end: true, ..Options::default() };
     let gate = Gate { brokers, outside: Box::new(outside), is_checked, epoch };
-    let mut finished = trial::serve::run(&scenario, seed, &options, gate);
+    let Judged { mut finished, audit, .. } = run_with(&scenario, seed, &options, gate, &plan);
     finished.run.replay = replay_line(&arguments.recording, arguments.plant);
     let findings = findings(&finished.run, &finished.history);
     print(&if arguments.trace { in_full(&finished) } else { overview(&finished, &findings) });
@@ -269,8 +323,13 @@ pub(crate) fn replay(arguments: &ReplayArguments) -> miette::Result<Exit> {
     if let Some(folder) = &arguments.report {
         let page = write_report(folder, &finished.run, &finished.history)?;
         print(&format!("report    {}\n", page.display()));
+        if let Some(audit) = audit.as_ref().filter(|audit| audit.traffic.has_clients()) {
+            let page = folder.join("clients.html");
+            write_file(&page, audit::report::page("The external clients", audit, &[]).as_bytes())?;
+            print(&format!("clients   {}\n", page.display()));
+        }
     }
-    Ok(conclude(&finished, &findings))
+    Ok(conclude(&finished, &findings, audit.as_ref(), &plan))
 }
 
 /// Scenario and seed alone do not repeat what real clients did.
@@ -279,7 +338,18 @@ fn replay_line(folder: &Path, plant: Option<Bug>) -> String {
     format!("{} replay {}{plant}", program(), quoted(folder.display()))
 }
 
-fn conclude(finished: &Finished, findings: &[Finding]) -> Exit {
+/// The verdict on the application comes first, and counts only if the plan says so.
+fn conclude(finished: &Finished, findings: &[Finding], audit: Option<&Audit>, plan: &Plan) -> Exit {
+    let has_failed = audit.is_some_and(|audit| !audit.has_passed());
+    if let Some(audit) = audit.filter(|audit| audit.traffic.has_clients() || has_failed) {
+        let (summary, text) = (audit::report::summary(audit), audit::report::text(audit));
+        let verdict = match (has_failed, plan.is_audited) {
+            (true, true) => "FAILED",
+            (true, false) => "has findings, which change the exit code only with --audit",
+            (false, _) => "has no findings",
+        };
+        print(&format!("\nThe application {verdict}: {summary}\n{text}\nThe cluster:"));
+    }
     print(&reports::conclusion(&finished.run, findings));
-    if finished.is_as_expected() { Exit::AsExpected } else { Exit::NotAsExpected }
+    if finished.is_as_expected() && !(has_failed && plan.is_audited) { Exit::AsExpected } else { Exit::NotAsExpected }
 }

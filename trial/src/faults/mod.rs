@@ -23,7 +23,7 @@ pub(crate) use disk::restart_if_failed;
 use evidence::{Recorder, What};
 use model::Time;
 pub(crate) use node::start_if_allowed;
-use scenarios::{Fault, FaultKind, Moment, Selector, Sleep, When};
+use scenarios::{Fault, FaultKind, Moment, NodeFault, Selector, Sleep, When};
 use sim::{DiskState, Stream, Streams, World};
 
 use crate::faults::operator::{Job, Operator};
@@ -82,6 +82,8 @@ struct PlannedFault {
     until: Time,
     /// Without a length of its own it ends then, with its phase; none: with the run.
     ends: Option<Time>,
+    /// Whether it has ever had a target; none before it is first injected.
+    has_hit: Option<bool>,
 }
 
 enum Action {
@@ -206,7 +208,7 @@ impl Faults {
                 }
             };
             let is_late = matches!(fault.when, When::Every { .. }) && first > until;
-            driver.faults.push(PlannedFault { fault: fault.clone(), stream, until: zero + until, ends });
+            driver.faults.push(PlannedFault { fault: fault.clone(), stream, until: zero + until, ends, has_hit: None });
             if !is_late {
                 driver.plan(zero + first, Action::Begin(index));
             }
@@ -340,29 +342,76 @@ impl Faults {
         nodes.heal();
     }
 
-    /// Begins a fault that is not in the scenario.
-    pub(crate) fn begin_now(&mut self, fault: Fault, nodes: &mut Nodes, view: &ClusterView) {
-        let index = self.faults.len();
+    /// Begins a fault that is not in the scenario, and returns its id.
+    ///
+    /// # Errors
+    /// If it would hit no node, or if its end and that of another fault would cancel each other.
+    pub(crate) fn begin_now(&mut self, fault: Fault, nodes: &mut Nodes, view: &ClusterView) -> Result<u32, String> {
+        let (index, id) = (self.faults.len(), self.next_id);
         let stream = nodes.world.stream(&format!("faults/by hand/{index}"));
-        self.faults.push(PlannedFault { fault, stream, until: nodes.world.now(), ends: None });
-        self.begin(index, nodes, view);
-    }
-
-    /// Ends every fault that goes on; others may still begin.
-    pub(crate) fn end_all(&mut self, nodes: &mut Nodes, view: &ClusterView) {
-        for id in self.active.keys().copied().collect::<Vec<_>>() {
-            match self.active.get_mut(&id) {
-                Some((_, Undo::Node(undo))) => undo.finish_now(nodes, &self.recorder),
-                Some((_, Undo::Network(undo))) => undo.finish_now(nodes),
-                _ => {}
+        let stops = matches!(&fault.kind, FaultKind::Node(fault) if !matches!(fault, NodeFault::Reconfigure(_)));
+        for (_, selector) in fault.kind.selectors() {
+            let mut members = select(selector, nodes.roles(), &|member| nodes.is_up(member), view, &mut stream.clone());
+            members.retain(|&member| !(stops && nodes.roles()[member] == Role::Gateway));
+            if members.is_empty() {
+                return Err(format!("\"{selector}\" selects no node now, so the fault would have no effect"));
             }
-            self.end(id, nodes, view);
+            if let Some(&member) = members.iter().find(|&&member| stops && !nodes.is_up(member)) {
+                return Err(format!("{} is already down or paused; end that fault first", nodes.node(member).name()));
+            }
+        }
+        self.faults.push(PlannedFault { fault, stream, until: nodes.world.now(), ends: None, has_hit: None });
+        self.begin(index, nodes, view);
+        match self.faults[index].has_hit.take() {
+            Some(true) => Ok(id),
+            _ => {
+                self.end_one(id, nodes, view);
+                Err("the fault has no effect on the cluster as it is now".into())
+            }
         }
     }
 
-    /// Describes the active faults.
-    pub(crate) fn active_faults(&self) -> Vec<String> {
-        self.active.values().map(|(index, _)| self.faults[*index].fault.kind.to_string()).collect()
+    /// An id for a fault that is injected elsewhere.
+    pub(crate) fn take_id(&mut self) -> u32 {
+        self.next_id += 1;
+        self.next_id - 1
+    }
+
+    /// Ends every active fault, and all repetitions. Single faults that are still to come stay.
+    pub(crate) fn end_all(&mut self, nodes: &mut Nodes, view: &ClusterView) {
+        let repeats = |fault: usize| matches!(self.faults[fault].fault.when, When::Every { .. });
+        self.waiting.retain(|waiting| !repeats(waiting.fault));
+        self.schedule.retain(|_, action| match action {
+            Action::Begin(fault)
+            | Action::AwaitElection { fault, .. }
+            | Action::LookForWrites(AwaitingWrites { fault, .. }) => !repeats(*fault),
+            Action::Note(_) | Action::Step(_) | Action::End(_) | Action::Sleep(_) | Action::Wake(_) => true,
+        });
+        for id in self.active.keys().copied().collect::<Vec<_>>() {
+            self.end_one(id, nodes, view);
+        }
+    }
+
+    /// False if no such fault is active.
+    pub(crate) fn end_one(&mut self, id: u32, nodes: &mut Nodes, view: &ClusterView) -> bool {
+        match self.active.get_mut(&id) {
+            Some((_, Undo::Node(undo))) => undo.finish_now(nodes, &self.recorder),
+            Some((_, Undo::Network(undo))) => undo.finish_now(nodes),
+            Some(_) => {}
+            None => return false,
+        }
+        self.end(id, nodes, view);
+        true
+    }
+
+    /// Describes the active faults, by their ids.
+    pub(crate) fn active_faults(&self) -> BTreeMap<u32, String> {
+        self.active.iter().map(|(id, (index, _))| (*id, self.faults[*index].fault.kind.to_string())).collect()
+    }
+
+    /// The scenario's faults that were injected and never had a target.
+    pub(crate) fn without_effect(&self) -> impl Iterator<Item = &FaultKind> {
+        self.faults.iter().filter(|planned| planned.has_hit == Some(false)).map(|planned| &planned.fault.kind)
     }
 
     fn plan(&mut self, time: Time, action: Action) {
@@ -419,7 +468,7 @@ impl Faults {
 
     fn inject(&mut self, index: usize, chosen: Option<Vec<usize>>, nodes: &mut Nodes, view: &ClusterView) {
         let now = nodes.world.now();
-        let PlannedFault { fault, stream, ends, .. } = &mut self.faults[index];
+        let PlannedFault { fault, stream, ends, has_hit, .. } = &mut self.faults[index];
         let lasts = fault.lasts.map(|lasts| draw(lasts, stream));
         let kind = fault.kind.clone();
         let mut context = FaultContext { nodes, view, stream, recorder: &self.recorder, chosen };
@@ -439,6 +488,7 @@ impl Faults {
         };
         let id = self.next_id;
         self.next_id += 1;
+        *has_hit = (*has_hit).max(Some(!targets.is_empty()));
         let targets = if targets.is_empty() { NO_TARGET.to_owned() } else { targets.join(", ") };
         nodes.world.note(What::FaultBegan { id, text: format!("{kind}: {targets}") });
         if let Some(job) = job {

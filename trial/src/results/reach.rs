@@ -102,14 +102,18 @@ impl Reached {
         // A run that was cut short has lost nothing that it could know of.
         let Some(last) = last else { return };
         let in_the_end = read_by(history, &[last].into());
-        let (safe, lost): (Vec<u32>, Vec<u32>) = acked(history).partition(|&record| in_the_end[record as usize]);
-        for _ in lost {
+        let (safe, missing): (Vec<_>, Vec<_>) = acked(history).partition(|&(record, _)| in_the_end[record as usize]);
+        let is_deleted = |&(record, offset): &(u32, i64)| {
+            let holes = history.holes.get(&history.records.key(record));
+            holes.is_some_and(|holes| holes.iter().any(|&(from, to)| (from..to).contains(&offset)))
+        };
+        for _ in missing.iter().filter(|missing| !is_deleted(missing)) {
             self.note(Reach::AckedRecordLost);
         }
         let has_all = |processes: &BTreeSet<u64>| {
             let (read, keys) = (read_by(history, processes), assigned_to(history, processes));
-            let mut wanted = safe.iter().filter(|&&record| keys.contains(&history.records.key(record)));
-            wanted.all(|&record| read[record as usize])
+            let mut wanted = safe.iter().filter(|&&(record, _)| keys.contains(&history.records.key(record)));
+            wanted.all(|&(record, _)| read[record as usize])
         };
         if !readers.is_empty() && readers.iter().all(has_all) {
             self.note(Reach::AllRead);
@@ -133,11 +137,11 @@ fn rows_of<'a>(history: &'a Table, processes: &BTreeSet<u64>) -> impl Iterator<I
     history.rows().iter().filter(move |row| numbers.contains(&row.process))
 }
 
-/// Records that their producers were told an offset of.
-fn acked(history: &Table) -> impl Iterator<Item = u32> {
+/// The records that were acknowledged with an offset, and that offset.
+fn acked(history: &Table) -> impl Iterator<Item = (u32, i64)> {
     let answered = history.rows().iter().filter(|row| row.kind == Kind::Send && row.outcome == Outcome::Ok);
     let sent = answered.flat_map(|row| history.sends(row));
-    sent.filter(|sent| sent.offset().is_some()).map(|sent| sent.record)
+    sent.filter_map(|sent| Some((sent.record, sent.offset()?)))
 }
 
 /// By record: did one of these read it?

@@ -30,7 +30,7 @@ pub(crate) struct Workload {
     pub(crate) faults: Faults,
     pub(super) operator: Operator,
     pub(super) changes: Changes,
-    pub(super) context: WorkloadContext,
+    pub(crate) context: WorkloadContext,
     /// Tells the consumers up to which offsets they must read before they stop.
     pub(super) consumer_ends: watch::Sender<EndOffsets>,
     /// The same for each pipeline of the scenario.
@@ -108,10 +108,10 @@ impl Workload {
         Some(view)
     }
 
-    /// Begins a fault that is not in the scenario.
-    pub(crate) fn inject(&mut self, simulation: &Simulation, fault: Fault, view: &ClusterView) {
+    /// Begins a fault that is not in the scenario. See [`Faults::begin_now`].
+    pub(crate) fn inject(&mut self, simulation: &Simulation, fault: Fault, view: &ClusterView) -> Result<u32, String> {
         simulation.monitor.expect_fault(&fault);
-        self.faults.begin_now(fault, &mut self.nodes, view);
+        self.faults.begin_now(fault, &mut self.nodes, view)
     }
 
     /// Ends the workload before the scenario's time is up.

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use evidence::{Action, History, MicroOperation, Outcome, Table};
+use evidence::history::Kind;
+use evidence::{History, MicroOperation, Outcome, Table};
 use invariants::{Verdict, Watch};
 use model::{Time, TopicId, coverage};
 use reports::{Run, Stats};
@@ -25,7 +26,7 @@ pub(super) fn judge(
     wall: Duration,
 ) -> Finished {
     let (progress, observations) = outcome.value;
-    let Progress { topics, mut missed, workload, readers, has_consumer_slept, last_reader } = progress;
+    let Progress { topics, mut missed, workload, readers, has_consumer_slept, last_reader, external } = progress;
     let Observations { mut invariants, mut reached, violation, unexpected_stops, restores } = observations;
     missed.extend(unexpected_stops);
 
@@ -33,10 +34,7 @@ pub(super) fn judge(
     topics.iter().for_each(|(name, info)| invariants.name_topic(name, info.id));
     restores.into_iter().for_each(|(backup, restored)| history.forget_rolled_back(backup, restored));
     excuse_intended_losses(&mut history, scenario, clients, &invariants);
-    let table = invariants.table(&history).unwrap_or_else(|error| {
-        missed.push(format!("the client history is invalid and cannot be checked: {error}"));
-        Table::new(history.claims.clone())
-    });
+    let mut table = tabulate(&invariants, &history, &mut missed);
 
     let processes = |of: &[Processes]| of.iter().map(|one| one.lock().clone()).collect::<Vec<_>>();
     let consumers = processes(&readers.any);
@@ -48,11 +46,19 @@ pub(super) fn judge(
     }
     reached.judge_history(&table, last_reader, &processes(&readers.of_all));
 
-    let acknowledged = count_records(&history, |action| matches!(action, Action::Send(_)));
+    let sent = count_records(&history, Kind::Send);
     if let Some((start, end)) = workload {
-        missed.extend(bounds::missed(&scenario.expect, &outcome.entries, start, end, acknowledged));
+        missed.extend(bounds::missed(&scenario.expect, &outcome.entries, start, end, sent));
     }
     missed.extend(bounds::missed_by_consumers(&scenario.expect, || Records::of(&history, &consumers, last_reader)));
+
+    // Only now, because the scenario's expectations are about its own clients.
+    if let Some(external) = external.filter(|external| !external.operations.is_empty()) {
+        invariants.lower_acks(external.claims.acks);
+        history.claims = invariants.claims();
+        history.merge(external.operations);
+        table = tabulate(&invariants, &history, &mut missed);
+    }
 
     let run = Run {
         scenario: scenario.clone(),
@@ -70,11 +76,18 @@ pub(super) fn judge(
             simulated: outcome.world_time.since(Time::ZERO),
             wall,
             events: outcome.events,
-            acknowledged,
-            consumed: count_records(&history, |action| matches!(action, Action::Poll(_))),
+            acknowledged: count_records(&history, Kind::Send) + count_transactional_sends(&history),
+            consumed: count_records(&history, Kind::Poll),
         },
     };
     Finished { run, history, violation, tally: outcome.tally, recording: outcome.recording, consumers, last_reader }
+}
+
+fn tabulate(invariants: &Watch, history: &History, missed: &mut Vec<String>) -> Table {
+    invariants.table(history).unwrap_or_else(|error| {
+        missed.push(format!("the client history is invalid and cannot be checked: {error}"));
+        Table::new(history.claims.clone())
+    })
 }
 
 /// Edits the history so that intended losses do not count, here or when `trial check` judges its export.
@@ -106,14 +119,22 @@ fn with_topic_names(mut verdicts: Vec<Verdict>, topics: &BTreeMap<TopicId, Strin
 }
 
 /// The number of records in the successful operations of one kind.
-fn count_records(history: &History, is_wanted: impl Fn(&Action) -> bool) -> u64 {
-    let successful = history.operations.iter().filter(|line| line.outcome == Outcome::Ok && is_wanted(&line.action));
-    let records = successful.flat_map(|line| line.action.micro_operations()).map(|micro| match micro {
+fn count_records(history: &History, kind: Kind) -> u64 {
+    let records = successful(history, kind).map(|micro| match micro {
         MicroOperation::Send { .. } => 1,
         MicroOperation::Poll => 0,
         MicroOperation::Polled(records) => records.values().map(Vec::len).sum::<usize>() as u64,
     });
     records.sum()
+}
+
+fn count_transactional_sends(history: &History) -> u64 {
+    successful(history, Kind::Txn).filter(|micro| matches!(micro, MicroOperation::Send { .. })).count() as u64
+}
+
+fn successful(history: &History, kind: Kind) -> impl Iterator<Item = &MicroOperation> {
+    let lines = history.operations.iter().filter(move |line| line.outcome == Outcome::Ok && line.action.kind() == kind);
+    lines.flat_map(|line| line.action.micro_operations())
 }
 
 fn replay_command(options: &Options, seed: u64) -> String {

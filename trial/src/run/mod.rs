@@ -17,11 +17,12 @@ mod monitor;
 pub(crate) mod recover;
 pub(crate) mod setup;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use client::TopicInfo;
-use evidence::Recorder;
+use evidence::{History, Recorder};
 use model::{Bug, Planted, Time, Timestamp};
 use scenarios::{Scenario, Setting};
 use sim::{WORLD_EPOCH, World};
@@ -30,6 +31,7 @@ use self::drive::Workload;
 pub use self::judge::quoted;
 use self::monitor::{Monitor, Observations};
 use crate::results::{Finished, bounds};
+use crate::view::ClusterView;
 use crate::workload::clients::Readers;
 use crate::{cluster, old};
 
@@ -69,7 +71,7 @@ pub fn run(scenario: &Scenario, seed: u64, options: &Options) -> Finished {
 pub(crate) enum Clients {
     /// Only those of the scenario.
     Simulated,
-    /// External ones too. Their requests are not in the history, and their clocks read `epoch` when the run starts.
+    /// External ones too. They write no trace events, and their clocks read `epoch` when the run starts.
     External { epoch: Timestamp },
 }
 
@@ -94,6 +96,8 @@ struct Progress {
     has_consumer_slept: bool,
     /// The history process that read every record at the end, if it finished.
     last_reader: Option<u64>,
+    /// What external clients did, if it is known.
+    external: Option<History>,
 }
 
 /// Runs `steps` in a new simulation and judges the run. An error from them counts as a failed expectation.
@@ -120,6 +124,22 @@ pub(crate) fn simulate(
 }
 
 impl Simulation {
+    pub(crate) fn view(&self) -> ClusterView {
+        self.monitor.view()
+    }
+
+    /// Notes a failed expectation.
+    pub(crate) fn miss(&mut self, sentence: String) {
+        self.progress.missed.push(sentence);
+    }
+
+    /// Adds the history of external clients, which have used these topics, to what is judged.
+    pub(crate) fn add_external_clients(&mut self, history: History, topics: &BTreeSet<Arc<str>>) {
+        let used = self.monitor.topics().into_iter().filter(|(name, _)| topics.contains(name.as_str()));
+        used.for_each(|(name, id)| self.monitor.name_topic(&name, id));
+        self.progress.external = Some(history);
+    }
+
     /// Runs `steps` until they finish, an invariant is violated, or the time limit passes.
     async fn execute(
         mut self,

@@ -42,7 +42,7 @@ pub(crate) async fn start_cluster(simulation: &mut Simulation, mut plans: Vec<Pl
 
     let (servers, wanted) = (bootstrap.clone(), scenario.topics.clone());
     let create = move |host| create_topics(host, servers.clone(), wanted.clone());
-    let topics = tasks::run(world, "admin", STARTUP_MAX, create)
+    let topics = tasks::run(world, tasks::ADMIN, STARTUP_MAX, create)
         .await
         .ok_or_else(|| format!("the cluster did not start and create its topics within {} s", STARTUP_MAX.as_secs()))?;
     topics.iter().for_each(|(name, info)| monitor.name_topic(name, info.id));

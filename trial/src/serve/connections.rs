@@ -5,10 +5,10 @@
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind, Read, Write};
-use std::net::{Shutdown, TcpStream};
-use std::sync::Arc;
+use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::{Arc, OnceLock};
 use std::thread::Builder;
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use bytes::Bytes;
 use parking_lot::{Condvar, Mutex};
 use rustix::net::sockopt::set_socket_linger;
 
-use super::{Input, WINDOW};
+use super::{Input, SERIAL_BITS, WINDOW};
 
 /// More than a test has open at once, and fewer than the 1,024 files that a login shell allows.
 const CONNECTIONS_MAX: usize = 1_000;
@@ -31,6 +31,27 @@ pub(super) struct Connections {
     connections: Mutex<BTreeMap<u32, Connection>>,
     next: AtomicU32,
     inputs: Sender<Input>,
+    pub(super) processes: Processes,
+}
+
+/// Tells the audit which process of the application has opened a connection.
+#[derive(Clone, Default)]
+pub struct Processes(Arc<OnceLock<ProcessOf>>);
+
+type ProcessOf = Box<dyn Fn(SocketAddr) -> u32 + Send + Sync>;
+
+impl Processes {
+    /// `process_of` gets a client's address, and returns a number from 1 to 4,095, or zero if it is not known. Only
+    /// the first call has an effect.
+    pub fn identify_with(&self, process_of: impl Fn(SocketAddr) -> u32 + Send + Sync + 'static) {
+        self.0.get_or_init(|| Box::new(process_of));
+    }
+
+    fn number(&self, serial: u32, stream: &TcpStream) -> u32 {
+        let Some(process_of) = self.0.get() else { return serial };
+        let process = stream.peer_addr().map_or(0, process_of);
+        process.checked_mul(1 << SERIAL_BITS).unwrap_or(0) | (serial % (1 << SERIAL_BITS))
+    }
 }
 
 struct Connection {
@@ -62,7 +83,7 @@ pub(super) fn thread(name: &str) -> Builder {
 
 impl Connections {
     pub(super) fn new(inputs: Sender<Input>) -> Connections {
-        Connections { connections: Mutex::default(), next: AtomicU32::new(1), inputs }
+        Connections { connections: Mutex::default(), next: AtomicU32::new(1), inputs, processes: Processes::default() }
     }
 
     pub(super) fn send(&self, connection: u32, out: Out) {
@@ -99,7 +120,7 @@ impl Connections {
         stream.set_nonblocking(false)?;
         stream.set_nodelay(true)?;
         stream.set_write_timeout(Some(PATIENCE))?;
-        let connection = self.next.fetch_add(1, Ordering::Relaxed);
+        let connection = self.processes.number(self.next.fetch_add(1, Ordering::Relaxed), &stream);
         let socket = Arc::new(Socket { stream, flow: Mutex::default(), changed: Condvar::new() });
         let (outgoing, out) = channel();
         self.connections.lock().insert(connection, Connection { socket: socket.clone(), outgoing });

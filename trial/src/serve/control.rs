@@ -7,8 +7,13 @@ use miette::Diagnostic;
 use scenarios::{Fault, Scenario, Span, Topic};
 use serde_json::json;
 
-use crate::nodes::{Nodes, Role};
+use super::wire::Armed;
+use crate::nodes::Role;
+use crate::run::drive::Workload;
 use crate::view::ClusterView;
+use crate::workload::pipeline::transactional_id;
+
+const TRANSACTION_COORDINATOR: &str = "transaction coordinator of ";
 
 /// Reads a fault such as `crash leader of orders/0`, or `slow { of = "broker 1", latency = "200ms" }`.
 ///
@@ -20,6 +25,7 @@ pub(super) fn fault(
     scenario: &Scenario,
     view: &ClusterView,
 ) -> Result<Fault, String> {
+    let words = &with_transaction_coordinators(words, scenario, view)?;
     let mut base = Scenario { faults: Vec::new(), changes: Vec::new(), ..scenario.clone() };
     base.topics = topics(view);
     // Nobody here reads what is not there any more.
@@ -54,16 +60,28 @@ pub(super) fn fault(
                 let told = error.to_string();
                 let told = told.split_once(": ").map_or(told.as_str(), |(_place, what)| what).to_owned();
                 let is_known = !told.contains(&format!("unknown key `{key}`"));
-                if first.is_none() || is_known {
-                    first = Some(format!("{told}{help}"));
-                }
                 if is_known {
-                    break;
+                    return Err(format!("{told}{help}"));
                 }
+                first.get_or_insert(format!("{told}{help}; or drop, delay, fail or move, as docs/serve.md shows"));
             }
         }
     }
     Err(first.unwrap_or_else(|| "no fault given; for example: crash leader of orders/0".into()))
+}
+
+/// Replaces each `transaction coordinator of ID` by its broker. A scenario can only name those of its pipelines.
+fn with_transaction_coordinators(words: &str, scenario: &Scenario, view: &ClusterView) -> Result<String, String> {
+    let mut parts = words.split(TRANSACTION_COORDINATOR);
+    let first = parts.next().unwrap_or_default().to_owned();
+    parts.try_fold(first, |before, part| {
+        let (name, rest) = part.split_at(part.find(['"', ' ']).unwrap_or(part.len()));
+        let is_pipeline = scenario.pipelines.iter().any(|pipeline| pipeline.name == name);
+        let broker = view.transaction_coordinator(&if is_pipeline { transactional_id(name, 1) } else { name.into() });
+        let broker =
+            broker.ok_or_else(|| format!("{name:?} has no transaction coordinator now; start its producer first"))?;
+        Ok(format!("{before}broker {broker}{rest}"))
+    })
 }
 
 /// The topics that are there now, as a scenario declares them.
@@ -83,8 +101,15 @@ fn topics(view: &ClusterView) -> Vec<Topic> {
     topics.into_values().collect()
 }
 
-/// How the cluster stands, as JSON.
-pub(super) fn status(nodes: &Nodes, view: &ClusterView, brokers: &[SocketAddr], faults: &[String]) -> String {
+/// How the cluster stands, as JSON. `id` is that of the fault that a command has just injected.
+pub(super) fn status(
+    workload: &Workload,
+    view: &ClusterView,
+    brokers: &[SocketAddr],
+    armed: &[Armed],
+    id: Option<u32>,
+) -> String {
+    let (nodes, faults) = (&workload.nodes, workload.faults.active_faults());
     let state = |member: usize| match (nodes.is_running(member), nodes.is_up(member)) {
         (false, _) => "down",
         (true, false) => "paused",
@@ -108,11 +133,17 @@ pub(super) fn status(nodes: &Nodes, view: &ClusterView, brokers: &[SocketAddr], 
         })
     });
     let seconds = nodes.world.now().0 as f64 / 1e9;
-    json!({
+    let listed = |id: u32, fault: &str| json!({ "id": id, "fault": fault });
+    let mut status = json!({
         "world_seconds": seconds,
         "nodes": servers.collect::<Vec<_>>(),
         "partitions": partitions.collect::<Vec<_>>(),
-        "faults": faults,
-    })
-    .to_string()
+        "faults": faults.values().collect::<Vec<_>>(),
+        "active": faults.iter().map(|(id, fault)| listed(*id, fault)).collect::<Vec<_>>(),
+        "armed": armed.iter().map(|armed| listed(armed.id, &armed.words)).collect::<Vec<_>>(),
+    });
+    if let Some(id) = id {
+        status["id"] = id.into();
+    }
+    status.to_string()
 }

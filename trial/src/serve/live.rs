@@ -15,10 +15,10 @@ use model::Timestamp;
 use parking_lot::Mutex;
 use sim::Knock;
 
-use super::connections::{Connections, Out, thread};
+use super::connections::{Connections, Out, Processes, thread};
 use super::port::Port;
 use super::recording::{Header, Recorder, RecordingError, Sent};
-use super::{Command, Input, Output, Outside, TICK};
+use super::{Command, Input, Output, Outside, Signal, TICK};
 
 /// A world that is so late has lost the pace.
 const LATE: Duration = Duration::from_millis(250);
@@ -53,6 +53,7 @@ pub struct Live {
     knocks: Vec<Knock>,
     given: Receiver<Vec<Input>>,
     connections: Arc<Connections>,
+    signals: Option<Sender<Signal>>,
     shared: Arc<Shared>,
 }
 
@@ -123,7 +124,7 @@ impl Live {
             .spawn(move || keep_time(&asked, &come, &give, &own, update_ports))
             .map_err(ServeError::Thread)?;
         let hand = Hand { inputs, shared: shared.clone() };
-        Ok((Live { ticks, knocks: Vec::new(), given, connections, shared }, hand, pace))
+        Ok((Live { ticks, knocks: Vec::new(), given, connections, signals: None, shared }, hand, pace))
     }
 }
 
@@ -183,6 +184,10 @@ impl Outside for Live {
         self.until_with(tick, Vec::new())
     }
 
+    fn signal(&mut self, signal: Signal) {
+        let _nobody_listens = self.signals.as_ref().map(|signals| signals.send(signal));
+    }
+
     fn send(&mut self, tick: u64, output: Output) {
         // What a client knows is known after a crash, too.
         if Sent::of(&output).is_some_and(|sent| !self.shared.record(|recorder| recorder.sent(tick, sent))) {
@@ -204,6 +209,16 @@ impl Outside for Live {
 }
 
 impl Live {
+    pub(super) fn signals(&mut self) -> Receiver<Signal> {
+        let (sender, signals) = channel();
+        self.signals = Some(sender);
+        signals
+    }
+
+    pub(super) fn processes(&self) -> Processes {
+        self.connections.processes.clone()
+    }
+
     /// The cluster cannot be saved: nothing more is sent, the run ends, and [`Hand::end`] returns the error.
     pub(super) fn fail(&self, error: RecordingError) {
         *self.shared.record.lock() = Record::Failed(error);
@@ -235,6 +250,11 @@ impl Hand {
         let over = || "no response from the simulation; the run may have ended".to_owned();
         self.inputs.send(Input::Asked { number, command }).map_err(|_| over())?;
         answer.recv_timeout(Duration::from_secs(10)).unwrap_or_else(|_| Err(over()))
+    }
+
+    /// Ends the run, and does not wait for that.
+    pub fn stop(&self) {
+        let _it_has_ended = self.inputs.send(Input::STOP);
     }
 
     /// The run is over, with this digest: nothing more is written down.

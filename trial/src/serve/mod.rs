@@ -7,25 +7,40 @@
 //!                                  recording ───────▶ replay
 //! ```
 //! The simulation takes external input only at ticks, which `live` paces by real time. So the same inputs at the same
-//! ticks reproduce the run exactly. `session` runs the scenario, and executes commands with the help of `control`.
+//! ticks reproduce the run exactly. `session` runs the scenario and executes commands: `words` and `control` parse a
+//! fault, and the `injector` begins it, or arms it on the `wire`. Each `proxy` of the gateway shows its frames to the
+//! tap of the crate `audit`, which judges the application by them and by the `final_read`.
+//!
+//! A `plan` with a test adds the `director`, with its `feed` and its `generated` faults. `served` runs all of this in a
+//! thread of the caller.
 //!
 //! With `--data`, `persistent` sits between the gateway and `live`. It saves the simulated disks (`folder`, `disks`)
 //! before a response leaves, and the next session starts its servers on them (`resume`).
 
 mod connections;
 mod control;
+mod director;
 mod disks;
+mod feed;
+mod final_read;
 mod folder;
 mod frame;
 mod gateway;
+mod generated;
+mod injector;
 mod live;
 mod migration;
 mod persistent;
+mod plan;
 mod port;
+mod proxy;
 mod recording;
 mod replay;
 mod resume;
+mod served;
 mod session;
+mod wire;
+mod words;
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -36,20 +51,27 @@ use scenarios::Span;
 use serde::{Deserialize, Serialize};
 use sim::{Knock, Node};
 
+pub use self::connections::Processes;
 pub use self::disks::Stored;
 pub use self::folder::Folder;
 pub use self::live::{Hand, Live, Pace, ServeError, listen, now};
 pub use self::migration::Contents;
 pub use self::persistent::Kept;
+pub use self::plan::{FaultProfile, Feed, Plan, ScheduledFault, Signal, TestPlan};
 pub use self::recording::{Header, Recorded, RecordingError};
 pub use self::replay::{Difference, Replay};
-pub use self::session::run;
+pub use self::served::{Served, with_cluster};
+pub use self::session::{Judged, run, run_with};
 
 /// Simulated time between two polls for external input.
 pub(crate) const TICK: Duration = Duration::from_millis(1);
 
 /// Bytes that may be in flight on one connection in each direction, before the sender has to wait.
 pub(crate) const WINDOW: usize = 1 << 20;
+
+/// In a test, only these low bits of a connection's number count the connections. The others are the number of the
+/// process that opened it.
+pub(crate) const SERIAL_BITS: u32 = 20;
 
 /// External input. Connections are numbered.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -143,6 +165,9 @@ pub trait Outside: Send {
     fn until(&mut self, tick: u64) -> Vec<Input>;
 
     fn send(&mut self, tick: u64, output: Output);
+
+    /// Only a session with a [`TestPlan`] needs to act on these.
+    fn signal(&mut self, _signal: Signal) {}
 
     /// Whether the servers start on the disks of an earlier session.
     fn is_resumed(&self) -> bool {

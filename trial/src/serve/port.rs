@@ -4,12 +4,14 @@
 use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 
-use rustix::net::sockopt::set_socket_reuseaddr;
-use rustix::net::{AddressFamily, SocketType, bind, listen, socket};
+use rustix::net::listen;
 use sim::Knock;
+use socket2::{Domain, Socket, Type};
 
 /// Clients that may connect within one tick.
 const BACKLOG: i32 = 1_024;
+/// Earlier failures are not reported: a child process holds a copy of the socket between its fork and its exec.
+const REPORTED_FAILURE: u32 = 100;
 
 pub(super) struct Port {
     address: SocketAddr,
@@ -17,22 +19,22 @@ pub(super) struct Port {
     socket: Option<TcpListener>,
     /// None until the world has said it.
     knock: Option<Knock>,
-    /// Trouble is told when it begins, not at every tick.
-    is_failing: bool,
+    /// How many ticks in a row have failed.
+    failures: u32,
 }
 
 impl Port {
     pub(super) fn new(listener: TcpListener) -> io::Result<Port> {
-        Ok(Port { address: listener.local_addr()?, socket: Some(listener), knock: None, is_failing: false })
+        Ok(Port { address: listener.local_addr()?, socket: Some(listener), knock: None, failures: 0 })
     }
 
     /// Answers like this from now on, and hands over the clients that have come. Never waits.
     pub(super) fn update(&mut self, knock: Knock, admit: impl Fn(TcpStream) -> io::Result<()>) {
         let result = self.set_state(knock).and_then(|()| self.accept(admit));
-        if let (Err(error), false) = (&result, self.is_failing) {
+        self.failures = if result.is_err() { self.failures.saturating_add(1) } else { 0 };
+        if let (Err(error), REPORTED_FAILURE) = (&result, self.failures) {
             eprintln!("cannot accept connections at {}: {error}", self.address);
         }
-        self.is_failing = result.is_err();
     }
 
     fn set_state(&mut self, knock: Knock) -> io::Result<()> {
@@ -64,10 +66,10 @@ impl Port {
 }
 
 fn bound(address: SocketAddr) -> io::Result<TcpListener> {
-    let family = if address.is_ipv4() { AddressFamily::INET } else { AddressFamily::INET6 };
-    let socket = socket(family, SocketType::STREAM, None)?;
+    // Closed on exec, or an application that `trial test` restarts would keep the port.
+    let socket = Socket::new(Domain::for_address(address), Type::STREAM, None)?;
     // Its connections may still be there.
-    set_socket_reuseaddr(&socket, true)?;
-    bind(&socket, &address)?;
+    socket.set_reuse_address(true)?;
+    socket.bind(&address.into())?;
     Ok(socket.into())
 }

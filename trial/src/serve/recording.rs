@@ -22,7 +22,7 @@ use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::frame::{self, Frame, Next};
-use super::{Command, Input, Output, TICK};
+use super::{Command, Input, Output, Plan, TICK};
 
 /// The form of this file.
 const VERSION: u32 = 2;
@@ -49,6 +49,8 @@ pub struct Header {
     /// If the session started on stored disks: how many bytes of their file describe that start.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) disks_bytes: Option<u64>,
+    #[serde(default)]
+    pub plan: Plan,
 }
 
 impl Header {
@@ -70,6 +72,7 @@ impl Header {
             epoch,
             is_kept: false,
             disks_bytes: None,
+            plan: Plan::default(),
         }
     }
 }

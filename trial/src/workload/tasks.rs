@@ -23,6 +23,8 @@ use super::{Identity, WorkloadContext, client_config, key_of};
 use crate::nodes::ClientStatus;
 use crate::workload::changes::new_topic;
 
+/// The node that creates the topics, and moves leaders in a served cluster.
+pub(crate) const ADMIN: &str = "admin";
 /// The node that probes partitions after the faults.
 pub(crate) const PROBE: &str = "probe";
 /// The node that reads every record at the end.

@@ -6,16 +6,23 @@ use std::time::Duration;
 
 use clap::Args;
 use miette::{IntoDiagnostic, WrapErr, miette};
-use scenarios::Span;
 
 use super::control::{ADDRESS, FaultRequest};
 use crate::commands::{Exit, print};
 
 #[derive(Args)]
 pub(crate) struct Fault {
-    /// The fault, in the syntax of scenario files, such as: crash leader of orders/0 for 5s
+    /// The fault, such as: crash leader of orders/0 for 5s; drop the response to the next EndTxn. See docs/serve.md
     #[arg(required = true, value_name = "WORDS", trailing_var_arg = true)]
     words: Vec<String>,
+    #[command(flatten)]
+    at: ControlArguments,
+}
+
+#[derive(Args)]
+pub(crate) struct Heal {
+    /// End only this fault. `trial fault` and `trial status` print the ids
+    id: Option<u32>,
     #[command(flatten)]
     at: ControlArguments,
 }
@@ -28,17 +35,13 @@ pub(crate) struct ControlArguments {
 }
 
 pub(crate) fn fault(arguments: &Fault) -> miette::Result<Exit> {
-    let words = arguments.words.join(" ");
-    let (fault, lasts) = match words.rsplit_once(" for ") {
-        Some((fault, lasts)) if lasts.parse::<Span>().is_ok() => (fault.to_owned(), lasts.parse().ok()),
-        _ => (words, None),
-    };
-    let request = serde_json::to_string(&FaultRequest { fault, lasts }).into_diagnostic()?;
+    let request =
+        serde_json::to_string(&FaultRequest { fault: arguments.words.join(" "), lasts: None }).into_diagnostic()?;
     send(&arguments.at, "POST", "/fault", &request)
 }
 
-pub(crate) fn heal(at: &ControlArguments) -> miette::Result<Exit> {
-    send(at, "POST", "/heal", "")
+pub(crate) fn heal(Heal { id, at }: &Heal) -> miette::Result<Exit> {
+    send(at, "POST", "/heal", &id.map_or(String::new(), |id| serde_json::json!({ "id": id }).to_string()))
 }
 
 pub(crate) fn status(at: &ControlArguments) -> miette::Result<Exit> {

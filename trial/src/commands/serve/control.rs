@@ -1,7 +1,8 @@
 //! The control port of a served cluster, for `trial fault` and for tests in any language.
 //!
 //! ```text
-//! POST /fault {"fault": "crash leader of orders/0", "for": "5s"}      POST /heal      GET /status      POST /stop
+//! POST /fault {"fault": "crash leader of orders/0", "for": "5s"}      GET /status
+//! POST /heal, or POST /heal {"id": 3}                                 POST /stop
 //! ```
 #![allow(clippy::disallowed_methods, reason = "it answers outside of the simulated world")]
 
@@ -11,7 +12,7 @@ use std::time::Duration;
 
 use http_body_util::{BodyExt, Limited};
 use hyper::body::{Body, Incoming};
-use hyper::header::CONTENT_TYPE;
+use hyper::header::{CONTENT_TYPE, ORIGIN};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Request, Response};
@@ -42,6 +43,12 @@ pub(super) struct FaultRequest {
     pub(super) lasts: Option<Span>,
 }
 
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct HealRequest {
+    id: Option<u32>,
+}
+
 /// A status, and what is wrong.
 type HttpError = (u16, String);
 
@@ -58,6 +65,10 @@ impl Control {
             miette!(help = help, "cannot listen at {address}: {error}")
         })?;
         Ok(Control { listener, runtime })
+    }
+
+    pub(super) fn address(&self) -> miette::Result<SocketAddr> {
+        self.listener.local_addr().into_diagnostic()
     }
 
     /// Serves requests on a background thread until the process ends.
@@ -102,16 +113,26 @@ async fn handle_connection(stream: TcpStream, hand: Hand, pace: Pace) {
 
 async fn command(request: Request<Incoming>) -> Result<Command, HttpError> {
     let (head, body) = request.into_parts();
+    // The port serves no page, so a request that a page has caused comes from another site.
+    if head.headers.contains_key(ORIGIN) || head.headers.get("sec-fetch-site").is_some_and(|site| site != "none") {
+        return Err((403, "requests from web pages are refused; use curl, or an HTTP client of your test".into()));
+    }
     if (REQUEST_BYTES_MAX as u64) < body.size_hint().lower() {
         return Err((400, format!("the request body may be at most {REQUEST_BYTES_MAX} bytes")));
     }
     let body = Limited::new(body, REQUEST_BYTES_MAX).collect().await.map_err(|error| (400, error.to_string()))?;
+    let body = body.to_bytes();
     match (head.method.as_str(), head.uri.path()) {
         ("GET", "/status") => Ok(Command::Status),
-        ("POST", "/heal") => Ok(Command::Heal),
+        ("POST", "/heal") if body.trim_ascii().is_empty() => Ok(Command::Heal),
+        ("POST", "/heal") => {
+            let HealRequest { id } = serde_json::from_slice(&body)
+                .map_err(|error| (400, format!("{error}: write {{\"id\": 3}}, or no body to end every fault")))?;
+            Ok(id.map_or(Command::Heal, |id| Command::Fault { fault: format!("end {id}"), lasts: None }))
+        }
         ("POST", "/stop") => Ok(Command::Stop),
         ("POST", "/fault") => {
-            let FaultRequest { fault, lasts } = serde_json::from_slice(&body.to_bytes()).map_err(|error| {
+            let FaultRequest { fault, lasts } = serde_json::from_slice(&body).map_err(|error| {
                 (400, format!("{error}: write {{\"fault\": \"crash leader of orders/0\", \"for\": \"5s\"}}"))
             })?;
             Ok(Command::Fault { fault, lasts })

@@ -88,7 +88,7 @@ pub(super) struct Done {
 /// Returns the file of disks.
 pub(super) fn rebuild(contents: Contents, scenario: &Scenario, cluster: Cluster) -> Result<(Vec<u8>, Done), String> {
     let mut plans = plans(&scenario.cluster);
-    open_outside(&mut plans, &cluster.brokers);
+    open_outside(&mut plans, &scenario.cluster, &cluster.brokers, None);
     let mut options = sim::Options::new(cluster.seed);
     (options.time_limit, options.epoch, options.keep_trace) = (2 * TIME_MAX, now(), false);
     let outcome = sim::run_strict(options, move |world| async move {

@@ -1,0 +1,111 @@
+//! Consumers that skip records, or read partitions that they no longer own.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use model::Time;
+
+use super::{Finding, Instance, Kind, finding};
+use crate::logs::Logs;
+use crate::names::{counted, shown};
+use crate::traffic::{Assignment, Partition, Read, Traffic};
+
+/// A client may take a moment to act on a new assignment, and a paused one has fetches queued.
+const FOREIGN_FETCHES_MIN: usize = 5;
+const FOREIGN_TIME_MIN: Duration = Duration::from_secs(5);
+
+/// Records that lie between where a group began to read and its committed offset, and that it never fetched.
+pub(super) fn skipped(traffic: &Traffic, logs: &Logs) -> Option<Finding> {
+    let mut reads: BTreeMap<&Partition, Vec<&Read>> = BTreeMap::new();
+    traffic.reads.iter().for_each(|read| reads.entry(&read.partition).or_default().push(read));
+    let mut instances = BTreeMap::new();
+    for (group, offsets) in &logs.committed {
+        let clients = clients_of(traffic, group);
+        for (partition, committed) in offsets {
+            let (Some(log), Some(reads)) = (logs.partitions.get(partition), reads.get(partition)) else { continue };
+            let mut own: Vec<&Read> = reads.iter().copied().filter(|read| clients.contains(&read.client)).collect();
+            own.sort_by_key(|read| read.offsets.start);
+            let Some(mut next) = own.first().map(|first| first.offsets.start) else { continue };
+            for read in own {
+                let gap = next..read.offsets.start.min(*committed);
+                for (offset, record) in (!gap.is_empty()).then(|| log.records.range(gap)).into_iter().flatten() {
+                    let (client, when) = (&traffic.clients[read.client], traffic.clock(read.sent));
+                    let text = format!(
+                        "{} at offset {offset} of {partition}: {client} went on from offset {} at {when}, and group {} \
+                         has committed {committed}",
+                        record.label(),
+                        read.offsets.start,
+                        shown(group.as_bytes())
+                    );
+                    instances.entry((partition, *offset)).or_insert(Instance { at: read.sent, text });
+                }
+                next = next.max(read.offsets.end);
+            }
+        }
+    }
+    finding(traffic, Kind::SkippedRecords, instances.into_values().collect(), |count| {
+        format!("a consumer skipped {} and committed past them", counted(count, "record"))
+    })
+}
+
+/// The clients of a group, and their predecessors: those with the same client id in an earlier process that was killed.
+fn clients_of(traffic: &Traffic, group: &str) -> BTreeSet<usize> {
+    let committers = traffic.commits.iter().filter(|commit| *commit.group == *group).map(|commit| commit.client);
+    let members = traffic.assignments.iter().filter(|one| *one.group == *group).map(|one| one.client);
+    let own: BTreeSet<usize> = committers.chain(members).collect();
+    let is_predecessor = |other: &usize| {
+        let mut successors = own.iter().map(|client| &traffic.clients[*client]);
+        let earlier = &traffic.clients[*other];
+        successors.any(|client| client.id == earlier.id && earlier.process < client.process)
+            && traffic.killed_by(*other).is_some()
+    };
+    (0..traffic.clients.len()).filter(is_predecessor).chain(own.iter().copied()).collect()
+}
+
+/// What one client has been assigned.
+#[derive(Default)]
+struct Ownership<'a> {
+    /// By group and member id.
+    members: BTreeMap<(&'a str, &'a str), &'a BTreeSet<Partition>>,
+    /// The partitions that it has lost: when, and the fetches that got records from each since then.
+    revoked: BTreeMap<&'a Partition, (Time, Vec<Time>)>,
+}
+
+pub(super) fn after_revocation(traffic: &Traffic) -> Option<Finding> {
+    let mut clients: BTreeMap<usize, Ownership<'_>> = BTreeMap::new();
+    let mut assignments = traffic.assignments.iter().peekable();
+    let mut instances = BTreeMap::new();
+    for read in traffic.reads.iter().filter(|read| !read.offsets.is_empty()) {
+        while let Some(assignment) = assignments.next_if(|assignment| assignment.at <= read.sent) {
+            clients.entry(assignment.client).or_default().assign(assignment);
+        }
+        let revoked = clients.get_mut(&read.client).and_then(|client| client.revoked.get_mut(&read.partition));
+        let Some((since, fetches)) = revoked else { continue };
+        fetches.push(read.sent);
+        if FOREIGN_FETCHES_MIN <= fetches.len() && fetches[0] + FOREIGN_TIME_MIN <= read.sent {
+            let (client, partition) = (&traffic.clients[read.client], &read.partition);
+            let [lost, last] = [*since, read.sent].map(|time| traffic.clock(time));
+            let text = format!(
+                "{client} lost {partition} at {lost}, and fetched from it {} times until {last}",
+                fetches.len()
+            );
+            instances.insert((read.client, partition), Instance { at: *since, text });
+        }
+    }
+    finding(traffic, Kind::ReadAfterRevocation, instances.into_values().collect(), |count| {
+        format!("a consumer kept reading {} that it no longer owned", counted(count, "partition"))
+    })
+}
+
+impl<'a> Ownership<'a> {
+    fn assign(&mut self, assignment: &'a Assignment) {
+        let key = (&*assignment.group, &*assignment.member);
+        let before = self.members.insert(key, &assignment.partitions);
+        self.members.retain(|_, partitions| !partitions.is_empty());
+        for partition in before.into_iter().flatten() {
+            self.revoked.entry(partition).or_insert((assignment.at, Vec::new()));
+        }
+        // Without a process, a client id may stand for several consumers.
+        self.revoked.retain(|partition, _| !self.members.values().any(|owned| owned.contains(*partition)));
+    }
+}

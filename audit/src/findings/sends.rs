@@ -1,0 +1,203 @@
+//! Records that a producer outside transactions lost, duplicated or reordered.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use model::Time;
+
+use super::{Finding, Instance, Kind, finding};
+use crate::expectation::{Expectation, Guarantee};
+use crate::logs::Logs;
+use crate::names::{counted, error_name};
+use crate::traffic::{Hashed, Outcome, Partition, Send, Traffic};
+
+const IN_FLIGHT_MAX: Duration = Duration::from_secs(1);
+
+/// One record of one send.
+#[derive(Clone, Copy)]
+struct Attempt<'a> {
+    /// Its place among all attempts.
+    order: usize,
+    send: &'a Send,
+    record: &'a Hashed,
+    offset: Option<i64>,
+}
+
+/// The topic and the hash of a record, and its timestamp if the hash alone does not tell records apart.
+type Identity<'a> = (&'a str, u64, Option<i64>);
+
+/// The attempts to write each record. Equal contents are one record, unless one process had them acknowledged twice,
+/// as with a heartbeat. Then a retry is recognized by its timestamp.
+fn attempts(traffic: &Traffic) -> BTreeMap<Identity<'_>, Vec<Attempt<'_>>> {
+    let sends = traffic.own_sends().filter(|send| send.transaction.is_none());
+    let records = sends.flat_map(|send| (0..).zip(&send.records).map(move |(place, record)| (send, place, record)));
+    let mut by_content: BTreeMap<_, Vec<Attempt<'_>>> = BTreeMap::new();
+    for (order, (send, place, record)) in records.enumerate() {
+        let attempt = Attempt { order, send, record, offset: send.base_offset.map(|base| base.saturating_add(place)) };
+        by_content.entry((&*send.partition.topic, record.hash)).or_default().push(attempt);
+    }
+    let mut by_identity: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for ((topic, hash), attempts) in by_content {
+        let mut clients = BTreeSet::new();
+        let mut done = attempts.iter().filter(|one| one.send.outcome.is_success() || one.send.acks == 0);
+        let is_repeated = done.any(|one| !clients.insert(one.send.client));
+        for attempt in attempts {
+            let timestamp = is_repeated.then_some(attempt.record.record.timestamp.0);
+            by_identity.entry((topic, hash, timestamp)).or_default().push(attempt);
+        }
+    }
+    by_identity
+}
+
+/// The sends that failed or have no response, and that a living client may still retry: it has had nothing later
+/// acknowledged in their partition.
+pub(crate) fn unresolved(traffic: &Traffic) -> Vec<&Send> {
+    let mut last = BTreeMap::new();
+    for send in traffic.own_sends().filter(|send| send.transaction.is_none() && send.acks != 0) {
+        last.insert((send.client, &send.partition), send);
+    }
+    last.into_values().filter(|send| !send.outcome.is_success() && traffic.killed_by(send.client).is_none()).collect()
+}
+
+pub(super) fn judge(traffic: &Traffic, logs: &Logs, expectations: &[Expectation]) -> Vec<Finding> {
+    let mut places: BTreeMap<(&str, u64), Vec<Place<'_>>> = BTreeMap::new();
+    for (partition, log) in &logs.partitions {
+        for (offset, record) in &log.records {
+            let place = Place { partition, offset: *offset, timestamp: record.record.timestamp.0 };
+            places.entry((&partition.topic, record.hash)).or_default().push(place);
+        }
+    }
+    let mut last_acknowledged = BTreeMap::new();
+    for send in traffic.own_sends().filter(|send| send.outcome.is_success() || send.acks == 0) {
+        last_acknowledged.insert((send.client, &send.partition), send.sent);
+    }
+    let mut outputs = BTreeSet::new();
+    for (index, expectation) in expectations.iter().enumerate() {
+        let ids = logs.records(&expectation.output).filter_map(|(_, _, record)| expectation.matching.id(record));
+        outputs.extend(ids.map(|id| (index, id)));
+    }
+    // A pipeline may process an input again, and write an output with other contents.
+    let is_replaced = |topic: &str, record: &Hashed| {
+        let mut into = expectations.iter().enumerate().filter(|(_, expectation)| expectation.output == topic);
+        into.any(|(index, one)| one.matching.id(&record.record).is_some_and(|id| outputs.contains(&(index, id))))
+    };
+    let may_repeat =
+        |topic: &str| expectations.iter().any(|one| one.output == topic && one.guarantee == Guarantee::AtLeastOnce);
+
+    let (mut lost, mut lost_after_ack, mut duplicates, mut stored) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+    for ((topic, hash, timestamp), attempts) in attempts(traffic) {
+        let (first, last) = (attempts[0], attempts[attempts.len() - 1]);
+        let Some(log) = logs.partitions.get(&last.send.partition) else { continue };
+        let copies = places.get(&(topic, hash)).map_or(&[][..], Vec::as_slice);
+        let by_time = || copies.iter().filter(|place| timestamp.is_none_or(|timestamp| timestamp == place.timestamp));
+        // With LogAppendTime the timestamps in the log are not the producer's, so any copy may be this record.
+        if copies.is_empty() && !is_replaced(topic, last.record) {
+            let is_overwritten = |offset: i64| log.offsets.end <= offset || log.records.contains_key(&offset);
+            if last.send.acks == 1 && last.offset.is_some_and(|offset| log.is_complete() || is_overwritten(offset)) {
+                lost_after_ack.push(describe(
+                    traffic,
+                    last,
+                    &format!("acknowledged at offset {}", last.offset.unwrap_or(-1)),
+                ));
+            }
+            // A process that was killed had no time to retry, unless it had gone on to later records.
+            let has_gone_on =
+                last_acknowledged.get(&(last.send.client, &last.send.partition)).is_some_and(|at| last.send.sent < *at);
+            if !last.send.outcome.is_success() && log.is_complete() && (has_gone_on || had_time(traffic, last.send)) {
+                lost.push(describe(traffic, last, &failure(last.send)));
+            }
+        }
+        let retried = attempts.windows(2).find(|pair| is_retry(pair[0], pair[1])).map(|pair| pair[0]);
+        let acknowledged = attempts.iter().filter(|attempt| attempt.send.outcome.is_success()).count();
+        if let Some(failed) = retried.filter(|_| acknowledged.max(1) < by_time().count() && !may_repeat(topic)) {
+            let offsets: Vec<String> = by_time().map(|place| place.offset.to_string()).collect();
+            duplicates.push(describe(
+                traffic,
+                failed,
+                &format!("{}, then sent again; at offsets {}", failure(failed.send), offsets.join(" and ")),
+            ));
+        }
+        let place = by_time().find(|place| *place.partition == first.send.partition);
+        // Of a repeated content, only a single copy can be placed.
+        if let Some(place) = place.filter(|_| timestamp.is_none() || by_time().count() == 1) {
+            stored.push((first, place.offset, retried.is_some()));
+        }
+    }
+    [
+        finding(traffic, Kind::LostSend, lost, |count| {
+            format!("{} never reached the log, and no retry followed", counted(count, "record"))
+        }),
+        finding(traffic, Kind::LostAfterAck, lost_after_ack, |count| {
+            format!("{} acknowledged with acks=1, and lost when another broker became the leader", were(count))
+        }),
+        finding(traffic, Kind::RetryDuplicate, duplicates, |count| {
+            format!("{} written twice by a retry without idempotence", were(count))
+        }),
+        finding(traffic, Kind::RetryReordering, reordered(traffic, stored), |count| {
+            format!("{} overtaken by later records during a retry without idempotence", were(count))
+        }),
+    ]
+    .into_iter()
+    .flatten()
+    .collect()
+}
+
+/// Whether the sender lived on after this attempt: it was neither killed nor stopped with the request in flight.
+fn had_time(traffic: &Traffic, send: &Send) -> bool {
+    traffic.killed_by(send.client).is_none() && traffic.ended.is_none_or(|end| send.sent + IN_FLIGHT_MAX < end)
+}
+
+struct Place<'a> {
+    partition: &'a Partition,
+    offset: i64,
+    timestamp: i64,
+}
+
+/// Whether `next` repeats an attempt without success in a way that the broker cannot recognize.
+fn is_retry(earlier: Attempt<'_>, next: Attempt<'_>) -> bool {
+    let (earlier, next) = (earlier.send, next.send);
+    let is_recognized =
+        earlier.sequence.zip(next.sequence).is_some_and(|(one, other)| (one.0, one.1) == (other.0, other.1));
+    earlier.client == next.client && !earlier.outcome.is_success() && earlier.acks != 0 && !is_recognized
+}
+
+/// `stored` has each record's first attempt, its first offset, and whether it was retried.
+fn reordered(traffic: &Traffic, mut stored: Vec<(Attempt<'_>, i64, bool)>) -> Vec<Instance> {
+    stored.sort_by_key(|(attempt, ..)| std::cmp::Reverse(attempt.order));
+    // By client and partition: the lowest offset of the records that were sent later.
+    let mut lowest: BTreeMap<_, (i64, Attempt<'_>)> = BTreeMap::new();
+    let mut instances = Vec::new();
+    for (attempt, offset, was_retried) in stored {
+        let (later_offset, later) =
+            lowest.entry((attempt.send.client, &attempt.send.partition)).or_insert((offset, attempt));
+        if offset <= *later_offset {
+            (*later_offset, *later) = (offset, attempt);
+        } else if was_retried && attempt.send.sequence.is_none() {
+            let order = format!("at offset {offset}, behind {} at {later_offset}", later.record.label());
+            instances.push(describe(traffic, attempt, &format!("{}, then sent again; {order}", failure(attempt.send))));
+        }
+    }
+    instances
+}
+
+fn describe(traffic: &Traffic, Attempt { send, record, .. }: Attempt<'_>, fate: &str) -> Instance {
+    let at: Time = send.outcome.at().unwrap_or(send.sent);
+    let (label, client) = (record.label(), &traffic.clients[send.client]);
+    Instance {
+        at,
+        text: format!("{label} to {} from {client} at {}: {fate}", send.partition, traffic.clock(send.sent)),
+    }
+}
+
+fn failure(send: &Send) -> String {
+    match send.outcome {
+        Outcome::Responded { error, .. } => format!("failed with {}", error_name(error)),
+        Outcome::Disconnected { .. } => "the connection closed before the response".into(),
+        Outcome::Waiting => "no response".into(),
+        Outcome::NoResponse => "sent with acks=0".into(),
+    }
+}
+
+fn were(count: usize) -> String {
+    format!("{} {}", counted(count, "record"), if count == 1 { "was" } else { "were" })
+}

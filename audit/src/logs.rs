@@ -1,0 +1,58 @@
+//! What the cluster holds at the end of a session.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use model::Time;
+use protocol::records::{Record, StoredRecord};
+
+use crate::traffic::{Hashed, Partition};
+
+#[derive(Debug, Default)]
+pub struct Logs {
+    pub partitions: BTreeMap<Partition, Log>,
+    /// The committed offsets of each group.
+    pub committed: BTreeMap<Arc<str>, BTreeMap<Partition, i64>>,
+    /// When they were read.
+    pub at: Time,
+}
+
+/// One partition, as a `read_committed` consumer reads it.
+#[derive(Debug)]
+pub struct Log {
+    pub(crate) offsets: std::ops::Range<i64>,
+    pub(crate) is_compacted: bool,
+    pub(crate) records: BTreeMap<i64, Hashed>,
+}
+
+impl Log {
+    pub fn new(offsets: std::ops::Range<i64>, records: impl IntoIterator<Item = StoredRecord>) -> Log {
+        let records = records.into_iter().map(|stored| (stored.offset.0, Hashed::new(stored.record))).collect();
+        Log { offsets, is_compacted: false, records }
+    }
+
+    /// Notes that the topic is compacted.
+    #[must_use]
+    pub fn compacted(self) -> Log {
+        Log { is_compacted: true, ..self }
+    }
+
+    /// Whether a record that it lacks was never committed.
+    pub(crate) fn is_complete(&self) -> bool {
+        self.offsets.start == 0 && !self.is_compacted
+    }
+}
+
+impl Logs {
+    pub(crate) fn of_topic<'a>(&'a self, topic: &'a str) -> impl Iterator<Item = (&'a Partition, &'a Log)> {
+        let from = self.partitions.range(Partition::new(topic, 0)..);
+        from.take_while(move |(partition, _)| *partition.topic == *topic)
+    }
+
+    pub(crate) fn records<'a>(&'a self, topic: &'a str) -> impl Iterator<Item = (&'a Partition, i64, &'a Record)> {
+        let of = |(partition, log): (&'a Partition, &'a Log)| {
+            log.records.iter().map(move |(offset, hashed)| (partition, *offset, &hashed.record))
+        };
+        self.of_topic(topic).flat_map(of)
+    }
+}

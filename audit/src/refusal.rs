@@ -1,0 +1,119 @@
+//! Error responses that the gateway sends instead of forwarding a request.
+
+use bytes::Bytes;
+use protocol::messages::add_partitions_to_txn_response::{
+    AddPartitionsToTxnPartitionResult, AddPartitionsToTxnTopicResult,
+};
+use protocol::messages::fetch_response::{FetchableTopicResponse, PartitionData};
+use protocol::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
+use protocol::messages::offset_fetch_response::OffsetFetchResponseGroup;
+use protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
+use protocol::messages::txn_offset_commit_response::{TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic};
+use protocol::messages::{
+    AddOffsetsToTxnResponse, AddPartitionsToTxnResponse, ApiKey, ConsumerGroupHeartbeatResponse, EndTxnResponse,
+    FetchResponse, HeartbeatResponse, InitProducerIdResponse, JoinGroupResponse, OffsetCommitResponse,
+    OffsetFetchResponse, ProduceResponse, SyncGroupResponse, TxnOffsetCommitResponse,
+};
+use protocol::{Request, Response, decode_request, encode_response};
+
+/// The APIs that [`refuse`] has a response for.
+pub const REFUSABLE: &[ApiKey] = &[
+    ApiKey::Produce,
+    ApiKey::Fetch,
+    ApiKey::OffsetCommit,
+    ApiKey::OffsetFetch,
+    ApiKey::JoinGroup,
+    ApiKey::SyncGroup,
+    ApiKey::Heartbeat,
+    ApiKey::ConsumerGroupHeartbeat,
+    ApiKey::InitProducerId,
+    ApiKey::AddPartitionsToTxn,
+    ApiKey::AddOffsetsToTxn,
+    ApiKey::TxnOffsetCommit,
+    ApiKey::EndTxn,
+];
+
+/// The frame, with its length, of a response in which everything that the request names has failed with `code`. None if
+/// the request's version has no place for the error.
+pub fn refuse(request: Bytes, code: i16) -> Option<Bytes> {
+    let (header, request) = decode_request(request).ok()?;
+    let parts = encode_response(&header, &response(request, header.version, code)?).ok()?;
+    Some(parts.concat().into())
+}
+
+fn response(request: Request, version: i16, code: i16) -> Option<Response> {
+    Some(match request {
+        Request::Produce(request) if request.acks != 0 => {
+            let topics = request.topic_data.into_iter().map(|topic| {
+                let failed = PartitionProduceResponse::default().with_error_code(code).with_base_offset(-1);
+                let partitions = topic.partition_data.iter().map(|data| failed.clone().with_index(data.index));
+                let response = TopicProduceResponse::default().with_partition_responses(partitions.collect());
+                response.with_name(topic.name).with_topic_id(topic.topic_id)
+            });
+            Response::Produce(ProduceResponse::default().with_responses(topics.collect()))
+        }
+        // An incremental fetch may name no partition.
+        Request::Fetch(request) if !request.topics.is_empty() => {
+            let topics = request.topics.into_iter().map(|topic| {
+                let failed = PartitionData::default().with_error_code(code).with_high_watermark(-1);
+                let partitions = topic.partitions.iter().map(|one| failed.clone().with_partition_index(one.partition));
+                let response = FetchableTopicResponse::default().with_partitions(partitions.collect());
+                response.with_topic(topic.topic).with_topic_id(topic.topic_id)
+            });
+            Response::Fetch(FetchResponse::default().with_responses(topics.collect()))
+        }
+        Request::OffsetCommit(request) => {
+            let topics = request.topics.into_iter().map(|topic| {
+                let failed = OffsetCommitResponsePartition::default().with_error_code(code);
+                let partitions =
+                    topic.partitions.iter().map(|one| failed.clone().with_partition_index(one.partition_index));
+                let response = OffsetCommitResponseTopic::default().with_partitions(partitions.collect());
+                response.with_name(topic.name).with_topic_id(topic.topic_id)
+            });
+            Response::OffsetCommit(OffsetCommitResponse::default().with_topics(topics.collect()))
+        }
+        Request::TxnOffsetCommit(request) => {
+            let topics = request.topics.into_iter().map(|topic| {
+                let failed = TxnOffsetCommitResponsePartition::default().with_error_code(code);
+                let partitions =
+                    topic.partitions.iter().map(|one| failed.clone().with_partition_index(one.partition_index));
+                TxnOffsetCommitResponseTopic::default().with_partitions(partitions.collect()).with_name(topic.name)
+            });
+            Response::TxnOffsetCommit(TxnOffsetCommitResponse::default().with_topics(topics.collect()))
+        }
+        Request::AddPartitionsToTxn(request) if version < 4 => {
+            let topics = request.v3_and_below_topics.into_iter().map(|topic| {
+                let failed = AddPartitionsToTxnPartitionResult::default().with_partition_error_code(code);
+                let partitions = topic.partitions.iter().map(|index| failed.clone().with_partition_index(*index));
+                AddPartitionsToTxnTopicResult::default()
+                    .with_results_by_partition(partitions.collect())
+                    .with_name(topic.name)
+            });
+            Response::AddPartitionsToTxn(
+                AddPartitionsToTxnResponse::default().with_results_by_topic_v3_and_below(topics.collect()),
+            )
+        }
+        Request::OffsetFetch(request) if version >= 8 => {
+            let failed = OffsetFetchResponseGroup::default().with_error_code(code);
+            let groups = request.groups.into_iter().map(|group| failed.clone().with_group_id(group.group_id));
+            Response::OffsetFetch(OffsetFetchResponse::default().with_groups(groups.collect()))
+        }
+        Request::OffsetFetch(_) if version >= 2 => {
+            Response::OffsetFetch(OffsetFetchResponse::default().with_error_code(code))
+        }
+        Request::JoinGroup(request) => {
+            Response::JoinGroup(JoinGroupResponse::default().with_error_code(code).with_member_id(request.member_id))
+        }
+        Request::SyncGroup(_) => Response::SyncGroup(SyncGroupResponse::default().with_error_code(code)),
+        Request::Heartbeat(_) => Response::Heartbeat(HeartbeatResponse::default().with_error_code(code)),
+        Request::ConsumerGroupHeartbeat(_) => {
+            Response::ConsumerGroupHeartbeat(ConsumerGroupHeartbeatResponse::default().with_error_code(code))
+        }
+        Request::InitProducerId(_) => Response::InitProducerId(InitProducerIdResponse::default().with_error_code(code)),
+        Request::AddOffsetsToTxn(_) => {
+            Response::AddOffsetsToTxn(AddOffsetsToTxnResponse::default().with_error_code(code))
+        }
+        Request::EndTxn(_) => Response::EndTxn(EndTxnResponse::default().with_error_code(code)),
+        _ => return None,
+    })
+}

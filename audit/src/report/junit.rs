@@ -1,0 +1,38 @@
+//! JUnit XML, as CI systems read it.
+
+use std::fmt::Write;
+use std::time::Duration;
+
+use super::escape;
+
+pub struct TestCase {
+    pub name: String,
+    pub time: Duration,
+    /// None if it passed. The first line is the message.
+    pub failure: Option<String>,
+}
+
+pub fn junit(suite: &str, cases: &[TestCase]) -> String {
+    let failures = cases.iter().filter(|case| case.failure.is_some()).count();
+    let seconds: f64 = cases.iter().map(|case| case.time.as_secs_f64()).sum();
+    let suite = escape(suite);
+    let mut xml = format!(
+        "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites>\n  <testsuite name=\"{suite}\" tests=\"{}\" \
+         failures=\"{failures}\" errors=\"0\" time=\"{seconds:.3}\">\n",
+        cases.len()
+    );
+    for TestCase { name, time, failure } in cases {
+        let _ = write!(
+            xml,
+            "    <testcase classname=\"{suite}\" name=\"{}\" time=\"{:.3}\">",
+            escape(name),
+            time.as_secs_f64()
+        );
+        if let Some(text) = failure {
+            let message = escape(text.lines().next().unwrap_or_default());
+            let _ = write!(xml, "<failure message=\"{message}\">{}</failure>", escape(text));
+        }
+        xml.push_str("</testcase>\n");
+    }
+    xml + "  </testsuite>\n</testsuites>\n"
+}

@@ -1,0 +1,73 @@
+//! An audit for people and programs: terminal text, JSON, JUnit XML, and a page with a lane for each client.
+
+mod junit;
+mod page;
+
+use std::fmt::Write;
+
+use serde_json::{Value, json};
+
+pub use self::junit::{TestCase, junit};
+pub use self::page::page;
+use crate::findings::{Audit, Finding};
+use crate::names::counted;
+
+/// What no audit can tell.
+pub const LIMITS: &str = "The wire does not show records that never left the client, or what the application did with \
+                          the records that it fetched, except through a declared pipeline.";
+
+/// The findings, what was not checked, and the notes. Each line is whole, so that it can be searched for.
+pub fn text(audit: &Audit) -> String {
+    let mut text = String::new();
+    for finding in &audit.findings {
+        let _ = writeln!(text, "{}: {}", finding.kind.name(), finding.what);
+        for example in &finding.examples {
+            let _ = writeln!(text, "    {example}");
+        }
+        if finding.examples.len() < finding.count {
+            let _ = writeln!(text, "    and {} more", finding.count - finding.examples.len());
+        }
+        let _ = writeln!(text, "  fault  {}\n  fix    {}", fault(audit, finding), finding.fix);
+    }
+    for missed in &audit.missed {
+        let _ = writeln!(text, "incomplete: {missed}");
+    }
+    for note in &audit.notes {
+        let _ = writeln!(text, "note: {note}");
+    }
+    text
+}
+
+/// What the application did, in one line.
+pub fn summary(audit: &Audit) -> String {
+    let traffic = &audit.traffic;
+    let confirmed = traffic.own_sends().filter(|send| traffic.is_confirmed(send.outcome, send.transaction));
+    let acknowledged: usize = confirmed.map(|send| send.records.len()).sum();
+    let fetched: usize = traffic.reads.iter().map(|read| read.records.len()).sum();
+    let clients = traffic.clients.iter().filter(|client| !client.is_feed).count();
+    let (clients, faults) = (counted(clients, "client"), counted(traffic.faults.len(), "fault"));
+    format!("{clients}, {} acknowledged, {fetched} fetched, {faults}", counted(acknowledged, "record"))
+}
+
+pub fn json(audit: &Audit) -> Value {
+    let findings = audit.findings.iter().map(|finding| {
+        let mut value = json!(finding);
+        value["fault"] = json!(finding.fault.map(|fault| &audit.traffic.faults[fault].words));
+        value
+    });
+    let faults: Vec<&str> = audit.traffic.faults.iter().map(|fault| fault.words.as_str()).collect();
+    json!({ "findings": findings.collect::<Value>(), "incomplete": audit.missed, "notes": audit.notes, "faults": faults })
+}
+
+fn fault(audit: &Audit, finding: &Finding) -> String {
+    let fault = finding.fault.map(|fault| &audit.traffic.faults[fault]);
+    fault.map_or("none".into(), |fault| format!("at {}: {}", audit.traffic.clock(fault.began), fault.words))
+}
+
+/// For text and attribute values in HTML and XML, which allows no control characters but white space.
+fn escape(text: &str) -> String {
+    let is_forbidden =
+        |letter: char| letter.is_control() && !"\n\t".contains(letter) || "\u{fffe}\u{ffff}".contains(letter);
+    let text = text.replace(is_forbidden, "\u{fffd}");
+    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
+}

@@ -1,0 +1,97 @@
+//! Fetch requests and their responses.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use model::{Marker, batches};
+use protocol::messages::FetchRequest;
+use protocol::messages::fetch_response::PartitionData;
+use protocol::records::batch_records;
+use protocol::{Request, decode_response};
+
+use super::{Observed, Pending, Received, Tap, first_error};
+use crate::traffic::{Hashed, Partition, Read};
+
+const READ_COMMITTED: i8 = 1;
+
+impl Tap {
+    pub(super) fn fetch(&mut self, connection: u32, pending: &mut Pending) {
+        let Request::Fetch(request) = &pending.request else { return };
+        for topic in &request.topics {
+            let name = self.topic(&topic.topic, topic.topic_id);
+            let positions = &mut self.connections.entry(connection).or_default().positions;
+            for wanted in &topic.partitions {
+                positions.entry(Partition::new(name.clone(), wanted.partition)).or_default().0 = wanted.fetch_offset;
+            }
+            pending.observed.topics.push(name);
+        }
+    }
+
+    /// Its topics are those that it has records of.
+    pub(super) fn peek_fetch(&self, pending: &Pending, frame: &Bytes) -> Observed {
+        let response = decode_response::<FetchRequest>(pending.version, frame.clone()).unwrap_or_default();
+        let has_records = |data: &PartitionData| data.records.as_ref().is_some_and(|records| !records.is_empty());
+        let with_records = response.responses.iter().filter(|topic| topic.partitions.iter().any(has_records));
+        let topics: Vec<_> = with_records.map(|topic| self.topic(&topic.topic, topic.topic_id)).collect();
+        Observed { is_empty_fetch: topics.is_empty(), topics, ..pending.observed.clone() }
+    }
+
+    pub(super) fn fetched(&mut self, connection: u32, request: &FetchRequest, received: &Received<'_>) -> Option<i16> {
+        self.kept()?;
+        let response = received.decode::<FetchRequest>()?;
+        for topic in &response.responses {
+            let name = self.topic(&topic.topic, topic.topic_id);
+            for data in topic.partitions.iter().filter(|data| data.error_code == 0) {
+                let partition = Partition::new(name.clone(), data.partition_index);
+                let Some((from, is_reported)) = self.connections.get_mut(&connection)?.positions.get_mut(&partition)
+                else {
+                    continue;
+                };
+                let mut read = Read {
+                    client: received.pending.client,
+                    connection,
+                    partition,
+                    sent: received.pending.sent,
+                    received: received.at,
+                    offsets: *from..*from,
+                    records: Vec::new(),
+                    has_undecided: false,
+                };
+                add_records(&mut read, data, request.isolation_level);
+                // The first response shows where the consumer began, even without records.
+                if !std::mem::replace(is_reported, true) || !read.offsets.is_empty() {
+                    self.kept()?.reads.push(read);
+                }
+            }
+        }
+        let partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
+        Some(first_error(partitions.map(|data| data.error_code).chain([response.error_code])))
+    }
+}
+
+/// Leaves out markers and aborted records, as a consumer does.
+fn add_records(read: &mut Read, data: &PartitionData, isolation_level: i8) {
+    let Some(bytes) = &data.records else { return };
+    let aborted = data.aborted_transactions.iter().flatten();
+    let mut later: BTreeSet<(i64, i64)> = aborted.map(|one| (one.first_offset, one.producer_id.0)).collect();
+    let mut aborting = BTreeSet::new();
+    for (header, batch) in batches(bytes).map_while(Result::ok) {
+        let end = header.end_offset().0;
+        read.offsets.end = read.offsets.end.max(end);
+        while later.first().is_some_and(|(first_offset, _)| *first_offset < end) {
+            aborting.extend(later.pop_first().map(|(_, producer)| producer));
+        }
+        if header.is_control() {
+            if Marker::of(&header, batch).is_some_and(|marker| !marker.is_commit) {
+                aborting.remove(&header.producer_id);
+            }
+        } else if header.is_transactional() && isolation_level != READ_COMMITTED {
+            read.has_undecided = true;
+        } else if !(header.is_transactional() && aborting.contains(&header.producer_id)) {
+            let mut records = Vec::new();
+            let _whole_batches_decode = batch_records(&header, bytes.slice_ref(batch), &mut records);
+            let wanted = records.into_iter().filter(|stored| read.offsets.start <= stored.offset.0);
+            read.records.extend(wanted.map(|stored| (stored.offset.0, Hashed::new(stored.record).hash)));
+        }
+    }
+}

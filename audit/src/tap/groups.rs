@@ -1,0 +1,151 @@
+//! Offset commits, and what group members are assigned.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use model::Time;
+use protocol::consumer_protocol::decode_assignment;
+use protocol::messages::{
+    ConsumerGroupHeartbeatRequest, HeartbeatRequest, JoinGroupRequest, OffsetCommitRequest, SyncGroupRequest,
+    TxnOffsetCommitRequest,
+};
+use protocol::{ErrorCode, Request};
+
+use super::{Pending, Received, Tap, first_error};
+use crate::traffic::{Assignment, Commit, Outcome, Partition};
+
+type Offsets = Vec<(Partition, i64)>;
+
+impl Tap {
+    pub(super) fn commit(&mut self, pending: &mut Pending) {
+        let Some((group, offsets)) = self.offsets(&pending.request) else { return };
+        let is_new = |(partition, offset): &(Partition, i64)| {
+            self.committed.get(&(group.clone(), partition.clone())).copied().unwrap_or(0) != *offset
+        };
+        pending.observed.changes_offsets = offsets.iter().any(is_new);
+        pending.observed.topics = offsets.iter().map(|(partition, _)| partition.topic.clone()).collect();
+        let (client, sent) = (pending.client, pending.sent);
+        let transaction = match &pending.request {
+            Request::TxnOffsetCommit(request) => {
+                let producer =
+                    (request.transactional_id.as_str().into(), request.producer_id.0, request.producer_epoch);
+                self.open_transaction(producer, client, sent)
+            }
+            _ => None,
+        };
+        if let Some(traffic) = self.kept() {
+            pending.commit = Some(traffic.commits.len());
+            traffic.commits.push(Commit { client, group, offsets, transaction, sent, outcome: Outcome::Waiting });
+        }
+    }
+
+    fn offsets(&self, request: &Request) -> Option<(Arc<str>, Offsets)> {
+        let mut offsets = Vec::new();
+        let group = match request {
+            Request::OffsetCommit(request) => {
+                for topic in &request.topics {
+                    let (name, partitions) = (self.topic(&topic.name, topic.topic_id), topic.partitions.iter());
+                    offsets.extend(
+                        partitions.map(|one| (Partition::new(name.clone(), one.partition_index), one.committed_offset)),
+                    );
+                }
+                &request.group_id
+            }
+            Request::TxnOffsetCommit(request) => {
+                for topic in &request.topics {
+                    let (name, partitions) = (topic.name.as_str(), topic.partitions.iter());
+                    offsets.extend(
+                        partitions.map(|one| (Partition::new(name, one.partition_index), one.committed_offset)),
+                    );
+                }
+                &request.group_id
+            }
+            _ => return None,
+        };
+        Some((group.as_str().into(), offsets))
+    }
+
+    pub(super) fn committed(&mut self, response: &Received<'_>) -> Option<i16> {
+        let error = if let Request::OffsetCommit(_) = response.pending.request {
+            let topics = response.decode::<OffsetCommitRequest>()?.topics;
+            first_error(topics.iter().flat_map(|topic| &topic.partitions).map(|one| one.error_code))
+        } else {
+            let topics = response.decode::<TxnOffsetCommitRequest>()?.topics;
+            first_error(topics.iter().flat_map(|topic| &topic.partitions).map(|one| one.error_code))
+        };
+        if let Some((group, offsets)) = self.offsets(&response.pending.request).filter(|_| error == 0) {
+            self.committed.extend(offsets.into_iter().map(|(partition, offset)| ((group.clone(), partition), offset)));
+        }
+        self.kept()?.commits[response.pending.commit?].outcome = Outcome::Responded { at: response.at, error };
+        Some(error)
+    }
+
+    pub(super) fn leave_or_delete(&mut self, pending: &Pending) {
+        let deleted = match &pending.request {
+            Request::LeaveGroup(request) => {
+                for member in request.members.iter().map(|member| &member.member_id).chain([&request.member_id]) {
+                    self.assign(pending, [&request.group_id, member], BTreeSet::new(), pending.sent);
+                }
+                return;
+            }
+            Request::DeleteGroups(request) => request.groups_names.as_slice(),
+            Request::OffsetDelete(request) => std::slice::from_ref(&request.group_id),
+            _ => return,
+        };
+        if let Some(traffic) = self.kept() {
+            traffic.deleted_groups.extend(deleted.iter().map(|group| group.as_str().into()));
+        }
+    }
+
+    pub(super) fn membership(&mut self, received: &Received<'_>) -> Option<i16> {
+        self.kept()?;
+        let (group, member, error, assigned) = match &received.pending.request {
+            Request::JoinGroup(request) => {
+                (&request.group_id, request.member_id.clone(), received.decode::<JoinGroupRequest>()?.error_code, None)
+            }
+            Request::Heartbeat(request) => {
+                (&request.group_id, request.member_id.clone(), received.decode::<HeartbeatRequest>()?.error_code, None)
+            }
+            Request::SyncGroup(request) => {
+                let response = received.decode::<SyncGroupRequest>()?;
+                let assigned =
+                    decode_assignment(&response.assignment).filter(|_| response.error_code == 0).map(|topics| {
+                        let of = |(topic, indexes): (String, Vec<i32>)| {
+                            indexes.into_iter().map(move |index| Partition::new(&*topic, index))
+                        };
+                        topics.into_iter().flat_map(of).collect()
+                    });
+                (&request.group_id, request.member_id.clone(), response.error_code, assigned)
+            }
+            Request::ConsumerGroupHeartbeat(request) => {
+                let response = received.decode::<ConsumerGroupHeartbeatRequest>()?;
+                let mut assigned = (request.member_epoch < 0 || response.assignment.is_some()).then(BTreeSet::new);
+                for topic in response.assignment.iter().flat_map(|assignment| &assignment.topic_partitions) {
+                    let name = self.topic(&Default::default(), topic.topic_id);
+                    let partitions = topic.partitions.iter().map(|index| Partition::new(name.clone(), *index));
+                    assigned.get_or_insert_default().extend(partitions);
+                }
+                (
+                    &request.group_id,
+                    response.member_id.unwrap_or_else(|| request.member_id.clone()),
+                    response.error_code,
+                    assigned,
+                )
+            }
+            _ => return None,
+        };
+        let fenced = [ErrorCode::UnknownMemberId, ErrorCode::FencedMemberEpoch, ErrorCode::FencedInstanceId];
+        let is_fenced = fenced.iter().any(|fenced| fenced.code() == error);
+        if let Some(partitions) = assigned.or_else(|| is_fenced.then(BTreeSet::new)) {
+            self.assign(received.pending, [group, &member], partitions, received.at);
+        }
+        Some(error)
+    }
+
+    fn assign(&mut self, pending: &Pending, [group, member]: [&str; 2], partitions: BTreeSet<Partition>, at: Time) {
+        if let Some(traffic) = self.kept().filter(|_| !member.is_empty()) {
+            let (group, member) = (group.into(), member.into());
+            traffic.assignments.push(Assignment { client: pending.client, group, member, at, partitions });
+        }
+    }
+}

@@ -1,0 +1,277 @@
+//! Decodes the frames that pass the gateway into [`Traffic`]. It only observes: what it cannot decode, it ignores.
+
+mod fetch;
+mod groups;
+mod produce;
+mod transactions;
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use model::Time;
+use protocol::messages::{
+    ApiKey, DeleteTopicsRequest, FindCoordinatorRequest, MetadataRequest, RequestMessage, TopicName, Uuid,
+};
+use protocol::{Request, correlation_id, decode_request, decode_response};
+
+use self::transactions::Producer;
+use crate::traffic::{Client, Exchange, Outcome, Partition, Traffic};
+
+/// The traffic is kept in memory. Beyond either limit it is dropped, and cannot be judged.
+pub(crate) const REQUESTS_MAX: usize = 5_000_000;
+pub(crate) const PRODUCED_BYTES_MAX: usize = 2 << 30;
+
+/// Where a connection comes from, and where it leads.
+#[derive(Clone, Copy, Debug)]
+pub struct Origin {
+    pub connection: u32,
+    /// The process of the application; zero if it is not known.
+    pub process: u32,
+    pub broker: u32,
+}
+
+/// What a [`Trigger`](crate::Trigger) needs to know of a request or its response.
+#[derive(Clone, Debug)]
+pub struct Observed {
+    pub api: ApiKey,
+    pub expects_response: bool,
+    pub(crate) topics: Vec<Arc<str>>,
+    /// It commits an offset other than the group's last one.
+    pub(crate) changes_offsets: bool,
+    /// It is a response to a Fetch, without records.
+    pub(crate) is_empty_fetch: bool,
+}
+
+#[derive(Default)]
+pub struct Tap {
+    /// None if it is not kept.
+    traffic: Option<Traffic>,
+    produced_bytes: usize,
+    clients: BTreeMap<(u32, Arc<str>), usize>,
+    connections: BTreeMap<u32, Connection>,
+    topic_names: BTreeMap<Uuid, Arc<str>>,
+    /// The last offset that was committed, by group and partition.
+    committed: BTreeMap<(Arc<str>, Partition), i64>,
+    /// The latest transaction of each producer.
+    transactions: BTreeMap<Producer, usize>,
+    transaction_timeouts: BTreeMap<Arc<str>, Duration>,
+}
+
+#[derive(Default)]
+struct Connection {
+    pending: VecDeque<Pending>,
+    /// The fetch offset of each partition, which an incremental fetch leaves out, and whether it has been reported.
+    positions: BTreeMap<Partition, (i64, bool)>,
+}
+
+/// A request that waits for its response.
+struct Pending {
+    correlation_id: i32,
+    version: i16,
+    request: Request,
+    observed: Observed,
+    sent: Time,
+    client: usize,
+    /// The indexes of its entries in the traffic.
+    exchange: usize,
+    sends: std::ops::Range<usize>,
+    commit: Option<usize>,
+}
+
+impl Tap {
+    /// A tap that keeps the traffic. The default one only serves triggers.
+    pub fn keeping() -> Tap {
+        Tap { traffic: Some(Traffic::default()), ..Tap::default() }
+    }
+
+    pub fn traffic(&self) -> Option<&Traffic> {
+        self.traffic.as_ref()
+    }
+
+    pub fn traffic_mut(&mut self) -> Option<&mut Traffic> {
+        self.traffic.as_mut()
+    }
+
+    /// Ends the observation.
+    pub fn take_traffic(&mut self) -> Option<Traffic> {
+        self.traffic.take()
+    }
+
+    /// A client sent this frame, which is without its length.
+    pub fn request(&mut self, origin: Origin, frame: Bytes, now: Time) -> Option<Observed> {
+        let bytes = frame.len();
+        let (header, request) = decode_request(frame).ok()?;
+        let api = ApiKey::try_from(header.api_key).ok()?;
+        self.produced_bytes += if api == ApiKey::Produce { bytes } else { 0 };
+        self.limit();
+        let expects_response = !matches!(&request, Request::Produce(produce) if produce.acks == 0);
+        let observed =
+            Observed { api, expects_response, topics: Vec::new(), changes_offsets: false, is_empty_fetch: false };
+        let client = self.client(origin.process, header.client_id.as_deref().unwrap_or_default(), now);
+        let exchange = self.traffic.as_ref().map_or(0, |traffic| traffic.exchanges.len());
+        let (correlation_id, version) = (header.correlation_id, header.version);
+        let mut pending = Pending {
+            correlation_id,
+            version,
+            request,
+            observed,
+            sent: now,
+            client,
+            exchange,
+            sends: 0..0,
+            commit: None,
+        };
+        if let Some(traffic) = self.kept() {
+            let outcome = if expects_response { Outcome::Waiting } else { Outcome::NoResponse };
+            let group_timeouts_ms = match &pending.request {
+                Request::JoinGroup(join) => Some((join.session_timeout_ms, join.rebalance_timeout_ms)),
+                _ => None,
+            };
+            traffic.exchanges.push(Exchange {
+                client,
+                broker: origin.broker,
+                api,
+                sent: now,
+                outcome,
+                group_timeouts_ms,
+            });
+        }
+        match api {
+            ApiKey::Produce => self.produce(&mut pending),
+            ApiKey::Fetch => self.fetch(origin.connection, &mut pending),
+            ApiKey::OffsetCommit | ApiKey::TxnOffsetCommit => self.commit(&mut pending),
+            ApiKey::EndTxn => self.end_transaction(&pending),
+            ApiKey::LeaveGroup | ApiKey::DeleteGroups | ApiKey::OffsetDelete => self.leave_or_delete(&pending),
+            ApiKey::DeleteTopics => self.delete_topics(&pending),
+            _ => {}
+        }
+        let observed = pending.observed.clone();
+        if expects_response {
+            self.connections.entry(origin.connection).or_default().pending.push_back(pending);
+        }
+        Some(observed)
+    }
+
+    /// Describes a response that has not been delivered yet.
+    pub fn peek(&self, connection: u32, frame: &Bytes) -> Option<Observed> {
+        let (id, waiting) = (correlation_id(frame).ok()?, &self.connections.get(&connection)?.pending);
+        let pending = waiting.front().filter(|pending| pending.correlation_id == id)?;
+        Some(match pending.observed.api {
+            ApiKey::Fetch => self.peek_fetch(pending, frame),
+            _ => pending.observed.clone(),
+        })
+    }
+
+    /// The client was sent this frame, which is without its length.
+    pub fn response(&mut self, connection: u32, frame: Bytes, now: Time) {
+        let id = correlation_id(&frame).ok();
+        let waiting = self.connections.get_mut(&connection).map(|connection| &mut connection.pending);
+        let Some(pending) = waiting.and_then(|waiting| waiting.pop_front_if(|first| Some(first.correlation_id) == id))
+        else {
+            return;
+        };
+        let response = Received { pending: &pending, frame, at: now };
+        let error = match &pending.request {
+            Request::Produce(_) => self.produced(&response),
+            Request::Fetch(request) => self.fetched(connection, request, &response),
+            Request::OffsetCommit(_) | Request::TxnOffsetCommit(_) => self.committed(&response),
+            Request::InitProducerId(request) => self.initialized(request, &response),
+            Request::EndTxn(request) => self.transaction_ended(request, &response),
+            Request::Metadata(_) => self.learn_topics(&response),
+            Request::FindCoordinator(_) => response.decode::<FindCoordinatorRequest>().map(|found| {
+                first_error(found.coordinators.iter().map(|one| one.error_code).chain([found.error_code]))
+            }),
+            _ => self.membership(&response),
+        };
+        if let Some(traffic) = self.kept() {
+            traffic.exchanges[pending.exchange].outcome = Outcome::Responded { at: now, error: error.unwrap_or(0) };
+        }
+    }
+
+    /// No further response reaches the client on this connection.
+    pub fn closed(&mut self, connection: u32, now: Time) {
+        let Some(Connection { pending, .. }) = self.connections.remove(&connection) else { return };
+        let Some(traffic) = self.kept() else { return };
+        let outcome = Outcome::Disconnected { at: now };
+        for pending in pending {
+            traffic.exchanges[pending.exchange].outcome = outcome;
+            traffic.sends[pending.sends].iter_mut().for_each(|send| send.outcome = outcome);
+            pending.commit.into_iter().for_each(|commit| traffic.commits[commit].outcome = outcome);
+        }
+    }
+
+    fn kept(&mut self) -> Option<&mut Traffic> {
+        self.traffic.as_mut().filter(|traffic| !traffic.is_truncated)
+    }
+
+    fn limit(&mut self) {
+        let has_too_many_bytes = PRODUCED_BYTES_MAX < self.produced_bytes;
+        if let Some(traffic) =
+            self.kept().filter(|traffic| has_too_many_bytes || REQUESTS_MAX <= traffic.exchanges.len())
+        {
+            *traffic = Traffic { is_truncated: true, began: traffic.began, ..Traffic::default() };
+        }
+    }
+
+    fn client(&mut self, process: u32, id: &str, now: Time) -> usize {
+        let Some(traffic) = self.traffic.as_mut().filter(|traffic| !traffic.is_truncated) else { return 0 };
+        let index = *self.clients.entry((process, id.into())).or_insert(traffic.clients.len());
+        if index == traffic.clients.len() {
+            traffic.clients.push(Client {
+                process,
+                id: id.into(),
+                is_feed: false,
+                first_request: now,
+                last_request: now,
+            });
+        }
+        traffic.clients[index].last_request = now;
+        index
+    }
+
+    /// A request has either the name of a topic or its id.
+    fn topic(&self, name: &TopicName, id: Uuid) -> Arc<str> {
+        match self.topic_names.get(&id) {
+            Some(known) => known.clone(),
+            None if name.is_empty() => id.to_string().into(),
+            None => name.as_str().into(),
+        }
+    }
+
+    fn learn_topics(&mut self, response: &Received<'_>) -> Option<i16> {
+        let topics = response.decode::<MetadataRequest>()?.topics;
+        for topic in topics.iter().filter(|topic| !topic.topic_id.is_nil()) {
+            self.topic_names.extend(topic.name.as_ref().map(|name| (topic.topic_id, name.as_str().into())));
+        }
+        Some(first_error(topics.iter().map(|topic| topic.error_code)))
+    }
+
+    fn delete_topics(&mut self, pending: &Pending) {
+        let Request::DeleteTopics(DeleteTopicsRequest { topics, topic_names, .. }) = &pending.request else { return };
+        let named = topic_names.iter().map(|name| name.as_str().into());
+        let others = topics.iter().map(|topic| self.topic(&topic.name.clone().unwrap_or_default(), topic.topic_id));
+        let deleted: Vec<Arc<str>> = named.chain(others).collect();
+        if let Some(traffic) = self.kept() {
+            traffic.deleted_topics.extend(deleted);
+        }
+    }
+}
+
+/// A response on its way to the client. Its handlers return its first error code, or none if they cannot decode it.
+struct Received<'a> {
+    pending: &'a Pending,
+    frame: Bytes,
+    at: Time,
+}
+
+impl Received<'_> {
+    fn decode<R: RequestMessage>(&self) -> Option<R::Response> {
+        decode_response::<R>(self.pending.version, self.frame.clone()).ok()
+    }
+}
+
+fn first_error(codes: impl IntoIterator<Item = i16>) -> i16 {
+    codes.into_iter().find(|code| *code != 0).unwrap_or(0)
+}

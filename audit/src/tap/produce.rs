@@ -1,0 +1,92 @@
+//! Produce requests and their responses, and the records of the feed.
+
+use std::collections::BTreeMap;
+
+use model::{BatchHeader, Time};
+use protocol::messages::ProduceRequest;
+use protocol::records::{Record, decode_batches};
+use protocol::{ErrorCode, Request};
+
+use super::{Pending, Received, Tap, first_error};
+use crate::traffic::{Hashed, Outcome, Partition, Send};
+
+/// The feed's process number, which no process of the application has.
+const FEED: u32 = u32::MAX;
+
+impl Tap {
+    /// The test's own producer has a result for a record that it sent at `sent`: its offset, or none if that is unknown.
+    pub fn fed(&mut self, partition: Partition, record: Record, offset: Option<i64>, [sent, now]: [Time; 2]) {
+        let client = self.client(FEED, "feed", now);
+        let Some(traffic) = self.kept() else { return };
+        traffic.clients[client].is_feed = true;
+        let outcome =
+            if offset.is_some() { Outcome::Responded { at: now, error: 0 } } else { Outcome::Disconnected { at: now } };
+        let records = vec![Hashed::new(record)];
+        traffic.sends.push(Send {
+            client,
+            partition,
+            acks: -1,
+            sequence: None,
+            transaction: None,
+            records,
+            sent,
+            outcome,
+            base_offset: offset,
+        });
+    }
+
+    pub(super) fn produce(&mut self, pending: &mut Pending) {
+        let Request::Produce(request) = &mut pending.request else { return };
+        let (client, sent, acks) = (pending.client, pending.sent, request.acks);
+        let first = self.kept().map_or(0, |traffic| traffic.sends.len());
+        // Taken, so that a tap which keeps no traffic does not hold the records until the response.
+        for data in std::mem::take(&mut request.topic_data) {
+            let topic = self.topic(&data.name, data.topic_id);
+            pending.observed.topics.push(topic.clone());
+            for data in data.partition_data {
+                let Some(bytes) = data.records.filter(|_| self.kept().is_some()) else { continue };
+                let (Ok(header), Ok(records)) = (BatchHeader::parse(&bytes), decode_batches(bytes)) else { continue };
+                let id = request.transactional_id.as_ref().filter(|_| header.is_transactional());
+                let producer = id.map(|id| (id.as_str().into(), header.producer_id, header.producer_epoch));
+                let send = Send {
+                    client,
+                    partition: Partition { topic: topic.clone(), index: data.index },
+                    acks,
+                    sequence: (header.producer_id >= 0).then_some((
+                        header.producer_id,
+                        header.producer_epoch,
+                        header.base_sequence,
+                    )),
+                    transaction: producer.and_then(|producer| self.open_transaction(producer, client, sent)),
+                    records: records.into_iter().map(|stored| Hashed::new(stored.record)).collect(),
+                    sent,
+                    outcome: if acks == 0 { Outcome::NoResponse } else { Outcome::Waiting },
+                    base_offset: None,
+                };
+                if let Some(traffic) = self.kept() {
+                    traffic.sends.push(send);
+                }
+            }
+        }
+        pending.sends = first..self.kept().map_or(0, |traffic| traffic.sends.len());
+    }
+
+    pub(super) fn produced(&mut self, response: &Received<'_>) -> Option<i16> {
+        self.kept()?;
+        let mut results = BTreeMap::new();
+        for topic in response.decode::<ProduceRequest>()?.responses {
+            let name = self.topic(&topic.name, topic.topic_id);
+            let partitions = topic.partition_responses.into_iter();
+            results.extend(partitions.map(|result| (Partition::new(name.clone(), result.index), result)));
+        }
+        for send in &mut self.kept()?.sends[response.pending.sends.clone()] {
+            let Some(result) = results.get(&send.partition) else { continue };
+            // Clients take this for a success without an offset.
+            let is_duplicate = result.error_code == ErrorCode::DuplicateSequenceNumber.code();
+            send.outcome =
+                Outcome::Responded { at: response.at, error: if is_duplicate { 0 } else { result.error_code } };
+            send.base_offset = Some(result.base_offset).filter(|offset| result.error_code == 0 && *offset >= 0);
+        }
+        Some(first_error(results.values().map(|result| result.error_code)))
+    }
+}

@@ -1,0 +1,300 @@
+//! What external clients sent and received, as the gateway saw it.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use model::Time;
+use protocol::messages::ApiKey;
+use protocol::records::Record;
+use xxhash_rust::xxh3::Xxh3;
+
+use crate::names::shown;
+
+/// How long a process that is told to stop may go on sending requests.
+const STOPPING_MAX: Duration = Duration::from_secs(12);
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Partition {
+    pub topic: Arc<str>,
+    pub index: i32,
+}
+
+/// Each list is in the order of its times. Clients and transactions are referred to by their index.
+#[derive(Debug, Default)]
+pub struct Traffic {
+    pub(crate) clients: Vec<Client>,
+    pub(crate) exchanges: Vec<Exchange>,
+    pub(crate) sends: Vec<Send>,
+    pub(crate) reads: Vec<Read>,
+    pub(crate) commits: Vec<Commit>,
+    pub(crate) assignments: Vec<Assignment>,
+    pub(crate) transactions: Vec<Transaction>,
+    /// Topics and groups that a client has deleted. They are not judged.
+    pub(crate) deleted_topics: BTreeSet<Arc<str>>,
+    pub(crate) deleted_groups: BTreeSet<Arc<str>>,
+    pub faults: Vec<InjectedFault>,
+    /// Times are shown relative to this.
+    pub began: Time,
+    /// When the application was told to stop, or the session ended.
+    pub ended: Option<Time>,
+    /// There was more traffic than is kept, so none of it can be judged.
+    pub(crate) is_truncated: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct InjectedFault {
+    /// As `trial fault` takes it.
+    pub words: String,
+    /// When it was injected, or armed if it waited for a request.
+    pub armed: Time,
+    pub began: Time,
+    /// It ends a process of the application.
+    pub ends_process: bool,
+}
+
+/// The connections of one process that have the same client id.
+#[derive(Debug)]
+pub(crate) struct Client {
+    /// Zero if it is not known.
+    pub(crate) process: u32,
+    pub(crate) id: Arc<str>,
+    /// It is the test's own producer of input.
+    pub(crate) is_feed: bool,
+    pub(crate) first_request: Time,
+    pub(crate) last_request: Time,
+}
+
+/// One request, and what became of it.
+#[derive(Debug)]
+pub(crate) struct Exchange {
+    pub(crate) client: usize,
+    pub(crate) broker: u32,
+    pub(crate) api: ApiKey,
+    pub(crate) sent: Time,
+    pub(crate) outcome: Outcome,
+    /// For JoinGroup: the session timeout and the rebalance timeout.
+    pub(crate) group_timeouts_ms: Option<(i32, i32)>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Outcome {
+    Waiting,
+    /// `error` is zero for success.
+    Responded {
+        at: Time,
+        error: i16,
+    },
+    Disconnected {
+        at: Time,
+    },
+    /// With `acks=0`.
+    NoResponse,
+}
+
+/// One attempt to write a batch.
+#[derive(Debug)]
+pub(crate) struct Send {
+    pub(crate) client: usize,
+    pub(crate) partition: Partition,
+    pub(crate) acks: i16,
+    /// The producer id, epoch and sequence number of an idempotent producer.
+    pub(crate) sequence: Option<(i64, i16, i32)>,
+    pub(crate) transaction: Option<usize>,
+    pub(crate) records: Vec<Hashed>,
+    pub(crate) sent: Time,
+    pub(crate) outcome: Outcome,
+    /// If it was acknowledged with one.
+    pub(crate) base_offset: Option<i64>,
+}
+
+/// A record, and a hash of its key, value and headers.
+#[derive(Clone, Debug)]
+pub(crate) struct Hashed {
+    pub(crate) hash: u64,
+    pub(crate) record: Record,
+}
+
+/// What one fetch returned from one partition.
+#[derive(Debug)]
+pub(crate) struct Read {
+    pub(crate) client: usize,
+    pub(crate) connection: u32,
+    pub(crate) partition: Partition,
+    pub(crate) sent: Time,
+    pub(crate) received: Time,
+    /// The fetch offset, and the end of the last batch. They are equal in the first response if it had no records.
+    pub(crate) offsets: std::ops::Range<i64>,
+    /// The offset and the hash of each record that is known to be committed.
+    pub(crate) records: Vec<(i64, u64)>,
+    /// It also had records of transactions whose outcome the response does not tell.
+    pub(crate) has_undecided: bool,
+}
+
+#[derive(Debug)]
+pub(crate) struct Commit {
+    pub(crate) client: usize,
+    pub(crate) group: Arc<str>,
+    pub(crate) offsets: Vec<(Partition, i64)>,
+    pub(crate) transaction: Option<usize>,
+    pub(crate) sent: Time,
+    pub(crate) outcome: Outcome,
+}
+
+/// What a group member was told that it owns from now on.
+#[derive(Debug)]
+pub(crate) struct Assignment {
+    pub(crate) client: usize,
+    pub(crate) group: Arc<str>,
+    pub(crate) member: Arc<str>,
+    pub(crate) at: Time,
+    pub(crate) partitions: BTreeSet<Partition>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Transaction {
+    pub(crate) client: usize,
+    pub(crate) id: Arc<str>,
+    pub(crate) timeout: Option<Duration>,
+    pub(crate) began: Time,
+    pub(crate) state: TransactionState,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum TransactionState {
+    Open,
+    /// A commit was requested, and its outcome is unknown.
+    Committing,
+    Committed {
+        at: Time,
+    },
+    /// An abort was requested, or the next producer with this transactional id has started.
+    Aborted {
+        at: Time,
+    },
+}
+
+impl Traffic {
+    /// Whether any external client has sent a request.
+    pub fn has_clients(&self) -> bool {
+        self.clients.iter().any(|client| !client.is_feed)
+    }
+
+    /// Whether a client has sent this request.
+    pub fn uses(&self, api: ApiKey) -> bool {
+        self.exchanges.iter().any(|exchange| exchange.api == api)
+    }
+
+    /// The partitions that the application has written to.
+    pub fn written(&self) -> BTreeSet<&Partition> {
+        self.own_sends().map(|send| &send.partition).collect()
+    }
+
+    /// The partitions that the application has fetched from.
+    pub fn fetched(&self) -> BTreeSet<&Partition> {
+        self.reads.iter().map(|read| &read.partition).collect()
+    }
+
+    /// The topics that were written or read, and that no client has deleted.
+    pub fn topics(&self) -> BTreeSet<Arc<str>> {
+        let partitions = self.sends.iter().map(|send| &send.partition).chain(self.fetched());
+        let topics = partitions.map(|partition| &partition.topic).filter(|topic| !self.deleted_topics.contains(*topic));
+        topics.filter(|topic| !topic.starts_with("__")).cloned().collect()
+    }
+
+    /// The groups that clients have committed offsets for, and that none has deleted.
+    pub fn groups(&self) -> BTreeSet<Arc<str>> {
+        let groups = self.commits.iter().map(|commit| &commit.group);
+        groups.filter(|group| !self.deleted_groups.contains(*group)).cloned().collect()
+    }
+
+    /// The longest timeout of a transaction that may still be open.
+    pub fn open_transaction_timeout(&self) -> Option<Duration> {
+        let is_open = |one: &&Transaction| matches!(one.state, TransactionState::Open | TransactionState::Committing);
+        self.transactions.iter().filter(is_open).filter_map(|transaction| transaction.timeout).max()
+    }
+
+    /// The sends of the application, without those of the feed.
+    pub(crate) fn own_sends(&self) -> impl Iterator<Item = &Send> {
+        self.sends.iter().filter(|send| !self.clients[send.client].is_feed)
+    }
+
+    /// Whether the client was told that these records or offsets count.
+    pub(crate) fn is_confirmed(&self, outcome: Outcome, transaction: Option<usize>) -> bool {
+        let is_committed = |index: usize| matches!(self.transactions[index].state, TransactionState::Committed { .. });
+        outcome.is_success() && transaction.is_none_or(is_committed)
+    }
+
+    /// The fault that ended this client's process, if one did.
+    pub(crate) fn killed_by(&self, client: usize) -> Option<usize> {
+        let process = self.clients[client].process;
+        let of_process = self.clients.iter().filter(|other| other.process == process && !other.is_feed);
+        let last = of_process.map(|other| other.last_request).max()?;
+        let first = self.clients[client].first_request;
+        let is_fatal = |fault: &InjectedFault| first <= fault.began && last <= fault.began + STOPPING_MAX;
+        self.faults.iter().position(|fault| fault.ends_process && is_fatal(fault))
+    }
+
+    /// The last fault that began at or before `time`.
+    pub(crate) fn fault_before(&self, time: Time) -> Option<usize> {
+        self.faults.iter().rposition(|fault| fault.began <= time)
+    }
+
+    /// Such as "12.3 s".
+    pub fn clock(&self, time: Time) -> String {
+        format!("{:.1} s", time.since(self.began).as_secs_f64())
+    }
+}
+
+impl Outcome {
+    pub(crate) fn is_success(self) -> bool {
+        matches!(self, Outcome::Responded { error: 0, .. })
+    }
+
+    pub(crate) fn at(self) -> Option<Time> {
+        match self {
+            Outcome::Responded { at, .. } | Outcome::Disconnected { at } => Some(at),
+            Outcome::Waiting | Outcome::NoResponse => None,
+        }
+    }
+}
+
+impl Hashed {
+    pub(crate) fn new(record: Record) -> Hashed {
+        let mut hasher = Xxh3::new();
+        let headers = record.headers.iter().flat_map(|header| [Some(&header.key), header.value.as_ref()]);
+        for part in [record.key.as_ref(), record.value.as_ref()].into_iter().chain(headers) {
+            hasher.update(&part.map_or(u64::MAX, |bytes| bytes.len() as u64).to_le_bytes());
+            hasher.update(part.map_or(&[][..], |bytes| bytes));
+        }
+        Hashed { hash: hasher.digest(), record }
+    }
+
+    /// How a finding names the record.
+    pub(crate) fn label(&self) -> String {
+        match (&self.record.key, &self.record.value) {
+            (Some(key), _) if !key.is_empty() => format!("key {}", shown(key)),
+            (_, value) => format!("value {}", value.as_ref().map_or("null".into(), |value| shown(value))),
+        }
+    }
+}
+
+impl Partition {
+    pub fn new(topic: impl Into<Arc<str>>, index: i32) -> Partition {
+        Partition { topic: topic.into(), index }
+    }
+}
+
+impl fmt::Display for Partition {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{}", shown(self.topic.as_bytes()), self.index)
+    }
+}
+
+impl fmt::Display for Client {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let id = if self.id.is_empty() { "(no client id)".into() } else { shown(self.id.as_bytes()) };
+        if self.process == 0 { f.write_str(&id) } else { write!(f, "{id} in process {}", self.process) }
+    }
+}

@@ -1,0 +1,7 @@
+//! Traffic is played through the tap as frames, and judged.
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod consumers;
+mod producers;
+mod reports;
+mod session;

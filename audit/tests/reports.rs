@@ -1,0 +1,44 @@
+//! What clients send stays text in every report, and the syntax that users write.
+
+use std::time::Duration;
+
+use audit::report::{self, TestCase};
+use audit::{Expectation, error_by_name, error_name};
+
+use crate::session::Fate::Refused;
+use crate::session::Session;
+
+#[test]
+fn a_key_cannot_control_a_page_a_terminal_or_the_xml() {
+    let (audit, _) = Session::new().produce("<script>\u{1b}[2J\"&", Refused).judge(&[]);
+    let text = report::text(&audit);
+    assert!(text.contains("key <script>\u{fffd}[2J"), "{text}");
+    let case = TestCase { name: "seed 1".into(), time: Duration::ZERO, failure: Some(text) };
+    for document in
+        [report::page("<script>", &audit, &[("a", "<script>".into())]), report::junit("<script>\0", &[case])]
+    {
+        assert!(!document.contains("<script>") && !document.contains('\0'), "{document}");
+        assert!(document.contains("&lt;script&gt;\u{fffd}[2J&quot;&amp;"), "{document}");
+    }
+}
+
+#[test]
+fn an_expectation_is_written_as_it_is_read() {
+    for text in
+        ["a -> b: exactly-once", "a.b -> c-d: at-least-once by header id", "a -> b: exactly-once by field order.id"]
+    {
+        assert_eq!(text.parse::<Expectation>().unwrap().to_string(), text);
+    }
+    for text in ["a -> b", "a: exactly-once", "a -> a: exactly-once", "a -> b: once", "a -> b: exactly-once by value"] {
+        assert!(text.parse::<Expectation>().is_err(), "{text}");
+    }
+}
+
+#[test]
+fn errors_have_kafkas_names() {
+    assert_eq!([error_name(19), error_name(-1)], ["NOT_ENOUGH_REPLICAS", "UNKNOWN_SERVER_ERROR"]);
+    assert_eq!(
+        [error_by_name("not_leader_or_follower"), error_by_name("6"), error_by_name("NONE")],
+        [Some(6), Some(6), None]
+    );
+}

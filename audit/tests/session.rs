@@ -1,0 +1,196 @@
+//! A scripted session on `orders/0` and `invoices/0`: what clients send, what they are told, and what the logs keep.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use audit::{Audit, InjectedFault, Log, Logs, Origin, Partition, Tap};
+use bytes::{Bytes, BytesMut};
+use evidence::Table;
+use model::{LeaderEpoch, Offset, Time, Timestamp, mark_transactional, patch_batch};
+use protocol::consumer_protocol::encode_assignment;
+use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use protocol::messages::fetch_response::{FetchableTopicResponse, PartitionData};
+use protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
+use protocol::messages::*;
+use protocol::records::{Compression, ProducerFields, Record, StoredRecord, encode_batch};
+use protocol::{Response, decode_request, encode_request, encode_response};
+
+/// What becomes of a Produce request.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Fate {
+    Acknowledged,
+    AcknowledgedAndLost,
+    WrittenWithoutResponse,
+    Refused,
+    /// The broker recognizes the retry of the last record.
+    Duplicate,
+}
+
+pub(crate) struct Session {
+    tap: Tap,
+    now: Time,
+    pub(crate) process: u32,
+    pub(crate) acks: i16,
+    pub(crate) producer: ProducerFields,
+    pub(crate) is_transactional: bool,
+    pub(crate) timestamp: i64,
+    logs: BTreeMap<&'static str, Vec<Record>>,
+    committed: Option<i64>,
+}
+
+impl Session {
+    pub(crate) fn new() -> Session {
+        let logs = [("orders", Vec::new()), ("invoices", Vec::new())].into();
+        let (tap, producer) = (Tap::keeping(), ProducerFields::default());
+        Session {
+            tap,
+            now: Time::ZERO,
+            process: 1,
+            acks: -1,
+            producer,
+            is_transactional: false,
+            timestamp: 0,
+            logs,
+            committed: None,
+        }
+    }
+
+    pub(crate) fn wait(&mut self, seconds: u64) -> &mut Session {
+        self.now = self.now + Duration::from_secs(seconds);
+        self
+    }
+
+    /// The next requests come from a new process.
+    pub(crate) fn kill(&mut self) -> &mut Session {
+        let fault =
+            InjectedFault { words: "kill application".into(), armed: self.now, began: self.now, ends_process: true };
+        self.tap.traffic_mut().unwrap().faults.push(fault);
+        self.tap.closed(self.process, self.now);
+        self.process += 1;
+        self.wait(13)
+    }
+
+    /// Without a response the request stays open.
+    pub(crate) fn exchange<R: RequestMessage>(&mut self, version: i16, request: &R, response: Option<Response>) {
+        let frame = encode_request(version, 7, &string("shop"), request).unwrap().slice(4..);
+        let origin = Origin { connection: self.process, process: self.process, broker: 1 };
+        self.now = self.now + Duration::from_millis(1);
+        self.tap.request(origin, frame.clone(), self.now).unwrap();
+        self.now = self.now + Duration::from_millis(1);
+        if let Some(response) = response {
+            let frame = Bytes::from(encode_response(&decode_request(frame).unwrap().0, &response).unwrap().concat());
+            self.tap.response(self.process, frame.slice(4..), self.now);
+        }
+    }
+
+    fn record(&self, key: &str) -> Record {
+        Record { timestamp: Timestamp(self.timestamp), key: Some(key.to_owned().into()), ..Record::default() }
+    }
+
+    pub(crate) fn feed(&mut self, keys: &[&str]) -> &mut Session {
+        for key in keys {
+            let (record, offset) = (self.record(key), self.logs["orders"].len() as i64);
+            self.now = self.now + Duration::from_millis(1);
+            self.tap.fed(Partition::new("orders", 0), record.clone(), Some(offset), [self.now; 2]);
+            self.logs.get_mut("orders").unwrap().push(record);
+        }
+        self
+    }
+
+    pub(crate) fn produce(&mut self, key: &str, fate: Fate) -> &mut Session {
+        let record = self.record(key);
+        let mut batch =
+            BytesMut::from(&encode_batch(std::slice::from_ref(&record), Compression::None, self.producer)[..]);
+        if self.is_transactional {
+            mark_transactional(&mut batch);
+        }
+        let data = PartitionProduceData::default().with_records(Some(batch.freeze()));
+        let topic = TopicProduceData::default().with_name(topic_name("invoices")).with_partition_data(vec![data]);
+        let request = ProduceRequest::default().with_acks(self.acks).with_topic_data(vec![topic]);
+        let request = request.with_transactional_id(self.is_transactional.then(|| transactional_id("billing")));
+        let end = self.logs["invoices"].len() as i64;
+        let result = match fate {
+            Fate::Refused => PartitionProduceResponse::default().with_error_code(19).with_base_offset(-1),
+            Fate::Duplicate => PartitionProduceResponse::default().with_base_offset(end - 1),
+            _ => PartitionProduceResponse::default().with_base_offset(end),
+        };
+        let topic =
+            TopicProduceResponse::default().with_name(topic_name("invoices")).with_partition_responses(vec![result]);
+        let response = Response::Produce(ProduceResponse::default().with_responses(vec![topic]));
+        self.exchange(9, &request, Some(response).filter(|_| fate != Fate::WrittenWithoutResponse));
+        if fate == Fate::WrittenWithoutResponse {
+            self.tap.closed(self.process, self.now);
+        }
+        if matches!(fate, Fate::Acknowledged | Fate::WrittenWithoutResponse) {
+            self.logs.get_mut("invoices").unwrap().push(record);
+        }
+        self
+    }
+
+    /// Fetches `orders/0` from an offset to its end.
+    pub(crate) fn fetch(&mut self, from: i64) -> &mut Session {
+        let wanted = FetchPartition::default().with_fetch_offset(from);
+        let topic = FetchTopic::default().with_topic(topic_name("orders")).with_partitions(vec![wanted]);
+        let records = &self.logs["orders"][from as usize..];
+        let batch = (!records.is_empty()).then(|| {
+            let mut batch = BytesMut::from(&encode_batch(records, Compression::None, ProducerFields::default())[..]);
+            patch_batch(&mut batch, Offset(from), LeaderEpoch(0));
+            batch.freeze()
+        });
+        let data = PartitionData::default().with_records(batch);
+        let fetched = FetchableTopicResponse::default().with_topic(topic_name("orders")).with_partitions(vec![data]);
+        let response = Response::Fetch(FetchResponse::default().with_responses(vec![fetched]));
+        self.exchange(12, &FetchRequest::default().with_topics(vec![topic]), Some(response));
+        self
+    }
+
+    pub(crate) fn commit(&mut self, offset: i64) -> &mut Session {
+        let partition = OffsetCommitRequestPartition::default().with_committed_offset(offset);
+        let topic =
+            OffsetCommitRequestTopic::default().with_name(topic_name("orders")).with_partitions(vec![partition]);
+        let request = OffsetCommitRequest::default().with_group_id(group_id("billing")).with_topics(vec![topic]);
+        self.exchange(8, &request, Some(Response::OffsetCommit(OffsetCommitResponse::default())));
+        self.committed = Some(offset);
+        self
+    }
+
+    pub(crate) fn assign(&mut self, partitions: &[i32]) -> &mut Session {
+        let request = SyncGroupRequest::default().with_group_id(group_id("billing")).with_member_id(string("member"));
+        let assignment = encode_assignment(&[("orders".to_owned(), partitions.to_vec())].into());
+        self.exchange(3, &request, Some(Response::SyncGroup(SyncGroupResponse::default().with_assignment(assignment))));
+        self
+    }
+
+    /// Also returns the invariants about the cluster that its history violates.
+    pub(crate) fn judge(&mut self, expectations: &[&str]) -> (Audit, Vec<&'static str>) {
+        self.wait(2);
+        let mut logs = Logs { at: self.now, ..Logs::default() };
+        for (topic, records) in &self.logs {
+            let stored = |(offset, record): (i64, &Record)| StoredRecord {
+                offset: Offset(offset),
+                leader_epoch: LeaderEpoch(0),
+                record: record.clone(),
+            };
+            logs.partitions
+                .insert(Partition::new(*topic, 0), Log::new(0..records.len() as i64, (0..).zip(records).map(stored)));
+        }
+        logs.committed
+            .extend(self.committed.map(|offset| ("billing".into(), [(Partition::new("orders", 0), offset)].into())));
+        let mut traffic = self.tap.take_traffic().unwrap();
+        traffic.ended = Some(self.now);
+        let verdicts =
+            invariants::check(&Table::of(&audit::history(&traffic, Some(&logs), &|_| false)).unwrap()).verdicts;
+        let broken = verdicts.iter().filter(|verdict| verdict.outcome == invariants::Outcome::Broken);
+        let expectations: Vec<_> = expectations.iter().map(|text| text.parse().unwrap()).collect();
+        (Audit::new(traffic, Some(&logs), &expectations), broken.map(|verdict| verdict.promise).collect())
+    }
+
+    /// The names of the findings, of a session in which the cluster did nothing wrong.
+    pub(crate) fn findings(&mut self, expectations: &[&str]) -> Vec<&'static str> {
+        let (audit, violated) = self.judge(expectations);
+        assert_eq!((violated, &audit.missed), (Vec::new(), &Vec::new()));
+        audit.findings.iter().map(|finding| finding.kind.name()).collect()
+    }
+}

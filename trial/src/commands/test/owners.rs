@@ -1,0 +1,58 @@
+//! Which process of the application has opened a connection. Several copies often have the same client id.
+
+use std::io;
+use std::net::SocketAddr;
+use std::path::Path;
+use std::process::Child;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+
+/// Processes are numbered from 1, in the order in which they start.
+#[derive(Clone)]
+pub(super) struct Owners {
+    copies: u32,
+    /// The process group of each process.
+    groups: Arc<Mutex<Vec<u32>>>,
+}
+
+impl Owners {
+    pub(super) fn new(copies: u32) -> Owners {
+        Owners { copies, groups: Arc::default() }
+    }
+
+    /// `spawn` gets the number of the process, which is known here before it can connect.
+    pub(super) fn start(&self, spawn: impl FnOnce(usize) -> io::Result<Child>) -> io::Result<Child> {
+        let mut groups = self.groups.lock();
+        let child = spawn(groups.len() + 1)?;
+        groups.push(child.id());
+        Ok(child)
+    }
+
+    /// Zero if it cannot be found, as on a system without `/proc`.
+    pub(super) fn process_of(&self, client: SocketAddr) -> u32 {
+        let groups = self.groups.lock().clone();
+        let number = match self.copies {
+            1 => groups.len(),
+            _ => group_of(client, &groups).map_or(0, |index| index + 1),
+        };
+        u32::try_from(number).unwrap_or(0)
+    }
+}
+
+/// The index of the process group that has the socket with this local address. See proc_net(5) and proc_pid_stat(5).
+fn group_of(client: SocketAddr, groups: &[u32]) -> Option<usize> {
+    let port = format!(":{:04X}", client.port());
+    let tables = ["/proc/net/tcp", "/proc/net/tcp6"].map(|table| std::fs::read_to_string(table).unwrap_or_default());
+    let rows = tables.iter().flat_map(|table| table.lines()).map(|row| row.split_whitespace().collect::<Vec<_>>());
+    let with_port = rows.filter(|row| row.get(1).is_some_and(|local| local.ends_with(&port)));
+    let sockets: Vec<String> = with_port.filter_map(|row| Some(format!("socket:[{}]", row.get(9)?))).collect();
+    std::fs::read_dir("/proc").ok()?.flatten().find_map(|process| {
+        let stat = std::fs::read_to_string(process.path().join("stat")).ok()?;
+        let group: u32 = stat.rsplit_once(')')?.1.split_whitespace().nth(2)?.parse().ok()?;
+        let index = groups.iter().rposition(|known| *known == group)?;
+        let mut files =
+            std::fs::read_dir(process.path().join("fd")).ok()?.flatten().flat_map(|file| file.path().read_link());
+        files.any(|target| sockets.iter().any(|socket| target == Path::new(socket))).then_some(index)
+    })
+}

@@ -1,0 +1,212 @@
+//! Injects, arms and ends the faults that commands and tests ask for. It refuses a fault that would have no effect.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use audit::InjectedFault;
+use client::{Admin, Election, TopicPartition};
+use evidence::What;
+use host::Host;
+use model::{BrokerId, Time};
+use scenarios::{PartitionName, Span};
+use sim::World;
+use tokio::sync::oneshot;
+
+use super::gateway::Link;
+use super::wire::{Armed, Wire};
+use super::words::{self, Action, Interception, Order};
+use super::{Signal, control};
+use crate::run::Simulation;
+use crate::run::drive::Workload;
+use crate::view::ClusterView;
+use crate::workload::tasks;
+
+/// Faults that wait for a request at the same time. Each request is compared with all of them.
+const ARMED_MAX: usize = 1_000;
+/// How long a message is held for a signal to reach the application.
+const SIGNAL_TIME: Duration = Duration::from_millis(200);
+/// Less than a command waits for its response.
+const MOVE_TIME_MAX: Duration = Duration::from_secs(5);
+const MOVE_BACKOFF: Duration = Duration::from_millis(10);
+
+pub(super) struct Injector {
+    world: World,
+    wire: Wire,
+    link: Link,
+    /// Of the application; zero if the session does not run one.
+    copies: u32,
+    /// The id that an armed fault got when it began, by the id under which it was armed.
+    begun_as: BTreeMap<u32, u32>,
+    /// The faults that were asked for and did not happen, a sentence each.
+    pub(super) missed: Vec<String>,
+}
+
+/// The cluster at the moment of a command.
+pub(super) struct Target<'a> {
+    pub(super) simulation: &'a Simulation,
+    pub(super) workload: &'a mut Workload,
+    pub(super) view: &'a ClusterView,
+}
+
+impl Injector {
+    pub(super) fn new(world: World, wire: Wire, link: Link, copies: u32) -> Injector {
+        Injector { world, wire, link, copies, begun_as: BTreeMap::new(), missed: Vec::new() }
+    }
+
+    /// Returns the fault's id.
+    pub(super) async fn inject(
+        &mut self,
+        text: &str,
+        lasts: Option<Span>,
+        mut target: Target<'_>,
+    ) -> Result<u32, String> {
+        let Order { action, trigger } = words::parse(text, lasts)?;
+        let (words, now) =
+            (lasts.map_or(text.trim().to_owned(), |lasts| format!("{} for {lasts}", text.trim())), self.world.now());
+        self.check(&action, &target)?;
+        let Some((moment, trigger)) = trigger else { return self.begin(&action, words, now, &mut target).await };
+        let all = &mut self.wire.lock().armed;
+        if ARMED_MAX <= all.len() {
+            return Err(format!("{ARMED_MAX} faults are waiting for a request already; end some with `trial heal`"));
+        }
+        let id = target.workload.faults.take_id();
+        all.push(Armed { id, words, since: now, moment, trigger, action });
+        Ok(id)
+    }
+
+    /// Begins an armed fault, and tells the gateway what to do with the message that it holds.
+    pub(super) async fn trigger(
+        &mut self,
+        armed: Armed,
+        done: oneshot::Sender<Option<Interception>>,
+        mut target: Target<'_>,
+    ) {
+        let Armed { id, words, since, action, .. } = armed;
+        match self.begin(&action, words.clone(), since, &mut target).await {
+            Ok(begun) => _ = self.begun_as.insert(id, begun),
+            Err(reason) => {
+                self.missed.push(format!("the fault '{words}' met its request and was not injected: {reason}"))
+            }
+        }
+        let (delay, interception) = match action {
+            Action::Intercept(interception) => (Duration::ZERO, Some(interception)),
+            // The process must not see the connection reset, and retry, before it is killed.
+            Action::Application(Signal::Kill { .. }) => (SIGNAL_TIME, Some(Interception::Drop)),
+            Action::Application(_) => (SIGNAL_TIME, None),
+            Action::Cluster { .. } | Action::MoveLeader { .. } | Action::End(_) => (Duration::ZERO, None),
+        };
+        let waiting = self.world.sleep(delay);
+        self.world.spawn(async move {
+            waiting.await;
+            let _connection_gone = done.send(interception);
+        });
+    }
+
+    /// Ends every fault, also those that repeat or wait for a request.
+    pub(super) fn heal(&mut self, target: &mut Target<'_>) {
+        target.workload.faults.end_all(&mut target.workload.nodes, target.view);
+        self.give_up_armed();
+        self.link.signal(Signal::Healed);
+    }
+
+    /// Notes the faults whose request never came.
+    pub(super) fn give_up_armed(&mut self) {
+        let armed = std::mem::take(&mut self.wire.lock().armed);
+        self.missed.extend(armed.iter().map(|armed| format!("the fault '{}' never met its request", armed.words)));
+    }
+
+    /// Finds the mistakes that do not depend on the moment at which a fault begins.
+    fn check(&self, action: &Action, target: &Target<'_>) -> Result<(), String> {
+        match action {
+            Action::Application(_) if self.copies == 0 => {
+                Err("only `trial test` runs an application that it can stop".into())
+            }
+            Action::Application(
+                Signal::Kill { copy, .. } | Signal::Restart { copy, .. } | Signal::Pause { copy, .. },
+            ) if Some(self.copies) < *copy => {
+                Err(format!("the application has only {} copies; raise --copies", self.copies))
+            }
+            Action::Cluster { words, lasts } => {
+                control::fault(words, *lasts, &target.simulation.scenario, target.view).map(drop)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    async fn begin(
+        &mut self,
+        action: &Action,
+        words: String,
+        armed: Time,
+        target: &mut Target<'_>,
+    ) -> Result<u32, String> {
+        let began = self.world.now();
+        let id = match action {
+            Action::End(id) => return self.end(*id, target),
+            Action::Cluster { words, lasts } => {
+                let fault = control::fault(words, *lasts, &target.simulation.scenario, target.view)?;
+                target.workload.inject(target.simulation, fault, target.view)?
+            }
+            Action::Intercept(_) | Action::MoveLeader { .. } | Action::Application(_) => {
+                match action {
+                    Action::MoveLeader { partition, to } => self.move_leader(partition, *to, target).await?,
+                    Action::Application(signal) => self.link.signal(*signal),
+                    _ => {}
+                }
+                let id = target.workload.faults.take_id();
+                self.world.note(What::FaultBegan { id, text: words.clone() });
+                self.world.note(What::FaultEnded { id });
+                id
+            }
+        };
+        self.link.signal(Signal::Faulted);
+        let ends_process = matches!(action, Action::Application(Signal::Kill { .. } | Signal::Restart { .. }));
+        if let Some(traffic) = self.wire.lock().tap.traffic_mut() {
+            traffic.faults.push(InjectedFault { words, armed, began, ends_process });
+        }
+        Ok(id)
+    }
+
+    fn end(&mut self, id: u32, target: &mut Target<'_>) -> Result<u32, String> {
+        let was_armed = self.wire.lock().armed.extract_if(.., |armed| armed.id == id).count() > 0;
+        let Workload { faults, nodes, .. } = target.workload;
+        if was_armed || faults.end_one(*self.begun_as.get(&id).unwrap_or(&id), nodes, target.view) {
+            return Ok(id);
+        }
+        Err(format!("no fault with the id {id} is active or armed; `trial status` lists those that are"))
+    }
+
+    /// Makes the broker the preferred replica and elects it, as an operator would.
+    async fn move_leader(&self, name: &PartitionName, to: Option<u32>, target: &Target<'_>) -> Result<(), String> {
+        let state = target.view.partition(name).ok_or_else(|| format!("there is no partition {name}"))?;
+        let is_wanted = |id: &BrokerId| to.map_or(Some(*id) != state.leader, |to| id.0.unsigned_abs() == to);
+        let next = state.replicas.iter().copied().filter(|id| state.in_sync.contains(id)).find(is_wanted);
+        let next = next.ok_or_else(|| match to {
+            Some(to) => format!("broker {to} is not an in-sync replica of {name}"),
+            None => format!("{name} has no other in-sync replica"),
+        })?;
+        if state.leader == Some(next) {
+            return Err(format!("broker {next} already leads {name}"));
+        }
+        let replicas: Vec<BrokerId> =
+            [next].into_iter().chain(state.replicas.iter().copied().filter(|id| *id != next)).collect();
+        let (context, partition) =
+            (target.workload.context.clone(), TopicPartition::new(&name.topic, name.index.cast_signed()));
+        let moved = tasks::run(&self.world, tasks::ADMIN, MOVE_TIME_MAX, move |host| {
+            let (admin, partition, replicas) =
+                (Admin::new(host.clone(), context.client(&host)), partition.clone(), replicas.clone());
+            async move {
+                let leader = |topics: BTreeMap<_, client::TopicInfo>| {
+                    topics.get(&partition.topic)?.partitions.get(partition.partition as usize)?.leader
+                };
+                while admin.topics().await.ok().and_then(leader) != Some(next) {
+                    let _seen_in_the_metadata = admin.reassign(&[(partition.clone(), Some(replicas.clone()))]).await;
+                    let _seen_in_the_metadata =
+                        admin.elect_leaders(Election::Preferred, std::slice::from_ref(&partition)).await;
+                    host.sleep(MOVE_BACKOFF).await;
+                }
+            }
+        });
+        moved.await.ok_or_else(|| format!("broker {next} did not become the leader of {name}; heal the cluster first"))
+    }
+}

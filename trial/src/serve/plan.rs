@@ -1,0 +1,161 @@
+//! What a session does besides serving a scenario. A recording keeps it, so that a replay does the same.
+
+use std::fmt;
+use std::str::FromStr;
+use std::time::Duration;
+
+use audit::Expectation;
+use scenarios::{ConfigValue, Rate, Scenario, Span, Topic};
+use serde::{Deserialize, Serialize};
+
+use super::words;
+
+/// More than a simulated cluster takes in real time.
+const FEED_PER_SECOND_MAX: u32 = 10_000;
+/// The partitions of a topic that a test creates.
+const PARTITIONS: u32 = 3;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Plan {
+    /// The host that brokers tell clients to connect to, instead of the address that they listen on.
+    pub advertised_host: Option<String>,
+    /// Findings about the application count in the verdict.
+    pub is_audited: bool,
+    pub expectations: Vec<Expectation>,
+    pub test: Option<TestPlan>,
+}
+
+/// The course of `trial test`: wait for the application, feed it under faults, heal, and let it drain.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TestPlan {
+    pub lasts: Span,
+    pub drain_max: Span,
+    pub profile: FaultProfile,
+    pub faults: Vec<ScheduledFault>,
+    pub feeds: Vec<Feed>,
+    /// How many processes of the application run at once.
+    pub copies: u32,
+}
+
+/// Which faults are generated.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum FaultProfile {
+    Standard,
+    Brokers,
+    Requests,
+    Application,
+    None,
+}
+
+/// `at 5s: crash leader of orders/0 for 2s`. Without `at`, it is injected or armed when the test begins.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ScheduledFault {
+    pub at: Span,
+    pub words: String,
+}
+
+/// `orders: 20/s`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Feed {
+    pub topic: String,
+    pub rate: Rate,
+}
+
+/// What the simulation tells the process that runs the application. A `copy` counts from 1; none means every copy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Signal {
+    Kill {
+        copy: Option<u32>,
+        down: Duration,
+    },
+    /// Stop it gracefully, and start it again.
+    Restart {
+        copy: Option<u32>,
+        down: Duration,
+    },
+    Pause {
+        copy: Option<u32>,
+        lasts: Duration,
+    },
+    /// A fault of any kind has begun.
+    Faulted,
+    /// Every fault has ended: resume and start all copies.
+    Healed,
+    /// Stop the application, and then the session.
+    Stop,
+}
+
+impl Plan {
+    /// Gives a scenario the defaults of a test: three replicas, short broker sessions, and the topics that this plan names.
+    pub fn complete(&self, scenario: &mut Scenario) {
+        let replicas = scenario.cluster.brokers.min(3);
+        let in_sync = (replicas - 1).max(1);
+        for (key, value) in [("default.replication.factor", replicas), ("min.insync.replicas", in_sync)] {
+            scenario.cluster.config.entry(key.into()).or_insert(ConfigValue::Number(value.into()));
+        }
+        // Short, so that a fault of a few seconds makes another broker the leader.
+        let timers = [("broker.heartbeat.interval.ms", 200), ("broker.session.timeout.ms", 1_500)];
+        if timers.iter().all(|(key, _)| !scenario.cluster.config.contains_key(*key)) {
+            scenario.cluster.config.extend(timers.map(|(key, value)| (key.into(), ConfigValue::Number(value))));
+        }
+        let fed = self.test.iter().flat_map(|test| &test.feeds).map(|feed| &feed.topic);
+        for name in fed.chain(self.expectations.iter().flat_map(|one| [&one.input, &one.output])) {
+            if scenario.topic(name).is_none() {
+                let name = name.clone();
+                scenario.topics.push(Topic { name, partitions: PARTITIONS, replicas, min_insync_replicas: in_sync });
+            }
+        }
+    }
+}
+
+impl FromStr for FaultProfile {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<FaultProfile, String> {
+        serde_json::from_value(text.into())
+            .map_err(|_| "expected standard, brokers, requests, application or none".into())
+    }
+}
+
+impl FromStr for ScheduledFault {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<ScheduledFault, String> {
+        let (at, words) = match text.trim().strip_prefix("at ").and_then(|rest| rest.split_once(':')) {
+            Some((at, words)) => (at.trim().parse().map_err(|_| format!("{at:?} is not a time such as 5s"))?, words),
+            None => (Span(Duration::ZERO), text),
+        };
+        words::parse(words, None)?;
+        Ok(ScheduledFault { at, words: words.trim().into() })
+    }
+}
+
+impl fmt::Display for ScheduledFault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "at {}: {}", self.at, self.words)
+    }
+}
+
+impl FromStr for Feed {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Feed, String> {
+        let parts =
+            text.split_once(':').and_then(|(topic, rate)| Some((topic.trim(), rate.trim().parse::<Rate>().ok()?)));
+        let (topic, rate) = parts.ok_or("expected a topic and a rate, such as 'orders: 20/s'")?;
+        if rate.count == 0 || rate.interval() < Rate::per_second(FEED_PER_SECOND_MAX).interval() {
+            return Err(format!("the rate must be above zero, and at most {FEED_PER_SECOND_MAX}/s"));
+        }
+        Ok(Feed { topic: topic.into(), rate })
+    }
+}
+
+impl fmt::Display for Feed {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}", self.topic, self.rate)
+    }
+}

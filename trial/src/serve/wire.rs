@@ -1,0 +1,76 @@
+//! What the gateway shares with the session: the tap on its traffic, and the faults that wait for a request.
+
+use std::sync::Arc;
+
+use audit::{Observed, Tap, Trigger};
+use parking_lot::{Mutex, MutexGuard};
+use tokio::sync::{mpsc, oneshot};
+
+use super::Command;
+use super::words::{Action, Interception, Moment};
+
+/// What the session acts on.
+pub(super) enum Event {
+    /// From outside, with the number of its response.
+    Command(u32, Command),
+    /// A test injects a fault, and gets its id or why it is refused.
+    Inject(String, oneshot::Sender<Result<u32, String>>),
+    /// A test's faults are over.
+    Heal,
+    /// An armed fault has met its request. The gateway holds that until it is told what to do with it.
+    Triggered(Armed, oneshot::Sender<Option<Interception>>),
+}
+
+/// A fault that waits for a request.
+#[derive(Clone)]
+pub(super) struct Armed {
+    pub(super) id: u32,
+    pub(super) words: String,
+    pub(super) since: model::Time,
+    pub(super) moment: Moment,
+    pub(super) trigger: Trigger,
+    pub(super) action: Action,
+}
+
+#[derive(Clone)]
+pub(super) struct Wire {
+    state: Arc<Mutex<State>>,
+    pub(super) events: mpsc::UnboundedSender<Event>,
+}
+
+pub(super) struct State {
+    pub(super) tap: Tap,
+    pub(super) armed: Vec<Armed>,
+}
+
+impl Wire {
+    pub(super) fn new(tap: Tap) -> (Wire, mpsc::UnboundedReceiver<Event>) {
+        let (events, received) = mpsc::unbounded_channel();
+        (Wire { state: Arc::new(Mutex::new(State { tap, armed: Vec::new() })), events }, received)
+    }
+
+    pub(super) fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock()
+    }
+
+    /// Injects the fault that waits for this message, if one does, and returns what to do with the message. If several
+    /// wait for it, or `is_possible` rejects one, they wait for the next.
+    pub(super) async fn trigger(
+        &self,
+        moment: Moment,
+        observed: &Observed,
+        is_possible: impl Fn(&Action) -> bool,
+    ) -> Option<Interception> {
+        let armed = {
+            let all = &mut self.lock().armed;
+            let counted = all.iter_mut().enumerate().filter(|(_, armed)| armed.moment == moment);
+            let due: Vec<usize> =
+                counted.filter_map(|(index, armed)| armed.trigger.count(observed).then_some(index)).collect();
+            let first = due.into_iter().find(|index| is_possible(&all[*index].action))?;
+            all.remove(first)
+        };
+        let (done, interception) = oneshot::channel();
+        self.events.send(Event::Triggered(armed, done)).ok()?;
+        interception.await.ok().flatten()
+    }
+}

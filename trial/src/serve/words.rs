@@ -1,0 +1,197 @@
+//! The syntax of `trial fault`: the faults of scenario files, and those that only a served cluster has.
+//!
+//! ```text
+//! crash leader of orders/0 for 5s after the 100th Produce to orders
+//! kill application between a fetch and its commit
+//! drop the response to the next EndTxn
+//! fail the next Produce with NOT_ENOUGH_REPLICAS
+//! ```
+
+use std::time::Duration;
+
+use audit::{REFUSABLE, Trigger, error_by_name};
+use scenarios::{PartitionName, Selector, Span};
+
+use super::Signal;
+
+/// How long a process stays down, unless the fault says.
+const DOWN_DEFAULT: Duration = Duration::from_millis(500);
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Order {
+    pub(super) action: Action,
+    pub(super) trigger: Option<(Moment, Trigger)>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum Action {
+    /// A fault of scenario files. It is parsed when it is injected, because it names the topics of that moment.
+    Cluster {
+        words: String,
+        lasts: Option<Span>,
+    },
+    Intercept(Interception),
+    MoveLeader {
+        partition: PartitionName,
+        to: Option<u32>,
+    },
+    Application(Signal),
+    /// Ends the fault with this id.
+    End(u32),
+}
+
+/// What the gateway does with the selected request or response.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Interception {
+    /// Resets the connection instead of forwarding it, since TCP cannot lose one message alone.
+    Drop,
+    Delay(Duration),
+    Fail(i16),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Moment {
+    /// Before the broker gets the request.
+    Request,
+    /// Before the client gets the response.
+    Response,
+}
+
+/// `lasts` is the fault's length if `words` do not have it.
+pub(super) fn parse(words: &str, lasts: Option<Span>) -> Result<Order, String> {
+    let (words, lasts) = match (without_length(words.trim()), lasts) {
+        ((_, Some(_)), Some(_)) => return Err("the fault has two lengths; give `for` once".into()),
+        ((words, own), lasts) => (words, own.or(lasts)),
+    };
+    if let Some(order) = interception(&words, lasts)? {
+        return Ok(order);
+    }
+    let (action, trigger) = if let Some((action, "")) = split(&words, " between a fetch and its commit") {
+        (action, Some((Moment::Request, "the next commit".parse()?)))
+    } else if let Some((action, request)) = split(&words, " after ") {
+        (action, Some((Moment::Response, request.parse()?)))
+    } else if let Some((action, request)) = split(&words, " before ") {
+        (action, Some((Moment::Request, request.parse()?)))
+    } else {
+        (words.as_str(), None)
+    };
+    Ok(Order { action: self::action(action, lasts)?, trigger })
+}
+
+/// Splits at a phrase that is not inside an inline table.
+fn split<'a>(words: &'a str, phrase: &str) -> Option<(&'a str, &'a str)> {
+    let from = words.rfind('}').unwrap_or(0);
+    let at = from + words[from..].find(phrase)?;
+    Some((&words[..at], &words[at + phrase.len()..]))
+}
+
+fn without_length(words: &str) -> (String, Option<Span>) {
+    let found = split(words, " for ").and_then(|(before, rest)| {
+        let (length, after) = rest.split_once(' ').unwrap_or((rest, ""));
+        Some((format!("{before} {after}").trim().to_owned(), Some(length.parse().ok()?)))
+    });
+    found.unwrap_or_else(|| (words.to_owned(), None))
+}
+
+fn interception(words: &str, lasts: Option<Span>) -> Result<Option<Order>, String> {
+    let Some((verb @ ("drop" | "delay" | "fail"), rest)) = words.split_once(' ') else { return Ok(None) };
+    let (moment, request) =
+        rest.strip_prefix("the response to ").map_or((Moment::Request, rest), |rest| (Moment::Response, rest));
+    let (request, error) =
+        request.split_once(" with ").map_or((request, None), |(request, error)| (request, Some(error.trim())));
+    let trigger: Trigger = request.parse()?;
+    let interception = match (verb, lasts, error, moment) {
+        ("drop", None, None, _) => Interception::Drop,
+        ("delay", Some(lasts), None, _) => Interception::Delay(lasts.0),
+        ("fail", None, Some(error), Moment::Request) => {
+            if !trigger.apis().iter().all(|api| REFUSABLE.contains(api)) {
+                return Err(format!("only these requests can be made to fail: {REFUSABLE:?}"));
+            }
+            let unknown = || format!("unknown error {error:?}; write Kafka's name, such as NOT_ENOUGH_REPLICAS");
+            Interception::Fail(error_by_name(error).ok_or_else(unknown)?)
+        }
+        _ => {
+            return Err(
+                "write, for example: drop the response to the next EndTxn; delay the next Produce for 5s; fail \
+                        the next Produce with NOT_ENOUGH_REPLICAS"
+                    .into(),
+            );
+        }
+    };
+    Ok(Some(Order { action: Action::Intercept(interception), trigger: Some((moment, trigger)) }))
+}
+
+fn action(words: &str, lasts: Option<Span>) -> Result<Action, String> {
+    let number = |text: &str| {
+        text.parse().ok().filter(|number| *number > 0).ok_or_else(|| format!("{text:?} is not a number from 1"))
+    };
+    let instant =
+        |action| if lasts.is_some() { Err(format!("{words:?} takes no time; leave out `for`")) } else { Ok(action) };
+    match *words.split_whitespace().collect::<Vec<_>>() {
+        ["end", id] | ["end", "fault", id] => instant(Action::End(number(id)?)),
+        ["move", "leader", "of", partition, ref rest @ ..] => {
+            let Ok(Selector::LeaderOf(partition)) = format!("leader of {partition}").parse() else {
+                return Err(format!("{partition:?} is not a partition such as orders/0"));
+            };
+            let to = match *rest {
+                [] => None,
+                ["to", "broker", id] => Some(number(id)?),
+                _ => return Err("write, for example: move leader of orders/0 to broker 2".into()),
+            };
+            instant(Action::MoveLeader { partition, to })
+        }
+        [verb, "application", ref copy @ ..] if copy.len() <= 1 => {
+            let (copy, down) =
+                (copy.first().map(|copy| number(copy)).transpose()?, lasts.map_or(DOWN_DEFAULT, |span| span.0));
+            Ok(Action::Application(match (verb, lasts) {
+                ("kill", _) => Signal::Kill { copy, down },
+                ("restart", _) => Signal::Restart { copy, down },
+                ("pause", Some(lasts)) => Signal::Pause { copy, lasts: lasts.0 },
+                _ => return Err("write: kill application, restart application, or pause application for 5s".into()),
+            }))
+        }
+        _ => Ok(Action::Cluster { words: words.into(), lasts }),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_length_may_stand_before_or_after_the_trigger() {
+        let action = Action::Cluster { words: "crash leader of orders/0".into(), lasts: "5s".parse().ok() };
+        let order = Order { action, trigger: Some((Moment::Response, "the 100th Produce to orders".parse().unwrap())) };
+        assert_eq!(
+            parse("crash leader of orders/0 for 5s after the 100th produce to orders", None).as_ref(),
+            Ok(&order)
+        );
+        assert_eq!(parse("crash leader of orders/0 after the 100th Produce to orders for 5s", None), Ok(order));
+    }
+
+    #[test]
+    fn words_inside_a_table_are_not_a_trigger() {
+        let words = r#"slow { of = "coordinator of a after b for 5s", latency = "1s" }"#;
+        assert_eq!(
+            parse(words, None),
+            Ok(Order { action: Action::Cluster { words: words.into(), lasts: None }, trigger: None })
+        );
+    }
+
+    #[test]
+    fn what_would_be_ignored_is_refused() {
+        for (words, message) in [
+            ("drop the next Produce for 5s", "write, for example"),
+            ("fail the next Metadata with NOT_CONTROLLER", "only these requests"),
+            ("fail the next Produce with NO_SUCH_ERROR", "unknown error"),
+            ("drop the next EndTxn to orders", "cannot be selected by topic"),
+            ("drop the 0th Produce", "neither"),
+            ("move leader of orders/0 for 5s", "takes no time"),
+            ("pause application", "pause application for 5s"),
+            ("kill application 0", "not a number from 1"),
+        ] {
+            let error = parse(words, None).unwrap_err();
+            assert!(error.contains(message), "{words}: {error}");
+        }
+    }
+}
