@@ -56,7 +56,7 @@ func (b *Biller) commit(ctx context.Context, payment *kgo.Record) {
 }
 
 func (b *Biller) invoice(ctx context.Context, payment *kgo.Record) bool {
-	invoice := &kgo.Record{Topic: "invoices", Value: payment.Value}
+	invoice := &kgo.Record{Topic: "invoices", Key: payment.Key, Value: payment.Value}
 	err := b.client.ProduceSync(ctx, invoice).FirstErr()
 	if err != nil {
 		log.Printf("no invoice for %s: %v", payment.Value, err)

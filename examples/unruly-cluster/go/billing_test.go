@@ -1,12 +1,14 @@
 package billing
 
 import (
+	"bufio"
 	"context"
+	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -14,92 +16,69 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-const listen, control = "127.0.0.1:29192", "127.0.0.1:29191"
-
-// serve starts a simulated cluster, and judges it when the test is over.
-func serve(t *testing.T) {
+func must(t *testing.T, err error) {
 	t.Helper()
-	ready := filepath.Join(t.TempDir(), "ready")
-	cluster := exec.Command(os.Getenv("TRIAL"), "serve", "shop.toml", "--listen", listen, "--control", control, "--ready-file", ready, "--check")
-	cluster.Stdout, cluster.Stderr = os.Stdout, os.Stderr
-	if err := cluster.Start(); err != nil {
+	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() {
-		cluster.Process.Signal(os.Interrupt)
-		if err := cluster.Wait(); err != nil {
-			t.Errorf("the cluster itself broke a promise: %v", err)
-		}
-	})
-	began := time.Now()
-	for _, err := os.Stat(ready); err != nil; _, err = os.Stat(ready) {
-		if 20*time.Second < time.Since(began) {
-			t.Fatal("the cluster did not start")
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
 }
 
-func fault(t *testing.T, words, lasts string) {
+func post(t *testing.T, url, body string) {
 	t.Helper()
-	asked := fmt.Sprintf(`{"fault": %q, "for": %q}`, words, lasts)
-	answer, err := http.Post("http://"+control+"/fault", "application/json", strings.NewReader(asked))
-	if err != nil || answer.StatusCode != http.StatusOK {
-		t.Fatal(err, answer)
+	response, err := http.Post(url, "application/json", strings.NewReader(body))
+	must(t, err)
+	defer response.Body.Close()
+	if text, _ := io.ReadAll(response.Body); response.StatusCode != http.StatusOK {
+		t.Fatalf("%s: %s", url, text)
 	}
 }
 
-// bill pays ten times while the invoices have no leader, and counts the invoices.
-func bill(t *testing.T, commitsFirst bool) int {
-	serve(t)
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+// bill processes ten payments while one invoice is refused. It returns the exit code and the report of `trial serve`.
+func bill(t *testing.T, commitsFirst bool) (int, string) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	client, err := kgo.NewClient(kgo.SeedBrokers(listen), kgo.AllowAutoTopicCreation())
-	if err != nil {
-		t.Fatal(err)
-	}
+	trial := exec.CommandContext(ctx, os.Getenv("TRIAL"), "serve", "--listen", "127.0.0.1:0", "--control", "127.0.0.1:0",
+		"--ready-json", "--audit", "--expect", "payments -> invoices: at-least-once")
+	trial.Stderr = os.Stderr
+	pipe, err := trial.StdoutPipe()
+	must(t, err)
+	must(t, trial.Start())
+	defer trial.Process.Kill()
+	stdout := bufio.NewReader(pipe)
+	ready, err := stdout.ReadBytes('\n')
+	must(t, err)
+	var cluster struct{ Bootstrap, Control string }
+	must(t, json.Unmarshal(ready, &cluster))
+
+	client, err := kgo.NewClient(kgo.SeedBrokers(cluster.Bootstrap), kgo.DefaultProduceTopic("payments"))
+	must(t, err)
 	defer client.Close()
-	write := func(topic, value string) {
-		if err := client.ProduceSync(ctx, &kgo.Record{Topic: topic, Value: []byte(value)}).FirstErr(); err != nil {
-			t.Fatal(err)
-		}
-	}
-	write("invoices", "before")
 	for payment := range 10 {
-		write("payments", fmt.Sprint(payment))
+		id := fmt.Sprint(payment)
+		must(t, client.ProduceSync(ctx, kgo.KeyStringRecord(id, id)).FirstErr())
 	}
-	// Longer than it takes to join a group.
-	fault(t, "crash replicas of invoices/0", "10s")
-	biller, err := New(listen, commitsFirst)
-	if err != nil {
-		t.Fatal(err)
-	}
+	// The client does not retry this error by itself.
+	post(t, "http://"+cluster.Control+"/fault", `{"fault": "fail the next Produce to invoices with TOPIC_AUTHORIZATION_FAILED"}`)
+	biller, err := New(cluster.Bootstrap, commitsFirst)
+	must(t, err)
 	biller.Work(ctx, 10)
 
-	// Behind all invoices, so that whoever has read it has read them.
-	write("invoices", "after")
-	invoices := map[string]bool{}
-	client.AddConsumeTopics("invoices")
-	for !invoices["after"] {
-		fetches := client.PollFetches(ctx)
-		if err := ctx.Err(); err != nil {
-			t.Fatal(err)
-		}
-		for _, record := range fetches.Records() {
-			invoices[string(record.Value)] = true
-		}
-	}
-	return len(invoices) - 2
+	post(t, "http://"+cluster.Control+"/stop", "")
+	report, err := io.ReadAll(stdout)
+	must(t, err)
+	trial.Wait()
+	return trial.ProcessState.ExitCode(), string(report)
 }
 
 func TestAPaymentThatIsCommittedFirstMayHaveNoInvoice(t *testing.T) {
-	if invoices := bill(t, true); invoices == 10 {
-		t.Error("this test shows the mistake, and every payment has its invoice")
+	if code, report := bill(t, true); code != 1 || !strings.Contains(report, "missing-output") {
+		t.Errorf("expected a missing-output finding; exit code %d\n%s", code, report)
 	}
 }
 
 func TestEveryPaymentHasAnInvoice(t *testing.T) {
-	if invoices := bill(t, false); invoices != 10 {
-		t.Errorf("ten payments, and %d invoices", invoices)
+	if code, report := bill(t, false); code != 0 {
+		t.Errorf("exit code %d\n%s", code, report)
 	}
 }
