@@ -27,8 +27,11 @@ pub(super) fn mutated(draft: &mut Draft, original: &Step) -> Option<Step> {
     let mut step = original.clone();
     let (fields, version) = (&step.api.request, step.layout());
     if draft.chance(4) {
-        step.client_id = draft.pick(&[Value::Null, json!(""), padded("client", STRING_BYTES_MAX), json!("a b/é")]);
-        return Some(step);
+        let longest = padded("client", STRING_BYTES_MAX);
+        step.client_id = draft.pick(&[Value::Null, json!(""), longest.clone(), json!("a b/é")]);
+        // Kafka derives a member id from it that fits in no request, so the member cannot be removed afterwards.
+        let leaves_a_group = step.api.name == "JoinGroup" && step.client_id == longest;
+        return (draft.options.is_disposable || !leaves_a_group).then_some(step);
     }
     schema::complete(fields, version, &mut step.request);
     let is_candidate = |field: &&Field| !FIXED.contains(&field.name) && !field.name.ends_with("timeout_ms");

@@ -20,6 +20,7 @@ const DELETE: i8 = 1;
 pub(super) struct Leftovers {
     names: BTreeSet<(Entity, String)>,
     fetch_sessions: Vec<Value>,
+    member_ids: Vec<Value>,
     /// For each altered resource but topics, the IncrementalAlterConfigs resource that removes its settings.
     settings: Vec<Value>,
 }
@@ -40,9 +41,12 @@ impl Leftovers {
         }
     }
 
-    pub(super) fn add_sessions(&mut self, symbols: &Symbols) {
-        let sessions = symbols.ids.iter().filter(|(owner, _)| owner.starts_with("session"));
-        self.fetch_sessions.extend(sessions.flat_map(|(_, ids)| ids.clone()));
+    pub(super) fn add_ids(&mut self, symbols: &Symbols) {
+        let ids_of = |kind: &'static str| {
+            symbols.ids.iter().filter(move |(owner, _)| owner.starts_with(kind)).flat_map(|(_, ids)| ids.clone())
+        };
+        self.fetch_sessions.extend(ids_of("session"));
+        self.member_ids.extend(ids_of("member"));
     }
 }
 
@@ -52,7 +56,7 @@ impl<H: Host> Session<H> {
     /// # Errors
     /// If the broker cannot be reached.
     pub async fn clean_up(&mut self) -> Result<(), Error> {
-        let Leftovers { names, fetch_sessions, settings } = std::mem::take(&mut self.leftovers);
+        let Leftovers { names, fetch_sessions, member_ids, settings } = std::mem::take(&mut self.leftovers);
         let named = |wanted: Entity| -> Vec<String> {
             names.iter().filter(|(entity, _)| *entity == wanted).map(|(_, name)| name.clone()).collect()
         };
@@ -68,7 +72,7 @@ impl<H: Host> Session<H> {
             self.call("Fetch", json!({ "session_id": id, "session_epoch": -1 })).await?;
         }
         for group in named(Entity::Group) {
-            self.delete_group(&group).await?;
+            self.delete_group(&group, &member_ids).await?;
         }
         for resource in &settings {
             self.call("IncrementalAlterConfigs", json!({ "resources": [resource] })).await?;
@@ -80,10 +84,15 @@ impl<H: Host> Session<H> {
         self.delete_topics(&named(Entity::Topic)).await
     }
 
-    async fn delete_group(&mut self, group: &str) -> Result<(), Error> {
+    async fn delete_group(&mut self, group: &str, member_ids: &[Value]) -> Result<(), Error> {
         let deletion = json!({ "groups_names": [group] });
         if self.call("DeleteGroups", deletion.clone()).await?["results"][0]["error_code"] != "NON_EMPTY_GROUP" {
             return Ok(());
+        }
+        // A member that got MEMBER_ID_REQUIRED and never rejoined is not described, but the rebalance waits for it.
+        for id in member_ids {
+            let members = json!([{ "member_id": id }]);
+            self.call("LeaveGroup", json!({ "group_id": group, "member_id": id, "members": members })).await?;
         }
         let classic = self.call("DescribeGroups", json!({ "groups": [group] })).await?;
         let consumer = self.call("ConsumerGroupDescribe", json!({ "group_ids": [group] })).await?;

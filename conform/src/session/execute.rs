@@ -57,7 +57,7 @@ impl<H: Host> Session<H> {
             }
         }
         let Execution { symbols, requests, mut replies, .. } = execution;
-        self.leftovers.add_sessions(&symbols);
+        self.leftovers.add_ids(&symbols);
         let normalizer = Normalizer::new(program, &requests, &symbols);
         program.steps.iter().zip(&mut replies).for_each(|(step, reply)| normalizer.normalize(step, &mut reply.body));
         Ok(replies)
