@@ -1,361 +1,218 @@
-"""Our broker beside Apache Kafka at the same promise, on this machine: each in turn, round after round. `broker bench` makes the load for both."""
+"""Measures Trial and Apache Kafka on this machine, and prints the tables of bench/README.md."""
 
 import argparse
+import contextlib
 import datetime
+import fcntl
 import json
 import os
 import pathlib
-import platform
 import re
+import shlex
+import shutil
 import signal
-import statistics
 import subprocess
 import sys
-import time
-from collections.abc import Sequence
-from typing import Any
+from typing import NoReturn
 
-from systems import (
-    ApacheKafka,
-    ApacheKafkaSynced,
-    Ours,
-    OursUnsynced,
-    allow_files,
-    forget_peak,
-    peak_bytes,
-    processor_seconds,
-    touch_memory,
-)
+import machine
+import report
+import rows
+import rules
+import tables
+from client import Client, Failed
+from generators import JavaClients
+from results import WINDOW_SECONDS_MIN, Results, Run
+from schedule import Plan, Schedule
+from systems import allow_files
+from testbed import Tools
+
+__all__ = ["Client", "main"]
 
 PAGE = pathlib.Path(__file__).resolve().parent / "README.md"
-BEGIN, END = "<!-- figures: bench/run --write -->\n", "<!-- end of the figures -->\n"
-
-OURS, KAFKA = Ours.name, ApacheKafka.name
-PROMISES: dict[str, tuple[type[ApacheKafka], type[Ours]]] = {
-    "both sync before they answer": (ApacheKafkaSynced, Ours),
-    "neither syncs": (ApacheKafka, OursUnsynced),
-}
-"""Kafka comes first: latencies are measured at half of what it could take."""
-
-RATE, LATENCY, PROCESSOR, MEMORY = "throughput", "latency, 99 of 100 records", "processor time of all brokers", "memory of all brokers"
-START = "start to first answer"
-UNITS = {RATE: "MB/s", LATENCY: "ms", PROCESSOR: "s/GB", MEMORY: "MB", START: "s"}
-AIMS = {"both sync before they answer": 5.0, "neither syncs": 3.0}
-"""Times Kafka's throughput."""
-LATENCY_AIM = 1 / 3
-
-SIZE = 1024
-"""Bytes of a record."""
-WARM_UP = ("warm-up", 10, 5)
-"""A topic, its partitions, and the seconds of a load that counts nowhere, twice: a young JVM reaches a tenth of its later speed."""
-RATE_LEAST = 20
-"""Records a second for latencies, however slow Kafka is."""
-PATIENCE = 180.0
-"""Seconds that a cluster may take for a topic of 1,000 partitions, on a busy machine."""
-
-Key = tuple[str, str, str]
-"""Section, name and case of a figure."""
-Figures = dict[Key, list[float]]
-"""The value of every round."""
-System = Ours | ApacheKafka
+WARM_UP_SECONDS = (rules.JVM_WARM_UP_SECONDS_MIN, 180)
+FREE_GIGABYTES_MIN = 15
+ROUNDS_MAX = 50
+"""The most that the report accepts."""
+STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+PATH_OPTIONS = ("--home", "--tools", "--jars", "--broker", "--report")
+"""Left out of the published command."""
 
 
-def section_of(nodes: int, promise: str) -> str:
-    return f"{nodes} {'node' if nodes == 1 else 'nodes'}, {promise}"
+def positive(text: str) -> int:
+    if int(text) < 1:
+        raise argparse.ArgumentTypeError(f"{text} is less than 1")
+    return int(text)
 
 
-def case_of(partitions: int) -> str:
-    return f"{partitions:,} {'partition' if partitions == 1 else 'partitions'}"
+def row_or_group(name: str) -> str:
+    try:
+        return name if name in rows.GROUPS else rows.named(name).name
+    except KeyError:
+        raise argparse.ArgumentTypeError(f"there is no row or group {name}; --help lists them") from None
 
 
-class Failed(Exception):
-    """A command that did not do what it was told, with the end of what it said."""
+def parse() -> argparse.Namespace:
+    listing = [f"  {row.name:16}{row.label}{' (only with --only)' if row.name in rows.OPTIONAL else ''}" for row in rows.ROWS]
+    epilog = "\n".join(["rows:", *listing, "", f"groups: {', '.join(rows.GROUPS)}", f"default with several nodes: {', '.join(rows.REPLICATED)}"])
+    parser = argparse.ArgumentParser(
+        prog="bench/run", description=__doc__, epilog=epilog, formatter_class=argparse.RawDescriptionHelpFormatter, allow_abbrev=False
+    )
+    add = parser.add_argument
+    add("--write", action="store_true", help=f"put the tables into bench/{PAGE.name}; needs an idle machine")
+    add("--merge", action="store_true", help="keep the saved results, and replace only the rows that this run measures")
+    add("--read", action="store_true", help="measure nothing, and use the saved results")
+    add("--quick", action="store_true", help="a smoke test: one round of one-second windows, without warm-up")
+    add("--trial", action="store_true", help="for tuning: only Trial, one node, one round, without warm-up")
+    add("--nodes", type=positive, nargs="+", metavar="N", help="cluster sizes (default: 1 3)")
+    add("--only", type=row_or_group, nargs="+", default=[], metavar="ROW", help="measure only these rows or groups")
+    add("--systems", nargs="+", choices=rows.SYSTEMS, help="measure only these systems")
+    add("--partitions", type=positive, nargs="+", default=[], metavar="N", help="partition counts of the plain produce rows (default: 1 100 1000)")
+    add("--clients", nargs="+", choices=[rows.LIBRDKAFKA, rows.JAVA], help="clients of the transaction rows (default: both)")
+    add("--rounds", type=positive, help=f"measurements of each row (default: {rules.ROUNDS_MIN}, the fewest that the noise test needs)")
+    add("--seconds", type=positive, help=f"the counted window of each load (default: {WINDOW_SECONDS_MIN})")
+    add(
+        "--warm-up", type=int, nargs=2, metavar=("MIN", "MAX"), help="seconds: Kafka's minimum, and the cap (default: {} {})".format(*WARM_UP_SECONDS)
+    )
+    add("--records", type=positive, help="records of 1 KiB in a catch-up read (default: 500000)")
+    add("--json", action="store_true", help="print the results as JSON instead of tables")
+    add("--report", type=pathlib.Path, help="the directory for results and report (default: HOME/report; HOME/scratch with --quick or --trial)")
+    add("--home", type=pathlib.Path, default="target/bench", help="the directory for the clusters' data (default: target/bench)")
+    add("--tools", type=pathlib.Path, default="target/bench", help=argparse.SUPPRESS)
+    add("--jars", type=pathlib.Path, default="target/bench/kafka", help=argparse.SUPPRESS)
+    add("--broker", default="target/release/broker", help=argparse.SUPPRESS)
+    options = parser.parse_args()
+
+    is_short = options.quick or options.trial
+    options.nodes = list(dict.fromkeys(options.nodes or ([1] if options.trial else [1, 3])))
+    systems = options.systems or ([rows.TRIAL, rows.TRIAL_OS] if options.trial else rows.SYSTEMS)
+    options.systems = [system for system in rows.SYSTEMS if system in systems]
+    options.rounds = options.rounds or (1 if is_short else rules.ROUNDS_MIN)
+    options.seconds = options.seconds or (1 if options.quick else WINDOW_SECONDS_MIN)
+    options.warm_up = options.warm_up or ((0, 0) if is_short else WARM_UP_SECONDS)
+    options.records = options.records or (50_000 if options.quick else 500_000)
+    options.report = options.report or options.home / ("scratch" if is_short else "report")
+    if options.rounds > ROUNDS_MAX:
+        parser.error(f"--rounds can be at most {ROUNDS_MAX}")
+    if not 0 <= options.warm_up[0] <= options.warm_up[1]:
+        parser.error("--warm-up needs 0 <= MIN <= MAX")
+    is_too_short = options.rounds < rules.ROUNDS_MIN or options.seconds < WINDOW_SECONDS_MIN or options.warm_up[0] < WARM_UP_SECONDS[0]
+    if options.write and (is_short or is_too_short or len(options.systems) < len(rows.SYSTEMS)):
+        parser.error("--write needs all four systems, and at least the default rounds, seconds and warm-up")
+    if options.write and not (options.merge or options.read or (1 in options.nodes and rows.PEAK in rows_of(options, 1))):
+        parser.error("--write would drop the single node's results; add --merge to keep the saved ones")
+    return options
 
 
-class Client:
-    """`broker` as a client of one cluster."""
-
-    def __init__(self, binary: str, bootstrap: str) -> None:
-        self.binary, self.bootstrap = binary, bootstrap
-
-    def run(self, *arguments: str) -> str:
-        command = [self.binary, *arguments, "--bootstrap", self.bootstrap]
-        done = subprocess.run(command, capture_output=True, text=True, check=False)
-        if done.returncode != 0:
-            raise Failed(f"{' '.join(command)}: {done.stderr[-2000:]}")
-        return done.stdout
-
-    def make_topic(self, topic: str, partitions: int, replicas: int) -> None:
-        """Ends once every partition has a leader and all its replicas in sync."""
-        # What is deleted goes at once: 1,000 partitions leave gigabytes.
-        settings = ["--partitions", str(partitions), "--replicas", str(replicas), "--config", "file.delete.delay.ms=1000"]
-        self.until_done("topic", "create", topic, *settings)
-        deadline = time.monotonic() + PATIENCE
-        while time.monotonic() < deadline:
-            in_sync = re.findall(r"in sync (\S+)", self.until_done("topic", "describe", topic))
-            if len(in_sync) == partitions and all(len(those.split(",")) == replicas for those in in_sync):
-                return
-            time.sleep(0.2)
-        raise Failed(f"{topic} never had all replicas in sync")
-
-    def until_done(self, *arguments: str) -> str:
-        """Tries again for a while: at first the brokers have not all registered, and then not all heard of a new topic."""
-        deadline = time.monotonic() + PATIENCE
-        while True:
-            try:
-                return self.run(*arguments)
-            except Failed:
-                if deadline < time.monotonic():
-                    raise
-                time.sleep(0.2)
-
-    def write(self, topic: str, seconds: int, per_second: int | None = None) -> dict[str, Any]:
-        rate = ["--rate", str(per_second)] if per_second else []
-        said = self.run("bench", "produce", topic, "--size", str(SIZE), "--seconds", str(seconds), *rate, "--json")
-        figures: dict[str, Any] = json.loads(said)
-        return figures
+def rows_of(options: argparse.Namespace, nodes: int) -> list[rows.Row]:
+    selected = rows.select(nodes, options.only, options.partitions)
+    return [row for row in selected if row.kind != rows.Kind.TRANSACTIONS or not options.clients or row.client in options.clients]
 
 
-def until_idle(system: System) -> None:
-    """Brokers finish what they have begun: the next load must not pay for it."""
-    deadline = time.monotonic() + PATIENCE
-    while time.monotonic() < deadline:
-        used = processor_seconds(system.pids)
-        time.sleep(0.5)
-        if processor_seconds(system.pids) - used < 0.1:
-            return
+def fail(message: str) -> NoReturn:
+    sys.exit(f"error: {message}")
 
 
-class Comparison:
-    """All figures of both systems, and the rates at which latencies are measured: the same for both, in every round."""
-
-    def __init__(self, chosen: argparse.Namespace) -> None:
-        self.chosen = chosen
-        self.figures: dict[str, Figures] = {OURS: {}, KAFKA: {}}
-        self.rates: dict[tuple[str, int], int] = {}
-
-    def note(self, system: str, section: str, name: str, value: float, case: str = "") -> None:
-        self.figures[system].setdefault((section, name, case), []).append(value)
-        print(f"  {case + ': ' if case else ''}{name} {value:.3g} {UNITS[name]}", file=sys.stderr, flush=True)
-
-    def round(self, system: System, section: str, nodes: int) -> None:
-        """One new cluster, with a topic for each number of partitions."""
-        name = OURS if isinstance(system, Ours) else KAFKA
-        self.note(name, section, START, system.start())
-        client = Client(self.chosen.broker, system.bootstrap)
-        topic, partitions, seconds = WARM_UP
-        client.make_topic(topic, partitions, min(3, nodes))
-        client.write(topic, seconds)
-        client.run("topic", "delete", topic)
-        for partitions in self.chosen.partitions:
-            topic, case = f"records-{partitions}", case_of(partitions)
-            client.make_topic(topic, partitions, min(3, nodes))
-            touch_memory(system.directory / "touched", self.chosen.seconds * min(3, nodes) / 5)
-            forget_peak(system.pids)
-            used = processor_seconds(system.pids)
-            said = client.write(topic, self.chosen.seconds)
-            gigabytes = (said["records"] + said["warmup_records"]) * SIZE / 1e9
-            until_idle(system)
-            self.note(name, section, RATE, said["bytes_per_second"] / 1e6, case)
-            self.note(name, section, PROCESSOR, (processor_seconds(system.pids) - used) / gigabytes, case)
-            self.note(name, section, MEMORY, peak_bytes(system.pids) / 1e6, case)
-            per_second = self.rates.setdefault((section, partitions), max(RATE_LEAST, int(said["records_per_second"] / 2)))
-            # What the system has not yet written to the disk would be written meanwhile.
-            os.sync()
-            latencies = client.write(topic, self.chosen.seconds, per_second)["latency_ms"]
-            self.note(name, section, LATENCY, latencies["p99"], case)
-            client.run("topic", "delete", topic)
-
-    def measure(self) -> None:
-        for number in range(1, self.chosen.rounds + 1):
-            for nodes in self.chosen.nodes:
-                for promise, (kafka, ours) in PROMISES.items():
-                    section = section_of(nodes, promise)
-                    for kind, programs in ((kafka, self.chosen.jars), (ours, self.chosen.broker)):
-                        print(f"round {number} of {self.chosen.rounds}: {section}: {kind.name}", file=sys.stderr, flush=True)
-                        system = kind(programs, self.chosen.home / "data", nodes)
-                        try:
-                            self.round(system, section, nodes)
-                        finally:
-                            system.stop()
-                        self.save()
-
-    def save(self) -> None:
-        """After each cluster: what was measured is there even if the next one fails."""
-        seconds, rounds = self.chosen.seconds, self.chosen.rounds
-        rates = [f"{section}, {case_of(partitions)}: {rate}" for (section, partitions), rate in self.rates.items()]
-        method = [
-            "Brokers and load share the machine; one system runs at a time, in turns, each time as a new cluster.",
-            f"One producer (broker bench) writes records of {SIZE} random bytes with acks=all, for {seconds} s after as long a warm-up.",
-            "Before them each cluster has a load of 10 s that does not count. Processor time is per gigabyte of records written; memory is the sum of each broker's peak.",
-            "Latency counts from when a record was due, at the same rate for both: half of what Kafka took in the first round.",
-            f"These rates are, in records a second: {'; '.join(rates)}.",
-            "With three nodes every partition has three replicas and min.insync.replicas=2.",
-            "Trial syncs by default; flush.policy = os leaves that to the system. Kafka syncs with log.flush.interval.messages=1, not by default.",
-            "Kafka's heap has 1 GB, as in its own start script.",
-        ]
-        common = {
-            "date": f"{datetime.datetime.now(datetime.UTC):%Y-%m-%d %H:%M}",
-            "machine": machine(),
-            "versions": versions(self.chosen),
-            "command": f"bench/run --rounds {rounds} --seconds {seconds}",
-        }
-        systems = [{"name": name, **common, "method": method, "figures": entries(figures)} for name, figures in self.figures.items()]
-        measured = self.chosen.report / "bench.json"
-        measured.parent.mkdir(parents=True, exist_ok=True)
-        measured.write_text(json.dumps({"title": "Trial beside Apache Kafka", "systems": systems}, indent=1))
-
-
-def entries(figures: Figures) -> list[dict[str, Any]]:
-    return [
-        {
-            "section": section,
-            "name": name,
-            "case": case,
-            "unit": UNITS[name],
-            "better": "more" if name == RATE else "less",
-            "rounds": rounds,
-        }
-        for (section, name, case), rounds in figures.items()
-    ]
-
-
-def machine() -> str:
-    """As `broker bench` describes it."""
-    processor = re.search(r"^model name\s*: (.*)$", pathlib.Path("/proc/cpuinfo").read_text(), re.MULTILINE)
-    memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") / 1e9
-    name = f"{processor[1]}, " if processor else ""
-    return f"{name}{os.cpu_count()} cores, {memory:.0f} GB of memory, {platform.system()} {platform.release()}, {platform.machine()}"
-
-
-def versions(chosen: argparse.Namespace) -> dict[str, str]:
-    def first_line(*command: str) -> str:
+def versions(options: argparse.Namespace) -> dict[str, str]:
+    def output(*command: str | pathlib.Path) -> str:
         done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
-        return done.stdout.partition("\n")[0].strip() if done.returncode == 0 else "unknown"
+        return done.stdout.strip() if done.returncode == 0 else ""
 
-    commit = first_line("git", "-C", str(PAGE.parent), "rev-parse", "--short", "HEAD")
-    kafka = [path.stem.rpartition("-")[2] for path in chosen.jars.glob("kafka_*.jar")]
-    java = re.search(r'"(.+?)"', first_line("java", "-version"))
+    git = ("git", "-C", PAGE.parent.parent)
+    commit = output(*git, "rev-parse", "--short", "HEAD") + (", modified" if output(*git, "status", "--porcelain", "--", "*.rs") else "")
+    kafka = [path.stem.rpartition("-")[2] for path in options.jars.glob("kafka_*.jar")]
+    java = re.search(r'"(.+?)"', output("java", "-version"))
     return {
-        "Trial": f"{first_line(chosen.broker, '--version').removeprefix('broker ')} ({commit})",
+        "Trial": f"{output(options.broker, '--version').removeprefix('broker ')} ({commit or 'unknown commit'})",
         "Apache Kafka": kafka[0] if kafka else "unknown",
         "Java": java[1] if java else "unknown",
     }
 
 
-class Table:
-    """The tables of README.md, from a report's data."""
-
-    def __init__(self, measured: dict[str, Any]) -> None:
-        self.systems = {system["name"]: system for system in measured["systems"]}
-        self.rounds: dict[str, Figures] = {
-            name: {(one["section"], one["name"], one["case"]): one["rounds"] for one in system["figures"]} for name, system in self.systems.items()
-        }
-
-    def cells(self, key: Key, aim: float | None = None) -> str:
-        return compared(self.rounds[OURS].get(key, []), self.rounds[KAFKA].get(key, []), aim)
-
-    def lines(self) -> list[str]:
-        everywhere = list(self.rounds[OURS])
-        lines: list[str] = []
-        for promise, aim in AIMS.items():
-            sections = [section for section in dict.fromkeys(key[0] for key in everywhere) if section.endswith(promise)]
-            if not sections:
-                continue
-            lines += [
-                f"**{promise[0].upper()}{promise[1:]}** (aims: {aim:g} times the throughput, a third of the latency)",
-                "",
-                "| | MB/s | Kafka | ratio | p99, ms | Kafka | ratio | processor, s/GB | Kafka | memory, MB | Kafka |",
-                "|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|",
-            ]
-            for section in sections:
-                for case in dict.fromkeys(key[2] for key in everywhere if key[0] == section and key[2]):
-                    row = [self.cells((section, RATE, case), aim), self.cells((section, LATENCY, case), LATENCY_AIM)]
-                    row += [self.cells((section, PROCESSOR, case)), self.cells((section, MEMORY, case))]
-                    lines.append(f"| {section.partition(',')[0]}, {case} |{''.join(row)}")
-            lines.append("")
-        return [*lines, *self.about(everywhere)]
-
-    def about(self, everywhere: list[Key]) -> list[str]:
-        starts: dict[str, list[list[float]]] = {}
-        for key in everywhere:
-            if key[1] == START and key in self.rounds[KAFKA]:
-                starts.setdefault(key[0].partition(",")[0], []).append([statistics.median(self.rounds[name][key]) for name in (OURS, KAFKA)])
-        told = [
-            f"{number(statistics.median(ours))} s beside {number(statistics.median(kafka))} s ({nodes})"
-            for nodes, pairs in starts.items()
-            for ours, kafka in [list(zip(*pairs, strict=True))]
-        ]
-        ours = self.systems[OURS]
-        count = max(len(rounds) for rounds in self.rounds[OURS].values())
-        programs = ", ".join(f"{name} {version}" for name, version in ours["versions"].items())
-        return [
-            f"Start to the first answer: {', '.join(told)}.",
-            "",
-            f"Medians of {count} {'round' if count == 1 else 'rounds'}, {ours['date'][:10]}; {ours['machine']}; {programs}.",
-        ]
+def this_run(options: argparse.Namespace) -> Run:
+    words = sys.argv[1:]
+    shown = [word for before, word in zip(["", *words], words, strict=False) if before not in PATH_OPTIONS and word.split("=")[0] not in PATH_OPTIONS]
+    date = f"{datetime.datetime.now(datetime.UTC):%Y-%m-%d %H:%M}"
+    return Run(date, machine.description(), versions(options), shlex.join(["bench/run", *shown]), options.seconds, options.warm_up[0])
 
 
-def compared(ours: Sequence[float], kafka: Sequence[float], aim: float | None = None) -> str:
-    """Cells with both medians and their ratio: bold if it reaches the aim, `≈` if the rounds of both overlap."""
-    if not ours or not kafka:
-        return " | | |" if aim else " | |"
-    medians = [statistics.median(ours), statistics.median(kafka)]
-    text = " | ".join(number(median) for median in medians)
-    if aim is None:
-        return f" {text} |"
-    ratio = medians[0] / medians[1]
-    is_reached = ratio >= aim if aim > 1 else ratio <= aim
-    is_noise = min(ours) <= max(kafka) and min(kafka) <= max(ours)
-    told = f"≈ {number(ratio)}" if is_noise else f"**{number(ratio)}**" if is_reached else number(ratio)
-    return f" {text} | {told} |"
+def check_machine(options: argparse.Namespace) -> None:
+    if not os.access(options.broker, os.X_OK):
+        fail(f"{options.broker} is not a program; set PROGRAMS to the directory of `broker`, or unset it to build one")
+    if (free := shutil.disk_usage(options.home).free / 1e9) < FREE_GIGABYTES_MIN:
+        fail(f"{options.home} has {free:.0f} GB free and the benchmark needs {FREE_GIGABYTES_MIN}; choose another directory with --home")
+    share = machine.busy_share(5 if options.write else 0.5)
+    if rules.is_busy([share]):
+        problem = f"other processes and steal take {share:.0%} of the CPU, and at most {rules.OTHERS_SHARE_MAX:.0%} is allowed for published results"
+        if options.write:
+            fail(f"{problem}. Stop them (see `top`), or run without --write")
+        print(f"warning: {problem}", file=sys.stderr)
 
 
-def number(value: float) -> str:
-    """Three digits that count."""
-    return f"{value:,.0f}" if value >= 100 else f"{value:.3g}"
+def stop(number: int, _frame: object) -> None:
+    """Unwinds through the cleanup, which a second signal must not interrupt."""
+    for each in STOP_SIGNALS:
+        signal.signal(each, signal.SIG_IGN)
+    print("stopping the clusters; the results so far are saved", file=sys.stderr)
+    sys.exit(128 + number)
 
 
-def write_tables(lines: Sequence[str]) -> None:
-    before, begin, rest = PAGE.read_text().partition(BEGIN)
-    _, end, after = rest.partition(END)
-    if not begin or not end:
-        sys.exit(f"{PAGE.name} has no place for the tables: it needs the lines {BEGIN.strip()} and {END.strip()}")
-    tables = "\n".join(lines)
-    PAGE.write_text(f"{before}{BEGIN}\n{tables}\n\n{END}{after}")
+def measure(options: argparse.Namespace, results: Results, saved: pathlib.Path) -> None:
+    options.home.mkdir(parents=True, exist_ok=True)
+    with contextlib.ExitStack() as stack:
+        try:
+            fcntl.flock(stack.enter_context(open(options.home / "lock", "w")), fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            fail(f"another benchmark is running in {options.home}; wait until it ends")
+        check_machine(options)
+        allow_files()
+        for each in STOP_SIGNALS:
+            signal.signal(each, stop)
+        directory = options.home / "clusters"
+        shutil.rmtree(directory, ignore_errors=True)
+        directory.mkdir()
+        stack.callback(shutil.rmtree, directory)
+        java = JavaClients(options.tools, options.jars, directory)
+        stack.callback(java.stop)
+        options.report.mkdir(parents=True, exist_ok=True)
+        if saved.exists():
+            shutil.copy(saved, saved.with_suffix(".previous.json"))
+        results.runs.append(this_run(options))
+        tools = Tools(options.broker, options.jars, options.tools / "rdkafka_performance", java, directory, options.records)
+        plan = Plan(options.systems, options.rounds, options.seconds, options.warm_up[0], options.warm_up[1], options.write)
+        schedule = Schedule(plan, tools, results, saved)
+        for nodes in options.nodes:
+            schedule.measure(nodes, rows_of(options, nodes))
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(prog="bench/run", description=__doc__)
-    parser.add_argument("--home", type=pathlib.Path, default="target/bench", help="where the clusters keep their data (target/bench)")
-    parser.add_argument("--jars", type=pathlib.Path, default="target/bench/kafka", help=argparse.SUPPRESS)
-    parser.add_argument("--broker", default="target/release/broker", help=argparse.SUPPRESS)
-    parser.add_argument("--rounds", type=int, default=5, help="how often each system is measured (5); with fewer than 3 nothing is told from noise")
-    parser.add_argument("--seconds", type=int, default=5, help="of each load, after a warm-up that is as long (5)")
-    parser.add_argument("--nodes", type=int, nargs="+", default=[1, 3], help="sizes of the clusters (1 3)")
-    parser.add_argument("--partitions", type=int, nargs="+", default=[1, 10, 100, 1000], help="of the topics (1 10 100 1000)")
-    parser.add_argument("--quick", action="store_true", help="one round with loads of a second: everything once, to see that it works")
-    parser.add_argument("--report", type=pathlib.Path, help="a directory for bench.html, bench.md and bench.json (HOME/report)")
-    parser.add_argument("--read", action="store_true", help="measure nothing: use the bench.json that is in the report's directory")
-    parser.add_argument("--write", action="store_true", help=f"put the tables into bench/{PAGE.name}")
-    chosen = parser.parse_args()
-    chosen.report = chosen.report or chosen.home / "report"
-    if chosen.quick:
-        chosen.rounds = chosen.seconds = 1
-    allow_files()
-    # Whoever stops this leaves no broker behind.
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit("stopped"))
-    if not chosen.read:
+    options = parse()
+    saved = options.report / "results.json"
+    try:
+        results = Results.read(saved) if options.read or options.merge else Results()
+    except (OSError, ValueError, KeyError, TypeError) as error:
+        fail(f"cannot read the saved results in {saved} ({error}); run without --read and --merge first")
+    if not options.read:
         try:
-            Comparison(chosen).measure()
-        except Failed as failed:
-            sys.exit(f"a load failed: {failed}")
-    measured = chosen.report / "bench.json"
-    subprocess.run([chosen.broker, "bench", "report", str(measured), "--report", str(chosen.report)], check=True)
-    lines = Table(json.loads(measured.read_text())).lines()
-    print("\n".join(lines))
-    if chosen.write:
-        write_tables(lines)
+            measure(options, results, saved)
+        except (Failed, OSError, subprocess.CalledProcessError) as error:
+            fail(f"{error}\nThe results so far are in {saved}.")
+    if not results.samples:
+        fail("nothing was measured; check --only, --nodes and --systems")
+
+    measured = options.report / "bench.json"
+    measured.write_text(json.dumps(report.measurements(results)))
+    subprocess.run([options.broker, "bench", "report", measured, "--report", options.report], check=True, stdout=subprocess.DEVNULL)
+    print(f"report: {options.report / 'bench.html'}", file=sys.stderr)
+    text = tables.render(results)
+    print(results.to_json() if options.json else text)
+    if options.write:
+        if obstacles := results.obstacles():
+            fail("\n  ".join([f"bench/{PAGE.name} was not changed:", *obstacles]))
+        try:
+            PAGE.write_text(tables.replace_in(PAGE.read_text(), text))
+        except ValueError as error:
+            fail(f"cannot update bench/{PAGE.name}: {error}")
 
 
 if __name__ == "__main__":

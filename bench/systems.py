@@ -1,25 +1,26 @@
-"""The systems that are compared: clusters of real processes on loopback, each with its defaults but for when it syncs."""
+"""The systems that are compared, as clusters of real processes on loopback, and what their processes use."""
 
+import json
 import os
 import pathlib
 import resource
 import shutil
-import signal
 import socket
 import subprocess
 import sys
 import time
 import uuid
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "compat"))
-from cluster import Cluster
+# Last, because compat/ also has a transactions.py.
+sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "compat"))
+from cluster import Cluster  # type: ignore[import-not-found]
 
 HEAP = ["-Xms1g", "-Xmx1g", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35"]
-"""What Kafka's own start script gives its broker."""
+"""The options of Kafka's start script."""
 
 PORTS = range(22000, 22200)
-"""Below those that the system gives to clients: nobody takes one after it was found free and before a broker listens there."""
+"""Below the ephemeral range, so that no client takes a port before the broker binds it."""
 
 
 def free_ports(count: int) -> list[int]:
@@ -48,18 +49,19 @@ def java(jars: str | pathlib.Path, *arguments: str, options: Sequence[str] = ())
 
 
 class Ours:
-    """Every acknowledged record is synced to the disk first, many with one sync."""
+    """Trial's default: a record is synced before it is acknowledged."""
 
     name = "Trial"
     settings = ""
 
-    def __init__(self, binary: str, directory: str | pathlib.Path, nodes: int) -> None:
-        self.cluster = Cluster(binary, directory, nodes, self.settings, ports=free_ports(nodes))
+    def __init__(self, binary: str, directory: str | pathlib.Path, nodes: int, extra: Mapping[str, int] | None = None) -> None:
+        settings = self.settings + "".join(f"{json.dumps(key)} = {value}\n" for key, value in (extra or {}).items())
+        self.cluster = Cluster(binary, directory, nodes, settings, ports=free_ports(nodes))
         self.directory = pathlib.Path(directory)
         self.bootstrap: str = self.cluster.bootstrap
 
     def start(self) -> float:
-        """Seconds until each node answers its first request."""
+        """Returns the seconds until every node responds to a request."""
         began = time.monotonic()
         self.cluster.start_all()
         return time.monotonic() - began
@@ -69,24 +71,26 @@ class Ours:
         return [process.pid for process in self.cluster.processes.values()]
 
     def stop(self) -> None:
-        self.cluster.stop_all()
+        """Kills the brokers and deletes their data."""
+        self.cluster.kill_all()
         shutil.rmtree(self.directory)
 
 
 class OursUnsynced(Ours):
-    """An acknowledged record is where Kafka's is by default."""
+    """An acknowledged record is in the page cache, as with Kafka's default."""
 
     name = "Trial, flush.policy = os"
     settings = '"flush.policy" = "os"\n'
 
 
 class ApacheKafka:
-    """An acknowledged record is where the operating system keeps it: nothing is synced."""
+    """Kafka's default: an acknowledged record is in the page cache."""
 
     name = "Apache Kafka"
     settings = ""
 
-    def __init__(self, jars: str | pathlib.Path, directory: str | pathlib.Path, nodes: int) -> None:
+    def __init__(self, jars: str | pathlib.Path, directory: str | pathlib.Path, nodes: int, extra: Mapping[str, int] | None = None) -> None:
+        settings = self.settings + "".join(f"{key}={value}\n" for key, value in (extra or {}).items())
         self.jars = jars
         self.directory = pathlib.Path(directory)
         shutil.rmtree(self.directory, ignore_errors=True)
@@ -111,11 +115,11 @@ class ApacheKafka:
                 f"transaction.state.log.replication.factor={min(3, nodes)}\n"
                 f"transaction.state.log.min.isr={min(2, nodes)}\n"
                 f"default.replication.factor={min(3, nodes)}\n"
-                f"min.insync.replicas={min(2, nodes)}\n" + self.settings
+                f"min.insync.replicas={min(2, nodes)}\n" + settings
             )
 
     def start(self) -> float:
-        """Seconds until each node answers its first request, on directories that are formatted."""
+        """Returns the seconds until every node responds to a request, not counting the formatting of its directory."""
         cluster_id = uuid.uuid4().hex[:22]
         for home in sorted(self.directory.iterdir()):
             settings = str(home / "server.properties")
@@ -139,25 +143,22 @@ class ApacheKafka:
         return [process.pid for process in self.processes]
 
     def stop(self) -> None:
+        """Kills the brokers and deletes their data."""
         for process in self.processes:
-            process.send_signal(signal.SIGTERM)
+            process.kill()
         for process in self.processes:
-            try:
-                process.wait(timeout=60)
-            except subprocess.TimeoutExpired:  # Its data is thrown away in any case.
-                process.kill()
-                process.wait()
+            process.wait()
         shutil.rmtree(self.directory)
 
 
 class ApacheKafkaSynced(ApacheKafka):
-    """Each broker syncs a log after every append, so that an acknowledged record is on as many disks as ours."""
+    """Each broker syncs a log after every append, which gives the durability of Trial's default."""
 
     settings = "log.flush.interval.messages=1\n"
 
 
 def processor_seconds(pids: Sequence[int]) -> float:
-    """What the processes used of the processors so far, in user and kernel mode."""
+    """The CPU time of the processes so far, in user and kernel mode."""
     ticks = 0
     for pid in pids:
         with open(f"/proc/{pid}/stat") as stat:
@@ -167,21 +168,21 @@ def processor_seconds(pids: Sequence[int]) -> float:
 
 
 def busy_seconds() -> float:
-    """What all processes used of the processors so far."""
+    """The CPU time of the whole machine so far."""
     with open("/proc/stat") as stat:
         user, nice, kernel, _idle, _waits, *interrupts = map(int, stat.readline().split()[1:9])
     return (user + nice + kernel + sum(interrupts)) / os.sysconf("SC_CLK_TCK")
 
 
 def forget_peak(pids: Sequence[int]) -> None:
-    """From now on `peak_bytes` counts anew."""
+    """Resets `peak_bytes`."""
     for pid in pids:
         with open(f"/proc/{pid}/clear_refs", "w") as clear:
             clear.write("5")
 
 
 def peak_bytes(pids: Sequence[int]) -> int:
-    """The most memory that the processes held, each at its own worst moment."""
+    """The sum of the peak resident memory of the processes."""
     total = 0
     for pid in pids:
         with open(f"/proc/{pid}/status") as status:
@@ -191,10 +192,18 @@ def peak_bytes(pids: Sequence[int]) -> int:
 
 
 def touch_memory(path: pathlib.Path, gigabytes: float) -> None:
-    """Fills that much of the page cache and lets it go again. A virtual machine's host takes back what memory is not used, within half a
-    minute, and whoever writes there next waits: a plain `dd` into the page cache reached 0.3 GB/s in such memory, and 1.2 to 2.5 GB/s in the
-    same memory again. Without this, 70 of 100 samples of our broker's processor time under load were the kernel's copy into the page cache."""
+    """Fills this much of the page cache and frees it again.
+
+    The host of a virtual machine reclaims unused memory within half a minute, and the next write to it is slow: `dd` into the page cache
+    reached 0.3 GB/s in reclaimed memory, and 1.2 to 2.5 GB/s when it used the same memory again.
+    """
     block = bytes(1 << 20)
     with open(path, "wb", buffering=0) as file:
         file.writelines(block for _ in range(int(gigabytes * 1e9) >> 20))
     path.unlink()
+
+
+def evict(path: pathlib.Path) -> None:
+    """Drops the clean pages of a file from the page cache."""
+    with open(path, "rb") as file:
+        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)

@@ -1,0 +1,121 @@
+"""The result tables of README.md."""
+
+from collections.abc import Sequence
+
+import rules
+from results import JAVA_CLIENTS, MACHINE, Results
+from rows import DEFAULTS, HALF_PEAK, MEMORY, PAIRS, SYNCING, SYSTEMS, UNSYNCED, Pair, Row, counted
+from targets import TARGETS, Figure, Target, ratio
+
+BEGIN, END = "<!-- figures: bench/run --write -->\n", "<!-- end of the figures -->\n"
+NOISE, GENERATOR_BOUND, NOT_LEVEL = "≈", "†", "‡"
+LEGEND = (
+    f"Ratios are Trial's median divided by Kafka's; **bold** marks a loss for Trial. {NOISE} Within noise (tested with four or more rounds). "
+    f"{GENERATOR_BOUND} The load generator was the limit. {NOT_LEVEL} The system's rate was not level at the end of its warm-up. "
+    "Disk and loopback are [the machine's limits](#the-machines-limits)."
+)
+STARVED = "The brokers and the load generator share one machine. Three JVMs on a few cores starve each other, so these ratios favour Trial."
+
+
+def render(results: Results) -> str:
+    blocks = [LEGEND]
+    for nodes in results.sizes():
+        tables = [f"**{pair.title}**\n\n{text}" for pair in PAIRS if (text := comparison(results, nodes, pair))]
+        if tables:
+            blocks += [f"### {counted(nodes, 'node')}", *([STARVED] if nodes > 1 else []), *tables]
+    if text := targets(results):
+        blocks += ["### Targets", text]
+    return "\n\n".join([*blocks, "### Conditions", *conditions(results)])
+
+
+def replace_in(page: str, tables: str) -> str:
+    """The page with `tables` between its markers. Raises ValueError if a marker is missing."""
+    before, begin, rest = page.partition(BEGIN)
+    _, end, after = rest.partition(END)
+    if not begin or not end:
+        raise ValueError(f"the page needs the lines {BEGIN.strip()} and {END.strip()}")
+    return f"{before}{BEGIN}\n{tables}\n\n{END}{after}"
+
+
+def number(value: float | None) -> str:
+    """Three significant digits, or a whole number."""
+    return "" if value is None else f"{value:,.0f}" if value >= 100 else f"{value:.3g}"
+
+
+def table(labels: Sequence[str], columns: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
+    """Labels are aligned left and columns right. Empty without rows."""
+    lines = [f"| {' | '.join(cells)} |" for cells in ([*labels, *columns], *rows)]
+    return "\n".join([lines[0], f"|{'---|' * len(labels)}{'--:|' * len(columns)}", *lines[1:]]) if rows else ""
+
+
+def comparison(results: Results, nodes: int, pair: Pair) -> str:
+    rows = []
+    for row in results.rows(nodes):
+        trial, kafka = cell(results, nodes, pair.trial, row), cell(results, nodes, pair.kafka, row)
+        # The two defaults run HALF_PEAK at different rates.
+        if row == MEMORY or not (trial or kafka) or (pair == DEFAULTS and (row == HALF_PEAK or not (trial and kafka))):
+            continue
+        rate = results.median(nodes, pair.trial, row, "rate") if row == HALF_PEAK else None
+        label = f"{row.label} ({rate:,.0f} records/s)" if rate else row.label
+        limits = [results.median(nodes, MACHINE, row, name) for name in ("synced" if pair.trial in SYNCING else "unsynced", "loopback")]
+        cpu = [results.median(nodes, system, row, "cpu") for system in (pair.trial, pair.kafka) if pair == UNSYNCED]
+        rows.append([label, row.unit, trial, kafka, ratio_cell(ratio(pair, row, "value", results, nodes), row), *map(number, limits + cpu)])
+    cpu_columns = ["Trial CPU, s/GB", "Kafka CPU, s/GB"] if pair == UNSYNCED else []
+    return table(["", "unit"], ["Trial", "Kafka", "ratio", "disk", "loopback", *cpu_columns], rows)
+
+
+def cell(results: Results, nodes: int, system: str, row: Row) -> str:
+    if (value := results.median(nodes, system, row)) is None:
+        return ""
+    generator, brokers = (results.median(nodes, system, row, name) or 0.0 for name in ("generator_cores", "broker_cores"))
+    marks = GENERATOR_BOUND if rules.is_generator_bound(generator, brokers) else ""
+    marks += "" if results.was_level(nodes, system, row) else NOT_LEVEL
+    return f"{number(value)} {marks}".strip()
+
+
+def ratio_cell(figure: Figure | None, row: Row) -> str:
+    if figure is None:
+        return ""
+    if figure.is_noise:
+        return f"{NOISE} {number(figure.value)}"
+    is_loss = figure.value < 1 if row.is_more_better else figure.value > 1
+    return f"**{number(figure.value)}**" if is_loss else number(figure.value)
+
+
+def targets(results: Results) -> str:
+    rows, title = [], ""
+    for target in TARGETS:
+        cells = [verdict(target, target.figure(results, nodes)) for nodes in results.sizes()]
+        if any(cells):
+            rows.append(["" if target.title == title else target.title, target.case, *(each or "not measured" for each in cells)])
+            title = target.title
+    return table(["target", "case"], [counted(nodes, "node") for nodes in results.sizes()], rows)
+
+
+def verdict(target: Target, figure: Figure | None) -> str:
+    if figure is None:
+        return ""
+    return f"{NOISE + ' ' if figure.is_noise else ''}{number(figure.value)}{target.unit}: {'met' if target.is_met(figure) else '**missed**'}"
+
+
+def conditions(results: Results) -> list[str]:
+    warm_ups = [
+        [
+            "Java clients" if each.system == JAVA_CLIENTS else f"{counted(each.nodes, 'node')}: {SYSTEMS[each.system]}",
+            number(each.start_seconds or None),
+            f"{each.seconds:.0f}",
+            "yes" if each.is_level else "no",
+        ]
+        for each in results.current_warm_ups()
+    ]
+    runs = []
+    for index, run in enumerate(results.runs):
+        samples = [each for each in results.samples if each.run == index]
+        if not samples:
+            continue
+        shares = [each.figures["others_share"] for each in samples if "others_share" in each.figures]
+        others = f" Other processes and steal took {sum(shares) / len(shares):.0%} of the CPU." if shares else ""
+        retries = f" Failed once and repeated: {', '.join(run.retries)}." if run.retries else ""
+        versions = ", ".join(f"{name} {version}" for name, version in run.versions.items())
+        runs.append(f"- `{run.command}`, {run.date} UTC; {run.machine}; {versions}.{others}{retries}")
+    return [block for block in (table([""], ["start to first response, s", "warm-up, s", "level"], warm_ups), "\n".join(runs)) if block]

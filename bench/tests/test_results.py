@@ -1,0 +1,80 @@
+"""Merging results, refusing to publish them, and writing their tables."""
+
+import pytest
+import tables
+from results import MACHINE, Results, Run, Sample, WarmUp
+from rows import KAFKA, KAFKA_SYNCED, PEAK, TRIAL, TRIAL_OS
+
+RATES = {TRIAL: 100, TRIAL_OS: 400, KAFKA_SYNCED: 10, KAFKA: 200}
+
+
+def measure(results, nodes=1, rates=RATES, rounds=4, warm_up=120, **figures):
+    """Adds a run of the row with one partition."""
+    run = len(results.runs)
+    results.runs.append(Run("2026-01-01 00:00", "a machine", {"Trial": "1"}, "bench/run", 2, warm_up))
+    for system, rate in rates.items():
+        results.warm_ups.append(WarmUp(run, nodes, system, 1, 130, True))
+        for offset in (-2, -1, 1, 2)[:rounds]:
+            usual = {"value": rate + offset, "cpu": 1000 / rate, "generator_cores": 0.3, "broker_cores": 0.5, "others_share": 0.01}
+            results.add(Sample(run, nodes, system, PEAK.name, usual | figures))
+    results.add(Sample(run, nodes, MACHINE, PEAK.name, {"synced": 125, "unsynced": 2000, "loopback": 3000}))
+    return results
+
+
+def test_tables_show_wins_losses_and_limits():
+    text = tables.render(measure(Results()))
+    assert "| 1 partition | MB/s | 100 | 10 | 10 | 125 | 3,000 |" in text
+    assert "| 1 partition | MB/s | 400 | 200 | 2 | 2,000 | 3,000 | 2.5 | 5 |" in text
+    assert "| 1 partition | MB/s | 100 | 200 | **0.5** | 125 | 3,000 |" in text
+
+
+def test_targets_are_met_or_missed():
+    text = tables.render(measure(Results()))
+    assert "| both synced: 6 times Kafka's throughput | 1 partition | 10: met |" in text
+    assert "| neither synced: 3 times Kafka's throughput | 1 partition | 2: **missed** |" in text
+    assert "| neither synced: a third of Kafka's CPU per GB | 1 partition | 0.5: **missed** |" in text
+    assert "| synced: 70% of the disk's limit | 1 partition | 80%: met |" in text
+
+
+def test_noise_a_limiting_generator_and_a_cold_system_are_marked():
+    results = measure(Results(), rates=RATES | {KAFKA_SYNCED: 100}, generator_cores=0.9)
+    next(each for each in results.warm_ups if each.system == KAFKA_SYNCED).is_level = False
+    assert "| 100 † | 100 †‡ | ≈ 1 |" in tables.render(results)
+
+
+def test_only_three_nodes_carry_the_warning_about_starved_jvms():
+    results = measure(Results())
+    assert tables.STARVED not in tables.render(results)
+    assert tables.STARVED in tables.render(measure(results, nodes=3))
+
+
+def test_only_the_text_between_the_markers_is_replaced():
+    assert tables.replace_in(f"a\n{tables.BEGIN}old\n{tables.END}b\n", "new") == f"a\n{tables.BEGIN}\nnew\n\n{tables.END}b\n"
+    with pytest.raises(ValueError, match="needs the lines"):
+        tables.replace_in(f"a\n{tables.BEGIN}old\n", "new")
+
+
+@pytest.mark.parametrize(
+    ("flaw", "reason"),
+    [
+        ({"others_share": 0.4}, "took 40% of the CPU"),
+        ({"rounds": 3}, "needs 4 rounds"),
+        ({"rates": {TRIAL: 100}}, "each of the four systems"),
+        ({"warm_up": 0}, "too short"),
+        ({"nodes": 3}, "single node has not been measured"),
+    ],
+)
+def test_flawed_results_are_not_published(flaw, reason):
+    assert reason in measure(Results(), **flaw).obstacles()[0]
+
+
+def test_a_merged_run_replaces_its_rows_and_keeps_the_others(tmp_path):
+    measure(measure(Results(), others_share=0.4), nodes=3).save(tmp_path / "results.json")
+    results = Results.read(tmp_path / "results.json")
+    assert results.obstacles()[-1].endswith("--merge --nodes 1 --only p1")
+    assert measure(results).obstacles() == []
+    assert [len(results.rounds(nodes, TRIAL, PEAK)) for nodes in (1, 3)] == [4, 4]
+
+
+def test_systems_from_different_runs_are_not_published():
+    assert "different runs" in measure(measure(Results()), rates={TRIAL: 150}).obstacles()[0]
