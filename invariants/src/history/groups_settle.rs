@@ -2,7 +2,8 @@
 //!
 //! Once nothing has disturbed a group for [`SETTLED`], its members keep what they have, and between them they have all that they subscribed
 //! to. Broken if a member is given or loses a key then, or if nobody has one. A disturbance is whatever begins or ends, dies, sleeps or comes
-//! back in the trial's world, and any change of its topics and leaders. Where no such rest comes there is nothing to judge.
+//! back in the trial's world, and any change of its topics and leaders. So is a member that leaves because one transaction kept it from
+//! polling for too long (KIP-62). Where no such rest comes there is nothing to judge.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -19,6 +20,10 @@ const NAME: &str = "a group settles, and every partition has an owner";
 /// Longer than a member waits for the answer to its join, which is the time between two polls and 5 s more: a coordinator that lost power
 /// in the middle never answers, and nothing else tells the member. Kafka's clients wait as long.
 const SETTLED: Duration = Duration::from_secs(15);
+
+/// The longest time between two polls of a simulated member. A transaction can take longer without any fault being active: each connection
+/// that an earlier fault left half-open costs a request timeout when it is next used.
+const POLL_INTERVAL_MAX: Duration = Duration::from_secs(8);
 
 /// A client in a group.
 #[derive(Default)]
@@ -153,6 +158,9 @@ fn members(table: &Table) -> BTreeMap<u32, Member> {
                 }
                 member.had.push((time(row), had));
             }
+            (Kind::Txn, _) if row.asked.time.is_some_and(|began| began + POLL_INTERVAL_MAX < time(row)) => {
+                members.entry(row.process).and_modify(|member| member.joined.push(time(row)));
+            }
             _ => {}
         }
         if let Some(member) = members.get_mut(&row.process) {
@@ -160,4 +168,31 @@ fn members(table: &Table) -> BTreeMap<u32, Member> {
         }
     }
     members
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// When a member joins whose transaction begins at 1 s and takes this long.
+    fn joins(seconds: u64) -> Vec<Time> {
+        let line = |kind: &str, action: &str, value: &str, at: u64| {
+            format!(r#"{{"process":0,"type":"{kind}","f":"{action}","value":{value},"time":{}}}"#, at * 1_000_000_000)
+        };
+        let lines = [
+            r#"{"history":1}"#.to_owned(),
+            line("invoke", "subscribe", r#"["orders/0"]"#, 0),
+            line("ok", "subscribe", r#"["orders/0"]"#, 0),
+            line("invoke", "txn", r#"[["send","results/0",1]]"#, 1),
+            line("ok", "txn", r#"[["send","results/0",[0,1]]]"#, 1 + seconds),
+        ];
+        let table = Table::read(lines.join("\n").as_bytes()).unwrap();
+        members(&table).into_values().flat_map(|member| member.joined).collect()
+    }
+
+    #[test]
+    fn only_a_transaction_that_outlasts_the_poll_interval_explains_a_rebalance() {
+        assert_eq!(joins(8), [Time::ZERO]);
+        assert_eq!(joins(9), [Time::ZERO, Time::ZERO + Duration::from_secs(10)]);
+    }
 }

@@ -319,6 +319,11 @@ impl Log {
         offset < self.start || hole.is_some_and(|hole| offset < self.holes[hole].1)
     }
 
+    /// True if a known hole has an offset above `offset`, or any offset if there is none.
+    pub(crate) fn has_hole_after(&self, offset: Option<i64>) -> bool {
+        self.holes.last().is_some_and(|&(_, end)| offset.is_none_or(|offset| offset + 1 < end))
+    }
+
     /// How many offsets of `from..to` exist.
     fn existing(&self, from: i64, to: i64) -> u32 {
         let length = self.records.len();

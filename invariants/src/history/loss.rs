@@ -7,9 +7,12 @@
 //! give out later. Where the offset is not known, a look-up that was asked after the acknowledgement bounds it.
 //! `torn-transaction`: of one transaction some records were read and others are gone.
 //!
-//! Legal: the record lies below a start that a look-up named, or may do so, was deleted, or lies in a known hole. Of a send with `info`
+//! Legal: the record lies below a start that a look-up named, or may do so, was deleted, or lies in a known hole. A record
+//! of a transaction in doubt that has no offset may lie in any hole after the records before it. Of a send with `info`
 //! the records that were told no offset may be missing, and those of one with `fail` must. A record that nobody tried to read leaves
 //! the invariant unknown.
+
+use std::collections::BTreeMap;
 
 use evidence::Outcome;
 use evidence::history::{Detail, Kind, Moment, Row, Sent};
@@ -203,8 +206,13 @@ fn in_doubt(case: &mut Case<'_>, ends: &[Ends], operation: u32, row: &Row) {
     case.judged(&WHOLE, 1);
     let since = case.row(witness).told;
     let mut missing = Vec::new();
+    // By key, the offset of the last record so far that has one.
+    let mut previous = BTreeMap::new();
     for &sent in case.table.sends(row) {
-        if case.logs.place(sent.record).is_none() {
+        let key = case.table.records.key(sent.record);
+        if let Some(place) = case.logs.place(sent.record) {
+            previous.insert(key, place);
+        } else if sent.offset().is_some() || !case.logs.of(key).has_hole_after(previous.get(&key).copied()) {
             let fate = fate(case, ends, sent, since);
             if matches!(fate, Fate::Lost { .. } | Fate::Unseen { .. }) {
                 missing.push(sent);
