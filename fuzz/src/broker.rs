@@ -2,10 +2,11 @@
 
 use config::Sources;
 use futures_util::FutureExt;
-use model::{MetadataVersion, Offset, Timestamp};
+use model::{MetadataVersion, Offset, Planted, Timestamp};
 use roles::controller::Record;
 use roles::quorum::QuorumState;
-use storage::{Log, LogConfig};
+use storage::checkpoint::seal;
+use storage::{Log, LogConfig, journal};
 
 use crate::disk::MemoryDisk;
 use crate::wire::made_right;
@@ -43,6 +44,20 @@ fn log(point: &[u8], segment: &[u8]) {
     let _found = log.offset_of_latest_time();
 }
 
+/// A file of the journal, as it is, and once more as the entries of a frame with a correct checksum. No segment has a
+/// marker: a position in it would be a valid request for gigabytes of this disk's memory.
+pub(crate) fn journals(data: &[u8]) {
+    const LAP: [u8; 8] = [7; 8];
+    let mut file = seal(&[&1_u32.to_be_bytes()[..], &LAP].concat());
+    file.resize(4096, 0);
+    let frame = seal(&[&LAP[..], &(data.len() as u32).to_be_bytes(), data].concat());
+    for bytes in [data, &[&file[..], data].concat(), &[&file[..], &frame].concat()] {
+        let disk = MemoryDisk::default();
+        disk.put("data/journal/0.frames", bytes);
+        let _replayed = journal::replay(&disk, "data", Planted::NONE).now_or_never();
+    }
+}
+
 /// A record of the metadata log: what is read is written, and read again as the same.
 pub(crate) fn metadata(data: &[u8]) {
     if let Ok(record) = Record::decode(data, MetadataVersion::NEWEST) {
@@ -53,7 +68,7 @@ pub(crate) fn metadata(data: &[u8]) {
 
 /// The quorum's state: epoch, vote, leader; as it is, and once more with its checksum made right.
 pub(crate) fn state(data: &[u8]) {
-    for bytes in [data, &storage::checkpoint::seal(data)] {
+    for bytes in [data, &seal(data)] {
         let Some(content) = storage::checkpoint::unseal(bytes) else { continue };
         let _read = minicbor::decode::<QuorumState>(content);
     }

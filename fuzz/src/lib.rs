@@ -32,6 +32,7 @@ pub const PARSERS: &[Parser] = &[
     parser("answers", "fuzz/seeds/answers", wire::answers),
     parser("records", "fuzz/seeds/records", wire::records),
     parser("logs", "fuzz/seeds/logs", broker::logs),
+    parser("journals", "fuzz/seeds/journals", broker::journals),
     parser("metadata", "fuzz/seeds/metadata", broker::metadata),
     parser("state", "fuzz/seeds/state", broker::state),
     parser("config", "fuzz/seeds/config", broker::config),

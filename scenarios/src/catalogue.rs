@@ -130,6 +130,8 @@ const FILES: &[ScenarioFile] = files![
     "storage/last-in-sync-comes-back-empty.toml",
     "storage/disk-stands-still.toml",
     "storage/new-files-lose-power.toml",
+    "storage/power-fails-while-the-journal-wraps.toml",
+    "storage/journal-fails-to-sync.toml",
     "nodes/empty-disk.toml",
     "nodes/all-stop-at-once.toml",
     "nodes/only-copy-is-lost.toml",

@@ -98,6 +98,7 @@ impl Cluster {
             },
             // Simulated disks are in memory. This is enough for the metadata of a run.
             reserve_bytes_max: 64 << 10,
+            journal_bytes_max: 512 << 10,
             groups: config::groups::GroupConfig {
                 partitions: 2,
                 replication_factor,

@@ -10,6 +10,8 @@
 //!   directory happen in their order up to some point; directories do not wait for each other, nor files for directories. A
 //!   file whose directory is gone is gone.
 //! - A sync makes safe what was written before it began. While it runs, what it will make safe is in doubt.
+//! - A device has one queue. Syncs take their turn for the time to write their bytes, and a file whose length changed costs
+//!   extra. Flushing the device's cache is shared: syncs wait for that side by side. Each top-level directory is a device.
 //! - Space, a quota or inodes run out, for writes and for names: see `space.rs`.
 //! - Reads, writes and syncs can be made to fail, to stall or to be slow: see `trouble.rs`. After a failed sync the page cache
 //!   shows every byte and counts none of them as dirty: any sector of what was not safe may never reach the device, whatever
@@ -33,6 +35,7 @@ mod pages;
 mod space;
 mod trouble;
 
+use std::collections::BTreeMap;
 use std::io;
 use std::pin::pin;
 use std::sync::Arc;
@@ -42,12 +45,13 @@ use std::time::Duration;
 use crate::confined::Confined;
 use futures_util::future::{Either, select};
 use host::Space;
+use model::Time;
 
 use crate::digest::{Kind, fingerprint};
 use crate::life::Life;
 use crate::seam::DiskSeam;
 pub use backup::DirectoryCopy;
-use content::Content;
+use content::{Content, Dirty};
 use damage::Lying;
 pub use export::{DiskChange, DiskExport, DiskImage};
 pub use file::SimFile;
@@ -56,8 +60,8 @@ use names::Names;
 use space::Limits;
 use trouble::Trouble;
 
-/// How long syncs take: `least`, plus an exponential share, plus the time to write what is dirty. One in a hundred takes
-/// twenty times as long, as devices do when they clean up behind themselves.
+/// How long syncs take: the time to write what is dirty, after what the device has queued, then `least` plus an exponential
+/// share. One in a hundred takes twenty times as long, as devices do when they clean up behind themselves.
 #[derive(Clone, Copy, Debug)]
 pub struct SyncDelay {
     pub least: Duration,
@@ -75,6 +79,9 @@ impl Default for SyncDelay {
         }
     }
 }
+
+/// What it costs a device to record the new length and blocks of a file.
+const GROWTH_COST: Duration = Duration::from_micros(100);
 
 const SLOW_SYNC_CHANCE: f64 = 0.01;
 const SLOW_SYNC_FACTOR: u32 = 20;
@@ -111,6 +118,8 @@ struct State {
     /// Who waits for a write.
     awaiting: Vec<Waker>,
     sync_delay: SyncDelay,
+    /// When each device will have written what it has queued.
+    busy_until: BTreeMap<String, Time>,
     trouble: Trouble,
     /// The device lies about what it wrote to these files.
     lying: Option<(Scope, Lying)>,
@@ -131,6 +140,16 @@ struct Lock {
 }
 
 impl State {
+    /// Queues a write on the device of `path`, and returns how long it takes until it is done.
+    fn enqueue(&mut self, path: &str, dirty: Dirty, now: Time) -> Duration {
+        let nanoseconds = dirty.bytes.saturating_mul(1_000_000_000) / self.sync_delay.bytes_per_second.max(1);
+        let write = Duration::from_nanos(nanoseconds) + GROWTH_COST * u32::from(dirty.has_new_length);
+        let device = path.split_once('/').map_or("", |(top, _)| top);
+        let busy_until = self.busy_until.entry(device.to_owned()).or_insert(now);
+        *busy_until = now.max(*busy_until) + write;
+        busy_until.since(now)
+    }
+
     fn note_write(&mut self) {
         self.changes += 1;
         self.awaiting.drain(..).for_each(Waker::wake);
@@ -148,6 +167,7 @@ impl DiskState {
             clean_at: None,
             awaiting: Vec::new(),
             sync_delay: SyncDelay::default(),
+            busy_until: BTreeMap::new(),
             trouble: Trouble::default(),
             lying: None,
         };
@@ -171,6 +191,7 @@ impl DiskState {
         self.crash();
         let state = &mut *self.0.state.lock();
         let mut seam = self.0.seam.lock();
+        state.busy_until.clear();
         state.names.lose_power(&mut seam.stream);
         let (mut kept, mut lost) = (0, 0);
         state.used = 0;
@@ -217,15 +238,16 @@ impl DiskState {
         io::Error::other("input/output error")
     }
 
-    async fn wait_for_device(&self, dirty_bytes: u64) {
+    async fn wait_for_device(&self, path: &str, dirty: Dirty) {
         let (clock, mut work) = {
-            let delay = self.0.state.lock().sync_delay;
+            let state = &mut *self.0.state.lock();
+            let delay = state.sync_delay;
             let mut seam = self.0.seam.lock();
             let factor = if seam.stream.chance(SLOW_SYNC_CHANCE) { SLOW_SYNC_FACTOR } else { 1 };
             if 1 < factor {
                 model::reached!("a sync was slow");
             }
-            let write = Duration::from_nanos(dirty_bytes.saturating_mul(1_000_000_000) / delay.bytes_per_second.max(1));
+            let write = state.enqueue(path, dirty, seam.clock.now());
             let beyond = seam.stream.exponential(delay.mean_beyond);
             (seam.clock.clone(), (delay.least + beyond) * factor + write)
         };
@@ -329,7 +351,7 @@ impl host::Disk for SimDisk {
         self.check()?;
         self.state.trouble(Operation::Sync, path, 0)?;
         let changes = self.state.0.state.lock().names.begin_sync(path)?;
-        self.state.wait_for_device(0).await;
+        self.state.wait_for_device(&format!("{path}/"), Dirty::default()).await;
         self.check()?;
         self.state.0.state.lock().names.finish_sync(path, changes);
         self.state.charge(Kind::DiskDirectory, fingerprint(path), changes);
@@ -340,7 +362,7 @@ impl host::Disk for SimDisk {
         self.check_at(path)?;
         self.state.trouble(Operation::Sync, path, 0)?;
         let changes = self.state.0.state.lock().names.begin_sync(path)?;
-        self.state.wait_for_device(0).await;
+        self.state.wait_for_device(&format!("{path}/"), Dirty::default()).await;
         self.check_at(path)?;
         self.state.0.state.lock().names.finish_sync_below(path, changes);
         self.state.charge(Kind::DiskDirectory, fingerprint(path), changes);

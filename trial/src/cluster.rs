@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use model::{BrokerId, ClusterId, Endpoint};
-use scenarios::{Cluster, ConfigValue};
+use scenarios::{Cluster, ConfigValue, Fault, FaultKind, NodeFault, OperatorFault, Reconfigure, Roll, Scenario};
 use server::keys::TopicSetting;
 use server::{Config, Listener, Voter};
 
@@ -26,6 +26,25 @@ pub(crate) struct Plan {
     pub(crate) name: String,
     pub(crate) id: BrokerId,
     pub(crate) config: Config,
+}
+
+/// The nodes with which a scenario starts.
+///
+/// Release 2 was the newest when scenarios were first published, so a file may set it on one node without setting a
+/// release for the cluster. That cluster must start at a `metadata.version` that the node supports.
+pub(crate) fn plans_of(scenario: &Scenario) -> Vec<Plan> {
+    const RELEASE: &str = "release";
+    let second = ConfigValue::Number(2);
+    let sets_second = |fault: &Fault| match &fault.kind {
+        FaultKind::Node(NodeFault::Reconfigure(Reconfigure { with, .. }))
+        | FaultKind::Operator(OperatorFault::Roll(Roll { with, .. })) => with.get(RELEASE) == Some(&second),
+        _ => false,
+    };
+    let mut cluster = scenario.cluster.clone();
+    if scenario.faults.iter().any(sets_second) {
+        cluster.config.entry(RELEASE.into()).or_insert(second);
+    }
+    plans(&cluster)
 }
 
 /// The nodes of a cluster, brokers first.

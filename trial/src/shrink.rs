@@ -199,7 +199,8 @@ mod tests {
 
     /// Fails as long as there is a fault, and counts what it was asked.
     fn shrunk(limits: ShrinkLimits) -> (usize, Small) {
-        let scenario = random(1, Profile::Standard);
+        let mut drawn = (1..100).map(|seed| random(seed, Profile::Standard));
+        let scenario = drawn.find(|scenario| 1 < scenario.faults.len()).expect("most have several faults");
         let reason = Reason { promise: None, shape: "there is a fault".into(), event: None };
         let seen = |scenario: &Scenario| Seen {
             reasons: (!scenario.faults.is_empty()).then(|| (reason.clone(), String::new())).into_iter().collect(),

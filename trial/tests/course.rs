@@ -112,7 +112,7 @@ fn a_report_tells_what_a_lesson_is_about_and_what_caused_it() {
     let expired = finding("retention", false).to_string();
     assert!(expired.ends_with("deleted before a consumer read them; retention.ms = 5000 allows that"), "{expired}");
     let lost = finding("in-sync", false).to_string();
-    assert!(lost.contains("were lost when broker 1 lost its disk and broker 3 became leader without them"), "{lost}");
+    assert!(lost.contains("were lost when broker 2 lost its disk and broker 1 became leader without them"), "{lost}");
     // The leader dies later: it is the followers' crash that stops the writes.
     let waited = finding("in-sync", true).to_string();
     assert!(

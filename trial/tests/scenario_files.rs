@@ -138,6 +138,8 @@ tales! {
     unmounted_disk_erases_nobody: "storage/unmounted-disk-erases-nobody.toml",
     last_in_sync_comes_back_empty: "storage/last-in-sync-comes-back-empty.toml",
     disk_stands_still: "storage/disk-stands-still.toml",
+    power_fails_while_the_journal_wraps: "storage/power-fails-while-the-journal-wraps.toml",
+    journal_fails_to_sync: "storage/journal-fails-to-sync.toml",
     new_files_lose_power: "storage/new-files-lose-power.toml",
     empty_disk: "nodes/empty-disk.toml",
     all_stop_at_once: "nodes/all-stop-at-once.toml",

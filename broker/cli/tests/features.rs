@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::support::{printed, refused, run, single};
+use crate::support::{printed, refused, run, run_with, single};
 
 /// What a node left that wrote three records to `orders`, before there were levels.
 const OLD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/level-1");
@@ -56,6 +56,29 @@ fn directories_of_earlier_formats_are_opened_whole() {
     }
 }
 
+/// `killed-N` is what `kill -9` left of a node of data format N, with the 120 records of `orders`. In format 5 the segment
+/// was then cut, as by a power loss, so that most of them are only in the journal.
+#[test]
+fn directories_that_a_kill_left_are_opened_whole_in_every_format() {
+    for format in 1..=5 {
+        let data = tempfile::tempdir().unwrap();
+        copy(Path::new(&format!("{FIXTURES}/killed-{format}")), data.path());
+        // The second start finds what this release leaves when it is killed, with the journal on.
+        for end in [130, 132] {
+            let (node, address) = single(data.path().to_str().unwrap());
+            let call =
+                |arguments: &[&str], input| printed(run_with(&[arguments, &["--bootstrap", &address]].concat(), input));
+            let orders: Vec<String> = (10..end).map(|number| number.to_string()).collect();
+            assert_eq!(call(&["consume", "orders"], "").lines().collect::<Vec<_>>(), orders, "format {format}");
+            call(&["features", "upgrade"], "");
+            call(&["produce", "orders"], "130");
+            call(&["produce", "orders"], "131");
+            assert!(data.path().join("journal").exists(), "format {format}");
+            node.kill();
+        }
+    }
+}
+
 #[test]
 fn a_directory_of_the_first_level_is_read_raised_and_lowered() {
     let directory = tempfile::tempdir().unwrap();
@@ -65,20 +88,20 @@ fn a_directory_of_the_first_level_is_read_raised_and_lowered() {
     let (node, address) = single(data);
     let call = |arguments: &[&str]| run(&[arguments, &["--bootstrap", &address]].concat());
     assert_eq!(printed(call(&["consume", "orders"])), "one\ntwo\nthree\n");
-    assert_eq!(printed(call(&["features", "describe"])), "metadata.version is 1\nbroker 1 supports 1 to 2\n");
+    assert_eq!(printed(call(&["features", "describe"])), "metadata.version is 1\nbroker 1 supports 1 to 3\n");
     let told = refused(call(&["quorum", "add", "1"]), 1);
     assert!(told.contains("metadata.version is below 2") && told.contains("broker features upgrade"), "{told}");
 
     let told = refused(call(&["features", "upgrade", "--to", "9"]), 1);
-    assert!(told.contains("the controller supports metadata.version 1 to 2, not 9"), "{told}");
+    assert!(told.contains("the controller supports metadata.version 1 to 3, not 9"), "{told}");
     let told = refused(call(&["features", "downgrade", "--to", "2"]), 1);
     assert!(told.contains("request an upgrade"), "{told}");
     refused(call(&["features", "upgrade", "--to", "0"]), 2);
-    assert_eq!(printed(call(&["features", "upgrade", "--dry-run"])), "metadata.version can be set to 2\n");
-    assert_eq!(printed(call(&["features", "upgrade"])), "metadata.version is 2\n");
+    assert_eq!(printed(call(&["features", "upgrade", "--dry-run"])), "metadata.version can be set to 3\n");
+    assert_eq!(printed(call(&["features", "upgrade"])), "metadata.version is 3\n");
     let told = printed(call(&["features", "describe", "--json"]));
     let told: serde_json::Value = serde_json::from_str(&told).unwrap();
-    assert_eq!((&told["finalized"], &told["brokers"][0]["newest"]), (&2.into(), &2.into()));
+    assert_eq!((&told["finalized"], &told["brokers"][0]["newest"]), (&3.into(), &3.into()));
     node.stop();
     let meta = std::fs::read_to_string(format!("{data}/meta.properties")).unwrap();
     assert!(meta.contains("\ndirectory.id="), "a directory that had no identity is given one: {meta}");
@@ -86,7 +109,7 @@ fn a_directory_of_the_first_level_is_read_raised_and_lowered() {
     let (node, address) = single(data);
     let call = |arguments: &[&str]| run(&[arguments, &["--bootstrap", &address]].concat());
     let told = refused(call(&["features", "upgrade", "--to", "1"]), 1);
-    assert!(told.contains("metadata.version is 2: to lower it to 1, request a downgrade"), "{told}");
+    assert!(told.contains("metadata.version is 3: to lower it to 1, request a downgrade"), "{told}");
     assert_eq!(printed(call(&["features", "downgrade", "--to", "1"])), "metadata.version is 1\n");
     node.stop();
 
@@ -96,6 +119,6 @@ fn a_directory_of_the_first_level_is_read_raised_and_lowered() {
     assert_eq!(names.filter(|name| name.ends_with(".checkpoint")).count(), 1);
     let (_node, address) = single(data);
     let call = |arguments: &[&str]| run(&[arguments, &["--bootstrap", &address]].concat());
-    assert_eq!(printed(call(&["features", "describe"])), "metadata.version is 1\nbroker 1 supports 1 to 2\n");
+    assert_eq!(printed(call(&["features", "describe"])), "metadata.version is 1\nbroker 1 supports 1 to 3\n");
     assert_eq!(printed(call(&["consume", "orders"])), "one\ntwo\nthree\n");
 }

@@ -8,6 +8,7 @@ mod configuration;
 mod deploy;
 mod dynamic_settings;
 mod features;
+mod journal;
 mod listeners;
 mod log_dump;
 mod lost_directory;

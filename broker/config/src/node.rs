@@ -119,6 +119,10 @@ table! {
         /// there is space for the file. 0: no file.
         "log.dir.reserve.bytes" => reserve_bytes_max: u64 = 16 << 20, bytes(0, INT_MAX);
 
+        /// The largest size of the journal in each log directory, at most 1/32 of the disk. With `flush.policy = commit`,
+        /// one sync of the journal makes small appends to all partitions durable. 0: each partition syncs its own files.
+        "log.dir.journal.bytes" => journal_bytes_max: u64 = 256 << 20, bytes(0, INT_MAX);
+
         /// The directory of the metadata log. If its disk fails, the node stops.
         "metadata.log.dir" => metadata_log_directory: Option<String> = None,
             optional("one directory", text::directory),

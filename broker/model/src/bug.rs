@@ -403,6 +403,20 @@ bugs! {
     RenamedLogsStay = "renamed-logs-stay", had: "a background task that has died", breaks: "disks fill up";
     /// Retention advances the log start offset but does not delete the segments below it.
     FilesBelowStartStay = "files-below-start-stay", had: "a background task that has died", breaks: "disks fill up";
+    /// The journal reuses a file when only one of the segments with entries in it is synced.
+    JournalReusedEarly = "journal-reused-early", had: "BookKeeper (bookkeeper#3329)", breaks: "a power loss removes acknowledged records of the other partitions";
+    /// A start applies journal entries to a segment that has replaced the one they were written for.
+    StaleJournalEntries = "stale-journal-entries", had: "RocksDB, with recycled log files (rocksdb#12591)", breaks: "truncated records come back, or a compacted segment is overwritten";
+    /// Records that were appended while the journal was being synced count as durable.
+    JournalCountsLateAppends = "journal-counts-late-appends", had: "RocksDB, fixed in 7.7", breaks: "acknowledged records are in no frame, and a power loss removes them";
+    /// A start removes the journal before the segments that it replayed are synced.
+    JournalDroppedEarly = "journal-dropped-early", had: "RocksDB, fixed in 7.3", breaks: "a second power loss during the start removes acknowledged records";
+    /// A failed sync of the journal counts as a successful one.
+    JournalSyncErrorIgnored = "journal-sync-error-ignored", had: "PostgreSQL until 2018, which retried the sync and believed it", breaks: "a power loss removes acknowledged records";
+    /// The journal is used before the names of its files are synced.
+    JournalNameUnsynced = "journal-name-unsynced", had: "LevelDB, SQLite, Git and others (Pillai et al., OSDI 2014)", breaks: "a power loss removes the whole journal";
+    /// A segment gets journal entries before its marker is synced.
+    JournalMarkerUnsynced = "journal-marker-unsynced", had: "raft-engine, whose records could precede their file's header (raft-engine#219)", breaks: "after a power loss, a start ignores entries with acknowledged records";
 }
 
 /// The bugs that are planted in one host.

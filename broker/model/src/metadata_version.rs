@@ -4,6 +4,7 @@
 //! 1  brokers, topics, settings, producer ids; voters are those that are configured
 //! 2  who votes is changed by records, and voters are told apart by their disks (KIP-853);
 //!    a partition that nobody leads remembers who led it last (KIP-966)
+//! 3  a log directory may have a journal, which earlier releases would not replay
 //! ```
 //! A cluster is at one level: the finalized one, a record of its own. Nothing newer is written, or asked of a node, before an operator has
 //! raised it; and it is raised only when every node knows the next one. So nodes may be replaced one at a time by those of the next
@@ -27,7 +28,7 @@ impl MetadataVersion {
     /// The first whose records may say who votes.
     pub const VOTERS: MetadataVersion = MetadataVersion(2);
     /// What this program knows.
-    pub const NEWEST: MetadataVersion = MetadataVersion(2);
+    pub const NEWEST: MetadataVersion = MetadataVersion(3);
 
     /// Records may say who votes, and requests of the quorum which disk speaks (KIP-853).
     pub fn has_voters(self) -> bool {
@@ -37,6 +38,11 @@ impl MetadataVersion {
     /// Records may say who led a partition last that nobody leads.
     pub fn has_last_leaders(self) -> bool {
         MetadataVersion(2) <= self
+    }
+
+    /// Acknowledged records may be durable in the journal only.
+    pub fn has_journal(self) -> bool {
+        MetadataVersion(3) <= self
     }
 }
 

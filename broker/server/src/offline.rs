@@ -14,7 +14,7 @@ use thiserror::Error;
 use crate::cluster::metadata::{CommitMark, LOG_NAME, repair};
 use crate::disks::data_directory::{self, DataDirectoryError, Locked};
 pub use crate::disks::set_aside::SetAside;
-use crate::disks::{partition_directories, set_aside};
+use crate::disks::{journal_replay, partition_directories, set_aside};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
@@ -104,6 +104,9 @@ pub async fn reset_metadata<H: Host>(config: &Config, host: &H, mode: Mode) -> R
             owned.len()
         ));
         if mode == Mode::Apply {
+            // A start could no longer find the segments.
+            disk.sync_names_below(directory).await.map_err(failed)?;
+            journal_replay::run(host, directory).await.map_err(failed)?;
             set_aside::move_partitions(host, directory, &owned, REASON).await.map_err(failed)?;
         }
     }

@@ -67,6 +67,7 @@ impl<D: Disk> Log<D> {
         model::reached!("a log was given up, and begun anew before its start");
         self.is_settled = false;
         self.truncations += 1;
+        self.remove_markers(|_| true)?;
         self.forget_compaction_from(Offset::ZERO)?;
         if self.recovery_point.take().is_some() {
             self.remove(&format!("{}/{}", self.directory, recovery_point::FILE_NAME))?;
@@ -85,7 +86,7 @@ impl<D: Disk> Log<D> {
         self.producers = Producers::default();
         self.epochs = Epochs::default();
         self.is_sealed = false;
-        (self.start, self.synced) = (to, to);
+        (self.start, self.synced, self.journaled) = (to, to, to);
         self.assert_invariants();
         Ok(self.begin_settling())
     }

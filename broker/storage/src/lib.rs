@@ -6,6 +6,7 @@
 //!             00000000000000184213.log     the next segment, named by the offset of its first record
 //!             00000000000000184213.index   where its batches stand, and how late they are
 //!             00000000000000184213.snapshot which producers wrote what lies before: where a segment begins, and the recovery point is
+//!             ….log.<id>.journal.tmp       the [journal] of the parent directory may have bytes of this segment
 //!             leader-epoch-checkpoint      which epoch wrote which stretch
 //!             recovery-point-checkpoint    how far the files are known to be synced: what recovery need not check
 //!             log-start-offset-checkpoint  records below are gone
@@ -47,6 +48,7 @@ mod error;
 mod index;
 mod index_file;
 pub mod inspect;
+pub mod journal;
 mod limited;
 mod log;
 pub mod log_snapshot;

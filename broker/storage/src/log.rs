@@ -9,6 +9,7 @@ use model::{BatchHeader, Bug, Epochs, LeaderEpoch, Offset, Producers, Timestamp,
 
 use crate::compaction::ExpiringMarkers;
 use crate::error::Failure;
+use crate::journal::{Journal, Marker};
 use crate::producer_snapshot::Snapshot;
 use crate::recent::RecentBatches;
 use crate::recovery::{self, Recovered, segment_path};
@@ -35,7 +36,13 @@ pub struct Log<D: Disk> {
     pub(crate) snapshots: Vec<Snapshot>,
     /// The last one tells of the last segment up to here; zero if it lies before.
     pub(crate) told_position: u64,
+    /// The segment files are synced up to here.
     pub(crate) synced: Offset,
+    /// What they lack up to here is in the journal.
+    pub(crate) journaled: Offset,
+    pub(crate) journal: Option<Arc<Journal<D>>>,
+    /// Usually that of the last segment only.
+    pub(crate) markers: Vec<Marker<D>>,
     /// The last segment takes no more: the next append begins a new one.
     pub(crate) is_sealed: bool,
     pub(crate) recovery_point: Option<RecoveryPoint>,
@@ -90,6 +97,9 @@ impl<D: Disk> Log<D> {
             snapshots,
             told_position: 0,
             synced: Offset::ZERO,
+            journaled: Offset::ZERO,
+            journal: None,
+            markers: Vec::new(),
             is_sealed: false,
             recovery_point: point,
             directory_changes: 0,
@@ -309,6 +319,8 @@ impl<D: Disk> Log<D> {
         self.forget_compaction_from(end)?;
         // Their names go to other files.
         let first_renamed = if position == 0 { keep } else { keep + 1 };
+        self.journaled = self.journaled.min(end);
+        self.remove_markers(|marked| base < marked || base == marked && position == 0)?;
         self.remove_indexes_of(first_renamed..self.segments.len())?;
         let is_in_last = keep + 1 == self.segments.len();
         if !is_in_last {
@@ -572,7 +584,7 @@ impl<D: Disk> Log<D> {
     pub(crate) fn assert_invariants(&self) {
         assert!(self.segments[0].base <= self.start);
         assert!(self.start <= self.synced);
-        assert!(self.synced <= self.end());
+        assert!(self.synced() <= self.end());
         assert!(self.directory_synced <= self.directory_changes);
         assert!(self.active().synced_length <= self.active().length);
     }

@@ -16,7 +16,7 @@ use crate::producer_snapshot::{self, Snapshot};
 use crate::recovery_point::{self, RecoveryPoint};
 use crate::scan::{Damage, Known, Scan};
 use crate::segment::Segment;
-use crate::{LogConfig, StorageError, anew, checkpoint, compaction, epoch_checkpoint, index_file, log_start};
+use crate::{LogConfig, StorageError, anew, checkpoint, compaction, epoch_checkpoint, index_file, journal, log_start};
 
 /// What opening a log found and did.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -96,7 +96,8 @@ async fn recover_from<D: Disk>(
     names: &[String],
 ) -> Result<Recovered<D::File>, StorageError> {
     let failed = |error| StorageError::of(directory, &error);
-    for leftover in names.iter().filter(|name| name.ends_with(".tmp") || name.ends_with(compaction::UNFINISHED)) {
+    let (markers, others): (Vec<_>, Vec<_>) = names.iter().partition(|name| journal::is_marker(name));
+    for leftover in others.iter().filter(|name| name.ends_with(".tmp") || name.ends_with(compaction::UNFINISHED)) {
         model::reached!("a half-written file was left by a crash");
         disk.remove(&format!("{directory}/{leftover}")).map_err(failed)?;
     }
@@ -176,6 +177,10 @@ async fn recover_from<D: Disk>(
             segment.synced_length = segment.length;
             segment.has_surplus = false;
         }
+    }
+    // Only now: if this process had the log open before, the journal may have had the only durable copy of its end.
+    for marker in markers {
+        disk.remove(&format!("{directory}/{marker}")).map_err(failed)?;
     }
     let end = recovered.segments.last().map_or(start, |last| last.end);
     recovered.compacted = compaction::read_checkpoint(disk, directory, start, end).map_err(failed)?;

@@ -104,8 +104,10 @@ impl<D: Disk> Log<D> {
             }
         }
         let below = self.segments[..self.segments.len() - 1].partition_point(|segment| segment.end <= self.start);
+        let first = self.segments[below].base;
+        self.remove_markers(|base| base < first)?;
         let gone = self.segments.drain(..below).collect();
-        Ok(self.removal(gone, self.segments[0].base))
+        Ok(self.removal(gone, first))
     }
 
     /// Puts an empty segment that begins at `start`, beyond the log's end, in the place of all that there is.
@@ -114,6 +116,7 @@ impl<D: Disk> Log<D> {
         let file = self.disk.create(&path).map_err(|error| self.failure.note_unless_for_want(&path, &error))?;
         model::reached!("a log was begun anew beyond its end");
         self.truncations += 1;
+        self.remove_markers(|_| true)?;
         self.forget_compaction_from(Offset::ZERO)?;
         if self.recovery_point.take().is_some() {
             self.remove(&format!("{}/{}", self.directory, recovery_point::FILE_NAME))?;

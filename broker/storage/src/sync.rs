@@ -8,6 +8,7 @@ use model::{Bug, Epochs, Offset};
 
 use crate::error::Failure;
 use crate::index_file::IndexFile;
+use crate::journal::Entry;
 use crate::recovery_point::{self, RecoveryPoint};
 use crate::segment::Segment;
 use crate::{Log, StorageError, checkpoint, epoch_checkpoint, index_file, producer_snapshot};
@@ -24,6 +25,8 @@ const BYTES_A_PRODUCER: u64 = 1 << 10;
 pub struct PendingSync<D: Disk> {
     disk: D,
     directory: String,
+    /// If the journal takes it, the files are not synced.
+    entry: Option<Entry<D>>,
     files: Vec<(String, D::File)>,
     /// Of the checkpoint, if there is one.
     indexes: Vec<IndexFile<D::File>>,
@@ -45,6 +48,8 @@ pub struct SyncedTo {
     /// Most syncs have none, and are small without it.
     checkpoint: Option<Box<Checkpoint>>,
     is_last: bool,
+    /// The bytes are in the journal, and the files are not synced.
+    is_journaled: bool,
     /// Of the log that it was begun for.
     failure: Failure,
 }
@@ -129,13 +134,15 @@ impl<D: Disk> Log<D> {
                 self.checkpoint(point)
             });
             let checkpoint = checkpoint.flatten();
-            self.pending(checkpoint)
+            let entry = self.journal_entry().filter(|_| checkpoint.is_none());
+            PendingSync { entry, ..self.pending(checkpoint) }
         })
     }
 
     /// True if a loss of power could take something.
     pub fn has_unsynced(&self) -> bool {
-        self.dirty().next().is_some() || self.directory_synced < self.directory_changes
+        self.dirty().any(|segment| self.durable_length(segment) < segment.length)
+            || self.directory_synced < self.directory_changes
     }
 
     /// True if a start after a crash would have much to read and to write again: a segment that is full, or much of the last one.
@@ -165,12 +172,16 @@ impl<D: Disk> Log<D> {
         if self.is_closed && !done.is_last {
             // The last one has all that this one had.
             self.discard(done.checkpoint.as_deref());
-            return self.synced;
+            return self.synced();
         }
         self.directory_synced = self.directory_synced.max(done.directory_changes);
         if done.truncations != self.truncations {
             self.discard(done.checkpoint.as_deref());
-            return self.synced;
+            return self.synced();
+        }
+        if done.is_journaled {
+            done.lengths.into_iter().for_each(|(base, length)| self.journaled(base, length, done.end));
+            return self.synced();
         }
         for (base, length) in done.lengths {
             let found = self.segments.binary_search_by_key(&base, |segment| segment.base);
@@ -180,6 +191,8 @@ impl<D: Disk> Log<D> {
             }
         }
         self.synced = self.synced.max(done.end);
+        // The log has failed then, which its next operation reports. What was synced is durable all the same.
+        let _failed = self.release_entries();
         self.drop_surplus();
         // Of a file that was compacted meanwhile, it has the index of before.
         let is_of_use = |checkpoint: &Checkpoint| {
@@ -190,12 +203,12 @@ impl<D: Disk> Log<D> {
             unused => self.discard(unused.as_deref()),
         }
         self.assert_invariants();
-        self.synced
+        self.synced()
     }
 
     /// The end below which everything outlives a loss of power.
     pub fn synced(&self) -> Offset {
-        self.synced
+        self.synced.max(self.journaled)
     }
 
     fn current_point(&self) -> RecoveryPoint {
@@ -302,6 +315,7 @@ impl<D: Disk> Log<D> {
         PendingSync {
             disk: self.disk.clone(),
             directory: self.directory.clone(),
+            entry: None,
             indexes,
             files: dirty().map(|segment| (segment.path.clone(), segment.file.clone())).collect(),
             is_directory_dirty: self.directory_synced < self.directory_changes
@@ -315,6 +329,7 @@ impl<D: Disk> Log<D> {
                 rewrites: self.rewrites,
                 checkpoint: checkpoint.map(Box::new),
                 is_last: false,
+                is_journaled: false,
                 failure: self.failure.clone(),
             },
         }
@@ -344,8 +359,13 @@ impl<D: Disk> PendingSync<D> {
     ///
     /// # Errors
     /// `Failed`, and then the log is failed for good: nobody can know any more what is safe.
-    pub async fn run(self) -> Result<SyncedTo, StorageError> {
+    pub async fn run(mut self) -> Result<SyncedTo, StorageError> {
         self.failure.check()?;
+        if let Some(entry) = self.entry.take()
+            && entry.write().await.map_err(|error| self.failure.keep(error))?
+        {
+            return Ok(SyncedTo { is_journaled: true, ..self.done });
+        }
         let Some(checkpoint) = &self.done.checkpoint else {
             self.sync().await?;
             return Ok(self.done);
@@ -376,6 +396,8 @@ impl<D: Disk> PendingSync<D> {
         for (path, file) in &self.files {
             file.sync().await.map_err(|error| self.failure.note(path, &error))?;
         }
+        // The journal syncs these files too, and may be the one that was told of an error.
+        self.failure.check()?;
         if self.is_directory_dirty {
             let synced = self.disk.sync_directory(&self.directory).await;
             synced.map_err(|error| self.failure.note(&self.directory, &error))?;

@@ -42,6 +42,10 @@ pub(super) fn fault(scenario: &Scenario, place: usize, fault: &Fault) -> Checked
         let message = format!("this `{key}` affects no disk, so it cannot wait for writes in flight");
         return wrong(here("when"), message, "remove `when`, or target a broker or its disk");
     }
+    if fault.moment == Some(Moment::NodeIsStarting) && !has_disk {
+        let message = format!("this `{key}` affects no disk, so it cannot wait for a node to start");
+        return wrong(here("when"), message, "remove `when`, or target a broker or its disk");
+    }
     match &fault.kind {
         FaultKind::Node(fault) => node(here(key), fault),
         FaultKind::Network(fault) => network(scenario, here(key), fault),

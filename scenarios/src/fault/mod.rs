@@ -73,6 +73,9 @@ pub enum Moment {
     /// A partition has just changed its leader, which has written little or nothing yet.
     #[serde(rename = "a leader is new")]
     LeaderIsNew,
+    /// A target that was down has begun to recover its files.
+    #[serde(rename = "a node is starting")]
+    NodeIsStarting,
 }
 
 /// What is done, and to whom.

@@ -28,6 +28,8 @@ const KNOBS: &[Knob] = &[
     Knob { keys: &["log.segment.bytes"], settings: &[&[16_384], &[65_536], &[1_048_576]] },
     // Those without a session name everything in each fetch.
     Knob { keys: &["max.incremental.fetch.session.cache.slots"], settings: &[&[0], &[2], &[4], &[1_000]] },
+    // No journal, or one that reuses a file after 2, 7 or 500 frames.
+    Knob { keys: &["log.dir.journal.bytes"], settings: &[&[0], &[24 << 10], &[64 << 10], &[4 << 20]] },
 ];
 
 struct Knob {

@@ -317,6 +317,10 @@ mod tests {
     fn a_long_run_is_a_standard_one_of_twice_the_time() {
         for seed in 0..100 {
             let (short, long) = (random(seed, Profile::Standard), random(seed, Profile::Long));
+            // Only the standard profile has slow transactions.
+            if short.pipelines.iter().any(|pipeline| pipeline.name == "reporter") {
+                continue;
+            }
             assert_eq!(long.length() - short.length(), Duration::from_secs(30), "some start a little later");
             let kinds =
                 |scenario: &Scenario| -> Vec<_> { scenario.faults.iter().map(|fault| fault.kind.key()).collect() };

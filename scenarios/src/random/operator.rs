@@ -144,8 +144,8 @@ impl Operator {
         match self.kind {
             Kind::Upgrade => {
                 cluster.config.extend(knobs(&[("release", 1)]));
-                scenario.changes.push(Change { at: Range::exactly(self.at), kind: ChangeKind::UpdateFeatures(2) });
-                vec![roll([("release".to_owned(), ConfigValue::Number(2))].into(), None)]
+                scenario.changes.push(Change { at: Range::exactly(self.at), kind: ChangeKind::UpdateFeatures(3) });
+                vec![roll([("release".to_owned(), ConfigValue::Number(3))].into(), None)]
             }
             Kind::Grow => {
                 // The topics need three brokers from the start.

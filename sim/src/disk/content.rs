@@ -41,6 +41,13 @@ struct Snapshot {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct SyncId(u64);
 
+/// What a sync has to write.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Dirty {
+    pub(super) bytes: u64,
+    pub(super) has_new_length: bool,
+}
+
 /// What a loss of power did: counts of sectors.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Torn {
@@ -119,13 +126,16 @@ impl Content {
         freed
     }
 
-    /// Also says how many bytes the device has to take.
-    pub(super) fn begin_sync(&mut self) -> (SyncId, u64) {
+    pub(super) fn begin_sync(&mut self) -> (SyncId, Dirty) {
         self.syncs_begun += 1;
         let id = SyncId(self.syncs_begun);
-        let dirty_bytes = self.length().saturating_sub(self.safe.length) + self.safe.images.count() * SECTOR;
+        let bytes = self.length().saturating_sub(self.safe.length) + self.safe.images.count() * SECTOR;
         self.syncs.push((id, Snapshot { length: self.length(), images: Images::default() }));
-        (id, dirty_bytes)
+        (id, Dirty { bytes, has_new_length: self.length() != self.safe.length })
+    }
+
+    pub(super) fn is_syncing(&self) -> bool {
+        !self.syncs.is_empty()
     }
 
     pub(super) fn finish_sync(&mut self, id: SyncId) {

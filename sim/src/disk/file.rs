@@ -132,9 +132,10 @@ impl host::File for SimFile {
 
     async fn sync(&self) -> io::Result<()> {
         self.0.disk.check()?;
-        let (id, dirty_bytes) = self.0.inode.lock().begin_sync();
+        let (id, dirty) = self.0.inode.lock().begin_sync();
+        self.0.disk.state.0.state.lock().note_write();
         let running = Running { inode: &self.0.inode, id };
-        self.0.disk.state.wait_for_device(dirty_bytes).await;
+        self.0.disk.state.wait_for_device(&self.0.path, dirty).await;
         self.0.disk.check()?;
         if let Err(error) = self.0.disk.state.trouble(Operation::Sync, &self.0.path, 0) {
             let mut seam = self.0.disk.state.0.seam.lock();
@@ -143,7 +144,7 @@ impl host::File for SimFile {
         }
         self.0.finish(id);
         drop(running);
-        self.0.disk.state.charge(Kind::DiskSynced, dirty_bytes, 0);
+        self.0.disk.state.charge(Kind::DiskSynced, dirty.bytes, 0);
         Ok(())
     }
 }

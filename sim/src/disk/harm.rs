@@ -151,12 +151,18 @@ impl DiskState {
         is_dirty
     }
 
+    /// True while a file that has unsynced writes is being synced.
+    pub fn is_syncing(&self) -> bool {
+        let state = self.0.state.lock();
+        state.names.files().map(|inode| inode.lock()).any(|content| content.is_syncing() && content.is_dirty())
+    }
+
     /// How many writes and syncs there were, for [`DiskState::poll_written`].
     pub fn changes(&self) -> u64 {
         self.0.state.lock().changes
     }
 
-    /// Ready if there was a write or a sync since there were so many; else who asks is woken by the next write.
+    /// Ready if there was a write or a sync since there were so many; else who asks is woken by the next write or sync.
     pub fn poll_written(&self, since: u64, context: &mut Context<'_>) -> Poll<()> {
         let state = &mut *self.0.state.lock();
         if state.changes != since {

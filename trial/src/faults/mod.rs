@@ -25,6 +25,7 @@ use model::Time;
 pub(crate) use node::start_if_allowed;
 use scenarios::{Fault, FaultKind, Moment, NodeFault, Selector, Sleep, When};
 use sim::{DiskState, Stream, Streams, World};
+use storage::journal;
 
 use crate::faults::operator::{Job, Operator};
 use crate::faults::selection::select;
@@ -39,6 +40,12 @@ const STOP_POLL: Duration = Duration::from_millis(100);
 /// How long a fault waits for its moment.
 const WRITES_MAX: Duration = Duration::from_secs(2);
 const ELECTION_MAX: Duration = Duration::from_secs(5);
+const START_MAX: Duration = Duration::from_secs(5);
+
+/// How often a fault that waits for a start looks for a node that is down.
+const START_POLL: Duration = Duration::from_millis(50);
+/// It strikes up to one of these times after the node's first write: while the journal is replayed or removed, or the logs are opened.
+const START_LOOKS: [Duration; 3] = [Duration::from_micros(500), Duration::from_millis(3), Duration::from_millis(300)];
 
 /// How long after a write it strikes: before its sync begins, or while that runs. If it was over by then, the next write is awaited.
 const WRITES_LOOK: std::ops::Range<Duration> = Duration::ZERO..Duration::from_micros(500);
@@ -232,7 +239,12 @@ impl Faults {
     pub(crate) async fn next(&mut self, end: Time, world: &World) {
         while let Some(met) = self.next_write_before(self.next_time().min(end), world).await {
             let waiting = self.waiting.swap_remove(met);
-            let look = world.now() + self.faults[waiting.fault].stream.duration(WRITES_LOOK);
+            let PlannedFault { fault, stream, .. } = &mut self.faults[waiting.fault];
+            let delays = match fault.moment {
+                Some(Moment::NodeIsStarting) => Duration::ZERO..START_LOOKS[stream.below(3) as usize],
+                _ => WRITES_LOOK,
+            };
+            let look = world.now() + stream.duration(delays);
             self.plan(look.min(waiting.until), Action::LookForWrites(waiting));
         }
     }
@@ -429,29 +441,55 @@ impl Faults {
                 self.next_action += 1;
             }
         }
-        match fault.moment {
+        let wait_max = match fault.moment {
             None => return self.inject(index, None, nodes, view),
             Some(Moment::LeaderIsNew) => return self.await_election(index, now, nodes, view),
-            Some(Moment::WritesInFlight) => {}
-        }
+            Some(Moment::WritesInFlight) => WRITES_MAX,
+            Some(Moment::NodeIsStarting) => START_MAX,
+        };
         let selectors = fault.kind.selectors();
         let of = selectors.first().map(|(_, of)| (*of).clone());
         let members = of.map_or_else(Vec::new, |of| {
             FaultContext { nodes, view, stream, recorder: &self.recorder, chosen: None }.choose(&of)
         });
-        let waiting = AwaitingWrites { fault: index, members, until: now + WRITES_MAX, disks: Vec::new() };
+        let waiting = AwaitingWrites { fault: index, members, until: now + wait_max, disks: Vec::new() };
         self.look_for_writes(waiting, nodes, view);
     }
 
     /// Strikes if the moment has come, or will not.
     fn look_for_writes(&mut self, mut waiting: AwaitingWrites, nodes: &mut Nodes, view: &ClusterView) {
+        if self.faults[waiting.fault].fault.moment == Some(Moment::NodeIsStarting) {
+            return self.look_for_start(waiting, nodes, view);
+        }
         let disk_of = |&member: &usize| nodes.node(member).disk().clone();
-        let mut up = waiting.members.iter().filter(|&&member| nodes.is_up(member)).map(disk_of).peekable();
-        if up.peek().is_none() || up.any(|disk| disk.has_unsynced_writes()) {
+        let has_writes_in_flight = |member: &usize| {
+            let disk = disk_of(member);
+            let has_journal = |directory: &String| disk.has_directory(&format!("{directory}/{}", journal::DIRECTORY));
+            // With a journal, segments nearly always have unsynced writes that nobody waits for.
+            if nodes.log_dirs(*member).iter().any(has_journal) { disk.is_syncing() } else { disk.has_unsynced_writes() }
+        };
+        let mut up = waiting.members.iter().filter(|&&member| nodes.is_up(member)).peekable();
+        if up.peek().is_none() || up.any(has_writes_in_flight) {
             return self.inject(waiting.fault, Some(waiting.members), nodes, view);
         }
         waiting.disks = waiting.members.iter().map(disk_of).map(|disk| (disk.clone(), disk.changes())).collect();
         self.waiting.push(waiting);
+    }
+
+    /// Waits until a target is down, and then for the next write to its disk.
+    fn look_for_start(&mut self, mut waiting: AwaitingWrites, nodes: &mut Nodes, view: &ClusterView) {
+        let now = nodes.world.now();
+        if !waiting.disks.is_empty() || waiting.until <= now {
+            return self.inject(waiting.fault, Some(waiting.members), nodes, view);
+        }
+        let down = waiting.members.iter().filter(|&&member| !nodes.is_running(member));
+        waiting.disks =
+            down.map(|&member| nodes.node(member).disk()).map(|disk| (disk.clone(), disk.changes())).collect();
+        if waiting.disks.is_empty() {
+            self.plan(now + START_POLL, Action::LookForWrites(waiting));
+        } else {
+            self.waiting.push(waiting);
+        }
     }
 
     /// Strikes if there is a new leader, or will not be; whom it strikes is found then.

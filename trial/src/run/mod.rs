@@ -58,7 +58,7 @@ pub struct Options {
 /// Runs a scenario with one seed, on a thread of its own.
 pub fn run(scenario: &Scenario, seed: u64, options: &Options) -> Finished {
     simulate(scenario, seed, options, Clients::Simulated, async |simulation| {
-        let cluster = setup::start_cluster(simulation, cluster::plans(&simulation.scenario.cluster)).await?;
+        let cluster = setup::start_cluster(simulation, cluster::plans_of(&simulation.scenario)).await?;
         let mut workload = Workload::start(simulation, cluster);
         workload.run(simulation).await;
         recover::recover(simulation, workload).await;

@@ -80,7 +80,7 @@ fn until_stopped(mut scenario: Scenario) -> Scenario {
 }
 
 async fn steps(simulation: &mut Simulation, mut gate: Gate, plan: &Plan, tap: Tap) -> Result<Option<Audit>, String> {
-    let mut plans = cluster::plans(&simulation.scenario.cluster);
+    let mut plans = cluster::plans_of(&simulation.scenario);
     let listeners =
         cluster::open_outside(&mut plans, &simulation.scenario.cluster, &gate.brokers, plan.advertised_host.as_deref());
     gate.outside.mount(&plans.iter().map(|plan| simulation.world.node(&plan.name)).collect::<Vec<_>>());

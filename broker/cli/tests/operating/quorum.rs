@@ -73,6 +73,12 @@ fn added_voters_keep_their_places_through_a_new_list_new_addresses_a_new_disk_an
     // Its own list names only itself, and it must not take itself for the whole quorum.
     let _first = nodes.start([1], &[1]);
     until("the damaged log is fetched again", || nodes.voters().len() == 3);
+    until("all replicas are in sync", || {
+        let topic = String::from_utf8(nodes.call("topic describe orders").stdout).unwrap();
+        topic
+            .split_once("in sync ")
+            .is_some_and(|(_, rest)| rest.lines().take(1).flat_map(|ids| ids.split(',')).count() == 3)
+    });
 
     second.kill();
     until("the other two elect a controller", || nodes.call("topic create later --replicas 2").status.success());

@@ -15,7 +15,7 @@ use host::{Disk, Host};
 use model::{BrokerEpoch, BrokerId, Bug, ClusterId, DirectoryId};
 use thiserror::Error;
 
-use super::partition_directories;
+use super::{journal_replay, partition_directories};
 
 const FILE: &str = "meta.properties";
 
@@ -230,7 +230,7 @@ fn read_meta<D: Disk>(config: &Config, disk: &D, directory: &str) -> Result<Opti
     bytes.map(|bytes| check(config, directory, &String::from_utf8_lossy(&bytes))).transpose()
 }
 
-/// Locks one directory and reads its `meta.properties`. The previous process may have died before its directory entries
+/// Locks one directory, reads its `meta.properties` and replays its journal. The previous process may have died before its directory entries
 /// were durable, and this one relies on what it finds, so they are synced first unless the shutdown was clean.
 async fn lock_and_read<H: Host>(
     config: &Config,
@@ -246,6 +246,7 @@ async fn lock_and_read<H: Host>(
         model::reached!("a start found its directory left in order");
     }
     let known = read_meta(config, disk, directory)?;
+    journal_replay::run(host, directory).await.map_err(failed)?;
     Ok(LockedDirectory { lock, clean_shutdown_epoch, known })
 }
 

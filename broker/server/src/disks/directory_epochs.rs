@@ -72,6 +72,14 @@ pub(crate) async fn write(
     }
 }
 
+/// Durably makes a directory that is not in use yet look older than every registration.
+pub(super) async fn mark_rolled_back(disk: &impl Disk, directory: &str) -> std::io::Result<()> {
+    match disk.remove(&format!("{directory}/{FILE}")) {
+        Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(error),
+        _ => disk.sync_directory(directory).await,
+    }
+}
+
 fn files(directories: &LogDirectories) -> impl Iterator<Item = (usize, DirectoryId, String)> {
     let online = directories.online().into_iter();
     online.filter_map(|number| Some((number, directories.id(number)?, format!("{}/{FILE}", directories.path(number)))))

@@ -37,6 +37,11 @@ const FILE: &str = ".reserve";
 /// Written and removed again, to test for space.
 const PROBE_FILE: &str = ".reserve.probe";
 
+/// Frees the reserve of a directory that is not in use yet.
+pub(super) fn release_reserve(disk: &impl Disk, directory: &str) {
+    let _there_is_none = disk.remove(&format!("{directory}/{FILE}"));
+}
+
 /// The free space of one log directory's disk.
 pub(crate) struct FreeSpace<D: Disk> {
     disk: D,

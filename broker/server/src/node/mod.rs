@@ -29,7 +29,8 @@ use crate::network::admission::Admission;
 use crate::network::limits::{self, Connections};
 use crate::network::listener;
 use crate::replication::{
-    ReplicaManager, background, cleaner, directory_assignments, failed_replicas, fetcher, high_watermarks, retention,
+    ReplicaManager, background, cleaner, directory_assignments, failed_replicas, fetcher, high_watermarks, journal,
+    retention,
 };
 use crate::{LATE, metrics};
 
@@ -135,6 +136,9 @@ pub async fn run<H: Host>(
         let coordinators = coordinators.clone();
         let on_leadership_change = move |partition| coordinators.on_leadership_change(partition);
         tasks.push(spawn(&host, background::run(replicas.clone(), background_tasks, on_leadership_change)));
+        for directory in replicas.directories.online() {
+            tasks.push(spawn(&host, journal::run(replicas.clone(), directory)));
+        }
         tasks.push(spawn(&host, background::tick(replicas.clone(), memory)));
         tasks.push(spawn(&host, retention::run(replicas.clone())));
         tasks.push(spawn(&host, cleaner::run(replicas.clone())));

@@ -3,13 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use config::Config;
+use config::{Config, FlushPolicy};
 use host::Host;
 use model::{BrokerId, Bug, Event, PartitionId, Time};
 use parking_lot::{Mutex, RwLock};
 use protocol::ErrorCode;
 use roles::controller::Image;
 use storage::RecentBatches;
+use storage::journal::Journal;
 use tokio::sync::{Mutex as AsyncMutex, RwLock as AsyncRwLock, mpsc};
 
 use super::failed_replicas::FailedReplicas;
@@ -45,6 +46,8 @@ pub(crate) struct ReplicaManager<H: Host> {
     pub(crate) failed: FailedReplicas,
     /// By the number of the log directory; then that of the metadata directory, if it is separate.
     pub(crate) free_space: Vec<Arc<FreeSpace<H::Disk>>>,
+    /// By the number of the log directory. Empty if no response waits for a sync.
+    pub(crate) journals: Vec<Arc<Journal<H::Disk>>>,
     pub(crate) throttles: Throttles,
     pub(super) high_watermarks: HighWatermarks,
     pub(super) recent: Arc<RecentBatches>,
@@ -76,7 +79,11 @@ impl<H: Host> ReplicaManager<H> {
             Arc::new(FreeSpace::new(host.disk(), path, config.reserve_bytes_max))
         };
         let of_metadata_alone = (!logs.clone().any(is_metadata)).then(|| metadata.free_space());
+        let journal_of = |path: &String| {
+            Arc::new(Journal::new(host.disk(), path, config.journal_bytes_max, host.entropy(), host.planted()))
+        };
         ReplicaManager {
+            journals: logs.clone().filter(|_| config.flush_policy == FlushPolicy::Commit).map(journal_of).collect(),
             free_space: logs.map(free_space_of).chain(of_metadata_alone).collect(),
             config: config.clone(),
             host: host.clone(),

@@ -10,6 +10,7 @@ pub(crate) mod failed_replicas;
 pub(crate) mod fetcher;
 pub(crate) mod high_watermarks;
 mod isr_updates;
+pub(crate) mod journal;
 mod manager;
 mod opening;
 pub(crate) mod partition;

@@ -259,6 +259,9 @@ impl<H: Host> ReplicaManager<H> {
         let config = LogConfig { segment_bytes, checkpoint_bytes, sent_bytes_min, planted, ..settings.log };
         let (mut log, recovery) = Log::open(self.host.disk(), &directory, config).await?;
         log.keep_in(self.recent.clone());
+        if let Some(journal) = self.journals.get(directory_number) {
+            log.use_journal(journal.clone());
+        }
         if let Some(to) = recovery.begun_anew {
             self.host.witness(Event::LogBegunAnew { partition: id, to });
             let settled = log.begin_settling().run().await?;
@@ -304,7 +307,8 @@ impl<H: Host> ReplicaManager<H> {
         for directory in self.directories.online() {
             let path = self.directories.path(directory);
             let is_clean = closed.iter().all(|&(of, is_safe)| of != directory || is_safe)
-                && (metadata_is_safe || path != self.config.metadata_directory());
+                && (metadata_is_safe || path != self.config.metadata_directory())
+                && self.clear_journal(directory).await;
             if is_clean && let Err(error) = clean_shutdown::leave(self.host.disk(), path, epoch).await {
                 tracing::warn!(
                     directory = path,

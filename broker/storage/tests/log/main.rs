@@ -10,6 +10,7 @@ mod full_disk;
 mod histories;
 mod indexes;
 mod inspect;
+mod journal;
 mod keyed;
 mod producers;
 mod recovery;

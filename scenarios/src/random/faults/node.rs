@@ -53,6 +53,7 @@ fn of_node(fault: impl Strategy<Value = NodeFault> + 'static) -> BoxedStrategy<F
     let moment = prop_oneof![
         5 => Just(Some(Moment::WritesInFlight)),
         2 => Just(Some(Moment::LeaderIsNew)),
+        2 => Just(Some(Moment::NodeIsStarting)),
         3 => Just(None),
     ];
     (paced(fault.prop_map(FaultKind::Node)), moment).prop_map(|(fault, moment)| Fault { moment, ..fault }).boxed()

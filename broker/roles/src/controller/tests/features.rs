@@ -64,7 +64,7 @@ fn a_controller_that_does_not_know_the_level_or_does_not_follow_the_order_is_in_
         UpdateLevel { controllers: vec![(id(9), MetadataVersions::default())], ..update(TWO, LevelChange::Raise) };
     assert!(matches!(ask(&mut cluster, lags), Err(Refusal::InvalidLevel(why)) if why.starts_with("controller 9")));
     for (level, change) in [
-        (MetadataVersion(3), LevelChange::Raise),
+        (MetadataVersion(MetadataVersion::NEWEST.0 + 1), LevelChange::Raise),
         (MetadataVersion(0), LevelChange::LowerWithLoss),
         (TWO, LevelChange::LowerWithoutLoss),
     ] {

@@ -50,8 +50,8 @@ pub(in crate::command::doctor) fn gather(config: &Config, file: Option<&Path>) -
 fn directory(path: &str, is_log_directory: bool) -> Directory {
     let disk = &ReadOnlyDisk;
     let names = disk.list(path);
-    let subdirectories =
-        names.iter().flatten().filter(|name| *name != LOST_AND_FOUND && Path::new(path).join(name).is_dir());
+    let is_known = |name: &str| [LOST_AND_FOUND, storage::journal::DIRECTORY].contains(&name);
+    let subdirectories = names.iter().flatten().filter(|name| !is_known(name) && Path::new(path).join(name).is_dir());
     Directory {
         path: path.to_owned(),
         is_log_directory,

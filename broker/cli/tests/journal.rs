@@ -1,0 +1,94 @@
+//! The journal of a real process. A power loss is imitated by killing the process and cutting its segment file.
+
+use std::fs::OpenOptions;
+use std::os::unix::fs::FileExt;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use crate::support::{Running, printed, run, run_with, single};
+
+const SEGMENT: &str = "orders-0/00000000000000000000.log";
+
+fn call(address: &str, arguments: &[&str]) -> String {
+    printed(run(&[arguments, &["--bootstrap", address]].concat()))
+}
+
+fn produce(address: &str, values: &[&str]) {
+    for value in values {
+        printed(run_with(&["produce", "orders", "--bootstrap", address], value));
+    }
+}
+
+/// Starts a node with one record in its segment file, and three more that are durable in the journal only. Also
+/// returns the synced length of the segment.
+fn start_with_records(data: &Path) -> (Running, String, u64) {
+    let (node, address) = single(data.to_str().unwrap());
+    call(&address, &["topic", "create", "orders"]);
+    produce(&address, &["one"]);
+    let synced = data.join(SEGMENT).metadata().unwrap().len();
+    produce(&address, &["two", "three", "four"]);
+    (node, address, synced)
+}
+
+fn lose_power(node: Running, data: &Path, synced: u64) {
+    node.kill();
+    OpenOptions::new().write(true).open(data.join(SEGMENT)).unwrap().set_len(synced).unwrap();
+}
+
+#[test]
+fn a_start_restores_records_from_the_journal_and_a_clean_shutdown_removes_it() {
+    let data = tempfile::tempdir().unwrap();
+    let data = data.path();
+    let (node, _, synced) = start_with_records(data);
+    lose_power(node, data, synced);
+    let findings = String::from_utf8(run(&["doctor", "--data", data.to_str().unwrap()]).stdout).unwrap();
+    assert!(findings.contains("[unclean-stop]") && !findings.contains("journal"), "{findings}");
+
+    let (node, address) = single(data.to_str().unwrap());
+    produce(&address, &["five", "six"]);
+    assert_eq!(call(&address, &["consume", "orders"]), "one\ntwo\nthree\nfour\nfive\nsix\n");
+    assert!(data.join("journal").exists());
+    node.stop();
+    for directory in [data, &data.join("orders-0")] {
+        let mut names = directory.read_dir().unwrap().map(|entry| entry.unwrap().file_name());
+        assert_eq!(names.find(|name| name.to_string_lossy().contains("journal")), None);
+    }
+}
+
+#[test]
+fn the_last_replica_with_a_damaged_journal_leads_only_after_an_unclean_election() {
+    let data = tempfile::tempdir().unwrap();
+    let data = data.path();
+    let (node, _, synced) = start_with_records(data);
+    lose_power(node, data, synced);
+    // In the second frame, which has "three".
+    let journal = OpenOptions::new().write(true).open(data.join("journal/0.frames")).unwrap();
+    journal.write_all_at(b"rot", 2 * 4096 + 40).unwrap();
+
+    let (_node, address) = single(data.to_str().unwrap());
+    let topic = call(&address, &["topic", "describe", "orders"]);
+    assert!(topic.contains("leader none"), "{topic}");
+    call(&address, &["elect", "orders", "--unclean"]);
+    assert_eq!(call(&address, &["consume", "orders"]), "one\ntwo\n");
+}
+
+#[test]
+fn the_journal_exists_only_from_metadata_version_3() {
+    let data = tempfile::tempdir().unwrap();
+    let journal = data.path().join("journal");
+    let (_node, address, _) = start_with_records(data.path());
+    assert!(journal.exists());
+
+    call(&address, &["features", "downgrade", "--to", "2"]);
+    let deadline = Instant::now() + Duration::from_secs(30);
+    while journal.exists() && Instant::now() < deadline {
+        std::thread::sleep(Duration::from_millis(10));
+    }
+    produce(&address, &["five", "six"]);
+    assert!(!journal.exists());
+
+    call(&address, &["features", "upgrade"]);
+    produce(&address, &["seven", "eight"]);
+    assert!(journal.exists());
+    assert_eq!(call(&address, &["consume", "orders"]).lines().count(), 8);
+}

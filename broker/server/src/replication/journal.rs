@@ -1,0 +1,61 @@
+//! Runs the journal of a log directory while `metadata.version` allows it (`storage/journal`).
+
+use std::sync::Arc;
+
+use host::{Host, buggify, on_disk};
+use storage::StorageError;
+use storage::journal::Journal;
+
+use super::ReplicaManager;
+use crate::LATE;
+
+/// Runs until the node stops or the directory fails.
+pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>, directory: usize) {
+    let Some(journal) = replicas.journals.get(directory) else { return };
+    let mut images = replicas.cluster.applied.subscribe();
+    let mut until_enabled = async |is_enabled: bool| {
+        let _node_stops = images.wait_for(|image| image.metadata_version().has_journal() == is_enabled).await;
+    };
+    let error = loop {
+        until_enabled(true).await;
+        tokio::select! {
+            biased;
+            error = journal.write() => break error,
+            error = sync_segments(&replicas, directory, journal) => break error,
+            () = until_enabled(false) => {}
+        }
+        model::reached!("the journal was removed because metadata.version was lowered");
+        if let Err(error) = journal.clear().await {
+            break error;
+        }
+    };
+    replicas.fail_directory(directory, &error.to_string());
+}
+
+impl<H: Host> ReplicaManager<H> {
+    /// Removes a directory's journal at a clean shutdown. False if it stays, for the next start to replay.
+    pub(super) async fn clear_journal(&self, directory: usize) -> bool {
+        let Some(journal) = self.journals.get(directory) else { return true };
+        let cleared = journal.clear().await;
+        cleared.inspect_err(|error| tracing::error!(%error, "cannot remove the journal at shutdown")).is_ok()
+    }
+}
+
+/// On the disk's threads, whose syncs do not delay those that responses wait for.
+async fn sync_segments<H: Host>(
+    replicas: &ReplicaManager<H>,
+    directory: usize,
+    journal: &Arc<Journal<H::Disk>>,
+) -> StorageError {
+    loop {
+        journal.until_segments_need_sync().await;
+        if buggify!(replicas.host, "the journal's segments were synced late", 0.5) {
+            replicas.host.sleep(LATE).await;
+        }
+        let journal = journal.clone();
+        let sync = async move { journal.sync_segments().await };
+        if let Err(error) = on_disk(&replicas.host, replicas.directories.path(directory), sync).await {
+            return error;
+        }
+    }
+}

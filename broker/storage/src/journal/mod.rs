@@ -1,0 +1,244 @@
+//! The journal of a log directory: one sync makes the appends of all its logs durable.
+//!
+//! A log appends to its segment file as usual. Instead of syncing that file, it has the new bytes copied to the
+//! journal, whose space was written before, so that a sync has no file system metadata to update. Only a start reads
+//! the journal: [`replay`] writes the bytes to the segment files again, and recovery then proceeds as without it.
+//!
+//! ```text
+//! format    the two files, their frames and entries
+//! marker    the file beside a segment that says which entries belong to it
+//! writer    writes frames, and alternates between the two files
+//! replay    applies the entries at a start
+//! ```
+//!
+//! Entries need no order and are never cancelled. A position of a segment file is written only once, so an entry can
+//! be applied at any later time, as long as the file is still the same one. Its marker proves that.
+//!
+//! Fault model: that of the crate. One frame is written at a time, so a power loss can tear only the last one. An
+//! invalid frame before a valid one is damage.
+
+mod format;
+mod marker;
+mod replay;
+mod writer;
+
+use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use futures_util::{StreamExt, TryStreamExt, stream};
+use host::{Disk, File};
+use model::{Bug, Planted};
+use parking_lot::Mutex;
+use tokio::sync::{Notify, oneshot};
+
+pub(crate) use self::marker::{Marker, is_marker};
+pub use self::replay::{Replayed, replay};
+use crate::StorageError;
+use crate::error::Failure;
+
+/// The name of the journal's directory in a log directory.
+pub const DIRECTORY: &str = "journal";
+
+/// The journal uses at most this fraction of its disk.
+const DISK_SHARE: u64 = 32;
+/// Enough for the host to sync the whole file system instead.
+const SYNCS_AT_ONCE: usize = 4_096;
+
+/// The journal of one log directory. Logs use it while [`Journal::write`] runs, and sync their own files otherwise.
+pub struct Journal<D: Disk> {
+    disk: D,
+    log_directory: String,
+    file_bytes_max: u64,
+    planted: Planted,
+    /// For markers and laps. It starts at a random number, so that no id is used twice and no producer can guess one.
+    next_id: AtomicU64,
+    state: Mutex<State<D::File>>,
+    has_requests: Notify,
+    has_segments_to_sync: Notify,
+}
+
+struct State<F> {
+    is_writing: bool,
+    requests: VecDeque<Request<F>>,
+    /// The segments with entries in the file that is being written.
+    current: Segments<F>,
+    /// The segments with entries in the other file, which is reused once they are synced.
+    previous: Segments<F>,
+    /// The segments of logs that were dropped. They are synced at once, because an open file keeps its disk space.
+    dropped: Segments<F>,
+}
+
+/// Segments by their marker's id, each with the length that its entries reach.
+type Segments<F> = BTreeMap<u64, (Arc<Source<F>>, u64)>;
+
+/// A segment file that has a marker.
+struct Source<F> {
+    id: u64,
+    path: String,
+    file: F,
+    /// Entries below this length are no longer needed.
+    synced_length: AtomicU64,
+    /// Of its log. The kernel reports a failed sync only once, to the log or to the journal.
+    failure: Failure,
+}
+
+struct Request<F> {
+    source: Arc<Source<F>>,
+    bytes: Range<u64>,
+    /// Dropped if the journal does not take the bytes.
+    durable: oneshot::Sender<Result<(), StorageError>>,
+}
+
+/// Bytes of a segment that are to be copied to the journal.
+pub(crate) struct Entry<D: Disk> {
+    journal: Arc<Journal<D>>,
+    source: Arc<Source<D::File>>,
+    bytes: Range<u64>,
+}
+
+impl<D: Disk> Journal<D> {
+    /// `bytes_max` is for both files together, and `random` must differ from that of every earlier process.
+    pub fn new(disk: &D, log_directory: &str, bytes_max: u64, random: u64, planted: Planted) -> Journal<D> {
+        let share = disk.space(log_directory).map_or(0, |space| space.total / DISK_SHARE);
+        let state = State {
+            is_writing: false,
+            requests: VecDeque::new(),
+            current: Segments::new(),
+            previous: Segments::new(),
+            dropped: Segments::new(),
+        };
+        Journal {
+            disk: disk.clone(),
+            log_directory: log_directory.into(),
+            file_bytes_max: bytes_max.min(share) / 2 / format::BLOCK * format::BLOCK,
+            planted,
+            next_id: AtomicU64::new(random),
+            state: Mutex::new(state),
+            has_requests: Notify::new(),
+            has_segments_to_sync: Notify::new(),
+        }
+    }
+
+    /// Returns when [`Journal::sync_segments`] has work.
+    pub async fn until_segments_need_sync(&self) {
+        loop {
+            if !self.state.lock().is_other_file_free() {
+                return;
+            }
+            self.has_segments_to_sync.notified().await;
+        }
+    }
+
+    /// Syncs the segments that keep the journal from reusing its older file.
+    ///
+    /// # Errors
+    /// Final for the log directory.
+    pub async fn sync_segments(&self) -> Result<(), StorageError> {
+        let (previous, dropped) = {
+            let state = self.state.lock();
+            (state.previous.clone(), state.dropped.clone())
+        };
+        let count = if self.planted.has(Bug::JournalReusedEarly) { 1 } else { usize::MAX };
+        let segments = previous.values().chain(dropped.values()).take(count);
+        let syncs: Vec<_> = segments.map(|(source, length)| source.sync_up_to(*length)).collect();
+        stream::iter(syncs).buffer_unordered(SYNCS_AT_ONCE).try_collect::<()>().await?;
+
+        let state = &mut *self.state.lock();
+        for (segments, synced) in [(&mut state.previous, previous), (&mut state.dropped, dropped)] {
+            segments.retain(|id, (_, length)| synced.get(id).is_none_or(|(_, synced)| *synced < *length));
+        }
+        Ok(())
+    }
+
+    /// Syncs every segment that has entries, and removes the journal's files. [`Journal::write`] must not be running.
+    ///
+    /// # Errors
+    /// Final for the log directory.
+    pub async fn clear(&self) -> Result<(), StorageError> {
+        {
+            let state = &mut *self.state.lock();
+            assert!(!state.is_writing, "cannot clear a journal that is being written");
+            state.previous.append(&mut state.current);
+        }
+        self.sync_segments().await?;
+        remove(&self.disk, &self.log_directory).await
+    }
+
+    fn new_id(&self) -> u64 {
+        self.next_id.fetch_add(1, Ordering::Relaxed)
+    }
+
+    fn is_writing(&self) -> bool {
+        self.state.lock().is_writing
+    }
+
+    /// The marker of a segment was dropped, so the segment gets no more entries.
+    fn forget(&self, id: u64) {
+        let state = &mut *self.state.lock();
+        let (current, previous) = (state.current.remove(&id), state.previous.remove(&id));
+        if let Some((source, length)) = current.or(previous).filter(|(source, length)| source.lacks(*length)) {
+            model::reached!("a log was dropped while the journal had records that its files lacked");
+            state.dropped.insert(id, (source, length));
+            self.has_segments_to_sync.notify_one();
+        }
+    }
+}
+
+impl<F> State<F> {
+    fn is_other_file_free(&self) -> bool {
+        self.previous.is_empty() && self.dropped.is_empty()
+    }
+}
+
+impl<F: File> Source<F> {
+    /// True if a power loss could take bytes below `length` from the file.
+    fn lacks(&self, length: u64) -> bool {
+        self.synced_length.load(Ordering::Acquire) < length
+    }
+
+    async fn sync_up_to(&self, length: u64) -> Result<(), StorageError> {
+        if self.lacks(length) {
+            self.file.sync().await.map_err(|error| self.failure.note(&self.path, &error))?;
+            self.failure.check()?;
+        }
+        Ok(())
+    }
+}
+
+impl<D: Disk> Entry<D> {
+    /// Returns true once the bytes are durable, and false if the journal does not take them: the log must then sync
+    /// its own file.
+    pub(crate) async fn write(self) -> Result<bool, StorageError> {
+        let Entry { journal, source, bytes } = self;
+        let (durable, is_durable) = oneshot::channel();
+        {
+            let mut state = journal.state.lock();
+            if !state.is_writing {
+                return Ok(false);
+            }
+            state.requests.push_back(Request { source, bytes, durable });
+        }
+        journal.has_requests.notify_one();
+        is_durable.await.map_or(Ok(false), |written| written.map(|()| true))
+    }
+}
+
+/// Durably removes the journal of a log directory, if it has one. Its entries must not be needed any more.
+///
+/// # Errors
+/// Those of the disk.
+pub async fn remove<D: Disk>(disk: &D, log_directory: &str) -> Result<(), StorageError> {
+    let directory = format!("{log_directory}/{DIRECTORY}");
+    match disk.remove_directory(&directory) {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(()),
+        removed => removed.map_err(|error| StorageError::of(&directory, &error))?,
+    }
+    disk.sync_directory(log_directory).await.map_err(|error| failed(log_directory, &error))
+}
+
+/// A failed sync is final, even if the cause is a full disk.
+fn failed(path: &str, error: &std::io::Error) -> StorageError {
+    StorageError::Failed { file: path.into(), reason: error.to_string() }
+}
