@@ -10,7 +10,8 @@ use protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use protocol::messages::leave_group_request::MemberIdentity;
 use protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use protocol::messages::{
-    HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, SyncGroupRequest, group_id, string,
+    DescribeGroupsRequest, HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, SyncGroupRequest,
+    group_id, string,
 };
 
 use super::assignor::Assignor;
@@ -76,6 +77,9 @@ impl<H: Host> Membership<H> {
             Ok(wanted) => {
                 self.heard = self.host.now();
                 self.coordinator.succeeded();
+                if leads && joined.skip_assignment {
+                    self.count_assigned(counts).await;
+                }
                 Ok(Some(wanted))
             }
             Err(error) => self.try_again(error).await,
@@ -161,6 +165,25 @@ impl<H: Host> Membership<H> {
         let names: Vec<_> = topics.iter().map(|topic| topic.as_str().into()).collect();
         let _unanswered = self.cluster.refresh(Some(&names)).await;
         topics.into_iter().map(|topic| (topic.clone(), self.cluster.partition_count(&topic).unwrap_or(0))).collect()
+    }
+
+    /// A static leader that returns keeps the group's assignment (KIP-814), and a topic may have grown while it was away.
+    /// The coordinator may not know that yet, or not care, as Kafka's. So the leader watches the partition counts that were
+    /// assigned, not the current ones. Without a response the counts are zero, which costs one rebalance.
+    async fn count_assigned(&mut self, counts: &mut BTreeMap<String, i32>) {
+        let request = DescribeGroupsRequest::default().with_groups(vec![group_id(&self.config.group)]);
+        let response = self.coordinator.ask(|_version| request.clone(), self.config.heartbeat_interval).await;
+        let members = response.iter().flat_map(|response| &response.groups).flat_map(|group| &group.members);
+        let assignments = members.filter_map(|member| decode_assignment(&member.member_assignment));
+        let assigned: BTreeSet<TopicPartition> = assignments.flat_map(|partitions| as_set(&partitions)).collect();
+        for (topic, count) in counts {
+            *count = assigned
+                .iter()
+                .filter(|one| *one.topic == **topic)
+                .map(|one| one.partition.saturating_add(1))
+                .max()
+                .unwrap_or(0);
+        }
     }
 
     /// Says that it lives until the group meets again, or must.
