@@ -51,6 +51,8 @@ pub(crate) struct PartitionState {
     left_at: BTreeMap<BrokerId, Time>,
     /// When the current leader epoch began; none in the first.
     elected_at: Option<Time>,
+    /// When it last got a leader after having none.
+    online_at: Option<Time>,
     /// The partition epoch of `replicas`.
     placed: PartitionEpoch,
     /// During a reassignment the target replicas come first, then those that are being removed.
@@ -221,11 +223,12 @@ impl ClusterView {
         self.metadata_synced.get(&NodeName(node.into())) == Some(&self.metadata_end)
     }
 
-    /// A partition with a leader whose in-sync set this broker left before `time`, and has not rejoined.
+    /// A partition with a leader whose in-sync set this broker left before `time`, and has not rejoined. One that has been
+    /// offline since does not count, because a broker does not wait long for a partition without a leader.
     pub(crate) fn out_of_sync_since(&self, broker: BrokerId, time: Time) -> Option<PartitionName> {
         let is_missing = |state: &PartitionState| {
-            let is_expected =
-                state.leader.is_some() && state.replicas.contains(&broker) && !state.adding.contains(&broker);
+            let was_online = state.leader.is_some() && state.online_at.is_none_or(|at| at <= time);
+            let is_expected = was_online && state.replicas.contains(&broker) && !state.adding.contains(&broker);
             is_expected && !state.in_sync.contains(&broker) && state.left_at.get(&broker).is_some_and(|at| *at <= time)
         };
         self.partitions().find(|(_, state)| is_missing(state)).map(|(name, _)| name)
@@ -347,6 +350,9 @@ impl PartitionState {
         }
         if version.0 != self.version.0 && leader.is_some() && !is_first {
             self.elected_at = Some(now);
+        }
+        if self.leader.is_none() && leader.is_some() && !is_first {
+            self.online_at = Some(now);
         }
         self.version = version;
         self.left_at.extend(self.in_sync.difference(&in_sync).map(|broker| (*broker, now)));

@@ -8,7 +8,8 @@
 //! format    the two files, their frames and entries
 //! marker    the file beside a segment that says which entries belong to it
 //! writer    writes frames, and alternates between the two files
-//! replay    applies the entries at a start
+//! scan      reads the entries, and tells a torn frame from damage
+//! replay    applies them at a start
 //! ```
 //!
 //! Entries need no order and are never cancelled. A position of a segment file is written only once, so an entry can
@@ -20,6 +21,7 @@
 mod format;
 mod marker;
 mod replay;
+mod scan;
 mod writer;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -35,6 +37,7 @@ use tokio::sync::{Notify, oneshot};
 
 pub(crate) use self::marker::{Marker, is_marker};
 pub use self::replay::{Replayed, replay};
+pub use self::scan::for_each_entry;
 use crate::StorageError;
 use crate::error::Failure;
 

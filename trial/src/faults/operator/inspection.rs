@@ -1,13 +1,18 @@
 //! Reads which records are on which disk, from the files alone.
 
+use std::collections::BTreeMap;
+
 use evidence::{FoundLog, NodeName, OperatorStep};
 use host::Disk;
-use model::{LeaderEpoch, Offset, PartitionId};
+use model::{BatchHeader, LeaderEpoch, Offset, PartitionId, batches};
 use sim::SimDisk;
-use storage::stocktaking::take_stock;
+use storage::journal;
+use storage::stocktaking::{Stock, take_stock};
 
 use super::session::Session;
 use crate::nodes::stored_logs::{DELETE_SUFFIX, owner};
+
+type Journaled = BTreeMap<String, BTreeMap<Offset, BatchHeader>>;
 
 impl Session {
     /// Records the logs on every server's disk in the trace, whether the node runs or not.
@@ -16,10 +21,12 @@ impl Session {
         for member in self.nodes.servers() {
             let disk = self.nodes.node(member).disk().look();
             let mut pending = self.nodes.log_dirs(member);
+            let journaled = journaled_batches(&disk, &pending);
             while let Some(directory) = pending.pop() {
                 if let Some(partition) = partition_of(&disk, &directory) {
                     let node = NodeName(self.name(member).into());
-                    logs.push(FoundLog { node, partition, ranges: ranges(&disk, &directory) });
+                    let ranges = journaled.as_ref().and_then(|journaled| ranges(&disk, &directory, journaled));
+                    logs.push(FoundLog { node, partition, ranges });
                 } else {
                     // Logs that were set aside are in a subdirectory.
                     let names = disk.list(&directory).unwrap_or_default();
@@ -41,9 +48,30 @@ pub(super) fn partition_of(disk: &SimDisk, directory: &str) -> Option<PartitionI
     Some(PartitionId { topic, index })
 }
 
-fn ranges(disk: &SimDisk, directory: &str) -> Option<Vec<(Offset, Offset, LeaderEpoch)>> {
+/// The batches in the journals of these log directories, by the directory of their log and their base offset. None if a
+/// journal cannot be read.
+fn journaled_batches(disk: &SimDisk, log_directories: &[String]) -> Option<Journaled> {
+    let mut journaled = Journaled::new();
+    for directory in log_directories {
+        let read = journal::for_each_entry(disk, directory, |segment, bytes| {
+            let log = segment.rsplit_once('/').map_or("", |(log, _)| log);
+            let headers = batches(bytes).map_while(Result::ok).map(|(header, _)| (header.base_offset, header));
+            journaled.entry(log.to_owned()).or_default().extend(headers);
+        });
+        read.ok()?;
+    }
+    Some(journaled)
+}
+
+fn ranges(disk: &SimDisk, directory: &str, journaled: &Journaled) -> Option<Vec<(Offset, Offset, LeaderEpoch)>> {
+    let Stock { mut batches, mut end, .. } = take_stock(disk, directory).ok()??;
+    // After a power loss, the end of a log is in the journal until the node starts.
+    while let Some(next) = journaled.get(directory).and_then(|batches| batches.get(&end)) {
+        batches.push(*next);
+        end = next.end_offset();
+    }
     let mut ranges: Vec<(Offset, Offset, LeaderEpoch)> = Vec::new();
-    for batch in take_stock(disk, directory).ok()??.batches {
+    for batch in batches {
         match ranges.last_mut() {
             Some((_, to, epoch)) if *to == batch.base_offset && *epoch == batch.leader_epoch => {
                 *to = batch.end_offset();
