@@ -1,5 +1,7 @@
 //! Voters that are lost, replaced, listed and moved.
 
+use std::cell::OnceCell;
+
 use super::nodes::{ALL, Nodes, batch_headers, contents, offline, refuses_to_run, until};
 use crate::support::{Running, printed};
 
@@ -59,11 +61,12 @@ fn added_voters_keep_their_places_through_a_new_list_new_addresses_a_new_disk_an
         headers.iter().filter(|header| header.is_control()).count() == 5 && nodes.voters().len() == 3
     });
 
-    let old_disk = nodes.voters()[2].clone();
+    let old_disk = OnceCell::new();
+    until("all voters have the log", || nodes.voters().get(2).map(|voter| old_disk.set(voter.clone())).is_some());
     third.kill();
     std::fs::remove_dir_all(nodes.path("data-3")).unwrap();
     let _third = nodes.start([3], ALL);
-    until("the new disk votes", || nodes.voters().get(2).is_some_and(|voter| *voter != old_disk));
+    until("the new disk votes", || nodes.voters().get(2).is_some_and(|voter| Some(voter) != old_disk.get()));
 
     first.stop();
     let segment = nodes.path("data-1/__cluster_metadata-0/00000000000000000000.log");
