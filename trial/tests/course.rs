@@ -116,8 +116,8 @@ fn a_report_tells_what_a_lesson_is_about_and_what_caused_it() {
     // The leader dies later: it is the followers' crash that stops the writes.
     let waited = finding("in-sync", true).to_string();
     assert!(
-        waited.ends_with(" s after broker 2 crashed and broker 3 crashed")
-            || waited.ends_with("broker 3 crashed and broker 2 crashed"),
+        waited.ends_with(" s after broker 1 crashed and broker 3 crashed")
+            || waited.ends_with("broker 3 crashed and broker 1 crashed"),
         "{waited}"
     );
 }

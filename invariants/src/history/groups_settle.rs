@@ -176,16 +176,19 @@ mod tests {
 
     /// When a member joins whose transaction begins at 1 s and takes this long.
     fn joins(seconds: u64) -> Vec<Time> {
-        let line = |kind: &str, action: &str, value: &str, at: u64| {
-            format!(r#"{{"process":0,"type":"{kind}","f":"{action}","value":{value},"time":{}}}"#, at * 1_000_000_000)
-        };
-        let lines = [
-            r#"{"history":1}"#.to_owned(),
-            line("invoke", "subscribe", r#"["orders/0"]"#, 0),
-            line("ok", "subscribe", r#"["orders/0"]"#, 0),
-            line("invoke", "txn", r#"[["send","results/0",1]]"#, 1),
-            line("ok", "txn", r#"[["send","results/0",[0,1]]]"#, 1 + seconds),
+        let operations = [
+            ("invoke", "subscribe", r#"["orders/0"]"#, 0),
+            ("ok", "subscribe", r#"["orders/0"]"#, 0),
+            ("invoke", "txn", r#"[["send","results/0",1]]"#, 1),
+            ("ok", "txn", r#"[["send","results/0",[0,1]]]"#, 1 + seconds),
         ];
+        let mut lines = vec![r#"{"history":1}"#.to_owned()];
+        for (index, (kind, action, value, at)) in operations.into_iter().enumerate() {
+            let time = at * 1_000_000_000;
+            lines.push(format!(
+                r#"{{"index":{index},"process":0,"type":"{kind}","f":"{action}","value":{value},"time":{time}}}"#
+            ));
+        }
         let table = Table::read(lines.join("\n").as_bytes()).unwrap();
         members(&table).into_values().flat_map(|member| member.joined).collect()
     }
