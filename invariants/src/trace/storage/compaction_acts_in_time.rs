@@ -105,6 +105,8 @@ impl Invariant for CompactionActsInTime {
             }
             What::Witnessed(Event::CompactionEnded { partition }) => {
                 self.begun.insert((partition, node));
+                // It may have found no file worth replacing.
+                self.compacted.insert((partition, node));
                 self.note_work(node, entry.time, before);
             }
             What::Witnessed(Event::Compacted { partition, to, now: began, .. }) => {
