@@ -194,6 +194,7 @@ const FILES: &[ScenarioFile] = files![
     "operating/restore-a-backup.toml",
     "operating/restore-live-snapshots.toml",
     "operating/rolling-upgrade.toml",
+    "operating/brokers-register-with-an-empty-controller.toml",
     "operating/records-wait-in-the-journal.toml",
     "operating/remove-a-machine.toml",
     "operating/old-snapshot-starts-first.toml",

@@ -45,6 +45,7 @@ tales! {
     restore_a_backup: "operating/restore-a-backup.toml",
     restore_live_snapshots: "operating/restore-live-snapshots.toml",
     rolling_upgrade: "operating/rolling-upgrade.toml",
+    brokers_register_with_an_empty_controller: "operating/brokers-register-with-an-empty-controller.toml",
     records_wait_in_the_journal: "operating/records-wait-in-the-journal.toml",
     survivor_joins_the_wrong_cluster: "operating/survivor-joins-the-wrong-cluster.toml",
     two_processes_one_node_id: "operating/two-processes-one-node-id.toml",

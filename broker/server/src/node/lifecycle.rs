@@ -176,7 +176,11 @@ async fn send_heartbeats<H: Host>(
                     let is_settled = now == BrokerState::Serving && !wants_to_stop;
                     interval =
                         if is_settled { replicas.config.broker_heartbeat_interval } else { FAST_HEARTBEAT_INTERVAL };
-                    if !has_written_epochs {
+                    // A controller that has lost its metadata gives out low epochs, with which the directories would
+                    // later look rolled back. This node accepts no metadata from such a controller.
+                    let is_lower = epochs.iter().any(|(_, found)| epoch < *found);
+                    let is_trusted = !is_lower || replicas.cluster.is_registered_in(&replicas.cluster.image());
+                    if !has_written_epochs && is_trusted {
                         let began = replicas.host.now();
                         let fail = |directory, why: &str| replicas.fail_directory(directory, why);
                         directory_epochs::write(replicas.host.disk(), &replicas.directories, epoch, epochs, fail).await;
