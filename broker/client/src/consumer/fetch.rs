@@ -166,7 +166,7 @@ impl<H: Host> Consumer<H> {
         wanted
     }
 
-    /// Waits for an errand to end or a broker to answer.
+    /// Waits for a background request to end or a fetch response to arrive.
     async fn news(&mut self) -> News<H> {
         let answers = self.links.iter_mut().filter(|(_, link)| link.fetch.is_some()).map(|(endpoint, link)| {
             let answer = link.node.channel.receive();
