@@ -25,6 +25,7 @@
 //!   old               large offsets, epochs and sequence numbers; aborted transactions; ids about to expire
 //!   jobs              transactions that write to a compacted topic
 //!   programs          clients that send generated raw requests
+//!   failed_syncs      syncs of one broker fail, and then its power
 //!   steady            the profile of that name, which uses none of the above but `old`
 //! ```
 //! A correct cluster must survive every generated scenario: disks sync before a response, and no machine is lost
@@ -39,6 +40,7 @@ mod compression;
 mod disks;
 mod extra_consumers;
 mod extremes;
+mod failed_syncs;
 mod faults;
 mod features;
 mod groups;
@@ -128,9 +130,9 @@ fn short_scenarios(profile: Profile) -> impl Strategy<Value = Scenario> {
             features,
             last,
             newest,
-            (old::old(profile), jobs::job(profile), programs::programs(profile)),
+            (old::old(profile), jobs::job(profile), programs::programs(profile), failed_syncs::failed_syncs(profile)),
         );
-        drawn.prop_map(move |(clients, rest, features, last, newest, (old, job, programs))| {
+        drawn.prop_map(move |(clients, rest, features, last, newest, (old, job, programs, failed_syncs))| {
             let ((single_failure, memory, operator), (extremes, slow_transaction)) = (last, newest);
             let ((producers, consumers), (faults, quiet, changes, retention)) = (clients, rest);
             let keeps_all = operator.as_ref().is_some_and(operator::Operator::rolls_disks_back);
@@ -166,6 +168,7 @@ fn short_scenarios(profile: Profile) -> impl Strategy<Value = Scenario> {
                     Some(single_failure) => single_failure.add_to(&mut scenario),
                     None => {
                         scenario.changes.extend(programs);
+                        scenario.faults.extend(failed_syncs);
                         memory.add_to(&mut scenario);
                     }
                 }
