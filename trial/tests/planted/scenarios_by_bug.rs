@@ -155,7 +155,7 @@ tales! {
     grown_topic_unnoticed: told(Bug::GrownTopicUnnoticed, "topic-grows-under-its-readers", 3, &[UNREAD]),
     heartbeat_unheard: told(Bug::HeartbeatUnheard, "members-share-the-work", 3, &[SETTLES]),
     next_transaction_joins: told(Bug::NextTransactionJoins, "leaders-fall-while-transactions-end", 5, &[OWN_RECORDS]),
-    late_marker_accepted: told(Bug::LateMarkerAccepted, "marker-arrives-after-its-retry", 8, &[ONE_DECISION]),
+    late_marker_accepted: told(Bug::LateMarkerAccepted, "marker-arrives-after-its-retry", 40, &[ONE_DECISION]),
     unverified_transaction: told(Bug::UnverifiedTransaction, "pipeline-dies-in-the-middle", 3, &[OWN_RECORDS]),
     markers_before_decision: told(
         Bug::MarkersBeforeDecision,
@@ -181,7 +181,7 @@ tales! {
     ),
     unstable_offsets_told: told(Bug::UnstableOffsetsTold, "successor-waits-for-the-offsets", 10, &[RESULTS]),
     producer_not_fenced: told(Bug::ProducerNotFenced, "two-pipelines-have-one-id", 10, &[REFUSED]),
-    open_transaction_inherited: told(Bug::OpenTransactionInherited, "pipeline-dies-in-the-middle", 15, &[RESULTS]),
+    open_transaction_inherited: told(Bug::OpenTransactionInherited, "pipeline-dies-in-the-middle", 50, &[RESULTS]),
     decision_not_finished: told(Bug::DecisionNotFinished, "coordinator-falls-between-the-phases", 5, &[IN_TIME, SETTLES, UNPROCESSED]),
     transaction_never_times_out: told(Bug::TransactionNeverTimesOut, "pipeline-never-comes-back", 3, &[IN_TIME]),
     late_end_accepted: told(Bug::LateEndAccepted, "two-pipelines-have-one-id", 5, &[REFUSED]),

@@ -59,6 +59,12 @@ impl Replica {
         matches!(&self.role, Role::Leader(leader) if !leader.refusals.0.is_empty())
     }
 
+    /// True if somebody waits for the next fetch of this follower.
+    pub fn awaits_fetch_from(&self, follower: BrokerId) -> bool {
+        let awaits = |withheld: &Withheld| withheld.unheard.contains(&follower);
+        matches!(&self.role, Role::Leader(leader) if leader.refusals.0.iter().any(awaits))
+    }
+
     pub(super) fn question(&mut self, now: Time, ticket: Ticket, why: Option<SequenceError>, out: &mut Vec<Output>) {
         let told_by_zombie = if why.is_some() { Bug::GapToldByZombie } else { Bug::OffsetsToldByZombie };
         let (local, is_hasty) = (self.local, self.planted.has(told_by_zombie));

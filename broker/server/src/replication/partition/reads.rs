@@ -19,6 +19,8 @@ pub(crate) struct Read {
     pub(crate) aborted: Vec<(ProducerId, Offset)>,
     /// The partition has nothing for the fetch, and will notify it when that changes.
     pub(crate) is_settled: bool,
+    /// The leader needs the follower's next fetch to confirm its leadership, so this one must not wait.
+    pub(crate) awaits_next_fetch: bool,
     pub(crate) backlog: Backlog,
 }
 
@@ -133,7 +135,7 @@ impl<H: Host> Partition<H> {
         }
         // The fetch carried the follower's log start offset.
         wake(&mut state.start_watchers);
-        read_to_end(&mut state, fetch.offset, limits, watcher)
+        read_to_end(&mut state, fetch, limits, watcher)
     }
 
     /// Reads again for a follower's waiting fetch. Its position was recorded when it arrived, and only the next fetch
@@ -146,7 +148,7 @@ impl<H: Host> Partition<H> {
     ) -> Result<Read, PartitionError> {
         let mut state = self.state.lock();
         state.replica.admit_fetch(state.view(self.flush_policy), &fetch)?;
-        read_to_end(&mut state, fetch.offset, limits, watcher)
+        read_to_end(&mut state, fetch, limits, watcher)
     }
 }
 
@@ -161,6 +163,7 @@ fn found<H: Host>(state: &State<H>, records: Records) -> Read {
         stable_end,
         aborted: Vec::new(),
         is_settled: false,
+        awaits_next_fetch: false,
         backlog: Backlog::None,
     }
 }
@@ -179,7 +182,7 @@ fn backlog<D: Disk>(log: &Log<D>, records: &Records, from: Offset, below: Offset
 
 fn read_to_end<H: Host>(
     state: &mut State<H>,
-    offset: Offset,
+    FollowerFetch { replica, offset, .. }: FollowerFetch,
     limits: ReadLimits,
     watcher: Option<Watcher<'_>>,
 ) -> Result<Read, PartitionError> {
@@ -189,5 +192,6 @@ fn read_to_end<H: Host>(
     let read = found(state, records);
     // More is there for it once the log grows.
     let is_watched = state.fetches.watch_if_too_little(watcher, Change::End, &read);
-    Ok(Read { is_settled: is_watched && end <= offset && !state.replica.is_withholding(), ..read })
+    let is_settled = is_watched && end <= offset && !state.replica.is_withholding();
+    Ok(Read { is_settled, awaits_next_fetch: state.replica.awaits_fetch_from(replica), ..read })
 }

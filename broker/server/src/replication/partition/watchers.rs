@@ -108,9 +108,9 @@ impl Fetches {
         self.0.retain(|waiting| {
             let Some(changes) = waiting.changes.upgrade() else { return false };
             let is_woken = match change {
-                Change::End => waiting.reads_to == Change::End,
+                Change::End | Change::LeadershipCheck => waiting.reads_to == Change::End,
                 Change::Commit => waiting.reads_to == Change::Commit || waiting.awaits_commits,
-                Change::Start | Change::LeadershipCheck => false,
+                Change::Start => false,
                 Change::Leader => true,
             };
             changes.notify(waiting.number, is_woken);

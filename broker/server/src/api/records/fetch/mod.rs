@@ -294,7 +294,7 @@ impl<H: Host> Fetch<H> {
         reads.charge.cover_response(structure_bytes + reads.memory_bytes);
         // A consumer with one deleted topic among its partitions would otherwise fetch in a busy loop.
         reads.is_urgent |= response.is_urgent() && !(is_consumer && response.is_unknown());
-        reads.is_urgent |= response.backlog == Backlog::InNextSegment;
+        reads.is_urgent |= response.backlog == Backlog::InNextSegment || response.awaits_next_fetch;
         reads.is_urgent |= self.has_awaited_high_watermark(requested, &response);
         reads.responses[position] = response;
     }
@@ -504,7 +504,7 @@ fn by_topic(results: Vec<PartitionResult>) -> (Vec<FetchableTopicResponse>, Vec<
 }
 
 fn from_read(read: Read) -> PartitionResponse {
-    let Read { records, high_watermark, log_start, stable_end, is_settled, backlog, .. } = read;
+    let Read { records, high_watermark, log_start, stable_end, is_settled, awaits_next_fetch, backlog, .. } = read;
     let (high_watermark, stable_end, log_start) = (high_watermark.0, stable_end.0, log_start.0);
     PartitionResponse {
         high_watermark,
@@ -512,6 +512,7 @@ fn from_read(read: Read) -> PartitionResponse {
         log_start,
         records,
         is_settled,
+        awaits_next_fetch,
         backlog,
         ..PartitionResponse::default()
     }

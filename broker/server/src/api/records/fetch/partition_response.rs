@@ -32,6 +32,8 @@ pub(crate) struct PartitionResponse {
     pub(crate) leader: Option<(BrokerId, LeaderEpoch)>,
     /// There is nothing to send, and the partition will report its next change.
     pub(crate) is_settled: bool,
+    /// The leader needs the follower's next fetch to confirm its leadership.
+    pub(crate) awaits_next_fetch: bool,
     pub(crate) backlog: Backlog,
     /// What it counts toward the request's minimum and maximum bytes.
     pub(crate) counted_bytes: usize,
