@@ -301,10 +301,11 @@ impl Consumers {
     fn join(&mut self, step: &mut Step<'_>, heartbeat: &ConsumerHeartbeat) -> Result<bool, Refusal> {
         let id = &heartbeat.member;
         let earlier = heartbeat.instance.as_ref().and_then(|instance| self.member_of(instance));
-        let earlier = earlier.filter(|earlier| earlier != id);
         let known = self.members.get(earlier.as_ref().unwrap_or(id));
         // A static member of the classic protocol does not say that it stops.
         let is_running = |known: &Member| known.current.epoch != PAUSES && known.said.classic.is_none();
+        // A running member that joins with its own id may only have lost the response.
+        let earlier = earlier.filter(|earlier| earlier != id || !known.is_some_and(is_running));
         if earlier.is_some() && known.is_some_and(is_running) {
             return Err(Refusal::UnreleasedInstanceId);
         }

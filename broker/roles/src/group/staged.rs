@@ -80,7 +80,10 @@ impl Groups {
         out: &mut Vec<Output>,
     ) -> Result<Answer, Refusal> {
         // Clients from before KIP-447 do not name a member: their producers are fenced instead.
-        let is_named = !commit.member.is_empty() || commit.instance.is_some() || 0 <= commit.generation;
+        // A classic group takes any negative generation for none, and a consumer group only -1.
+        let is_consumer_group = self.groups.get(&commit.group).is_some_and(|group| !group.consumers.is_nothing());
+        let has_generation = 0 <= commit.generation || is_consumer_group && commit.generation != -1;
+        let is_named = !commit.member.is_empty() || commit.instance.is_some() || has_generation;
         if is_named {
             // Producers treat all three errors as fatal.
             match self.check_committer(moment, commit) {
