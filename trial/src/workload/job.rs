@@ -166,7 +166,7 @@ impl Job {
                 Ok(_) | Err(()) => break,
             }
         }
-        member.commit().await;
+        member.commit_all().await;
         // Otherwise it would seem to own its partitions still when the group has expired and counts its generations again.
         self.context.recorder.notice(host.world_time(), member.identity.process(), Action::Crash);
         member.consumer.close().await;

@@ -188,7 +188,19 @@ impl Member {
 
     /// Commits what was read since the last time.
     pub(super) async fn commit(&mut self) {
-        let read = self.consumer.uncommitted();
+        self.commit_offsets(self.consumer.uncommitted()).await;
+    }
+
+    /// Commits every position, as the Java consumer does. An offset of a consumer group expires unless it is committed again.
+    pub(super) async fn commit_all(&mut self) {
+        let position = |partition: &TopicPartition| {
+            Some((partition.clone(), GroupOffset::new(self.consumer.position(partition)?)))
+        };
+        let positions = self.consumer.assignment().filter_map(position).collect();
+        self.commit_offsets(positions).await;
+    }
+
+    async fn commit_offsets(&mut self, read: Read) {
         if read.is_empty() {
             return;
         }
