@@ -470,3 +470,23 @@ fn a_batch_may_land_in_a_recreated_topic_but_not_in_another_one() {
     sent_to("orders").keeps();
     sent_to("invoices").breaks("nothing comes from nowhere");
 }
+
+#[test]
+fn a_compaction_that_replaces_no_file_counts_as_done() {
+    for (node, expected) in [(1, Outcome::Kept), (3, Outcome::Broken)] {
+        let ended = trace_builder::ordered::compacted(4).says(node, Event::CompactionEnded { partition: P });
+        let verdicts = ended.watch.finish(&History::default()).unwrap();
+        assert_eq!(outcome(&verdicts, "compaction acts in time"), expected, "on broker {node}");
+    }
+}
+
+#[test]
+fn a_log_that_recovers_beyond_its_former_end_has_no_open_transaction() {
+    let recovers_from = |start| {
+        let (log_start, log_end) = (Offset(start), Offset(start.max(4)));
+        let recovered = Event::Recovered { partition: P, log_start, log_end, cut_bytes: 0 };
+        TraceBuilder::replicated().writes_in(2, 0, 0).says(2, recovered).writes_in(2, 1, log_end.0)
+    };
+    recovers_from(0).breaks("a transaction has its own records alone");
+    assert_eq!(recovers_from(9).violation, None);
+}

@@ -433,6 +433,22 @@ mod tests {
     }
 
     #[test]
+    fn a_broker_is_not_expected_in_sync_for_a_partition_that_was_offline_meanwhile() {
+        let mut view = ClusterView::default();
+        view.name_topic("orders", TopicId(7));
+        for entry in [placed(0, &[1, 2], &[]), changed(Some(1), (0, 0), &[1, 2]), changed(Some(1), (0, 1), &[1])] {
+            view.observe(&entry);
+        }
+        let missing = |view: &ClusterView, time| view.out_of_sync_since(BrokerId(2), Time(time));
+        assert_eq!(missing(&view, 10), Some("orders/0".parse().unwrap()));
+
+        view.observe(&Entry { time: Time(20), ..changed(None, (1, 2), &[1]) });
+        view.observe(&Entry { time: Time(30), ..changed(Some(1), (2, 3), &[1]) });
+        assert_eq!(missing(&view, 10), None);
+        assert_eq!(missing(&view, 30), Some("orders/0".parse().unwrap()));
+    }
+
+    #[test]
     fn another_node_that_leads_the_quorum_is_another_controller() {
         let mut view = ClusterView::default();
         let leads = |node: &str, epoch| {

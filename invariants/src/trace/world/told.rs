@@ -195,7 +195,12 @@ impl World {
                     state.high_watermark = state.high_watermark.max(log_start);
                 }
                 self.partition_mut(partition).let_go.remove(&node);
-                self.replica_mut(partition, node).begins_at(log_start);
+                let replica = self.replica_mut(partition, node);
+                if replica.end < log_start {
+                    // It stopped after it had moved to its leader's start, and before it reported that.
+                    replica.transactions.begin_anew();
+                }
+                replica.begins_at(log_start);
                 self.recovered(entry, node, partition, log_end);
             }
             Event::Appended { partition, epoch, base, end, crc } => {
