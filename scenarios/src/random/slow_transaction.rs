@@ -40,10 +40,10 @@ pub(super) fn slow_transaction(profile: Profile) -> BoxedStrategy<Option<SlowTra
     let drawn = (select(vec![7_000, 7_500]), 1..=2u64).prop_map(|(open, restart)| SlowTransaction { open, restart });
     match profile {
         Profile::Standard => weighted(0.02, drawn).boxed(),
-        // A long run would move the faults past the first transaction.
-        Profile::Long | Profile::Calm | Profile::Nodes | Profile::Network | Profile::Disk | Profile::Steady => {
-            Just(None).boxed()
-        }
+        // A long run would move the faults past the first transaction. It draws one all the same, so that later draws are those of
+        // the standard profile.
+        Profile::Long => weighted(0.02, drawn).prop_map(|_| None).boxed(),
+        Profile::Calm | Profile::Nodes | Profile::Network | Profile::Disk | Profile::Steady => Just(None).boxed(),
     }
 }
 
