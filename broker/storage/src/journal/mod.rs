@@ -202,11 +202,15 @@ impl<F: File> Source<F> {
     }
 
     async fn sync_up_to(&self, length: u64) -> Result<(), StorageError> {
-        if self.lacks(length) {
-            self.file.sync().await.map_err(|error| self.failure.note(&self.path, &error))?;
-            self.failure.check()?;
+        if !self.lacks(length) {
+            return Ok(());
         }
-        Ok(())
+        if let Err(error) = self.file.sync().await {
+            self.failure.note(&self.path, &error);
+            return Err(failed(&self.path, &error));
+        }
+        // Damage concerns only its log, not the directory.
+        self.failure.check().or_else(|error| if error.is_damage() { Ok(()) } else { Err(error) })
     }
 }
 

@@ -162,6 +162,23 @@ fn a_dropped_log_is_synced_at_once_so_that_its_files_can_be_closed() {
 }
 
 #[test]
+fn a_damaged_log_does_not_fail_the_journal() {
+    let mut node = Node::in_use(SMALL);
+    node.append_to_all();
+    node.append_to_all();
+    node.sync().unwrap();
+    let segment = "data/orders-2/00000000000000000000.log";
+    let mut bytes = node.disk.content(segment);
+    bytes[70] ^= 1;
+    node.disk.overwrite(segment, bytes);
+    assert!(node.logs[2].truncate_to(Offset(2)).is_err_and(|error| error.is_damage()));
+
+    node.logs.pop();
+    now(node.journal.until_segments_need_sync());
+    now(node.journal.sync_segments()).unwrap();
+}
+
+#[test]
 fn a_cleared_journal_is_not_needed() {
     let mut node = Node::in_use(SMALL);
     node.append_to_all();
