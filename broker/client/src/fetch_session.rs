@@ -24,6 +24,8 @@ pub struct FetchSession<K, V> {
     /// Of the request under way.
     asked: i32,
     told: BTreeMap<K, V>,
+    /// How many requests the leader served without a session.
+    declined: usize,
 }
 
 /// What a request says of its session and of partitions.
@@ -39,7 +41,7 @@ pub struct Ask<K, V> {
 
 impl<K, V> Default for FetchSession<K, V> {
     fn default() -> Self {
-        FetchSession { id: NO_SESSION, epoch: FIRST_EPOCH, asked: FIRST_EPOCH, told: BTreeMap::new() }
+        FetchSession { id: NO_SESSION, epoch: FIRST_EPOCH, asked: FIRST_EPOCH, told: BTreeMap::new(), declined: 0 }
     }
 }
 
@@ -50,7 +52,9 @@ impl<K: Ord + Clone, V: PartialEq + Clone> FetchSession<K, V> {
         self.asked = std::mem::replace(&mut self.epoch, FIRST_EPOCH);
         if self.asked == FIRST_EPOCH {
             self.told.clone_from(wanted);
-            let named = wanted.iter().map(|(key, value)| (key.clone(), value.clone())).collect();
+            let mut named: Vec<_> = wanted.iter().map(|(key, value)| (key.clone(), value.clone())).collect();
+            // Without a session the leader reads in the request's order, so a busy first partition could fill every response.
+            named.rotate_left(self.declined % wanted.len().max(1));
             return Ask { id: self.id, epoch: FIRST_EPOCH, named, forgotten: Vec::new() };
         }
         let forgotten: Vec<K> = self.told.keys().filter(|key| !wanted.contains_key(key)).cloned().collect();
@@ -74,6 +78,7 @@ impl<K: Ord + Clone, V: PartialEq + Clone> FetchSession<K, V> {
         match error {
             None => {
                 self.id = id;
+                self.declined = self.declined.wrapping_add(usize::from(id == NO_SESSION));
                 self.epoch = if id == NO_SESSION { FIRST_EPOCH } else { self.asked.checked_add(1).unwrap_or(1) };
             }
             Some(ErrorCode::FetchSessionIdNotFound) => self.id = NO_SESSION,
@@ -142,6 +147,17 @@ mod tests {
         session.ask(&wanted([('a', 5)]));
         session.answered(None, NO_SESSION);
         assert_eq!(session.ask(&wanted([('a', 5)])), Ask { id: 0, epoch: 0, named: vec![('a', 5)], forgotten: vec![] });
+    }
+
+    #[test]
+    fn without_a_session_each_partition_comes_first_in_turn() {
+        let mut session = FetchSession::default();
+        let mut next_order = || {
+            let ask = session.ask(&wanted([('a', 1), ('b', 1), ('c', 1)]));
+            session.answered(None, NO_SESSION);
+            ask.named.iter().map(|(key, _)| *key).collect::<String>()
+        };
+        assert_eq!([(); 4].map(|()| next_order()), ["abc", "bca", "cab", "abc"]);
     }
 
     #[test]
