@@ -59,7 +59,7 @@ impl Replica {
         matches!(&self.role, Role::Leader(leader) if !leader.refusals.0.is_empty())
     }
 
-    /// True if somebody waits for the next fetch of this follower.
+    /// True if a request waits for the next fetch of this follower.
     pub fn awaits_fetch_from(&self, follower: BrokerId) -> bool {
         let awaits = |withheld: &Withheld| withheld.unheard.contains(&follower);
         matches!(&self.role, Role::Leader(leader) if leader.refusals.0.iter().any(awaits))

@@ -39,7 +39,7 @@ impl Classic {
             if was_leader && join.may_skip_assignment {
                 joined.skips_assignment = true;
             } else if was_leader {
-                // Whoever does not know that there may be nothing to assign must not take itself for the leader.
+                // A client that cannot be told to skip the assignment must not consider itself the leader.
                 (joined.leader, joined.members) = (known.clone(), Vec::new());
             }
             step.reply(ticket, Ok(Answer::Joined(joined)));
