@@ -118,4 +118,8 @@ def conditions(results: Results) -> list[str]:
         retries = f" Failed once and repeated: {', '.join(run.retries)}." if run.retries else ""
         versions = ", ".join(f"{name} {version}" for name, version in run.versions.items())
         runs.append(f"- `{run.command}`, {run.date} UTC; {run.machine}; {versions}.{others}{retries}")
+    for nodes in results.sizes():
+        for row in results.rows(nodes):
+            for title, share in results.disturbed(nodes, row).items():
+                runs.append(f"- {counted(nodes, 'node')}, `{row.name}`: other processes and steal took {share:.0%} while measuring {title}.")
     return [block for block in (table([""], ["start to first response, s", "warm-up, s", "level"], warm_ups), "\n".join(runs)) if block]

@@ -78,3 +78,12 @@ def test_a_merged_run_replaces_its_rows_and_keeps_the_others(tmp_path):
 
 def test_systems_from_different_runs_are_not_published():
     assert "different runs" in measure(measure(Results()), rates={TRIAL: 150}).obstacles()[0]
+
+
+@pytest.mark.parametrize(("system", "share", "is_published"), [(TRIAL, 0.15, True), (TRIAL, 0.25, False), (KAFKA, 0.15, False)])
+def test_steal_is_tolerated_only_where_it_favours_kafka(system, share, is_published):
+    results = measure(Results())
+    for sample in results.of(1, system, PEAK):
+        sample.figures["others_share"] = share
+    assert (results.obstacles() == []) == is_published
+    assert list(results.disturbed(1, PEAK).values()) == [share]
