@@ -14,7 +14,8 @@ membership) and its heartbeat interval 500 ms; with the consumer protocol, the b
     {"read": ["17", "21"]}      record values, which it commits next
 
 It continues after a failed commit. On SIGTERM it leaves the group and exits with 0; a static member exits without
-leaving. To add a client, write that program, build it in `run`, and list it in the function `clients`.
+leaving. With TLS_CA in its environment it connects securely; see secure_clients.py.
+To add a client, write that program, build it in `run`, and list it in the function `clients`.
 
 All clients run the same test concurrently. Two members share four partitions. The broker that coordinates all groups
 is killed while they consume, and they continue. One member leaves, and the other gets all partitions. After both have

@@ -33,6 +33,10 @@ impl Remote {
         self.session.versions()
     }
 
+    pub fn has_logins(&self) -> bool {
+        self.session.has_logins()
+    }
+
     pub fn auto_creates_topics(&self) -> bool {
         self.session.auto_creates_topics()
     }

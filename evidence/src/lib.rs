@@ -6,6 +6,7 @@ mod claims;
 pub mod history;
 mod operator;
 mod order;
+mod probe;
 mod trace;
 
 pub use claims::{Acks, Claims, Isolation};
@@ -15,4 +16,5 @@ pub use history::{
 };
 pub use operator::{FoundLog, OperatorStep};
 pub use order::Order;
+pub use probe::{Probe, Seen};
 pub use trace::{Entry, Harm, NodeName, StoredBatch, StoredSegment, What};

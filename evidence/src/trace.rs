@@ -8,7 +8,7 @@ use std::sync::Arc;
 use model::{Event, LeaderEpoch, Offset, ProducerId, Time, Timestamp, TopicId};
 use serde::{Deserialize, Serialize};
 
-use crate::{OperatorStep, Order};
+use crate::{OperatorStep, Order, Probe};
 
 /// A node of the world, by the name that scenarios use: `broker 1`, `client 3`. Every entry has one, so a copy costs nothing.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -125,6 +125,7 @@ pub enum What {
     },
     /// An operator did something to machines or disks.
     Operator(OperatorStep),
+    Probed(Box<Probe>),
     /// A note of the run itself: a phase begins, the workload is done.
     Note {
         text: String,

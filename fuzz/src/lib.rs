@@ -10,6 +10,7 @@
 mod broker;
 mod conform;
 mod disk;
+mod security;
 mod trial;
 mod wire;
 
@@ -36,6 +37,9 @@ pub const PARSERS: &[Parser] = &[
     parser("metadata", "fuzz/seeds/metadata", broker::metadata),
     parser("state", "fuzz/seeds/state", broker::state),
     parser("config", "fuzz/seeds/config", broker::config),
+    parser("logins", "fuzz/seeds/logins", security::logins),
+    parser("security_settings", "fuzz/seeds/security_settings", security::security_settings),
+    parser("stores", "broker/tls/tests/stores", security::stores),
     parser("tales", "scenarios", trial::tales),
     parser("settings", "fuzz/seeds/settings", trial::settings),
     parser("words", "fuzz/seeds/words", trial::words),

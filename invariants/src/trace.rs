@@ -11,6 +11,7 @@ mod groups;
 mod quorum;
 mod replication;
 mod requests;
+mod security;
 mod shadow;
 mod storage;
 mod transactions;
@@ -141,6 +142,10 @@ pub(crate) fn invariants(expectations: &Expectations) -> Vec<Box<dyn Invariant>>
         Box::<admin::LiftedThrottlesHoldNobodyBack>::default(),
         Box::<admin::LeadersAreGivenBack>::default(),
         Box::<requests::MemoryStaysWithinBudget>::default(),
+        Box::<security::AccessFollowsTheAcls>::default(),
+        Box::<security::LoginsAreValid>::default(),
+        Box::<security::QuotasHold>::default(),
+        Box::<security::SecurityChangesTakeEffect>::default(),
         Box::<replication::CommitsGoOn>::default(),
         Box::new(requests::WhatWaitsIsAnswered::new(expectations.flush_on_commit)),
     ];

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
-use crate::trace_builder::{P, TraceBuilder, brokers, expectations, ordered};
+use crate::trace_builder::{P, TraceBuilder, brokers, expectations, ordered, secured};
 use evidence::{
     Action, Claims, FoundLog, Harm, History, Key, Membership, MicroOperation, NodeName, Offsets, OperatorStep,
     Recorder, Table, Value, What,
@@ -187,6 +187,14 @@ const PAIRS: &[Pair] = &[
     ("nothing but a fault holds up commits", || ordered::committed_after(3), || ordered::committed_after(0)),
     ("resource use levels off", || measures(|hour| 5_000 * hour), || measures(|hour| 5_000 * hour.min(3))),
     ("accounted memory stays within its budget", || uses_memory(65_537), || uses_memory(65_536)),
+    ("access follows the ACLs", || secured::reads("payments"), || secured::reads("orders")),
+    ("nothing is served without a valid login", || secured::logs_in(4096), || secured::logs_in(4097)),
+    ("quotas hold", || secured::produces(0), || secured::produces(4_000)),
+    (
+        "confirmed changes of ACLs, users and quotas are committed",
+        || secured::confirms("bob"),
+        || secured::confirms("alice"),
+    ),
     ("what waits is answered", || owes(3), || owes(0)),
     (
         "acks are honest",

@@ -20,7 +20,7 @@ fn an_ordinary_run_keeps_every_trace_invariant() {
     let verdicts = builder.applied(1, 5, 77).applied(2, 5, 77).keeps();
     let trace = verdicts.iter().take_while(|verdict| verdict.promise != "the cluster converges after healing");
     let trace: Vec<_> = trace.collect();
-    assert_eq!(trace.len(), 49);
+    assert_eq!(trace.len(), 53);
     // Of what nobody bore witness here, nothing is claimed.
     let unknown = [
         "leaders count what followers have",
@@ -56,6 +56,10 @@ fn an_ordinary_run_keeps_every_trace_invariant() {
         "one failure stays one failure",
         "batches are compressed as ordered",
         "what waits is answered",
+        "access follows the ACLs",
+        "nothing is served without a valid login",
+        "quotas hold",
+        "confirmed changes of ACLs, users and quotas are committed",
         "accounted memory stays within its budget",
         "acknowledged records are never deleted without an order",
         "a restored cluster reuses no leader epoch or producer id",

@@ -1,6 +1,6 @@
 //! Describes one trace event, in the same words for the terminal and for the page.
 
-use evidence::{Entry, Harm, What};
+use evidence::{Entry, Harm, Probe, Seen, What};
 use model::{BrokerId, Event, LogStartReason, Offset, PartitionId};
 
 use crate::names::Names;
@@ -94,6 +94,7 @@ pub(crate) fn describe(entry: &Entry, names: &Names) -> Description {
             let bytes: u64 = directories.iter().map(|(_, bytes)| bytes).sum();
             Description::new('=', Flow, format!("has {bytes} bytes on disk"))
         }
+        What::Probed(probe) => Description::new(':', Flow, probed(probe)),
         What::Ordered { id, .. } => Description::new(':', Flow, format!("admin request {id} is sent")),
         What::OrderDone { id } => Description::new(':', Flow, format!("admin request {id} is completed")),
         What::Note { text } => Description::new(':', Narration, text),
@@ -376,6 +377,7 @@ fn broker_event(event: &Event, names: &Names) -> Description {
             Flow,
             format!("has used up to {peak} of {budget} bytes of memory; connections waited {waits} times"),
         ),
+        Event::SecurityChanged { change, .. } => Description::new(':', Flow, format!("has {change}")),
         Event::StateMeasured { bytes } => Description::new('w', Flow, format!("has {bytes} bytes of producer state")),
         Event::CompactionEnded { partition } => Description::new('=', Flow, "ends a compaction").on(*partition),
         Event::HeldBack { partition, replica, .. } => {
@@ -412,4 +414,22 @@ fn broker_event(event: &Event, names: &Names) -> Description {
 
 fn list(brokers: &[BrokerId]) -> String {
     brokers.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ")
+}
+
+fn probed(Probe { broker, seen, .. }: &Probe) -> String {
+    let verdict = |is_granted: &bool| if *is_granted { "accepts" } else { "refuses" };
+    let what = match seen {
+        Seen::Access { request, operation, resource, name, is_allowed } => {
+            format!("{} {operation:?} on {resource:?} {name:?} in {request}", verdict(is_allowed))
+        }
+        Seen::ScramLogin { mechanism, is_accepted, .. } => {
+            format!("{} a {} login", verdict(is_accepted), mechanism.name())
+        }
+        Seen::Attempt { what, is_accepted, .. } => format!("{} {what}", verdict(is_accepted)),
+        Seen::Usage { key, bytes, throttle_ms, .. } => {
+            format!("charges {bytes} bytes to {}, and throttles for {throttle_ms} ms", key.name())
+        }
+        Seen::Confirmed(change) => format!("has {change}"),
+    };
+    format!("sees that {} {what}", broker.as_ref().map_or("the cluster", |name| &name.0))
 }

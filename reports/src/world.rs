@@ -88,6 +88,7 @@ impl World {
             | What::LogKept { .. }
             | What::LogImported { .. }
             | What::DiskMeasured { .. }
+            | What::Probed(_)
             | What::Ordered { .. }
             | What::OrderDone { .. }
             | What::Note { .. } => {}

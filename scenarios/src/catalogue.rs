@@ -250,4 +250,7 @@ const FILES: &[ScenarioFile] = files![
     "clients/clients-crash.toml",
     "clients/latest-means-committed.toml",
     "clients/reader-is-ahead-of-its-follower.toml",
+    "security/acls-change-while-brokers-restart.toml",
+    "security/passwords-change-and-sessions-expire.toml",
+    "security/quotas-are-set-and-removed.toml",
 ];

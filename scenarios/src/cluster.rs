@@ -157,6 +157,17 @@ pub(crate) fn decided_by_simulator(name: &str) -> Option<(&'static str, &'static
         | "controller.listener.names"
         | "listener.security.protocol.map"
         | "metrics.listener" => ("addresses", "remove it"),
+        name if [
+            "authorizer.class.name",
+            "super.users",
+            "allow.everyone.if.no.acl.found",
+            "security.inter.broker.protocol",
+        ]
+        .contains(&name)
+            || config::security::Settings::key_of(name).is_some() =>
+        {
+            ("authentication and authorization", "use the table [security]")
+        }
         "log.dirs" | "metadata.log.dir" => ("directories", "set their number with `log_dirs` under [cluster]"),
         // The invariants depend on it, so it must be the same on all nodes for the whole run.
         "flush.policy" => ("flush policy", "set `flush_policy` under [cluster]"),
@@ -274,7 +285,7 @@ pub const SERVER_KEYS: &[ServerKey] = {
 impl ServerKey {
     const fn of(Key { name, shape, .. }: Key) -> Option<ServerKey> {
         let number_min = match shape {
-            _ if matches!(name.as_bytes(), b"node.id") => return None,
+            _ if matches!(name.as_bytes(), b"node.id" | b"allow.everyone.if.no.acl.found") => return None,
             Shape::Integer { from, .. } => Some(from),
             Shape::Boolean { .. } => None,
             Shape::Text { .. } => return None,

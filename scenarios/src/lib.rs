@@ -25,6 +25,7 @@ mod pipeline;
 mod quiet;
 mod random;
 mod scenario;
+mod security;
 mod set;
 mod shrink;
 mod words;
@@ -49,6 +50,7 @@ pub use pipeline::Pipeline;
 pub use quiet::Quiet;
 pub use random::{Profile, random, scenarios};
 pub use scenario::{Format, Phase, Scenario, schema};
+pub use security::{SaslMechanism, Security, SecurityAction, SecurityChange};
 pub use set::Setting;
 pub use shrink::{Happened, Step, unroll};
 pub use words::{

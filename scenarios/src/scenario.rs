@@ -16,6 +16,7 @@ use crate::job::Job;
 use crate::old::Old;
 use crate::pipeline::Pipeline;
 use crate::quiet::Quiet;
+use crate::security::Security;
 use crate::words::{Range, Selector, WordError};
 
 /// The world, who works in it, what goes wrong, and what must come of it.
@@ -61,6 +62,8 @@ pub struct Scenario {
     /// Admin requests during the run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub changes: Vec<Change>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub security: Option<Security>,
     /// The cluster's guarantees, where they differ from what the client and topic settings imply.
     #[serde(default, skip_serializing_if = "Claims::is_empty")]
     pub claims: Claims,

@@ -64,8 +64,10 @@ fn every_key_can_be_set_or_is_refused_with_the_reason() {
         }
     }
     let expected = "node.id cluster.id process.roles listeners advertised.listeners inter.broker.listener.name \
-                    controller.listener.names listener.security.protocol.map metrics.listener controller.quorum.voters \
-                    controller.quorum.bootstrap.servers log.dirs metadata.log.dir flush.policy";
+                    controller.listener.names listener.security.protocol.map security.inter.broker.protocol \
+                    metrics.listener controller.quorum.voters \
+                    controller.quorum.bootstrap.servers log.dirs metadata.log.dir flush.policy \
+                    authorizer.class.name super.users allow.everyone.if.no.acl.found";
     assert_eq!(refused.join(" "), expected);
 }
 
@@ -90,7 +92,7 @@ fn kafkas_alternative_names_work_and_cannot_bypass_the_simulator() {
     let config = parse("\"log.retention.hours\" = 2").unwrap().cluster.node_config();
     assert_eq!(config.topic_number("log.retention.ms"), Some(7_200_000));
     assert!(parse("\"broker.id\" = 2").unwrap_err().message().contains("the simulator decides the ids"));
-    assert!(parse("\"ssl.client.auth\" = \"required\"").unwrap_err().message().contains("is not supported"));
+    assert!(parse("\"ssl.client.auth\" = \"required\"").unwrap_err().message().contains("decides the authentication"));
     assert!(parse("release = 0").unwrap_err().message().contains("release cannot be 0"));
 }
 

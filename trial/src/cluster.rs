@@ -3,6 +3,8 @@
 //! Brokers are the nodes `broker 1`, `broker 2`, …; controllers on nodes of their own are numbered on from them:
 //! `controller 4`, …. A node's name is its host name too, and each listens on port 9092.
 
+pub(crate) mod security;
+
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
@@ -44,7 +46,11 @@ pub(crate) fn plans_of(scenario: &Scenario) -> Vec<Plan> {
     if scenario.faults.iter().any(sets_second) {
         cluster.config.entry(RELEASE.into()).or_insert(second);
     }
-    plans(&cluster)
+    let mut plans = plans(&cluster);
+    if let Some(security) = &scenario.security {
+        plans.iter_mut().for_each(|plan| security::secure(&mut plan.config, security));
+    }
+    plans
 }
 
 /// The nodes of a cluster, brokers first.
@@ -118,6 +124,9 @@ pub(crate) fn configuration(cluster: &Cluster) -> BTreeMap<String, String> {
     asked.into_iter().map(|(key, value)| (key.to_owned(), value.to_string())).collect()
 }
 
+/// The listener for external clients.
+pub(crate) const OUTSIDE: &str = "OUTSIDE";
+
 /// Gives each broker a listener for external clients. It advertises its address in `found`, or that port on `host`.
 pub(crate) fn open_outside(
     plans: &mut [Plan],
@@ -129,7 +138,7 @@ pub(crate) fn open_outside(
     let open = brokers.map(|(plan, found)| {
         let endpoint = Endpoint::new(plan.name.clone(), OUTSIDE_PORT);
         let advertised = Some(Endpoint::new(host.map_or(found.ip().to_string(), str::to_owned), found.port()));
-        plan.config.more_listeners.push(Listener { name: "OUTSIDE".into(), endpoint: endpoint.clone(), advertised });
+        plan.config.more_listeners.push(Listener { name: OUTSIDE.into(), endpoint: endpoint.clone(), advertised });
         // Kafka's default, which real clients are used to.
         plan.config.auto_create_topics |= !cluster.config.contains_key("auto.create.topics.enable");
         endpoint
@@ -139,7 +148,11 @@ pub(crate) fn open_outside(
 
 /// Where a client begins to ask.
 pub(crate) fn bootstrap(plans: &[Plan]) -> Vec<Endpoint> {
-    plans.iter().filter(|plan| plan.config.is_broker).map(|plan| plan.config.listener.clone()).collect()
+    let address = |Plan { config, .. }: &Plan| {
+        let open = config.more_listeners.iter().find(|listener| listener.name == security::OPEN);
+        open.map_or(&config.listener, |listener| &listener.endpoint).clone()
+    };
+    plans.iter().filter(|plan| plan.config.is_broker).map(address).collect()
 }
 
 /// Sets a key by Kafka's name.

@@ -7,7 +7,7 @@ use conform::{Broker, Error, Pace, Program, Reply, Session, Versions};
 use host::Host;
 use model::Endpoint;
 use scenarios::Cluster;
-use server::Config;
+use server::{Config, Protocol};
 use sim::SimHost;
 
 use crate::cluster::{self, Plan};
@@ -27,7 +27,7 @@ impl SimulatedBroker {
     /// # Errors
     /// If the broker does not start.
     pub fn versions(self) -> Result<Versions, Error> {
-        simulate(|session| async move { Ok(session.versions().clone()) })
+        simulate(false, |session| async move { Ok(session.versions().clone()) })
     }
 }
 
@@ -35,19 +35,22 @@ impl Broker for SimulatedBroker {
     /// Simulated time costs nothing, so the pace is always careful.
     fn run(&mut self, program: &Program, _: Pace) -> Result<Vec<Reply>, Error> {
         let program = program.clone();
-        simulate(move |mut session| {
+        simulate(program.has_users(), move |mut session| {
             let program = program.clone();
             async move { session.run(&program, Pace::Careful).await }
         })
     }
 }
 
-fn simulate<T, F>(task: impl Fn(Session<SimHost>) -> F + Clone + Send + Sync + 'static) -> Result<T, Error>
+fn simulate<T, F>(
+    has_users: bool,
+    task: impl Fn(Session<SimHost>) -> F + Clone + Send + Sync + 'static,
+) -> Result<T, Error>
 where
     T: Send + 'static,
     F: Future<Output = Result<T, Error>> + Send + 'static,
 {
-    let (plan, endpoint) = plan();
+    let (plan, endpoint) = plan(has_users);
     let address = endpoint.clone();
     let client = move |host: SimHost| {
         let (task, address) = (task.clone(), address.clone());
@@ -70,7 +73,7 @@ where
 }
 
 /// The node, and its listener for clients.
-fn plan() -> (Plan, Endpoint) {
+fn plan(has_users: bool) -> (Plan, Endpoint) {
     let single = Cluster { brokers: 1, ..Cluster::default() };
     let (mut plans, address) = (cluster::plans(&single), SocketAddr::from((Ipv4Addr::LOCALHOST, 19092)));
     let endpoint = cluster::open_outside(&mut plans, &single, &[address], None).remove(0);
@@ -80,5 +83,12 @@ fn plan() -> (Plan, Endpoint) {
     let groups = &mut plan.config.groups;
     (groups.partitions, groups.replication_factor) = (simulated.partitions, simulated.replication_factor);
     groups.initial_rebalance_delay = Duration::ZERO;
+    if has_users {
+        let security = &mut plan.config.security;
+        security.protocols.insert(cluster::OUTSIDE.into(), Protocol::SaslPlaintext);
+        security.settings.set("sasl.enabled.mechanisms", "OAUTHBEARER");
+        (security.has_authorizer, security.super_users) =
+            (true, vec!["User:trial-conform".into(), "User:ANONYMOUS".into()]);
+    }
     (plan, endpoint)
 }

@@ -3,6 +3,7 @@
 
 mod application;
 mod kept;
+mod secured;
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{TcpListener, TcpStream};

@@ -1,5 +1,6 @@
 //! The commands, one file each.
 
+mod acl;
 mod bench;
 mod cluster;
 mod cluster_access;
@@ -14,6 +15,7 @@ mod log;
 mod node_access;
 mod produce;
 mod quorum;
+mod quota;
 mod reassign;
 mod restore;
 mod serve;
@@ -21,6 +23,7 @@ mod set_aside;
 mod topic;
 mod transaction;
 mod unregister;
+mod user;
 
 use std::io::{ErrorKind, Write, stdout};
 
@@ -45,6 +48,9 @@ pub(crate) enum Command {
     Consume(consume::Consume),
     Group(group::Group),
     Transaction(transaction::Transaction),
+    Acl(acl::AclCommand),
+    User(user::User),
+    Quota(quota::Quota),
     Bench(bench::Bench),
     Config(config::Config),
     Log(log::Log),
@@ -69,6 +75,9 @@ impl Command {
             Command::Consume(command) => command.run(),
             Command::Group(command) => command.run(),
             Command::Transaction(command) => command.run(),
+            Command::Acl(command) => command.run(),
+            Command::User(command) => command.run(),
+            Command::Quota(command) => command.run(),
             Command::Bench(command) => command.run(),
             Command::Config(command) => command.run(),
             Command::Log(command) => command.run(),

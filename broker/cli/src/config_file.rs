@@ -36,7 +36,7 @@ pub(crate) fn machine() -> Sources {
     let host_name = std::fs::read_to_string("/proc/sys/kernel/hostname").or_else(|_| std::env::var("HOSTNAME"));
     let host_name = host_name.ok().map(|name| name.trim().to_owned()).filter(|name| !name.is_empty());
     let resolve = |endpoint: &Endpoint| (endpoint.host.as_str(), endpoint.port).to_socket_addrs().map(drop);
-    Sources { host_name, resolve: Some(resolve), ..Sources::default() }
+    Sources { host_name, resolve: Some(resolve), read_file: Some(host::real::read_file), ..Sources::default() }
 }
 
 pub(crate) fn print_warnings(loaded: Loaded) -> Config {
@@ -47,7 +47,7 @@ pub(crate) fn print_warnings(loaded: Loaded) -> Config {
 }
 
 #[allow(clippy::disallowed_methods, reason = "the configuration is read before the node has a Host")]
-fn read_file(path: &Path) -> Result<(String, Vec<u8>), ConfigError> {
+pub(crate) fn read_file(path: &Path) -> Result<(String, Vec<u8>), ConfigError> {
     let (name, mut bytes) = (path.display().to_string(), Vec::new());
     // One byte more than the limit is enough to refuse the file.
     match std::fs::File::open(path).and_then(|file| file.take(FILE_BYTES_MAX as u64 + 1).read_to_end(&mut bytes)) {

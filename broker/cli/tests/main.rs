@@ -17,6 +17,7 @@ mod not_ready;
 mod operating;
 mod records;
 mod requests;
+mod security;
 mod single;
 mod start_and_stop;
 mod support;

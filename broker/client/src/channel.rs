@@ -2,18 +2,25 @@
 
 use std::collections::VecDeque;
 use std::io::ErrorKind;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use futures_util::FutureExt;
 use host::{Connection, Elapsed, Host, Reader, Writer, timeout};
-use model::Endpoint;
+use model::{Endpoint, Time};
 use protocol::messages::{RequestMessage, StrBytes};
 use protocol::{correlation_id, decode_response, encode_request, next_frame};
 use thiserror::Error;
 
+use crate::ClientConfig;
+use crate::security::{Login, Security};
+
 /// Answers above this are refused: several times what a consumer asks for at once.
 pub(crate) const ANSWER_BYTES_MAX: usize = 256 << 20;
+
+/// The part of a SASL session after which it is renewed.
+const RENEWAL_SHARE: f64 = 0.8;
 
 /// Why a call has no answer. After any of these the channel is of no use: drop it.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -39,12 +46,18 @@ pub enum CallError {
     /// The request may have been served.
     #[error("malformed response: {0}")]
     Malformed(String),
+    /// Nothing was sent: the TLS handshake or the login was refused. A retry will not help.
+    #[error("cannot authenticate: {0}")]
+    Authentication(String),
 }
 
 impl CallError {
     /// True if the request certainly never reached the peer.
     pub fn is_unsent(&self) -> bool {
-        matches!(self, CallError::Connect(_) | CallError::Refused(_) | CallError::Request(_))
+        matches!(
+            self,
+            CallError::Connect(_) | CallError::Refused(_) | CallError::Request(_) | CallError::Authentication(_)
+        )
     }
 }
 
@@ -58,11 +71,15 @@ pub struct Channel<H: Host> {
     next_correlation_id: i32,
     /// Requests that wait for their answers, oldest first.
     unanswered: VecDeque<i32>,
+    /// Responses that were read to clear the connection for a login, and have not been taken yet.
+    received: VecDeque<(i32, Bytes)>,
+    /// When the SASL session must be renewed, with what, and how long that may take.
+    renewal: Option<(Time, Arc<Login>, Duration)>,
     host: H,
 }
 
 impl<H: Host> Channel<H> {
-    /// Opens a connection.
+    /// Opens a connection without TLS or SASL.
     ///
     /// # Errors
     /// `Refused`; `Connect`, also if it takes longer than `wait_max`.
@@ -72,24 +89,97 @@ impl<H: Host> Channel<H> {
         client_id: &str,
         wait_max: Duration,
     ) -> Result<Channel<H>, CallError> {
-        let connection = match timeout(host, wait_max, host.connect(endpoint)).await {
+        Channel::connect_securely(host, endpoint, client_id, &Security::default(), wait_max).await
+    }
+
+    /// Opens a connection as `config` says.
+    ///
+    /// # Errors
+    /// As [`connect_securely`](Channel::connect_securely).
+    pub async fn open(host: &H, endpoint: &Endpoint, config: &ClientConfig) -> Result<Channel<H>, CallError> {
+        Channel::connect_securely(host, endpoint, &config.client_id, &config.security, config.connect_timeout).await
+    }
+
+    /// Opens a connection and logs in. Each of the two may take `wait_max`.
+    ///
+    /// # Errors
+    /// `Refused`, `Connect`, `Authentication`.
+    pub async fn connect_securely(
+        host: &H,
+        endpoint: &Endpoint,
+        client_id: &str,
+        security: &Security,
+        wait_max: Duration,
+    ) -> Result<Channel<H>, CallError> {
+        let connecting = async {
+            let connection = host.connect(endpoint).await?;
+            match security.tls.as_ref().map(|tls| tls.borrow().clone()) {
+                Some(tls) => connection.connect_tls(&*tls, &endpoint.host).await,
+                None => Ok(connection),
+            }
+        };
+        let connection = match timeout(host, wait_max, connecting).await {
             Ok(Ok(connection)) => connection,
             Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused => {
                 return Err(CallError::Refused(format!("{endpoint}: {error}")));
+            }
+            Ok(Err(error)) if error.kind() == ErrorKind::InvalidData => {
+                return Err(CallError::Authentication(format!("{endpoint}: {error}")));
             }
             Ok(Err(error)) => return Err(CallError::Connect(format!("{endpoint}: {error}"))),
             Err(Elapsed) => return Err(CallError::Connect(format!("{endpoint}: connection timed out"))),
         };
         let (reader, writer) = connection.split();
-        Ok(Channel {
+        let mut channel = Channel {
             reader,
             writer,
             buffer: BytesMut::new(),
             client_id: StrBytes::from_string(client_id.to_owned()),
             next_correlation_id: 0,
             unanswered: VecDeque::new(),
+            received: VecDeque::new(),
+            renewal: None,
             host: host.clone(),
-        })
+        };
+        if let Some(login) = &security.login {
+            // Boxed, or every future that connects would carry the space for it.
+            Box::pin(channel.log_in(login.clone(), wait_max)).await.map_err(|error| match error {
+                CallError::Authentication(why) => CallError::Authentication(format!("{endpoint}: {why}")),
+                other => CallError::Connect(format!("{endpoint}: the login did not complete: {other}")),
+            })?;
+        }
+        Ok(channel)
+    }
+
+    async fn log_in(&mut self, login: Arc<Login>, wait_max: Duration) -> Result<(), CallError> {
+        let (host, began) = (self.host.clone(), self.host.now());
+        let lifetime = timeout(&host, wait_max, login.run(&host, self)).await.unwrap_or(Err(CallError::Timeout))?;
+        self.renewal = lifetime.map(|lifetime| (began + lifetime.mul_f64(RENEWAL_SHARE), login, wait_max));
+        Ok(())
+    }
+
+    /// Logs in again if the session is about to expire. The broker first responds to what is in flight.
+    async fn renew_session(&mut self) -> Result<(), CallError> {
+        let Some((_, login, wait_max)) = self.renewal.take_if(|(due, ..)| *due <= self.host.now()) else {
+            return Ok(());
+        };
+        model::reached!("a client renewed its SASL session");
+        while !self.unanswered.is_empty() {
+            let response = self.read_response().await?;
+            self.received.push_back(response);
+        }
+        Box::pin(self.log_in(login, wait_max)).await
+    }
+
+    /// One request of a login and its response.
+    pub(crate) async fn exchange<R: RequestMessage>(
+        &mut self,
+        version: i16,
+        request: &R,
+    ) -> Result<R::Response, CallError> {
+        let correlation_id = self.write(version, request).await?;
+        self.unanswered.push_back(correlation_id);
+        decode_response::<R>(version, self.read_response().await?.1).map_err(malformed)
     }
 
     /// Sends a request without waiting for its answer. Waits while the peer does not read.
@@ -97,6 +187,7 @@ impl<H: Host> Channel<H> {
     /// # Errors
     /// `Request`, `Closed`, `Reset`. Once cancelled, the channel must be dropped: the stream may end within a frame.
     pub async fn send<R: RequestMessage>(&mut self, version: i16, request: &R) -> Result<i32, CallError> {
+        self.renew_session().await?;
         let correlation_id = self.write(version, request).await?;
         self.unanswered.push_back(correlation_id);
         Ok(correlation_id)
@@ -107,6 +198,7 @@ impl<H: Host> Channel<H> {
     /// # Errors
     /// As [`send`](Channel::send).
     pub async fn send_unanswered<R: RequestMessage>(&mut self, version: i16, request: &R) -> Result<(), CallError> {
+        self.renew_session().await?;
         self.write(version, request).await.map(|_correlation_id| ())
     }
 
@@ -116,6 +208,13 @@ impl<H: Host> Channel<H> {
     /// # Errors
     /// `Closed`, `Reset`, `Malformed`.
     pub async fn receive(&mut self) -> Result<(i32, Bytes), CallError> {
+        match self.received.pop_front() {
+            Some(response) => Ok(response),
+            None => self.read_response().await,
+        }
+    }
+
+    async fn read_response(&mut self) -> Result<(i32, Bytes), CallError> {
         loop {
             if let Some(frame) = next_frame(&mut self.buffer, ANSWER_BYTES_MAX).map_err(malformed)? {
                 let answered = correlation_id(&frame).map_err(malformed)?;
@@ -142,7 +241,7 @@ impl<H: Host> Channel<H> {
         request: &R,
         wait_max: Duration,
     ) -> Result<R::Response, CallError> {
-        assert!(self.unanswered.is_empty(), "call() requires a channel with no requests in flight");
+        assert!(self.unanswered() == 0, "call() requires a channel with no requests in flight");
         let host = self.host.clone();
         let answer = async {
             self.send(version, request).await?;
@@ -160,7 +259,7 @@ impl<H: Host> Channel<H> {
 
     /// How many requests wait for their answers.
     pub fn unanswered(&self) -> usize {
-        self.unanswered.len()
+        self.unanswered.len() + self.received.len()
     }
 
     async fn write<R: RequestMessage>(&mut self, version: i16, request: &R) -> Result<i32, CallError> {
@@ -176,6 +275,10 @@ impl<H: Host> Channel<H> {
 fn broken(error: std::io::Error) -> CallError {
     match error.kind() {
         ErrorKind::BrokenPipe | ErrorKind::UnexpectedEof => CallError::Closed,
+        // In TLS 1.3 a client learns only now that its certificate was refused.
+        ErrorKind::InvalidData if error.to_string().contains("alert") => {
+            CallError::Authentication(format!("{error}: check ssl.keystore.location, and the broker's log"))
+        }
         _ => CallError::Reset(error.to_string()),
     }
 }

@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use model::Endpoint;
 
+use crate::Security;
+
 /// How a client reaches its cluster. Names are those of Kafka's client configuration.
 #[derive(Clone, Debug)]
 pub struct ClientConfig {
@@ -25,6 +27,8 @@ pub struct ClientConfig {
     pub retry_backoff: Duration,
     /// `retry.backoff.max.ms`
     pub retry_backoff_max: Duration,
+    /// `security.protocol`, with the keys of TLS and SASL.
+    pub security: Security,
 }
 
 impl ClientConfig {
@@ -39,6 +43,7 @@ impl ClientConfig {
             operation_timeout: Duration::from_secs(60),
             retry_backoff: Duration::from_millis(100),
             retry_backoff_max: Duration::from_secs(1),
+            security: Security::default(),
         }
     }
 }

@@ -33,8 +33,9 @@ impl ClientError {
     /// True if asking again, later and perhaps elsewhere, may succeed.
     pub fn is_retriable(&self) -> bool {
         match self {
+            ClientError::NoBroker(CallError::Authentication(_)) => false,
             ClientError::NoBroker(_) | ClientError::NoLeader { .. } | ClientError::Missing => true,
-            ClientError::Call(error) => !matches!(error, CallError::Request(_)),
+            ClientError::Call(error) => !matches!(error, CallError::Request(_) | CallError::Authentication(_)),
             // The transaction before this one is over soon.
             ClientError::Refused { code: ErrorCode::NotController | ErrorCode::ConcurrentTransactions, .. } => true,
             ClientError::Refused { code, .. } => code.is_retriable(),

@@ -48,7 +48,10 @@ pub(crate) async fn api_versions<H: Host>(
     let request = ApiVersionsRequest::default()
         .with_client_software_name(string(env!("CARGO_PKG_NAME")))
         .with_client_software_version(string(env!("CARGO_PKG_VERSION")));
-    let unsent = |error: CallError| CallError::Connect(format!("{endpoint}: {error}"));
+    let unsent = |error: CallError| match error {
+        CallError::Authentication(why) => CallError::Authentication(format!("{endpoint}: {why}")),
+        other => CallError::Connect(format!("{endpoint}: {other}")),
+    };
     let answer = channel.call(3, &request, config.connect_timeout).await.map_err(unsent)?;
     // A refusal of version 3 names the ranges all the same.
     if answer.error_code != NO_ERROR && answer.error_code != ErrorCode::UnsupportedVersion.code() {
@@ -88,7 +91,7 @@ impl<H: Host> Admin<H> {
 
     async fn features_of(&self, endpoint: &Endpoint) -> Result<ApiVersionsResponse, CallError> {
         let (host, config) = (self.cluster.host(), self.cluster.config());
-        let mut channel = Channel::connect(host, endpoint, &config.client_id, config.connect_timeout).await?;
+        let mut channel = Channel::open(host, endpoint, config).await?;
         api_versions(&mut channel, endpoint, config).await
     }
 

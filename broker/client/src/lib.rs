@@ -2,6 +2,7 @@
 //!
 //! Absent from here: sockets, clocks and tasks other than the Host's; knowledge of how a broker works inside.
 
+mod access;
 mod admin;
 mod backoff;
 mod channel;
@@ -22,11 +23,14 @@ mod partition;
 mod placement;
 mod producer;
 mod quorum;
+mod security;
 mod sizes;
 mod survey;
 mod throttle;
 mod transactions;
 
+pub use ::security::{ClientCredentials, ClientSecurity, TokenSource};
+pub use access::UserInfo;
 pub use admin::{Admin, ClusterInfo, NewTopic, Resource, SettingInfo};
 pub use channel::{CallError, Channel};
 pub use cluster::{Cluster, PartitionInfo, TopicInfo};
@@ -48,6 +52,7 @@ pub use producer::{
 };
 pub use protocol::records::{Compression, Record, RecordHeader, StoredRecord};
 pub use quorum::{QuorumInfo, QuorumReplica};
+pub use security::{Security, http};
 pub use sizes::Sizes;
 pub use survey::{BrokerInfo, LogDirectoryInfo, NodeInfo};
 pub use transactions::{TransactionInfo, TransactionListing};

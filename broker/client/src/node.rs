@@ -49,6 +49,13 @@ const SPOKEN: &[(ApiKey, i16, i16)] = &[
     (ApiKey::ConsumerGroupDescribe, 0, 1),
     (ApiKey::AddRaftVoter, 0, 0),
     (ApiKey::RemoveRaftVoter, 0, 0),
+    (ApiKey::DescribeAcls, 1, 3),
+    (ApiKey::CreateAcls, 1, 3),
+    (ApiKey::DeleteAcls, 1, 3),
+    (ApiKey::DescribeClientQuotas, 0, 1),
+    (ApiKey::AlterClientQuotas, 0, 1),
+    (ApiKey::DescribeUserScramCredentials, 0, 0),
+    (ApiKey::AlterUserScramCredentials, 0, 0),
 ];
 
 /// What is different where transactions share an epoch. From Produce 12 on, leaders tell the coordinator which partitions a transaction has.
@@ -143,7 +150,7 @@ impl<H: Host> Node<H> {
         config: &ClientConfig,
         transactions: TransactionVersion,
     ) -> Result<Node<H>, CallError> {
-        let mut channel = Channel::connect(host, endpoint, &config.client_id, config.connect_timeout).await?;
+        let mut channel = Channel::open(host, endpoint, config).await?;
         let answer = features::api_versions(&mut channel, endpoint, config).await?;
         let ranges = answer.api_keys.iter().map(|api| (api.api_key, api.min_version, api.max_version));
         let mut versions = Versions::agree(ranges, transactions);

@@ -130,7 +130,7 @@ impl<H: Host> Admin<H> {
 
     async fn survey(&self, endpoint: &Endpoint) -> Result<Survey<H>, ClientError> {
         let (host, config) = (self.cluster.host(), self.cluster.config());
-        let mut channel = Channel::connect(host, endpoint, &config.client_id, config.connect_timeout).await?;
+        let mut channel = Channel::open(host, endpoint, config).await?;
         let versions = features::api_versions(&mut channel, endpoint, config).await?;
         Ok(Survey { channel, versions, wait_max: config.request_timeout })
     }

@@ -1,12 +1,13 @@
 //! The configuration of a running node: its own, overridden by the dynamic settings in the cluster's metadata.
 
-use roles::controller::{DYNAMIC_KEYS, Image};
+use roles::controller::{DYNAMIC_KEYS, Image, is_tls_setting};
 
 use crate::Config;
 use crate::keys::{Key, Shape};
 
 impl Config {
-    /// This configuration with the settings of [`DYNAMIC_KEYS`] that were made for this node or for the cluster.
+    /// This configuration with the settings of [`DYNAMIC_KEYS`] that were made for this node or for the cluster, and with
+    /// those of its listeners' stores.
     #[must_use]
     pub fn with_dynamic_settings(&self, image: &Image) -> Config {
         let mut config = self.clone();
@@ -18,6 +19,9 @@ impl Config {
             {
                 set(&mut config, i64::clamp(value, from, to));
             }
+        }
+        for (name, value) in image.broker_configs_of(Some(self.node_id)).filter(|(name, _)| is_tls_setting(name)) {
+            config.security.settings.set(name, value);
         }
         config
     }

@@ -10,7 +10,7 @@ use roles::controller::CLEANER_RATE;
 use crate::entries::{Entries, Entry, Origin, Value};
 use crate::keys::{Key, keys};
 use crate::problem::{Problem, Severity};
-use crate::{Config, VOID, groups, node, transactions};
+use crate::{Config, VOID, groups, node, security, transactions};
 
 /// How one of Kafka's keys is treated.
 #[derive(Clone, Copy)]
@@ -33,8 +33,8 @@ use Meaning::{Alias, AliasFrom, NoEffect, Only, Refused, Replaced};
 const MINUTE: i64 = 60 * 1000;
 const HOUR: i64 = 60 * MINUTE;
 
-const NO_SECURITY: &str = "only PLAINTEXT is supported, without authentication or ACLs: remove the key, and run the \
-                           node in a trusted network";
+const UNKNOWN_PROTECTION: &str = "check its spelling in the keys of TLS and SASL, or remove it";
+const NO_TOKENS: &str = "delegation tokens are not supported: remove the key, and use SCRAM or OAUTHBEARER";
 const NO_PLUGINS: &str = "Java classes cannot be loaded: remove the key";
 const ALWAYS_ON: &str = "this cannot be turned off: remove the key";
 const USE_LISTENERS: &str = "set the host and port in `listeners`";
@@ -63,12 +63,9 @@ const KEYS: &[(&str, Meaning)] = &[
     ("max.connections.per.ip.overrides", Replaced(SET_DYNAMICALLY)),
     ("leader.replication.throttled.rate", Replaced(USE_THROTTLE)),
     ("follower.replication.throttled.rate", Replaced(USE_THROTTLE)),
-    ("ssl.", Refused(NO_SECURITY)),
-    ("sasl.", Refused(NO_SECURITY)),
-    ("authorizer.class.name", Refused(NO_SECURITY)),
-    ("delegation.token.secret.key", Refused(NO_SECURITY)),
-    ("security.inter.broker.protocol", Only("PLAINTEXT", NO_SECURITY)),
-    ("connections.max.reauth.ms", Only("0", NO_SECURITY)),
+    ("ssl.", Refused(UNKNOWN_PROTECTION)),
+    ("sasl.", Refused(UNKNOWN_PROTECTION)),
+    ("delegation.token.secret.key", Refused(NO_TOKENS)),
     (
         "principal.builder.class",
         Only("org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder", NO_PLUGINS),
@@ -113,6 +110,9 @@ fn meaning(name: &str) -> Option<Meaning> {
 fn listed(name: &str) -> Option<Meaning> {
     let matches = |known: &str| known == name || known.ends_with('.') && name.starts_with(known);
     let special = KEYS.iter().find(|(known, _)| matches(known)).map(|(_, meaning)| *meaning);
+    // Some keys of TLS and SASL are known to be harmless.
+    let special =
+        special.filter(|meaning| !(matches!(meaning, Refused(UNKNOWN_PROTECTION)) && without_effect().any(matches)));
     special.or_else(|| without_effect().any(matches).then_some(NoEffect))
 }
 
@@ -142,7 +142,7 @@ pub fn derived_keys(config: &Config) -> impl Iterator<Item = (&'static str, Opti
 
 /// True for the keys of the table and for all of Kafka's that are listed here.
 pub(crate) fn is_known(name: &str) -> bool {
-    Key::named(name).is_some() || meaning(name).is_some()
+    Key::named(name).is_some() || security::Settings::key_of(name).is_some() || meaning(name).is_some()
 }
 
 /// Leaves only keys of the table in `entries`: aliases are renamed, and all other keys are removed and reported.
@@ -213,6 +213,7 @@ fn unknown(entry: &Entry) -> Problem {
         return entry.key_problem(Severity::Error, format!("unknown key {name:?}"), help);
     }
     let known = keys().map(|key| key.name).chain(KEYS.iter().map(|(name, _)| *name)).chain(without_effect());
+    let known = known.chain(security::names());
     let distance_max = |known: &str| 2 + known.len() / 4;
     let nearest = known
         .filter(|known| !known.ends_with('.') && known.len().abs_diff(name.len()) <= distance_max(known))
@@ -258,8 +259,8 @@ pub(crate) fn markdown() -> String {
          | Key without effect | Instead |\n|---|---|\n{replaced}\
          \n## Keys that are refused\n\n\
          These ask for a protection or a behaviour that this broker lacks, so a node does not start with them, unless \
-         their value is empty. The same holds with the prefix `listener.name.NAME.`, and for a listener whose protocol \
-         is not PLAINTEXT.\n\n\
+         their value is empty. The same holds with the prefix `listener.name.NAME.`. Of `ssl.*` and `sasl.*`, only \
+         keys that this page does not list are refused.\n\n\
          | Key | Reason |\n|---|---|\n{refused}"
     )
 }

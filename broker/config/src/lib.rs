@@ -5,8 +5,8 @@
 //!                                              ├─▶ entries ─▶ kafka ─▶ values ─▶ rules ─▶ Config
 //!  the keys of a scenario ─────────── apply ───┘
 //! ```
-//! `kafka` handles Kafka's keys that are not in the table. The table itself is in `node`, [`groups`] and
-//! [`transactions`]: one row defines a key, its field, its default, its range and its description.
+//! `kafka` handles Kafka's keys that are not in the table. The table itself is in `node`, [`groups`],
+//! [`transactions`] and [`security`]: one row defines a key, its field, its default, its range and its description.
 //!
 //! This crate reads no file, variable or name server itself. Its caller passes them in as [`Sources`].
 
@@ -23,6 +23,7 @@ mod node;
 mod problem;
 pub mod reference;
 mod rules;
+pub mod security;
 mod sources;
 mod text;
 pub mod transactions;

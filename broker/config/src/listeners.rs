@@ -11,12 +11,12 @@
 use std::collections::BTreeMap;
 
 use model::Endpoint;
+use security::Protocol;
 
 use crate::Config;
 
 /// The name of a listener that has none.
 pub(crate) const UNNAMED: &str = "PLAINTEXT";
-const PROTOCOLS: [&str; 4] = [UNNAMED, "SSL", "SASL_PLAINTEXT", "SASL_SSL"];
 
 /// One address on which a node listens.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,7 +39,9 @@ pub struct ListenerKeys {
     listeners: Vec<Address>,
     advertised: Vec<Address>,
     between_brokers: Option<String>,
-    protocols: BTreeMap<String, String>,
+    /// `security.inter.broker.protocol`, unless it is PLAINTEXT.
+    protocol_between_brokers: Option<Protocol>,
+    protocols: BTreeMap<String, Protocol>,
 }
 
 /// One item of `listeners` or `advertised.listeners`.
@@ -79,17 +81,16 @@ impl ListenerKeys {
         Ok(())
     }
 
+    pub(crate) fn set_protocol_between_brokers(&mut self, text: &str) -> Result<(), String> {
+        self.protocol_between_brokers = Some(protocol_named(text)?).filter(|protocol| *protocol != Protocol::Plaintext);
+        Ok(())
+    }
+
     pub(crate) fn set_protocols(&mut self, text: &str) -> Result<(), String> {
         let protocol_of = |part: &str| {
             let (listener, protocol) =
                 part.split_once(':').ok_or_else(|| format!("has \"{part}\", which has no security protocol"))?;
-            let (listener, protocol) = (name(listener)?, name(protocol)?);
-            let is_known = PROTOCOLS.contains(&protocol.as_str());
-            if is_known {
-                Ok((listener, protocol))
-            } else {
-                Err(format!("has \"{protocol}\", which is not a security protocol"))
-            }
+            Ok((name(listener)?, protocol_named(protocol)?))
         };
         self.protocols = text.split(',').map(|part| protocol_of(part.trim())).collect::<Result<_, String>>()?;
         Ok(())
@@ -108,9 +109,10 @@ impl ListenerKeys {
     pub fn settle(&self, config: &mut Config, is_broker: bool) -> Result<(), ListenerProblem> {
         let mut listeners = self.named_listeners(config)?;
         // A broker has no controller listener of its own, and still connects to controllers with its protocol.
-        for name in &config.controller_listener_names {
-            self.require_plaintext(name, "controller.listener.names")?;
-        }
+        let used = listeners.iter().map(|listener| &listener.name).chain(&config.controller_listener_names);
+        let secured =
+            used.map(|name| (name.clone(), self.protocol(name))).filter(|(_, one)| *one != Protocol::Plaintext);
+        config.security.protocols = secured.collect();
         let names = listeners.iter().map(|listener| listener.name.as_str()).collect::<Vec<_>>().join(", ");
         let is_only_one = listeners.len() == 1;
         for Address { name: named, endpoint, .. } in &self.advertised {
@@ -127,11 +129,12 @@ impl ListenerKeys {
             }
         }
         let is_of_controllers = |listener: &Listener| config.controller_listener_names.contains(&listener.name);
+        let preferred = self.protocol_between_brokers.map_or(UNNAMED, Protocol::name);
         let of_brokers = match &self.between_brokers {
             Some(name) => listeners.iter().position(|listener| listener.name == *name),
             None => listeners
                 .iter()
-                .position(|listener| listener.name == UNNAMED && !is_of_controllers(listener))
+                .position(|listener| listener.name == preferred && !is_of_controllers(listener))
                 .or_else(|| listeners.iter().position(|listener| !is_of_controllers(listener))),
         };
         let first = match of_brokers {
@@ -155,22 +158,20 @@ impl ListenerKeys {
             }
         };
         let Listener { name, endpoint, advertised } = listeners.remove(first);
+        if let Some(protocol) = self.protocol_between_brokers.filter(|one| is_broker && *one != self.protocol(&name)) {
+            let message = format!(
+                "security.inter.broker.protocol is {}, which the listener {name} does not use",
+                protocol.name()
+            );
+            return Err(problem("security.inter.broker.protocol", message, "set only inter.broker.listener.name"));
+        }
         (config.listener_name, config.listener, config.advertised) = (name, endpoint, advertised);
         config.more_listeners = listeners;
         Ok(())
     }
 
-    /// `named_by` is the key that uses the listener.
-    fn require_plaintext(&self, name: &str, named_by: &'static str) -> Result<(), ListenerProblem> {
-        let (protocol, key) = match self.protocols.get(name) {
-            Some(protocol) => (protocol.as_str(), "listener.security.protocol.map"),
-            None => (name, named_by),
-        };
-        if protocol == UNNAMED || !PROTOCOLS.contains(&protocol) {
-            return Ok(());
-        }
-        let message = format!("the listener {name} asks for {protocol}; only PLAINTEXT is supported");
-        Err(problem(key, message, "use PLAINTEXT, and run this node in a trusted network"))
+    fn protocol(&self, name: &str) -> Protocol {
+        self.protocols.get(name).copied().or_else(|| Protocol::named(name)).unwrap_or_default()
     }
 
     fn named_listeners(&self, config: &Config) -> Result<Vec<Listener>, ListenerProblem> {
@@ -179,7 +180,6 @@ impl ListenerKeys {
         let given = if given.is_empty() { vec![(None, config.listener.clone())] } else { given };
         for (name, endpoint) in given {
             let name = name.unwrap_or_else(|| UNNAMED.into());
-            self.require_plaintext(&name, "listeners")?;
             let is_taken = |other: &Listener| other.endpoint == endpoint && endpoint.port != 0;
             let twice = if listeners.iter().any(|other| other.name == name) {
                 Some(format!("two listeners have the name {name}"))
@@ -236,8 +236,14 @@ pub(crate) fn get_advertised(config: &Config) -> Option<String> {
 }
 
 pub(crate) fn get_protocols(config: &Config) -> Option<String> {
-    let names: Vec<_> = config.listeners().map(|listener| format!("{}:PLAINTEXT", listener.name)).collect();
-    (1 < names.len()).then(|| names.join(","))
+    let elsewhere = config.security.protocols.keys().filter(|name| config.listeners().all(|own| own.name != **name));
+    let names = config.listeners().map(|listener| listener.name).chain(elsewhere.cloned());
+    let pairs: Vec<_> = names.map(|name| format!("{name}:{}", config.security.protocol(&name).name())).collect();
+    (1 < pairs.len() || !config.security.protocols.is_empty()).then(|| pairs.join(","))
+}
+
+fn protocol_named(text: &str) -> Result<Protocol, String> {
+    Protocol::named(text.trim()).ok_or_else(|| format!("has \"{}\", which is not a security protocol", text.trim()))
 }
 
 /// The syntax of `listeners` and `advertised.listeners`. A single listener needs no name.

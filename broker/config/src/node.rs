@@ -1,4 +1,4 @@
-//! The keys of a node, except those of groups and transactions. Names are Kafka's where Kafka has the key.
+//! The keys of a node, except those of groups, transactions and security. Names are Kafka's where Kafka has the key.
 
 use std::fmt;
 use std::sync::LazyLock;
@@ -9,6 +9,7 @@ use roles::controller::{TopicDefaults, TopicSetting};
 
 use crate::groups::GroupConfig;
 use crate::listeners::{self, Listener, UNNAMED};
+use crate::security::SecurityConfig;
 use crate::table::{INT_MAX, LONG_MAX, SHORT_MAX, narrow};
 use crate::text;
 use crate::transactions::TransactionConfig;
@@ -65,15 +66,23 @@ table! {
             list("names, separated by commas", listeners::names),
             absent "none";
 
-        /// The security protocol of each listener. Only PLAINTEXT is supported. Entries for names that are in neither
-        /// `listeners` nor `controller.listener.names` are ignored.
+        /// The security protocol of each listener. Entries for names that are in neither `listeners` nor
+        /// `controller.listener.names` are ignored.
         "listener.security.protocol.map",
             text(
-                "one or more `NAME:PLAINTEXT`, separated by commas",
+                "one or more `NAME:PROTOCOL` with `PLAINTEXT`, `SSL`, `SASL_PLAINTEXT` or `SASL_SSL`, separated by commas",
                 listeners::get_protocols,
                 |draft, text| draft.listeners.set_protocols(text)
             ),
-            absent "`PLAINTEXT` for each listener";
+            absent "the name of the listener if that is a protocol, else `PLAINTEXT`";
+
+        /// Chooses the listener that other nodes connect to by its protocol, in place of `inter.broker.listener.name`.
+        "security.inter.broker.protocol",
+            text(
+                "`PLAINTEXT`, `SSL`, `SASL_PLAINTEXT` or `SASL_SSL`",
+                |config| Some(config.security.protocol(&config.listener_name).name().into()),
+                |draft, text| draft.listeners.set_protocol_between_brokers(text)
+            );
 
         /// The address on which this node serves HTTP: `/metrics` for Prometheus, `/health` and `/ready` for probes.
         "metrics.listener" => metrics_listener: Option<Endpoint> = None,
@@ -286,6 +295,7 @@ table! {
         topic_defaults: TopicDefaults = TopicDefaults::default();
         groups: GroupConfig = GroupConfig::default();
         transactions: TransactionConfig = TransactionConfig::default();
+        security: SecurityConfig = SecurityConfig::default();
         /// The newest `metadata.version` that the node supports. The simulator lowers it to run an earlier release.
         metadata_version_max: MetadataVersion = MetadataVersion::NEWEST;
     }
@@ -293,13 +303,11 @@ table! {
 
 /// Kafka's keys that are accepted with a warning and have no effect. A name that ends with a dot is a prefix.
 pub(crate) const NO_EFFECT: &[&str] = &[
-    "allow.everyone.if.no.acl.found",
     "alter.log.dirs.replication.quota.",
     "background.threads",
     "broker.id.generation.enable",
     "config.providers",
     "config.providers.",
-    "connection.failed.authentication.delay.ms",
     "controlled.shutdown.max.retries",
     "controlled.shutdown.retry.backoff.ms",
     "controller.performance.",
@@ -308,7 +316,6 @@ pub(crate) const NO_EFFECT: &[&str] = &[
     "controller.quorum.election.backoff.max.ms",
     "controller.quorum.request.timeout.ms",
     "controller.quorum.retry.backoff.ms",
-    "controller.quota.",
     "controller.socket.timeout.ms",
     "delegation.token.",
     "delete.records.purgatory.purge.interval.requests",
@@ -341,7 +348,6 @@ pub(crate) const NO_EFFECT: &[&str] = &[
     "producer.id.expiration.check.interval.ms",
     "producer.purgatory.purge.interval.requests",
     "queued.max.requests",
-    "quota.window.",
     "remote.",
     "replica.fetch.backoff.ms",
     "replica.fetch.min.bytes",
@@ -350,12 +356,26 @@ pub(crate) const NO_EFFECT: &[&str] = &[
     "replica.socket.timeout.ms",
     "replication.quota.",
     "reserved.broker.max.id",
+    "sasl.kerberos.",
+    "sasl.login.connect.timeout.ms",
+    "sasl.login.read.timeout.ms",
+    "sasl.login.refresh.",
+    "sasl.login.retry.",
+    "sasl.oauthbearer.header.urlencode",
+    "sasl.oauthbearer.jwks.endpoint.retry.",
+    "sasl.oauthbearer.scope.claim.name",
     "server.max.startup.time.ms",
     "socket.connection.setup.",
     "socket.listen.backlog.size",
     "socket.receive.buffer.bytes",
     "socket.send.buffer.bytes",
-    "super.users",
+    "ssl.allow.dn.changes",
+    "ssl.allow.san.changes",
+    "ssl.keymanager.algorithm",
+    "ssl.protocol",
+    "ssl.provider",
+    "ssl.secure.random.implementation",
+    "ssl.trustmanager.algorithm",
     "telemetry.max.bytes",
     "unclean.leader.election.interval.ms",
     "unstable.",
@@ -399,6 +419,15 @@ impl Config {
     /// True if this node is one of the configured voters.
     pub fn is_controller(&self) -> bool {
         self.voters.iter().any(|voter| voter.id == self.node_id)
+    }
+
+    /// The address at which the other voters reach this node. One that was added to the quorum later is reached like a
+    /// broker, unless that would take other credentials than they use for controllers.
+    pub fn voter_endpoint(&self) -> Endpoint {
+        let configured = self.voters.iter().find(|voter| voter.id == self.node_id).map(|voter| voter.endpoint.clone());
+        let own = self.listeners().find(|listener| listener.name == self.controller_listener_name());
+        let secured = own.filter(|_| !self.security.protocols.is_empty()).map(|listener| listener.advertised().clone());
+        configured.or(secured).unwrap_or_else(|| self.advertised().clone())
     }
 
     /// The address at which other nodes connect to this one.

@@ -8,7 +8,7 @@ use roles::controller::{
 
 use crate::keys::{Key, Shape, Unit, keys};
 use crate::values::{Form, write};
-use crate::{Config, kafka};
+use crate::{Config, kafka, security};
 
 /// `broker config describe`.
 pub fn terminal() -> String {
@@ -37,6 +37,7 @@ pub fn markdown() -> String {
         let takes = takes(&Form::of(&key));
         let _ = writeln!(text, "| `{}` | {takes} | {} | {} |", key.name, default(&key), key.means);
     }
+    text.push_str(&security::markdown());
     text.push_str(
         "\n## Settings of topics\n\n\
          A setting of a topic has the first of these values that is set:\n\n\
@@ -68,8 +69,9 @@ pub fn markdown() -> String {
          `kafka-configs` (IncrementalAlterConfigs) changes a setting for one broker, or for all with `--broker-defaults`. A \
          broker's own value overrides the cluster's, which overrides the configuration file. This works for the defaults \
          for topics above, and for {dynamic_keys}.\n\n\
-         The following can only be set in this way; `broker reassign start --throttle` sets the throttles for a move. Any \
-         other key is refused, including `listeners`, `listener.name.*`, `metric.reporters` and `config.providers`.\n\n{}\
+         The [stores of a listener](security.md#renewing-a-certificate) can be set for one broker. The following can only be \
+         set in this way; `broker reassign start --throttle` sets the throttles for a move. Any other key is refused, \
+         including `listeners`, `metric.reporters` and `config.providers`.\n\n{}\
          \n## Settings of groups\n\n\
          Set these with `kafka-configs --entity-type groups`. They can be set before the group exists, and stay when it is \
          deleted.\n\n{}\
@@ -116,11 +118,16 @@ pub fn example() -> String {
 }
 
 /// `config` as a TOML file: the keys that differ from their defaults, and those whose default depends on others.
+/// Secrets are left out.
 pub fn render(config: &Config) -> String {
     let plain = Config::default();
     let differs = |key: &Key| key.absent.is_some() || write(key, config) != write(key, &plain);
     let line = |key: Key| write(&key, config).map(|value| format!("{} = {value}\n", key.name));
-    keys().filter(differs).filter_map(line).collect()
+    let setting = |(key, value): (&str, Option<&str>)| match value {
+        Some(value) => format!("{key} = {}\n", toml::Value::from(value)),
+        None => format!("# {key} = {}\n", model::Secret::HIDDEN),
+    };
+    keys().filter(differs).filter_map(line).chain(config.security.settings.public().map(setting)).collect()
 }
 
 /// The keys of `config` that differ from the defaults, in one line for the log.
@@ -174,6 +181,8 @@ fn sample(key: &Key) -> String {
         "metrics.listener" => "\"localhost:9404\"",
         "controller.quorum.bootstrap.servers" => "\"localhost:9092\"",
         "metadata.log.dir" => "\"/ssd/metadata\"",
+        "authorizer.class.name" => "\"org.apache.kafka.metadata.authorizer.StandardAuthorizer\"",
+        "super.users" => "\"User:admin\"",
         "broker.rack" => "\"room-a\"",
         "replica.selector.class" => "\"org.apache.kafka.common.replica.RackAwareReplicaSelector\"",
         _ => "\"\"",

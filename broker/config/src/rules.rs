@@ -69,7 +69,13 @@ const LIMITS: &[Limit] = &[
 ];
 
 /// A problem with the value of `key`, placed where that was set.
-fn about(entries: &Entries, key: &str, severity: Severity, message: String, help: impl Into<String>) -> Problem {
+pub(crate) fn about(
+    entries: &Entries,
+    key: &str,
+    severity: Severity,
+    message: String,
+    help: impl Into<String>,
+) -> Problem {
     match entries.get(key) {
         Some(entry) => entry.problem(severity, message, help),
         None => Problem { severity, ..Problem::error(message, help) },

@@ -5,20 +5,20 @@ mod environment;
 mod properties;
 mod toml_file;
 
-use model::Endpoint;
+use model::{Endpoint, Secret};
 
 pub use environment::ENVIRONMENT_PREFIX;
 
 use crate::entries::{Entries, Entry, Origin, Value};
 use crate::keys::{Draft, Key};
 use crate::problem::{self, ConfigError, File, Problem, Severity};
-use crate::{Config, kafka, rules, values};
+use crate::{Config, kafka, rules, security, values};
 
 /// A larger file is not a configuration.
 pub const FILE_BYTES_MAX: usize = 1 << 20;
 
-/// Errors never show the value of a key whose name contains one of these.
-const SECRETS: [&str; 5] = ["password", "secret", "jaas", "keystore.key", "credentials"];
+/// In `KAFKA_OPTS`, it names a JAAS file.
+const JAAS_OPTION: &str = "-Djava.security.auth.login.config=";
 
 /// Everything that a node's configuration is read from. A later field overrides an earlier one.
 #[derive(Clone, Debug, Default)]
@@ -37,7 +37,11 @@ pub struct Sources {
     pub host_name: Option<String>,
     /// Checks that the host of a listener resolves. Without it, hosts are not checked.
     pub resolve: Option<fn(&Endpoint) -> std::io::Result<()>>,
+    /// Reads the JAAS file that `KAFKA_OPTS` names. Without it, that variable is ignored.
+    pub read_file: Option<ReadFile>,
 }
+
+type ReadFile = fn(&str) -> std::io::Result<Vec<u8>>;
 
 /// A valid configuration.
 #[derive(Debug)]
@@ -67,16 +71,34 @@ impl Sources {
         self.read_flags(&mut entries, &mut problems);
 
         let mut draft = Draft::new(Config::default());
+        let security_entries = security::extract(&mut entries, &mut draft.config.security.settings, &mut problems);
+        problems.extend(self.read_jaas_file(&mut draft.config).err().map(|problem| *problem));
         problems.extend(set_keys(&mut draft, &mut entries));
         // Rules between keys would only repeat what is wrong with one of them.
         if !problems.iter().any(Problem::stops_a_node) {
             problems.extend(rules::identity(&mut draft, &entries, self));
             problems.extend(rules::limits(&draft.config, &entries));
         }
+        if !problems.iter().any(Problem::stops_a_node) {
+            problems.extend(security::check(&draft.config, &security_entries));
+        }
         if problems.iter().any(Problem::stops_a_node) {
             return Err(ConfigError::new(problems, file));
         }
         Ok(Loaded { config: draft.config, warnings: problem::warnings(&problems, &file) })
+    }
+
+    fn read_jaas_file(&self, config: &mut Config) -> Result<(), Box<Problem>> {
+        let options = self.environment.iter().filter(|(name, _)| name == "KAFKA_OPTS");
+        let path =
+            options.flat_map(|(_, value)| value.split_whitespace()).find_map(|one| one.strip_prefix(JAAS_OPTION));
+        let Some((path, read)) = path.zip(self.read_file) else { return Ok(()) };
+        let bytes = read(path).map_err(|error| format!("cannot be read: {error}"));
+        let sections = bytes.and_then(|bytes| ::security::jaas::file(&encoding::decode(&bytes)?));
+        config.security.jaas_file = sections.map_err(|why| {
+            Problem::error(format!("KAFKA_OPTS: the JAAS file {path} {why}"), "correct it, or set sasl.jaas.config")
+        })?;
+        Ok(())
     }
 
     fn read_flags(&self, entries: &mut Entries, problems: &mut Vec<Problem>) {
@@ -123,7 +145,7 @@ fn set_keys(draft: &mut Draft, entries: &mut Entries) -> Vec<Problem> {
     problems
 }
 
-fn read_file(name: &str, bytes: &[u8], problems: &mut Vec<Problem>) -> Result<(File, Entries), ConfigError> {
+pub(crate) fn read_file(name: &str, bytes: &[u8], problems: &mut Vec<Problem>) -> Result<(File, Entries), ConfigError> {
     if FILE_BYTES_MAX < bytes.len() {
         return Err(ConfigError::unreadable(name, &format!("it is larger than {FILE_BYTES_MAX} bytes")));
     }
@@ -133,7 +155,7 @@ fn read_file(name: &str, bytes: &[u8], problems: &mut Vec<Problem>) -> Result<(F
     // The properties parser accepts nearly anything, so it also finds the secrets of a TOML file with a syntax error.
     for Entry { name, origin, .. } in &as_properties {
         if let Origin::File { value, .. } = origin
-            && SECRETS.iter().any(|secret| name.to_ascii_lowercase().contains(secret))
+            && Secret::is_key(name)
         {
             file.hide(value.clone());
         }

@@ -64,17 +64,14 @@ fn usual_tuning_is_accepted_with_warnings() {
 
 #[test]
 fn a_key_that_asks_for_a_missing_protection_is_refused() {
-    for line in [
-        "ssl.client.auth=required",
-        "sasl.enabled.mechanisms=PLAIN",
-        "listener.name.external.ssl.keystore.location=/keys",
-        "listener.name.external.scram-sha-256.sasl.jaas.config=x",
-        "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-        "security.inter.broker.protocol=SASL_SSL",
-        "listeners=sasl_ssl://localhost:9092",
-        "listener.security.protocol.map=CONTROLLER:SSL\ncontroller.listener.names=CONTROLLER",
+    for (lines, words) in [
+        ("ssl.client.authh=required", "check its spelling"),
+        ("authorizer.class.name=a.B", "StandardAuthorizer"),
+        ("delegation.token.secret.key=x", "delegation tokens are not supported"),
+        ("listeners=sasl_ssl://localhost:9092", "ssl.keystore.location"),
+        ("listeners=SASL_PLAINTEXT://localhost:9092\nsasl.enabled.mechanisms=GSSAPI", "Kerberos"),
     ] {
-        refused(properties(line), &["server.properties:1:", "only PLAINTEXT is supported"]);
+        refused(properties(lines), &[words]);
     }
     refused(properties("create.topic.policy.class.name=a.B"), &["Java classes cannot be loaded"]);
     refused(properties("remote.log.storage.system.enable=true"), &["there is no tiered storage"]);

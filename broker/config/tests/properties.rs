@@ -103,7 +103,7 @@ fn a_file_that_is_not_text_is_refused() {
 #[test]
 fn an_error_shows_no_secret() {
     let toml = file("broker.toml", "ssl.key.password = \"hunter2\"\nnode.id = x\n");
-    for sources in [properties("ssl.key.password=hunter2\nsasl.jaas.config=a \\\n password=hunter2;\nnode.id=x"), toml]
+    for sources in [properties("sasl.jaas.config=a \\\n password=hunter2;\nnode.id=x\nssl.key.password=hunter2"), toml]
     {
         let report = sources.read().unwrap_err().report(false);
         assert!(report.contains("ssl.key.password") && !report.contains("hunter2"), "{report}");

@@ -91,7 +91,7 @@ fn listeners_that_contradict_are_refused() {
     );
     refuses(&format!("{two}advertised.listeners = \"C://a:1\""), &["names C, and no listener has that name", "A, B"]);
     refuses(&format!("{two}advertised.listeners = \"A://a:1,A://a:2\""), &["names A twice"]);
-    refuses(&format!("{two}listener.security.protocol.map = \"B:SSL\""), &["the listener B asks for SSL"]);
+    refuses(&format!("{two}listener.security.protocol.map = \"B:SSL\""), &["the SSL listener B needs"]);
     refuses(
         &format!("{two}listener.security.protocol.map = \"B:TLS\""),
         &["has \"TLS\", which is not a security protocol"],
@@ -160,7 +160,7 @@ fn what_tunes_kafka_alone_is_taken_and_what_nobody_would_get_is_refused() {
     let taken = "num.network.threads = 3\nsocket.send.buffer.bytes = 102400\ndelete.topic.enable = true\n";
     assert_eq!(read(taken).unwrap(), default_config());
     refuses("delete.topic.enable = false", &["delete.topic.enable can only be true"]);
-    refuses("ssl.keystore.location = \"keys\"", &["only PLAINTEXT is supported"]);
+    refuses("ssl.keystore.locaton = \"keys\"", &["check its spelling"]);
     refuses("zookeeper.connect = \"x\"", &["controller.quorum.voters"]);
     refuses("log.retention.hours = \"a day\"", &["log.retention.hours takes a whole number", "use log.retention.ms"]);
     refuses("log.retention.hours = 99999999999999", &["log.retention.hours takes a whole number"]);
@@ -216,7 +216,7 @@ fn a_value_out_of_range_is_refused_with_the_range() {
 fn a_place_that_nobody_can_listen_at_is_refused() {
     refuses("listeners = \"localhost\"", &["has no port: write host:port"]);
     refuses("listeners = \"localhost:99999\"", &["is not a port"]);
-    refuses("listeners = \"SSL://localhost:9092\"", &["asks for SSL; only PLAINTEXT is supported"]);
+    refuses("listeners = \"SSL://localhost:9092\"", &["needs listener.name.ssl.ssl.keystore.location"]);
     refuses("listeners = \"a:1,b:2\"", &["two listeners have the name PLAINTEXT", "give each a name"]);
     refuses("listeners = \"A://a:1,B://a:1\"", &["two listeners have the address a:1"]);
     refuses("listeners = \"A B://a:1\"", &["\"A B\", which is not a valid listener name"]);

@@ -19,20 +19,25 @@ mod file_range;
 mod network;
 pub mod real;
 mod task;
+mod tls;
 mod usage;
 
 pub use disk::{Disk, File, OpenFiles, Space, TooManyFiles};
 pub use file_range::FileRange;
 use std::future::Future;
+use std::sync::Arc;
 use std::time::Duration;
 
-use model::{Endpoint, Event, Planted, Time, Timestamp};
+use model::{Endpoint, Event, Planted, Time, Timestamp, TlsSettings};
 pub use network::{Connection, Listener, Reader, Writer};
 pub use task::{Elapsed, Task, on_disk, spawn, timeout};
+pub use tls::{Handshake, Tls, TlsStream};
 pub use usage::Usage;
 
 #[doc(hidden)]
 pub use model::reached;
+
+const NO_TLS: &str = "this host has no TLS: use PLAINTEXT or SASL_PLAINTEXT";
 
 /// True if this place is to do now what it may do and hardly ever does: one time in four unless it says otherwise, in a trial, and
 /// never in production. The name says what is done, as a sentence in the past tense; it is a point of coverage too.
@@ -69,6 +74,22 @@ pub trait Host: Clone + Send + Sync + 'static {
     /// # Errors
     /// `ConnectionRefused` if the machine is there and nobody listens; `NotFound` if the name is unknown.
     fn connect(&self, endpoint: &Endpoint) -> impl Future<Output = std::io::Result<Self::Connection>> + Send;
+
+    /// Reads the stores of `settings`, for [`Connection::accept_tls`] and [`Connection::connect_tls`].
+    ///
+    /// # Errors
+    /// One sentence with the file and the remedy.
+    fn load_tls(&self, _settings: &TlsSettings) -> Result<Arc<dyn Tls>, String> {
+        Err(NO_TLS.into())
+    }
+
+    /// Reads a small file that the configuration names, wherever it is: a key store, a JWKS or a token.
+    ///
+    /// # Errors
+    /// `Unsupported` if the host has no files outside its disk.
+    fn read_file(&self, _path: &str) -> std::io::Result<Vec<u8>> {
+        Err(std::io::ErrorKind::Unsupported.into())
+    }
 
     /// Monotonic time.
     fn now(&self) -> Time;

@@ -6,7 +6,7 @@ use std::io;
 use bytes::{Bytes, BytesMut};
 use model::Endpoint;
 
-use crate::FileRange;
+use crate::{FileRange, NO_TLS, Tls};
 
 /// Somebody who can be connected to. Dropping it frees the port.
 pub trait Listener: Send + Sync + 'static {
@@ -27,6 +27,28 @@ pub trait Connection: Send + 'static {
     fn peer(&self) -> String;
 
     fn split(self) -> (Self::Reader, Self::Writer);
+
+    /// Performs the server's side of a TLS handshake. Also returns the subject of the client's certificate.
+    ///
+    /// # Errors
+    /// See [`Handshake`](crate::Handshake).
+    fn accept_tls(self, _tls: &dyn Tls) -> impl Future<Output = io::Result<(Self, Option<String>)>> + Send
+    where
+        Self: Sized,
+    {
+        std::future::ready(Err(io::Error::new(io::ErrorKind::Unsupported, NO_TLS)))
+    }
+
+    /// Performs the client's side.
+    ///
+    /// # Errors
+    /// See [`Handshake`](crate::Handshake).
+    fn connect_tls(self, _tls: &dyn Tls, _server_name: &str) -> impl Future<Output = io::Result<Self>> + Send
+    where
+        Self: Sized,
+    {
+        std::future::ready(Err(io::Error::new(io::ErrorKind::Unsupported, NO_TLS)))
+    }
 }
 
 pub trait Reader: Send + 'static {

@@ -8,12 +8,14 @@
 //!  cold.rs        what must be read before it is sent  file_system.rs   where syncfs can replace many syncs
 //!  open_files.rs  how many there may be              usage.rs         memory, files and time of this process
 //!  witness.rs     what the broker says of itself, for logs    entropy.rs  random numbers
+//!  encrypted.rs   the halves of a TLS connection
 //! ```
 
 #[cfg(target_os = "linux")]
 mod cold;
 mod disk;
 mod disk_threads;
+mod encrypted;
 mod entropy;
 mod file_system;
 mod network;
@@ -23,12 +25,12 @@ mod usage;
 mod witness;
 
 use std::future::Future;
-use std::io;
+use std::io::{self, Read};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
-use model::{Endpoint, Event, Planted, Time, Timestamp};
+use model::{Endpoint, Event, Planted, Time, Timestamp, TlsSettings};
 use tokio::runtime::Handle;
 
 pub use disk::{RealDisk, RealFile};
@@ -37,9 +39,13 @@ pub use network::{RealConnection, RealListener, RealReader, RealWriter};
 pub(crate) use self::disk_threads::DiskThreads;
 use self::witness::TopicNames;
 pub use crate::file_range::FileRange;
-use crate::{Host, Usage};
+use crate::{Host, NO_TLS, Tls, Usage};
+
+/// Far more than a trust store with every public authority.
+const FILE_BYTES_MAX: u64 = 8 << 20;
 
 type Hook = Arc<dyn Fn(&Event) + Send + Sync>;
+type LoadTls = fn(&TlsSettings) -> Result<Arc<dyn Tls>, String>;
 
 /// This machine, with its files below one root directory.
 #[derive(Clone)]
@@ -51,6 +57,7 @@ pub struct RealHost {
     topics: Arc<TopicNames>,
     hook: Option<Hook>,
     log_filter: fn(&str),
+    load_tls: LoadTls,
 }
 
 impl RealHost {
@@ -81,6 +88,7 @@ impl RealHost {
             topics: Arc::default(),
             hook: None,
             log_filter: |_| {},
+            load_tls: |_| Err(NO_TLS.into()),
         })
     }
 
@@ -95,6 +103,27 @@ impl RealHost {
     pub fn with_log_filter(self, set: fn(&str)) -> RealHost {
         RealHost { log_filter: set, ..self }
     }
+
+    /// Gives it TLS. Pass `tls::load`.
+    #[must_use]
+    pub fn with_tls(self, load_tls: LoadTls) -> RealHost {
+        RealHost { load_tls, ..self }
+    }
+}
+
+/// See [`Host::read_file`].
+///
+/// # Errors
+/// Also if it is too large, or not a regular file: opening a pipe could block for ever.
+#[allow(clippy::disallowed_methods, reason = "the Host is where files are read")]
+pub fn read_file(path: &str) -> io::Result<Vec<u8>> {
+    let metadata = std::fs::metadata(path)?;
+    if !metadata.is_file() || FILE_BYTES_MAX < metadata.len() {
+        return Err(io::Error::other(format!("it is not a regular file of at most {FILE_BYTES_MAX} bytes")));
+    }
+    let mut bytes = Vec::new();
+    std::fs::File::open(path)?.take(FILE_BYTES_MAX).read_to_end(&mut bytes)?;
+    Ok(bytes)
 }
 
 impl Host for RealHost {
@@ -112,6 +141,14 @@ impl Host for RealHost {
 
     fn connect(&self, endpoint: &Endpoint) -> impl Future<Output = io::Result<RealConnection>> + Send {
         RealConnection::open(endpoint.clone())
+    }
+
+    fn load_tls(&self, settings: &TlsSettings) -> Result<Arc<dyn Tls>, String> {
+        (self.load_tls)(settings)
+    }
+
+    fn read_file(&self, path: &str) -> io::Result<Vec<u8>> {
+        read_file(path)
     }
 
     fn set_log_filter(&self, directives: &str) {

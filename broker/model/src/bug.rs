@@ -417,6 +417,36 @@ bugs! {
     JournalNameUnsynced = "journal-name-unsynced", had: "LevelDB, SQLite, Git and others (Pillai et al., OSDI 2014)", breaks: "a power loss removes the whole journal";
     /// A segment gets journal entries before its marker is synced.
     JournalMarkerUnsynced = "journal-marker-unsynced", had: "raft-engine, whose records could precede their file's header (raft-engine#219)", breaks: "after a power loss, a start ignores entries with acknowledged records";
+    /// PLAIN checks that the user exists, and does not compare the password.
+    PlainPasswordUnchecked = "plain-password-unchecked", had: "Tansu (nisshi#695)", breaks: "anyone who knows a user name logs in";
+    /// A SCRAM exchange that has ended counts as successful, whatever the client's proof was.
+    ScramProofUnchecked = "scram-proof-unchecked", had: "Tansu (nisshi#694)", breaks: "anyone who knows a user name logs in";
+    /// After a SaslHandshake, a connection that sends another request is served without a login.
+    ServedDuringLogin = "served-during-login", had: "prevented by serving only SASL requests until the login has ended", breaks: "anyone can read the metadata of the cluster";
+    /// A connection is still served after its session has expired.
+    ExpiredLoginServed = "expired-login-served", had: "Kafka before 3.3, for a token that had just expired (KAFKA-13848)", breaks: "a deleted user or an expired token keeps its access";
+    /// A connection renews its session with the credentials of another user.
+    ReauthenticationAsAnother = "reauthentication-as-another", had: "prevented by comparing the principals (KIP-368)", breaks: "any valid user keeps the session of a deleted one alive";
+    /// Of the prefixed ACLs that match a name, only those with the longest prefix count.
+    PrefixHidesPrefix = "prefix-hides-prefix", had: "Kafka 3.2 and 3.3 (KAFKA-14265)", breaks: "a shorter prefix neither allows nor denies";
+    /// Prefixed ACLs are looked up among those of topics, whatever the resource is.
+    TopicPrefixOpensGroups = "topic-prefix-opens-groups", had: "Redpanda (redpanda#1582)", breaks: "an ACL for topics also applies to groups";
+    /// The most exact ACL decides, even if a wider one denies.
+    ExactAllowBeatsDeny = "exact-allow-beats-deny", had: "prevented by giving every denial priority (KIP-11)", breaks: "a denial for a prefix or for all users has exceptions";
+    /// A broker that has restarted serves clients before it has caught up with the metadata.
+    ServedBeforeAclsLoad = "served-before-acls-load", had: "Kafka 3.2 (KAFKA-13649)", breaks: "revoked ACLs and deleted users count again for a moment";
+    /// The partitions of a fetch session are authorized only in the request that creates it.
+    SessionKeepsAccess = "session-keeps-access", had: "prevented by authorizing every fetch", breaks: "a consumer reads on after its ACL was deleted";
+    /// A Metadata request for all topics is not filtered by ACLs.
+    HiddenTopicsListed = "hidden-topics-listed", had: "prevented by filtering each listing by Describe", breaks: "every user sees the names of all topics";
+    /// A snapshot of the metadata lacks the ACLs.
+    SnapshotForgetsAcls = "snapshot-forgets-acls", had: "Kafka 4.2 loses SCRAM users in a similar way when it replays its log", breaks: "a node that starts from a snapshot decides differently from the others";
+    /// The controller reports ACLs as deleted, and writes no record.
+    AclDeletionAnsweredOnly = "acl-deletion-answered-only", had: "a bug of omission", breaks: "a revoked ACL goes on allowing";
+    /// A client keeps its last quota after that has been removed.
+    RemovedQuotaThrottles = "removed-quota-throttles", had: "Kafka before 2.4.1 (KAFKA-9658)", breaks: "the client is throttled for ever";
+    /// A broker reports a throttle time, and serves the next request at once.
+    ThrottleOnlyReported = "throttle-only-reported", had: "prevented by muting the connection (KIP-219)", breaks: "a client that ignores the throttle time has no quota";
 }
 
 /// The bugs that are planted in one host.

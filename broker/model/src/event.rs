@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     BrokerEpoch, BrokerId, LeaderEpoch, MetadataVersion, MetadataVersions, Offset, PartitionEpoch, PartitionId,
-    ProducerId, Timestamp, TopicId,
+    ProducerId, SecurityChange, Timestamp, TopicId,
 };
 
 /// Why a transaction coordinator takes an epoch away from a producer.
@@ -531,5 +531,10 @@ pub enum Event {
         partition: PartitionId,
         sent: u32,
         crc: u32,
+    },
+    /// This node has applied the metadata record at `offset`, which changes an ACL, a user or a quota.
+    SecurityChanged {
+        offset: Offset,
+        change: Box<SecurityChange>,
     },
 }

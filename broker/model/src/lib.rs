@@ -3,9 +3,11 @@
 //! Absent from here: sockets, files, clocks, tasks, wire formats other than the record batch header, and decisions.
 
 mod aborted;
+mod acl;
 mod batch;
 mod bug;
 pub mod coverage;
+mod credentials;
 mod endpoint;
 mod epochs;
 mod event;
@@ -13,9 +15,12 @@ mod ids;
 mod marker;
 mod metadata_version;
 mod producers;
+mod quota;
+mod security_change;
 mod time;
 mod transactions;
 
+pub use acl::{Acl, AclFilter, AclOperation, PatternFilter, PatternType, Permission, ResourceType};
 pub use batch::{
     BATCH_CHECKSUM_FROM, BATCH_HEADER_LENGTH, BatchError, BatchHeader, batch_checksum, batches, mark_control,
     mark_transactional, patch_append_time, patch_batch, patch_max_timestamp, stamp_batch,
@@ -23,6 +28,7 @@ pub use batch::{
 #[doc(hidden)]
 pub use bug::OWN_BUGS;
 pub use bug::{Bug, OwnBug, Planted};
+pub use credentials::{ClientAuth, ScramCredential, ScramMechanism, Secret, Store, TlsSettings};
 pub use endpoint::Endpoint;
 pub use epochs::{EpochStart, Epochs};
 pub use event::{Event, FatalError, FenceReason, KeySent, LogStartReason};
@@ -35,5 +41,7 @@ pub use metadata_version::{MetadataVersion, MetadataVersions};
 pub use producers::{
     Admission, PRODUCER_BATCHES_KEPT, Producer, ProducerBatch, ProducerStamp, Producers, SequenceError, sequence_after,
 };
+pub use quota::{EntityName, QuotaEntity, QuotaKey, Rate};
+pub use security_change::SecurityChange;
 pub use time::{Time, Timestamp};
 pub use transactions::{Ended, LastMarker, Open, Transactions};

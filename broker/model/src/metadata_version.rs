@@ -5,6 +5,7 @@
 //! 2  who votes is changed by records, and voters are told apart by their disks (KIP-853);
 //!    a partition that nobody leads remembers who led it last (KIP-966)
 //! 3  a log directory may have a journal, which earlier releases would not replay
+//! 4  ACLs, SCRAM credentials, quotas and dynamic TLS settings; forwarded requests carry their principal
 //! ```
 //! A cluster is at one level: the finalized one, a record of its own. Nothing newer is written, or asked of a node, before an operator has
 //! raised it; and it is raised only when every node knows the next one. So nodes may be replaced one at a time by those of the next
@@ -27,8 +28,10 @@ impl MetadataVersion {
     pub const OLDEST: MetadataVersion = MetadataVersion(1);
     /// The first whose records may say who votes.
     pub const VOTERS: MetadataVersion = MetadataVersion(2);
+    /// The first with ACLs, users and quotas.
+    pub const SECURITY: MetadataVersion = MetadataVersion(4);
     /// What this program knows.
-    pub const NEWEST: MetadataVersion = MetadataVersion(3);
+    pub const NEWEST: MetadataVersion = MetadataVersion(4);
 
     /// Records may say who votes, and requests of the quorum which disk speaks (KIP-853).
     pub fn has_voters(self) -> bool {
@@ -43,6 +46,11 @@ impl MetadataVersion {
     /// Acknowledged records may be durable in the journal only.
     pub fn has_journal(self) -> bool {
         MetadataVersion(3) <= self
+    }
+
+    /// Records may have ACLs, users and quotas, and the controller serves Envelope.
+    pub fn has_security(self) -> bool {
+        MetadataVersion::SECURITY <= self
     }
 }
 

@@ -1,7 +1,9 @@
 //! The table of APIs, from which the enums of requests and responses, ApiVersions, the server's dispatcher and the table
-//! in docs/clients.md are generated. To add an API, add its row and implement the server's `Handler` for its request.
+//! in docs/clients.md are generated. To add an API, add its row, and implement the server's `Handler` and `Guarded` for
+//! its request.
 
 use model::MetadataVersion;
+pub use model::{AclOperation as Operation, ResourceType as Resource};
 
 use crate::messages::ApiKey;
 
@@ -14,9 +16,9 @@ macro_rules! for_each_api {
     ($callback:ident) => {
         $callback! {
             Produce(ProduceRequest) 3..=13, Broker, Overlapping, [Write Topic, Write TransactionalId];
-            Fetch(FetchRequest) 4..=18, All, Exclusive, [Read Topic];
+            Fetch(FetchRequest) 4..=18, All, Exclusive, [Read Topic, ClusterAction Cluster];
             ListOffsets(ListOffsetsRequest) 1..=11, Broker, Exclusive, [Describe Topic];
-            Metadata(MetadataRequest) 0..=13, All, Query, [Describe Topic];
+            Metadata(MetadataRequest) 0..=13, All, Query, [Describe Topic, Create Topic, Create Cluster, Describe Cluster];
             OffsetCommit(OffsetCommitRequest) 2..=10, Broker, Overlapping, [Read Group, Read Topic];
             OffsetFetch(OffsetFetchRequest) 1..=10, Broker, Query, [Describe Group, Describe Topic];
             FindCoordinator(FindCoordinatorRequest) 0..=6, All, Exclusive, [Describe Group, Describe TransactionalId];
@@ -25,51 +27,60 @@ macro_rules! for_each_api {
             LeaveGroup(LeaveGroupRequest) 0..=5, Broker, Exclusive, [Read Group];
             SyncGroup(SyncGroupRequest) 0..=5, Broker, Exclusive, [Read Group];
             DescribeGroups(DescribeGroupsRequest) 0..=6, Broker, Query, [Describe Group];
-            ListGroups(ListGroupsRequest) 0..=5, All, Query, [Describe Group];
+            ListGroups(ListGroupsRequest) 0..=5, All, Query, [Describe Group, Describe Cluster];
+            SaslHandshake(SaslHandshakeRequest) 0..=1, All, Exclusive, [];
             ApiVersions(ApiVersionsRequest) 0..=4, All, Exclusive, [];
-            CreateTopics(CreateTopicsRequest) 2..=7, All, Exclusive, [Create Topic];
-            DeleteTopics(DeleteTopicsRequest) 1..=6, All, Exclusive, [Delete Topic];
+            CreateTopics(CreateTopicsRequest) 2..=7, All, Exclusive, [Create Topic, Create Cluster, DescribeConfigs Topic];
+            DeleteTopics(DeleteTopicsRequest) 1..=6, All, Exclusive, [Delete Topic, Delete Cluster, Describe Topic];
             DeleteRecords(DeleteRecordsRequest) 0..=2, Broker, Exclusive, [Delete Topic];
             // 6 is not stable in Kafka (KIP-939).
-            InitProducerId(InitProducerIdRequest) 0..=5, All, Exclusive, [Write Topic, Write TransactionalId];
-            OffsetForLeaderEpoch(OffsetForLeaderEpochRequest) 2..=4, Broker, Exclusive, [Describe Topic];
+            InitProducerId(InitProducerIdRequest) 0..=5, All, Exclusive,
+                [Write TransactionalId, IdempotentWrite Cluster, Write Topic];
+            OffsetForLeaderEpoch(OffsetForLeaderEpochRequest) 2..=4, Broker, Exclusive,
+                [Describe Topic, ClusterAction Cluster];
             AddPartitionsToTxn(AddPartitionsToTxnRequest) 0..=5, Broker, Exclusive,
-                [Write TransactionalId, Write Topic];
+                [Write TransactionalId, Write Topic, ClusterAction Cluster];
             AddOffsetsToTxn(AddOffsetsToTxnRequest) 0..=4, Broker, Exclusive, [Write TransactionalId, Read Group];
             EndTxn(EndTxnRequest) 0..=5, Broker, Exclusive, [Write TransactionalId];
-            WriteTxnMarkers(WriteTxnMarkersRequest) 1..=2, Broker, Exclusive, [Alter Cluster];
+            WriteTxnMarkers(WriteTxnMarkersRequest) 1..=2, Broker, Exclusive, [ClusterAction Cluster, Alter Cluster];
             TxnOffsetCommit(TxnOffsetCommitRequest) 0..=5, Broker, Exclusive,
                 [Write TransactionalId, Read Group, Read Topic];
             DescribeAcls(DescribeAclsRequest) 1..=3, All, Query, [Describe Cluster];
             CreateAcls(CreateAclsRequest) 1..=3, All, Exclusive, [Alter Cluster];
             DeleteAcls(DeleteAclsRequest) 1..=3, All, Exclusive, [Alter Cluster];
             DescribeConfigs(DescribeConfigsRequest) 1..=4, All, Query,
-                [DescribeConfigs Topic, DescribeConfigs Cluster];
-            AlterConfigs(AlterConfigsRequest) 0..=2, All, Exclusive, [AlterConfigs Topic, AlterConfigs Cluster];
+                [DescribeConfigs Topic, DescribeConfigs Group, DescribeConfigs Cluster];
+            AlterConfigs(AlterConfigsRequest) 0..=2, All, Exclusive,
+                [AlterConfigs Topic, AlterConfigs Group, AlterConfigs Cluster];
             DescribeLogDirs(DescribeLogDirsRequest) 1..=4, All, Query, [Describe Cluster];
+            SaslAuthenticate(SaslAuthenticateRequest) 0..=2, All, Exclusive, [];
             CreatePartitions(CreatePartitionsRequest) 0..=3, All, Exclusive, [Alter Topic];
             DeleteGroups(DeleteGroupsRequest) 0..=2, Broker, Exclusive, [Delete Group];
             ElectLeaders(ElectLeadersRequest) 0..=2, All, Exclusive, [Alter Cluster];
             IncrementalAlterConfigs(IncrementalAlterConfigsRequest) 0..=1, All, Exclusive,
-                [AlterConfigs Topic, AlterConfigs Cluster];
+                [AlterConfigs Topic, AlterConfigs Group, AlterConfigs Cluster];
             AlterPartitionReassignments(AlterPartitionReassignmentsRequest) 0..=1, All, Exclusive, [Alter Cluster];
             ListPartitionReassignments(ListPartitionReassignmentsRequest) 0..=0, All, Query, [Describe Cluster];
             OffsetDelete(OffsetDeleteRequest) 0..=0, Broker, Exclusive, [Delete Group, Read Topic];
             DescribeClientQuotas(DescribeClientQuotasRequest) 0..=1, All, Query, [DescribeConfigs Cluster];
+            AlterClientQuotas(AlterClientQuotasRequest) 0..=1, All, Exclusive, [AlterConfigs Cluster];
             DescribeUserScramCredentials(DescribeUserScramCredentialsRequest) 0..=0, All, Query, [Describe Cluster];
+            AlterUserScramCredentials(AlterUserScramCredentialsRequest) 0..=0, All, Exclusive, [Alter Cluster];
             Vote(VoteRequest) 0..=2, Controller, Exclusive, [ClusterAction Cluster];
             BeginQuorumEpoch(BeginQuorumEpochRequest) 0..=1, Controller, Exclusive, [ClusterAction Cluster];
             EndQuorumEpoch(EndQuorumEpochRequest) 0..=1, Controller, Exclusive, [ClusterAction Cluster];
             DescribeQuorum(DescribeQuorumRequest) 0..=2, All, Exclusive, [Describe Cluster];
             AlterPartition(AlterPartitionRequest) 2..=3, Controller, Exclusive, [ClusterAction Cluster];
             UpdateFeatures(UpdateFeaturesRequest) 0..=2, All, Exclusive, [Alter Cluster];
+            Envelope(EnvelopeRequest) 0..=0, Controller, Exclusive, [ClusterAction Cluster];
             FetchSnapshot(FetchSnapshotRequest) 0..=1, Controller, Exclusive, [ClusterAction Cluster];
-            DescribeCluster(DescribeClusterRequest) 0..=2, All, Exclusive, [];
+            DescribeCluster(DescribeClusterRequest) 0..=2, All, Exclusive, [Describe Cluster];
             DescribeProducers(DescribeProducersRequest) 0..=0, Broker, Query, [Read Topic];
             BrokerRegistration(BrokerRegistrationRequest) 0..=4, Controller, Exclusive, [ClusterAction Cluster];
             BrokerHeartbeat(BrokerHeartbeatRequest) 0..=1, Controller, Exclusive, [ClusterAction Cluster];
             UnregisterBroker(UnregisterBrokerRequest) 0..=0, All, Exclusive, [Alter Cluster];
-            DescribeTransactions(DescribeTransactionsRequest) 0..=0, Broker, Query, [Describe TransactionalId];
+            DescribeTransactions(DescribeTransactionsRequest) 0..=0, Broker, Query,
+                [Describe TransactionalId, Describe Topic];
             ListTransactions(ListTransactionsRequest) 0..=2, All, Query, [Describe TransactionalId];
             AllocateProducerIds(AllocateProducerIdsRequest) 0..=0, Controller, Exclusive, [ClusterAction Cluster];
             ConsumerGroupHeartbeat(ConsumerGroupHeartbeatRequest) 0..=1, Broker, Exclusive,
@@ -95,8 +106,8 @@ pub struct Api {
     pub max: i16,
     pub listeners: Listeners,
     pub processing: Processing,
-    /// What Kafka's authorizer requires of a client for each resource of these types that the request names. Not
-    /// enforced: the broker has no authorizer.
+    /// What the authorizer checks. The first operation of a resource type is required for each resource that the request
+    /// names; further ones are alternatives, or apply to some requests only.
     pub permissions: &'static [(Operation, Resource)],
 }
 
@@ -120,29 +131,6 @@ pub enum Processing {
     Query,
     /// The next request of the same API may start while this one waits for its commit, so that they share a sync.
     Overlapping,
-}
-
-/// The operations of Kafka's ACLs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Operation {
-    Read,
-    Write,
-    Create,
-    Delete,
-    Alter,
-    Describe,
-    ClusterAction,
-    DescribeConfigs,
-    AlterConfigs,
-}
-
-/// The resource types of Kafka's ACLs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Resource {
-    Topic,
-    Group,
-    Cluster,
-    TransactionalId,
 }
 
 macro_rules! supported {
@@ -174,6 +162,7 @@ impl Api {
             ApiKey::AddRaftVoter | ApiKey::RemoveRaftVoter | ApiKey::UpdateRaftVoter => {
                 newest.has_voters().then_some(self.max)
             }
+            ApiKey::Envelope => newest.has_security().then_some(self.max),
             // Later versions carry the directory ids of voters and the endpoints of leaders (KIP-853).
             ApiKey::Fetch if !newest.has_voters() => Some(16),
             ApiKey::FetchSnapshot | ApiKey::BeginQuorumEpoch | ApiKey::EndQuorumEpoch if !newest.has_voters() => {

@@ -15,6 +15,7 @@ mod apis;
 mod bounded;
 mod call;
 pub mod consumer_protocol;
+pub mod envelope;
 mod errors;
 mod fetch_parts;
 mod fetch_plain;
@@ -27,6 +28,7 @@ pub mod records;
 mod request;
 mod request_message;
 mod response;
+mod throttle_time;
 pub mod txn_markers;
 
 pub use api_versions::{api_versions_response, refuse_api_versions};

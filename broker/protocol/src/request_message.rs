@@ -8,9 +8,12 @@ use crate::messages::*;
 use crate::response::Response;
 
 /// A request type, with its API key and its response type.
-pub trait RequestMessage: Request + 'static {
+pub trait RequestMessage: Request + Clone + Send + Sync + 'static {
     /// Wraps a response to this request in the enum of all responses.
     fn wrap(response: Self::Response) -> Response;
+
+    /// The reverse; none for the response to another API.
+    fn unwrap(response: &mut Response) -> Option<&mut Self::Response>;
 
     /// Encodes the request with a faster, hand-written codec. False if there is none for it.
     #[doc(hidden)]
@@ -43,6 +46,10 @@ macro_rules! request_messages {
         $(impl RequestMessage for $request {
             fn wrap(response: Self::Response) -> Response {
                 Response::$name(response)
+            }
+
+            fn unwrap(response: &mut Response) -> Option<&mut Self::Response> {
+                if let Response::$name(response) = response { Some(response) } else { None }
             }
 
             plain_codec!($name);

@@ -65,3 +65,10 @@ pub const GROUP_BYTES_MAX: usize = 32 << 20;
 
 /// The shortest time between two looks for static members that miss a rebalance: their rebalance timeout may be zero.
 pub const GROUP_REBALANCE_RETRY_MIN: Duration = Duration::from_millis(100);
+
+/// ACLs, credentials or quotas that one request may change, as in Kafka, and their bytes: they are written as one batch.
+pub const SECURITY_CHANGES_AT_ONCE_MAX: usize = 10_000;
+pub const SECURITY_BYTES_AT_ONCE_MAX: usize = 4 << 20;
+
+/// ACLs of a cluster, and likewise credentials and quotas of each kind. Every node has them in memory.
+pub const SECURITY_ENTRIES_MAX: usize = 1_000_000;

@@ -8,8 +8,12 @@ use regex_lite::Regex;
 /// A module may name only those before it.
 const LAYERS: &[&str] = &[
     "topic_settings",
+    "warning",
     "failure",
     "counters",
+    "audit",
+    "quotas",
+    "authentication",
     "memory",
     "disks",
     "cluster",

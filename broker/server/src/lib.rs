@@ -9,11 +9,14 @@
 //!  replication   partitions, followers' fetches, retention and compaction
 //!  cluster       the metadata quorum, connections to other nodes
 //!  disks         log directories and free space
+//!  authentication, audit, quotas   certificates and SASL settings, the audit log, clients' usage
 //! ```
 //! A module imports only from those below it; a test holds that. [`run`] is a whole node, in production and in the
 //! simulator: only its `Host` differs, and nothing here reaches the machine in any other way.
 
 mod api;
+mod audit;
+mod authentication;
 mod cluster;
 mod coordinator;
 mod counters;
@@ -27,13 +30,16 @@ mod metrics;
 mod network;
 mod node;
 pub mod offline;
+mod quotas;
 mod replication;
 mod topic_settings;
+mod warning;
 
 use std::time::Duration;
 
 pub use config::groups::GroupConfig;
 pub use config::listeners::{Listener, ListenerKeys, ListenerProblem};
+pub use config::security::SecurityConfig;
 pub use config::transactions::TransactionConfig;
 pub use config::{Config, FlushPolicy, LogFormat, LogLevel, ReplicaSelector, Voter};
 
@@ -45,9 +51,16 @@ pub mod keys {
 
     pub use config::keys::{Draft, Key, Roles, Shape, keys};
 }
+
+/// Kafka's authorizer, to explain a decision outside a node.
+pub mod acls {
+    pub use roles::controller::{Acls, Action, Authorizer, Verdict};
+}
+
 pub use coordinator::{GROUPS_TOPIC, TRANSACTIONS_TOPIC, partition_of_group};
 pub use disks::data_directory::DataDirectoryError;
 pub use node::{StartError, run};
+pub use security::{Mechanism, Protocol};
 
 /// A delay that the simulator injects: longer than a round trip, shorter than any timeout.
 const LATE: Duration = Duration::from_millis(300);

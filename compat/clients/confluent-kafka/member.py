@@ -1,15 +1,24 @@
 """A member of a group, with confluent-kafka. What it is asked and what it says is written down in ../../clients.py."""
 
 import json
+import os
 import signal
 import sys
 import threading
+import time
 
 from confluent_kafka import Consumer, KafkaException, TopicPartition, __version__
 
 
 def say(what: str, value: object) -> None:
     print(json.dumps({what: value}), flush=True)
+
+
+def security() -> dict[str, object]:
+    settings: dict[str, object] = dict(json.loads(os.environ.get("LIBRDKAFKA_SETTINGS", "{}")))
+    if settings.get("sasl.mechanism") == "OAUTHBEARER":
+        settings["oauth_cb"] = lambda _: (os.environ["SASL_PASSWORD"], time.time() + 600)
+    return settings
 
 
 def main() -> None:
@@ -26,6 +35,7 @@ def main() -> None:
             "group.protocol": protocol,
             "auto.offset.reset": "earliest",
             "enable.auto.commit": False,
+            **security(),
             **(classic if protocol == "classic" else {}),
             **({"group.instance.id": instance[0]} if instance else {}),
         }

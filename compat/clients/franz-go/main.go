@@ -66,7 +66,7 @@ func main() {
 	if len(os.Args) > 5 {
 		options = append(options, kgo.InstanceID(os.Args[5]))
 	}
-	client, err := kgo.NewClient(options...)
+	client, err := kgo.NewClient(append(options, security()...)...)
 	if err != nil {
 		log.Fatal(err)
 	}

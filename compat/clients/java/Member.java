@@ -1,3 +1,4 @@
+import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -11,6 +12,7 @@ import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.utils.AppInfoParser;
+import org.apache.kafka.common.utils.Utils;
 
 /** A member of a group, with Kafka's Java client. What it is asked and what it says is written down in ../../clients.py. */
 public class Member implements ConsumerRebalanceListener {
@@ -32,8 +34,11 @@ public class Member implements ConsumerRebalanceListener {
     System.out.println("{\"" + what + "\": " + json + "}");
   }
 
-  public static void main(String[] arguments) {
+  public static void main(String[] arguments) throws IOException {
     Map<String, Object> settings = new HashMap<>();
+    if (System.getenv("JAVA_PROPERTIES") != null) {
+      settings.putAll(Utils.propsToMap(Utils.loadProps(System.getenv("JAVA_PROPERTIES"))));
+    }
     settings.put("bootstrap.servers", arguments[0]);
     settings.put("group.id", arguments[1]);
     settings.put("group.protocol", arguments[3]);

@@ -61,6 +61,7 @@ func main() {
 
 	reader := kafka.NewReader(kafka.ReaderConfig{
 		Brokers:           strings.Split(bootstrap, ","),
+		Dialer:            dialer(),
 		GroupID:           group,
 		Topic:             topic,
 		StartOffset:       kafka.FirstOffset,

@@ -2,12 +2,14 @@
 
 import json
 import logging
+import os
 import signal
 import sys
 import threading
 
 from kafka import ConsumerRebalanceListener, KafkaConsumer, TopicPartition, __version__
 from kafka.errors import KafkaError
+from kafka.net.sasl.oauth import AbstractTokenProvider
 
 
 def say(what: str, value: object) -> None:
@@ -20,6 +22,26 @@ class Told(ConsumerRebalanceListener):  # type: ignore[misc]
 
     def on_partitions_revoked(self, revoked: list[TopicPartition]) -> None:
         say("revoked", [each.partition for each in revoked])
+
+
+class Token(AbstractTokenProvider):  # type: ignore[misc]
+    def token(self) -> str:
+        return os.environ["SASL_PASSWORD"]
+
+
+def security() -> dict[str, object]:
+    mechanism = os.environ.get("SASL_MECHANISM")
+    settings = {
+        "security_protocol": "SASL_SSL" if mechanism else "SSL",
+        "ssl_cafile": os.environ.get("TLS_CA"),
+        "ssl_certfile": os.environ.get("TLS_KEYSTORE"),
+        "ssl_keyfile": os.environ.get("TLS_KEYSTORE"),
+        "sasl_mechanism": mechanism,
+        "sasl_plain_username": os.environ.get("SASL_USER"),
+        "sasl_plain_password": os.environ.get("SASL_PASSWORD"),
+        "sasl_oauth_token_provider": Token(),
+    }
+    return {key: value for key, value in settings.items() if value and "TLS_CA" in os.environ}
 
 
 def main() -> None:
@@ -36,6 +58,7 @@ def main() -> None:
         enable_auto_commit=False,
         session_timeout_ms=30000,
         heartbeat_interval_ms=500,
+        **security(),
     )
     consumer.subscribe([topic], listener=Told())
     while not is_over.is_set():

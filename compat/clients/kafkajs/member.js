@@ -1,15 +1,26 @@
 // A member of a group, with kafkajs. What it is asked and what it says is written down in ../../clients.py.
+const { readFileSync } = require('node:fs')
 const { Kafka, logLevel } = require('kafkajs')
 const { version } = require('kafkajs/package.json')
 
 const [bootstrap, groupId, topic] = process.argv.slice(2)
 const say = (line) => console.log(JSON.stringify(line))
 
+function security() {
+  const { TLS_CA, TLS_KEYSTORE, SASL_MECHANISM, SASL_USER: username, SASL_PASSWORD: password } = process.env
+  const own = TLS_KEYSTORE && readFileSync(TLS_KEYSTORE)
+  const oauthBearerProvider = async () => ({ value: password })
+  return {
+    ssl: TLS_CA && { ca: readFileSync(TLS_CA), key: own, cert: own },
+    sasl: SASL_MECHANISM && { mechanism: SASL_MECHANISM.toLowerCase(), username, password, oauthBearerProvider },
+  }
+}
+
 async function main() {
   say({ version })
   // Warnings go to stderr; what is less than that would be among the lines. By itself it waits up to half a minute before it tries a broker again.
   const retry = { initialRetryTime: 100, maxRetryTime: 1000 }
-  const kafka = new Kafka({ brokers: bootstrap.split(','), logLevel: logLevel.WARN, retry })
+  const kafka = new Kafka({ brokers: bootstrap.split(','), logLevel: logLevel.WARN, retry, ...security() })
   const consumer = kafka.consumer({ groupId, sessionTimeout: 10000, heartbeatInterval: 500, maxWaitTimeInMs: 500 })
   let mine = []
   consumer.on(consumer.events.GROUP_JOIN, ({ payload }) => {

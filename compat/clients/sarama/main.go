@@ -74,6 +74,7 @@ func main() {
 
 	sarama.Logger = log.New(os.Stderr, "", log.LstdFlags)
 	config := sarama.NewConfig()
+	secure(config)
 	config.Consumer.Offsets.Initial = sarama.OffsetOldest
 	config.Consumer.Offsets.AutoCommit.Enable = false
 	config.Consumer.Group.Session.Timeout = 30 * time.Second

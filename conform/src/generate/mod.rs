@@ -3,6 +3,7 @@
 //! ```text
 //! draft      the program so far, what it has probably created, and random choices
 //! mutate     one field stale, empty, oversized or duplicated
+//! users      ACLs, and a user who sends some of the requests
 //! topics, records, producers, offsets, classic_groups, consumer_groups, configs, cluster      the episodes
 //! ```
 //! No timeout in a request expires while a program runs, except a fetch's short wait.
@@ -17,6 +18,7 @@ mod offsets;
 mod producers;
 mod records;
 mod topics;
+mod users;
 
 use std::fmt;
 use std::str::FromStr;
@@ -37,6 +39,8 @@ pub struct Options {
     pub themes: Vec<Theme>,
     /// Whether programs may change the cluster itself, and use names that are not theirs.
     pub is_disposable: bool,
+    /// Whether the clusters have logins and an authorizer.
+    pub has_users: bool,
 }
 
 /// Which APIs a program mostly uses.
@@ -61,7 +65,12 @@ type Episode = (u32, fn(&mut Draft));
 impl Options {
     /// Every theme.
     pub fn new(versions: Versions) -> Options {
-        Options { versions, themes: Theme::NAMES.iter().map(|(theme, _)| *theme).collect(), is_disposable: false }
+        Options {
+            versions,
+            themes: Theme::NAMES.iter().map(|(theme, _)| *theme).collect(),
+            is_disposable: false,
+            has_users: false,
+        }
     }
 }
 
@@ -97,7 +106,8 @@ pub fn programs(options: Options) -> impl Strategy<Value = Program> {
         }
         // Shows what the episodes have left.
         theme.inspections().iter().for_each(|inspect| inspect(&mut draft));
-        draft.finish()
+        let program = draft.finish();
+        if options.has_users { users::add(&mut Draft::new(&options, !seed), &program) } else { program }
     })
 }
 

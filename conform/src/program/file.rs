@@ -45,6 +45,8 @@ struct Line {
     version: i16,
     #[serde(skip_serializing_if = "Option::is_none")]
     actor: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    user: Option<String>,
     #[serde(default = "usual_client_id", skip_serializing_if = "is_usual_client_id")]
     client_id: Value,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -73,6 +75,7 @@ impl Case {
                 api: step.api.name.to_owned(),
                 version: step.version,
                 actor: step.actor.clone(),
+                user: step.user.clone(),
                 client_id: step.client_id.clone(),
                 pipelined: step.is_pipelined,
                 request: step.request.clone(),
@@ -113,10 +116,13 @@ fn read_line(text: &str, cases: &mut Vec<Case>) -> Result<(), String> {
         return Ok(());
     }
     let case = cases.last_mut().ok_or(r#"the first line must name a program: {"program":"NAME","format":1}"#)?;
-    let Line { api, version, actor, client_id, pipelined, request, response, waited } =
+    let Line { api, version, actor, user, client_id, pipelined, request, response, waited } =
         Line::deserialize(value).map_err(|error| error.to_string())?;
     let api = schema::api(&api).ok_or_else(|| format!("unknown API {api}; use a name such as OffsetFetch"))?;
-    let step = Step { api, version, actor, client_id, is_pipelined: pipelined, request };
+    if user.as_ref().is_some_and(|user| !user.starts_with('$')) {
+        return Err("a user must be a name of the program, such as $user0".into());
+    }
+    let step = Step { api, version, actor, user, client_id, is_pipelined: pipelined, request };
     let symbols = Symbols::default();
     encode_request(api, version, 0, symbols.resolve(&step.client_id)?.as_str(), &symbols.request(&step)?)?;
     case.program.steps.push(step);

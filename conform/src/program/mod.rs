@@ -22,6 +22,8 @@ pub struct Step {
     pub version: i16,
     /// The member, producer or fetch session whose symbols the response binds.
     pub(crate) actor: Option<String>,
+    /// Who sends it, if not the super user. A pipeline has the user of its first request.
+    pub(crate) user: Option<String>,
     pub(crate) client_id: Value,
     /// The next request is sent without waiting for the response to this one.
     pub(crate) is_pipelined: bool,
@@ -55,6 +57,11 @@ impl Program {
         self.steps.iter().any(scope::is_cluster_wide)
     }
 
+    /// Whether it needs a cluster with logins and an authorizer.
+    pub fn has_users(&self) -> bool {
+        self.steps.iter().any(|step| step.user.is_some() || scope::has_only_own_principals(step))
+    }
+
     /// The index of the first step of each pipeline, and its steps. Most have one.
     pub(crate) fn pipelines(&self) -> impl Iterator<Item = (usize, &[Step])> {
         self.steps.split_inclusive(|step| !step.is_pipelined).scan(0, |next, steps| {
@@ -66,7 +73,7 @@ impl Program {
 
 impl Step {
     pub(crate) fn new(api: &'static Api, version: i16, request: Value) -> Step {
-        Step { api, version, actor: None, client_id: json!(CLIENT_ID), is_pipelined: false, request }
+        Step { api, version, actor: None, user: None, client_id: json!(CLIENT_ID), is_pipelined: false, request }
     }
 
     pub fn api(&self) -> &'static str {
@@ -101,6 +108,7 @@ impl Step {
 impl PartialEq for Step {
     fn eq(&self, other: &Step) -> bool {
         (self.api.key, self.version, self.is_pipelined) == (other.api.key, other.version, other.is_pipelined)
-            && (&self.actor, &self.client_id, &self.request) == (&other.actor, &other.client_id, &other.request)
+            && (&self.actor, &self.user, &self.client_id, &self.request)
+                == (&other.actor, &other.user, &other.client_id, &other.request)
     }
 }

@@ -67,7 +67,7 @@ const CONFINED: &[&str] = &[
 ];
 
 pub(crate) fn is_cluster_wide(step: &Step) -> bool {
-    if HARMLESS.contains(&step.api.name) {
+    if HARMLESS.contains(&step.api.name) || has_only_own_principals(step) {
         return false;
     }
     let mut is_confined = CONFINED.contains(&step.api.name);
@@ -87,6 +87,22 @@ pub(crate) fn is_cluster_wide(step: &Step) -> bool {
         };
     });
     !is_confined
+}
+
+/// Whether it is a request about ACLs, and these can only concern the program's own users.
+pub(crate) fn has_only_own_principals(step: &Step) -> bool {
+    let mut are_own = Vec::new();
+    if step.api.name.ends_with("Acls") {
+        each_field(step, &step.request, &mut |field, value, _| {
+            are_own.extend(
+                field
+                    .name
+                    .starts_with("principal")
+                    .then(|| value.as_str().is_some_and(|name| name.starts_with("User:$"))),
+            );
+        });
+    }
+    !are_own.is_empty() && !are_own.contains(&false)
 }
 
 /// The topics, groups and transactional ids in `request`, which is the request of `step`, resolved or not.

@@ -1,7 +1,7 @@
 //! What the symbols of a program stand for in one run.
 //!
 //! ```text
-//! $topic0                     a name with this run's prefix
+//! $topic0  User:$user0        a name with this run's prefix
 //! {"pad": TEXT, "to": 249}    TEXT, filled up to that length
 //! @topic0.id  @member1.id  @member1.epoch  @member1.assignment  @producer0.id  @producer0.epoch  @session0.id
 //!                             the value from the latest successful response that had one
@@ -73,6 +73,7 @@ impl Symbols {
     pub(crate) fn resolve(&self, value: &Value) -> Result<Value, String> {
         Ok(match value {
             Value::String(text) if text.starts_with('$') => json!(format!("{}{}", self.prefix, &text[1..])),
+            Value::String(text) if text.starts_with("User:$") => json!(text.replacen('$', &self.prefix, 1)),
             Value::String(text) if text.starts_with('@') => self.look_up(text)?,
             Value::Array(items) => items.iter().map(|item| self.resolve(item)).collect::<Result<_, _>>()?,
             Value::Object(fields) if fields.contains_key("pad") => {

@@ -67,6 +67,9 @@ pub fn explain(finding: &Finding) -> String {
 
 fn request(step: &Step) -> String {
     let mut text = format!("{} v{}", step.api.name, step.version);
+    if let Some(user) = &step.user {
+        text += &format!(" as {user}");
+    }
     if let Some(actor) = &step.actor {
         text += &format!(" by {actor}");
     }

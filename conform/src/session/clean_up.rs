@@ -14,6 +14,8 @@ use crate::wire::schema::Entity;
 
 /// The operation of IncrementalAlterConfigs that removes a setting.
 const DELETE: i8 = 1;
+/// In each field of an ACL filter.
+const ANY: i8 = 1;
 
 /// What may exist because of the requests that were sent.
 #[derive(Default)]
@@ -21,6 +23,8 @@ pub(super) struct Leftovers {
     names: BTreeSet<(Entity, String)>,
     fetch_sessions: Vec<Value>,
     member_ids: Vec<Value>,
+    /// The program's own users that have ACLs.
+    principals: BTreeSet<String>,
     /// For each altered resource but topics, the IncrementalAlterConfigs resource that removes its settings.
     settings: Vec<Value>,
 }
@@ -31,6 +35,8 @@ impl Leftovers {
             return;
         }
         self.names.extend(scope::names(step, request).into_iter().filter(|(_, name)| name.starts_with(prefix)));
+        let principals = items(&request["creations"]).iter().filter_map(|acl| acl["principal"].as_str());
+        self.principals.extend(principals.filter(|principal| principal.contains(prefix)).map(str::to_owned));
         for resource in items(&request["resources"]).iter().filter(|of| of["resource_type"] != TOPIC_RESOURCE) {
             // One request for each key, because an unknown key fails its whole resource.
             for config in items(&resource["configs"]).iter().filter(|config| config["name"].is_string()) {
@@ -51,12 +57,12 @@ impl Leftovers {
 }
 
 impl<H: Host> Session<H> {
-    /// Aborts the transactions of the programs that have run, and deletes their groups, settings and topics.
+    /// Aborts the transactions of the programs that have run, and deletes their groups, ACLs, settings and topics.
     ///
     /// # Errors
     /// If the broker cannot be reached.
     pub async fn clean_up(&mut self) -> Result<(), Error> {
-        let Leftovers { names, fetch_sessions, member_ids, settings } = std::mem::take(&mut self.leftovers);
+        let Leftovers { names, fetch_sessions, member_ids, principals, settings } = std::mem::take(&mut self.leftovers);
         let named = |wanted: Entity| -> Vec<String> {
             names.iter().filter(|(entity, _)| *entity == wanted).map(|(_, name)| name.clone()).collect()
         };
@@ -73,6 +79,13 @@ impl<H: Host> Session<H> {
         }
         for group in named(Entity::Group) {
             self.delete_group(&group, &member_ids).await?;
+        }
+        for principal in principals {
+            let filter = json!({
+                "resource_type_filter": ANY, "resource_name_filter": null, "pattern_type_filter": ANY,
+                "principal_filter": principal, "host_filter": null, "operation": ANY, "permission_type": ANY,
+            });
+            self.call("DeleteAcls", json!({ "filters": [filter] })).await?;
         }
         for resource in &settings {
             self.call("IncrementalAlterConfigs", json!({ "resources": [resource] })).await?;

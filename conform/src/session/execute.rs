@@ -88,9 +88,11 @@ impl<H: Host> Execution<'_, H> {
         let probe = schema::api("ApiVersions").filter(|_| steps.iter().any(|step| !step.expects_response()));
         frames.extend(probe.and_then(|api| encode_request(api, 0, -1, Some(CLIENT_ID), &json!({})).ok()));
 
-        let mut connection = match self.connection.take() {
+        let user =
+            steps.first().and_then(|step| step.user.as_ref()).map(|user| user.replacen('$', &self.symbols.prefix, 1));
+        let mut connection = match self.connection.take().filter(|connection| connection.user == user) {
             Some(connection) => connection,
-            None => session.connect().await?,
+            None => session.connect_as(user).await?,
         };
         connection.send(&frames, WAIT_MAX).await;
         let indexes = first..first + steps.len();

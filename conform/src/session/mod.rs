@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! prepare     check the cluster, and have it start its coordinators
+//! login       on a listener with SASL, as the super user or as a user of the program
 //! execute     send the requests of a program, and collect the responses
 //! settle      after a request, wait until its effects are visible
 //! normalize   remove from a response what may legally differ
@@ -11,6 +12,7 @@
 
 mod clean_up;
 mod execute;
+mod login;
 mod normalize;
 mod prepare;
 mod settle;
@@ -60,6 +62,7 @@ pub struct Session<H: Host> {
     versions: Versions,
     broker_id: i64,
     auto_creates_topics: bool,
+    has_logins: bool,
     prefix: String,
     programs: u32,
     barriers: u64,
@@ -76,6 +79,7 @@ impl<H: Host> Session<H> {
             versions: Versions::all(),
             broker_id: 0,
             auto_creates_topics: false,
+            has_logins: false,
             programs: 0,
             barriers: 0,
             leftovers: Leftovers::default(),
@@ -89,6 +93,11 @@ impl<H: Host> Session<H> {
     /// Whether a Metadata request creates a topic.
     pub fn auto_creates_topics(&self) -> bool {
         self.auto_creates_topics
+    }
+
+    /// Whether its listener has SASL.
+    pub fn has_logins(&self) -> bool {
+        self.has_logins
     }
 
     /// Sends a request in the newest version that the broker serves. Returns null if it does not serve the API.
@@ -130,8 +139,14 @@ impl<H: Host> Session<H> {
     }
 
     async fn connect(&mut self) -> Result<Connection<H>, Error> {
+        self.connect_as(None).await
+    }
+
+    async fn connect_as(&mut self, user: Option<String>) -> Result<Connection<H>, Error> {
         let connection = Connection::open(&self.host, &self.endpoint, WAIT_MAX).await;
-        connection.map_err(|error| self.unreachable(error.to_string()))
+        let mut connection = connection.map_err(|error| self.unreachable(error.to_string()))?;
+        self.log_in(&mut connection, user).await?;
+        Ok(connection)
     }
 
     fn unreachable(&self, reason: String) -> Error {

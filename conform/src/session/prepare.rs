@@ -19,6 +19,10 @@ impl<H: Host> Session<H> {
         if ["Metadata", "CreateTopics", "DeleteTopics"].iter().any(|api| session.versions.of(api).is_none()) {
             return Err(session.unsuitable("it is not a Kafka broker's plaintext listener for clients"));
         }
+        if session.versions.of("SaslHandshake").is_some() {
+            session.detect_logins().await?;
+            session.connection = None;
+        }
         session.find_broker().await?;
         session.create_barrier_topic().await?;
         session.start_coordinators().await?;

@@ -32,7 +32,14 @@ impl<H: Host> Session<H> {
                 let topics = scope::names(step, request).into_iter().filter(|(entity, _)| *entity == Entity::Topic);
                 self.await_leaders(topics.map(|(_, name)| name).collect(), symbols).await?;
             }
-            "DeleteTopics" | "AlterConfigs" | "IncrementalAlterConfigs" | "AlterPartitionReassignments"
+            "DeleteTopics"
+            | "CreateAcls"
+            | "DeleteAcls"
+            | "AlterClientQuotas"
+            | "AlterUserScramCredentials"
+            | "AlterConfigs"
+            | "IncrementalAlterConfigs"
+            | "AlterPartitionReassignments"
                 if may_have_changed =>
             {
                 self.barrier().await?;

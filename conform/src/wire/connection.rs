@@ -15,6 +15,8 @@ pub(crate) struct Connection<H: Host> {
     reader: <H::Connection as host::Connection>::Reader,
     writer: <H::Connection as host::Connection>::Writer,
     buffer: BytesMut,
+    /// Who has logged in, if not the super user.
+    pub(crate) user: Option<String>,
 }
 
 pub(crate) enum Received {
@@ -29,7 +31,7 @@ impl<H: Host> Connection<H> {
     pub(crate) async fn open(host: &H, endpoint: &Endpoint, wait_max: Duration) -> io::Result<Connection<H>> {
         let connected = timeout(host, wait_max, host.connect(endpoint)).await.map_err(|_| io::ErrorKind::TimedOut)?;
         let (reader, writer) = connected?.split();
-        Ok(Connection { host: host.clone(), reader, writer, buffer: BytesMut::new() })
+        Ok(Connection { host: host.clone(), reader, writer, buffer: BytesMut::new(), user: None })
     }
 
     /// A failure shows in the next `receive`.

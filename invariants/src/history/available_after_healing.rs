@@ -53,7 +53,8 @@ impl Calm {
             | What::LogStored { .. }
             | What::LogFlawed { .. }
             | What::LogKept { .. }
-            | What::DiskMeasured { .. } => false,
+            | What::DiskMeasured { .. }
+            | What::Probed(_) => false,
             _ => true,
         };
         if is_unrest && self.unrest.last() != Some(&entry.time) {
@@ -86,6 +87,7 @@ impl Calm {
             | What::LogKept { .. }
             | What::LogImported { .. }
             | What::DiskMeasured { .. }
+            | What::Probed(_)
             | What::Ordered { .. }
             | What::OrderDone { .. }
             | What::Note { .. } => return,

@@ -1,6 +1,7 @@
 //! Builds a trace by hand: the events of a few brokers, and the verdicts of the invariants on them.
 
 pub(crate) mod ordered;
+pub(crate) mod secured;
 
 use std::time::Duration;
 

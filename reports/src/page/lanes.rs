@@ -77,6 +77,7 @@ pub(super) fn lives(entries: &[Entry], names: &Names, end: Time) -> BTreeMap<usi
             | What::LogKept { .. }
             | What::LogImported { .. }
             | What::DiskMeasured { .. }
+            | What::Probed(_)
             | What::Ordered { .. }
             | What::OrderDone { .. }
             | What::Note { .. } => continue,

@@ -46,6 +46,7 @@ mod job;
 mod old;
 mod operator;
 mod pipeline;
+mod security;
 
 fn wrong(path: Vec<Step>, message: impl Into<String>, help: impl Into<String>) -> Checked {
     Err((path, Mistake::new(message, help)))
@@ -76,6 +77,9 @@ fn check(scenario: &Scenario, needs_work: bool) -> Checked {
     }
     for (place, one) in scenario.pipelines.iter().enumerate() {
         pipeline::pipeline(scenario, place, one)?;
+    }
+    if let Some(security) = &scenario.security {
+        security::check(scenario, security)?;
     }
     for (place, one) in scenario.jobs.iter().enumerate() {
         job::check(scenario, place, one)?;

@@ -59,6 +59,7 @@ mod rare_settings;
 mod reassignment;
 mod releases;
 mod retention;
+mod security;
 mod short_timers;
 mod single_failure;
 mod slow_transaction;
@@ -131,8 +132,9 @@ fn short_scenarios(profile: Profile) -> impl Strategy<Value = Scenario> {
             last,
             newest,
             (old::old(profile), jobs::job(profile), programs::programs(profile), failed_syncs::failed_syncs(profile)),
+            security::security(profile, &topics),
         );
-        drawn.prop_map(move |(clients, rest, features, last, newest, (old, job, programs, failed_syncs))| {
+        drawn.prop_map(move |(clients, rest, features, last, newest, (old, job, programs, failed_syncs), security)| {
             let ((single_failure, memory, operator), (extremes, slow_transaction)) = (last, newest);
             let ((producers, consumers), (faults, quiet, changes, retention)) = (clients, rest);
             let keeps_all = operator.as_ref().is_some_and(operator::Operator::rolls_disks_back);
@@ -141,6 +143,7 @@ fn short_scenarios(profile: Profile) -> impl Strategy<Value = Scenario> {
                 groups: Vec::new(),
                 pipelines: Vec::new(),
                 jobs: Vec::new(),
+                security: None,
                 old: Old::default(),
                 title: format!("A random scenario of the {profile} profile"),
                 teaches: "The invariants hold under any combination of faults.".into(),
@@ -170,6 +173,7 @@ fn short_scenarios(profile: Profile) -> impl Strategy<Value = Scenario> {
                         scenario.changes.extend(programs);
                         scenario.faults.extend(failed_syncs);
                         memory.add_to(&mut scenario);
+                        security::add_to(&mut scenario, security);
                     }
                 }
                 old::add_to(&mut scenario, old);
@@ -192,7 +196,7 @@ fn changes(profile: Profile, cluster: &Cluster, topics: &[Topic]) -> BoxedStrate
 }
 
 /// True if some node runs at a `metadata.version` that may have no transactions.
-fn has_earlier_release(scenario: &Scenario) -> bool {
+pub(crate) fn has_earlier_release(scenario: &Scenario) -> bool {
     let changes_level = |change: &Change| matches!(change.kind, ChangeKind::UpdateFeatures(_));
     scenario.cluster.config.contains_key(RELEASE) || scenario.changes.iter().any(changes_level)
 }

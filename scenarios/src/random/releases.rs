@@ -22,7 +22,7 @@ const RELEASE: &str = "release";
 
 /// What nodes of the release before know of the metadata, and those of this one.
 const BEFORE: u16 = 1;
-const NEWEST: u16 = 3;
+const NEWEST: u16 = model::MetadataVersion::NEWEST.0;
 
 /// Milliseconds: when nodes are replaced, for how long each is away, and when somebody asks for the next level.
 const REPLACED: std::ops::RangeInclusive<u64> = 2_500..=18_000;

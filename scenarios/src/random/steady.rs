@@ -87,6 +87,7 @@ pub(super) fn scenarios() -> impl Strategy<Value = Scenario> {
             pipelines: Vec::new(),
             jobs,
             groups: Vec::new(),
+            security: None,
             faults,
             changes: TOPICS.map(policy).into(),
             claims: Claims::default(),

@@ -71,9 +71,9 @@ pub(crate) fn conform(arguments: &Arguments) -> miette::Result<Exit> {
         (None, Some(_)) => Intended::default(),
     };
     let cases = read_files(arguments)?;
-    let versions = shared_versions(arguments)?;
+    let (versions, has_users) = check_brokers(arguments)?;
     let programs = if arguments.files.is_empty() {
-        let mut options = Options { is_disposable: arguments.disposable, ..Options::new(versions) };
+        let mut options = Options { is_disposable: arguments.disposable, has_users, ..Options::new(versions) };
         if !arguments.theme.is_empty() {
             options.themes.clone_from(&arguments.theme);
         }
@@ -112,19 +112,25 @@ fn read_files(arguments: &Arguments) -> miette::Result<Vec<Case>> {
     Ok(all)
 }
 
-/// Checks both brokers, and returns the versions that both serve.
-fn shared_versions(arguments: &Arguments) -> miette::Result<Versions> {
+/// Checks both brokers, and returns the versions that both serve and whether they have logins.
+fn check_brokers(arguments: &Arguments) -> miette::Result<(Versions, bool)> {
     let describe = |endpoint: &Option<Endpoint>| {
         let remote = endpoint.as_ref().map(Remote::open).transpose().into_diagnostic()?;
-        Ok::<_, miette::Report>(remote.map(|remote| (remote.versions().clone(), remote.auto_creates_topics())))
+        Ok::<_, miette::Report>(
+            remote.map(|remote| (remote.versions().clone(), remote.auto_creates_topics(), Some(remote.has_logins()))),
+        )
     };
-    let (reference, reference_auto_creates) = describe(&arguments.reference)?.unwrap_or((Versions::all(), true));
-    let (subject, subject_auto_creates) = match describe(&arguments.subject)? {
+    let (reference, reference_auto_creates, has_logins) =
+        describe(&arguments.reference)?.unwrap_or((Versions::all(), true, None));
+    let (subject, subject_auto_creates, subject_has_logins) = match describe(&arguments.subject)? {
         Some(described) => described,
-        None => (SimulatedBroker.versions().into_diagnostic()?, true),
+        None => (SimulatedBroker.versions().into_diagnostic()?, true, None),
     };
     if reference_auto_creates != subject_auto_creates {
         print_stderr("warning: auto.create.topics.enable is true on only one side; expect differences in Metadata");
     }
-    Ok(reference.shared_with(&subject))
+    if has_logins.zip(subject_has_logins).is_some_and(|(one, other)| one != other) {
+        bail!(help = "configure both alike; see docs/conform.md", "only one of the two listeners has SASL");
+    }
+    Ok((reference.shared_with(&subject), has_logins == Some(true)))
 }

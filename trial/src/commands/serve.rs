@@ -2,6 +2,7 @@
 
 pub(crate) mod client;
 mod control;
+mod secure;
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
@@ -25,6 +26,7 @@ use trial::serve::{
 use trial::{Finished, Options, quoted};
 
 use self::control::Control;
+use self::secure::Secure;
 use super::run::{SEED_DEFAULT, in_full, overview, parse_setting};
 use super::{
     Exit, NamedScenario, folder, parse_bug, parse_span, print, print_stderr, program, read_served_scenario, write_file,
@@ -88,6 +90,8 @@ pub(crate) struct Serve {
     /// With --audit, check a pipeline as `trial test` does, such as 'orders -> invoices: exactly-once'
     #[arg(long = "expect", value_name = "PIPELINE", requires = "audit")]
     expectations: Vec<Expectation>,
+    #[command(flatten)]
+    secure: Secure,
 }
 
 #[derive(Args)]
@@ -124,6 +128,9 @@ pub(crate) fn serve(arguments: &Serve) -> miette::Result<Exit> {
     let mut plan = Plan::default();
     (plan.advertised_host, plan.is_audited) = (arguments.advertise.clone(), arguments.audit);
     plan.expectations.clone_from(&arguments.expectations);
+    let host = arguments.advertise.clone().unwrap_or_else(|| first.ip().to_string());
+    let (users, terminator) = arguments.secure.prepare(&[&host, "localhost", "127.0.0.1", "::1"])?.unzip();
+    plan.users = users.unwrap_or_default();
     header.plan = plan.clone();
     let control = Control::listen(arguments.control)?;
     arguments.ready_file.as_deref().map_or(Ok(()), remove_stale)?;
@@ -138,6 +145,7 @@ pub(crate) fn serve(arguments: &Serve) -> miette::Result<Exit> {
         None => {
             let record = arguments.record.as_deref().map(|folder| (folder, &header));
             let (live, hand, pace) = Live::begin(listeners, record).map_err(in_use)?;
+            terminator.into_iter().for_each(|terminator| live.secure(terminator));
             (Box::new(live), hand, pace)
         }
     };

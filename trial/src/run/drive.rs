@@ -21,8 +21,8 @@ use crate::workload::admin_log::{self, AdminLog};
 use crate::workload::changes::Changes;
 use crate::workload::clients::ClientStarter;
 use crate::workload::consumer::EndOffsets;
-use crate::workload::job;
 use crate::workload::phases::Windows;
+use crate::workload::{job, security};
 
 /// A cluster under its workload and its faults.
 pub(crate) struct Workload {
@@ -74,7 +74,8 @@ impl Workload {
         starter.producers();
         let (readers, sleepers) = starter.consumers(&consumer_ends);
         let pipeline_ends = starter.pipelines();
-        let jobs = job::start_all(world, scenario, &context, end);
+        let mut jobs = job::start_all(world, scenario, &context, end);
+        jobs.extend(security::start_all(world, scenario, &context, end));
         if scenario.expect.levels_off {
             world.spawn(disk_use::measure(nodes.clone(), scenario.length()));
         }

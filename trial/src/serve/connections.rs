@@ -16,6 +16,7 @@ use bytes::Bytes;
 use parking_lot::{Condvar, Mutex};
 use rustix::net::sockopt::set_socket_linger;
 
+use super::terminator::{Terminated, Terminator};
 use super::{Input, SERIAL_BITS, WINDOW};
 
 /// More than a test has open at once, and fewer than the 1,024 files that a login shell allows.
@@ -32,6 +33,7 @@ pub(super) struct Connections {
     next: AtomicU32,
     inputs: Sender<Input>,
     pub(super) processes: Processes,
+    pub(super) terminator: OnceLock<Arc<Terminator>>,
 }
 
 /// Tells the audit which process of the application has opened a connection.
@@ -68,6 +70,7 @@ struct Socket {
     stream: TcpStream,
     flow: Mutex<Flow>,
     changed: Condvar,
+    terminated: Option<Mutex<Terminated>>,
 }
 
 #[derive(Default)]
@@ -83,7 +86,13 @@ pub(super) fn thread(name: &str) -> Builder {
 
 impl Connections {
     pub(super) fn new(inputs: Sender<Input>) -> Connections {
-        Connections { connections: Mutex::default(), next: AtomicU32::new(1), inputs, processes: Processes::default() }
+        Connections {
+            connections: Mutex::default(),
+            next: AtomicU32::new(1),
+            inputs,
+            processes: Processes::default(),
+            terminator: OnceLock::new(),
+        }
     }
 
     pub(super) fn send(&self, connection: u32, out: Out) {
@@ -121,7 +130,8 @@ impl Connections {
         stream.set_nodelay(true)?;
         stream.set_write_timeout(Some(PATIENCE))?;
         let connection = self.processes.number(self.next.fetch_add(1, Ordering::Relaxed), &stream);
-        let socket = Arc::new(Socket { stream, flow: Mutex::default(), changed: Condvar::new() });
+        let terminated = self.terminator.get().map(Terminator::accept).transpose()?.map(Mutex::new);
+        let socket = Arc::new(Socket { stream, flow: Mutex::default(), changed: Condvar::new(), terminated });
         let (outgoing, out) = channel();
         self.connections.lock().insert(connection, Connection { socket: socket.clone(), outgoing });
         let connections = self.clone();
@@ -143,29 +153,52 @@ impl Connections {
         });
     }
 
-    fn read(&self, connection: u32, Socket { stream, flow, changed }: &Socket) -> io::Result<()> {
+    fn read(&self, connection: u32, Socket { stream, flow, changed, terminated }: &Socket) -> io::Result<()> {
         let mut buffer = vec![0; READ_BYTES];
         loop {
             let length = (&*stream).read(&mut buffer)?;
+            let parts = match terminated {
+                _ if length == 0 => None,
+                Some(terminated) => self.terminate(connection, terminated, &buffer[..length]),
+                None => Some(vec![Bytes::copy_from_slice(&buffer[..length])]),
+            };
             let mut flow = flow.lock();
             if flow.is_cut {
                 return Ok(());
             }
-            if length == 0 {
+            let Some(parts) = parts else {
                 self.tell(Input::Finished { connection });
                 return Ok(());
+            };
+            for bytes in parts {
+                flow.unread += bytes.len();
+                self.tell(Input::Bytes { connection, bytes });
             }
-            flow.unread += length;
-            self.tell(Input::Bytes { connection, bytes: Bytes::copy_from_slice(&buffer[..length]) });
             changed.wait_while(&mut flow, |flow| WINDOW <= flow.unread && !flow.is_cut);
         }
     }
 
-    fn write(&self, connection: u32, Socket { stream, flow, .. }: &Socket, out: &Receiver<Out>) -> io::Result<()> {
+    /// What the simulation is to get, or none if the connection must end.
+    fn terminate(&self, connection: u32, terminated: &Mutex<Terminated>, bytes: &[u8]) -> Option<Vec<Bytes>> {
+        let received =
+            terminated.lock().receive(bytes).inspect_err(|why| eprintln!("closing the connection of a client: {why}"));
+        // Only the writer writes, also what the terminator itself responds.
+        self.send(connection, if received.is_ok() { Out::Bytes(Bytes::new()) } else { Out::Finished });
+        received.ok()
+    }
+
+    fn write(
+        &self,
+        connection: u32,
+        Socket { stream, flow, terminated, .. }: &Socket,
+        out: &Receiver<Out>,
+    ) -> io::Result<()> {
         let is_slow = |error: &io::Error| matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted);
         for out in out {
-            let Out::Bytes(bytes) = out else { return stream.shutdown(Shutdown::Write) };
-            let mut rest = &bytes[..];
+            let (bytes, is_last) = if let Out::Bytes(bytes) = out { (bytes, false) } else { (Bytes::new(), true) };
+            let translated =
+                terminated.as_ref().map(|terminated| terminated.lock().send(&bytes, is_last)).transpose()?;
+            let mut rest = translated.as_deref().unwrap_or(&bytes);
             while !rest.is_empty() {
                 match (&*stream).write(rest) {
                     Ok(length) => rest = &rest[length..],
@@ -173,7 +206,12 @@ impl Connections {
                     Err(error) => return Err(error),
                 }
             }
-            self.tell(Input::Taken { connection, length: u32::try_from(bytes.len()).unwrap_or(u32::MAX) });
+            if is_last {
+                return stream.shutdown(Shutdown::Write);
+            }
+            if !bytes.is_empty() {
+                self.tell(Input::Taken { connection, length: u32::try_from(bytes.len()).unwrap_or(u32::MAX) });
+            }
         }
         Ok(())
     }

@@ -7,7 +7,7 @@ use miette::Diagnostic;
 use scenarios::{Fault, Scenario, Span, Topic};
 use serde_json::json;
 
-use super::wire::Armed;
+use super::wire::State;
 use crate::nodes::Role;
 use crate::run::drive::Workload;
 use crate::view::ClusterView;
@@ -106,10 +106,11 @@ pub(super) fn status(
     workload: &Workload,
     view: &ClusterView,
     brokers: &[SocketAddr],
-    armed: &[Armed],
+    State { armed, access, .. }: &State,
     id: Option<u32>,
 ) -> String {
-    let (nodes, faults) = (&workload.nodes, workload.faults.active_faults());
+    let (nodes, mut faults) = (&workload.nodes, workload.faults.active_faults().clone());
+    faults.extend(access.active.iter().map(|(id, (_, words))| (*id, words.clone())));
     let state = |member: usize| match (nodes.is_running(member), nodes.is_up(member)) {
         (false, _) => "down",
         (true, false) => "paused",

@@ -12,8 +12,9 @@ use scenarios::{PartitionName, Span};
 use sim::World;
 use tokio::sync::oneshot;
 
+use super::access::AccessFault;
 use super::gateway::Link;
-use super::wire::{Armed, Wire};
+use super::wire::{Armed, Event, Wire};
 use super::words::{self, Action, Interception, Order};
 use super::{Signal, control};
 use crate::run::Simulation;
@@ -93,7 +94,9 @@ impl Injector {
             // The process must not see the connection reset, and retry, before it is killed.
             Action::Application(Signal::Kill { .. }) => (SIGNAL_TIME, Some(Interception::Drop)),
             Action::Application(_) => (SIGNAL_TIME, None),
-            Action::Cluster { .. } | Action::MoveLeader { .. } | Action::End(_) => (Duration::ZERO, None),
+            Action::Cluster { .. } | Action::MoveLeader { .. } | Action::Access { .. } | Action::End(_) => {
+                (Duration::ZERO, None)
+            }
         };
         let waiting = self.world.sleep(delay);
         self.world.spawn(async move {
@@ -103,8 +106,12 @@ impl Injector {
     }
 
     /// Ends every fault, also those that repeat or wait for a request.
-    pub(super) fn heal(&mut self, target: &mut Target<'_>) {
+    pub(super) async fn heal(&mut self, target: &mut Target<'_>) {
         target.workload.faults.end_all(&mut target.workload.nodes, target.view);
+        let active: Vec<u32> = self.wire.lock().access.active.keys().copied().collect();
+        for id in active {
+            self.expire(id, target).await;
+        }
         self.give_up_armed();
         self.link.signal(Signal::Healed);
     }
@@ -129,6 +136,11 @@ impl Injector {
             Action::Cluster { words, lasts } => {
                 control::fault(words, *lasts, &target.simulation.scenario, target.view).map(drop)
             }
+            Action::Access { fault, .. } => match &self.wire.lock().access.users[..] {
+                [] => Err("the cluster has no users; start it with --security-protocol and --user".into()),
+                users if users.iter().any(|user| user == fault.user()) => Ok(()),
+                users => Err(format!("there is no user {:?}; choose from: {}", fault.user(), users.join(", "))),
+            },
             _ => Ok(()),
         }
     }
@@ -142,7 +154,8 @@ impl Injector {
     ) -> Result<u32, String> {
         let began = self.world.now();
         let id = match action {
-            Action::End(id) => return self.end(*id, target),
+            Action::End(id) => return self.end(*id, target).await,
+            Action::Access { fault, lasts } => self.begin_access(fault, *lasts, &words, target).await?,
             Action::Cluster { words, lasts } => {
                 let fault = control::fault(words, *lasts, &target.simulation.scenario, target.view)?;
                 target.workload.inject(target.simulation, fault, target.view)?
@@ -167,7 +180,57 @@ impl Injector {
         Ok(id)
     }
 
-    fn end(&mut self, id: u32, target: &mut Target<'_>) -> Result<u32, String> {
+    async fn begin_access(
+        &self,
+        fault: &AccessFault,
+        lasts: Option<Span>,
+        words: &str,
+        target: &mut Target<'_>,
+    ) -> Result<u32, String> {
+        if let Some((id, _)) = self.wire.lock().access.active.iter().find(|(_, (other, _))| other.overlaps(fault)) {
+            return Err(format!("the fault {id} does this already; end it first"));
+        }
+        fault.apply(true, &self.world, &target.workload.context).await?;
+        let (id, access) = (target.workload.faults.take_id(), &mut self.wire.lock().access);
+        self.world.note(What::FaultBegan { id, text: words.into() });
+        if let AccessFault::ExpireLogins(user) = fault {
+            *access.expiries.entry(user.clone()).or_default() += 1;
+            self.world.note(What::FaultEnded { id });
+        } else {
+            access.active.insert(id, (fault.clone(), words.into()));
+            lasts.into_iter().for_each(|lasts| self.end_later(id, lasts.0));
+        }
+        Ok(id)
+    }
+
+    fn end_later(&self, id: u32, delay: Duration) {
+        let (waiting, events) = (self.world.sleep(delay), self.wire.events.clone());
+        self.world.spawn(async move {
+            waiting.await;
+            let _the_run_is_over = events.send(Event::Expired(id));
+        });
+    }
+
+    /// The time of a fault that concerns a user is over. It stays until the cluster has confirmed its end.
+    pub(super) async fn expire(&self, id: u32, target: &Target<'_>) {
+        if self.end_access(id, target).await.is_err() {
+            self.end_later(id, MOVE_BACKOFF);
+        }
+    }
+
+    /// False if no fault that concerns a user has this id.
+    async fn end_access(&self, id: u32, target: &Target<'_>) -> Result<bool, String> {
+        let Some((fault, _)) = self.wire.lock().access.active.get(&id).cloned() else { return Ok(false) };
+        fault.apply(false, &self.world, &target.workload.context).await?;
+        self.wire.lock().access.active.remove(&id);
+        self.world.note(What::FaultEnded { id });
+        Ok(true)
+    }
+
+    async fn end(&mut self, id: u32, target: &mut Target<'_>) -> Result<u32, String> {
+        if self.end_access(*self.begun_as.get(&id).unwrap_or(&id), target).await? {
+            return Ok(id);
+        }
         let was_armed = self.wire.lock().armed.extract_if(.., |armed| armed.id == id).count() > 0;
         let Workload { faults, nodes, .. } = target.workload;
         if was_armed || faults.end_one(*self.begun_as.get(&id).unwrap_or(&id), nodes, target.view) {

@@ -18,7 +18,7 @@ use sim::Knock;
 use super::connections::{Connections, Out, Processes, thread};
 use super::port::Port;
 use super::recording::{Header, Recorder, RecordingError, Sent};
-use super::{Command, Input, Output, Outside, Signal, TICK};
+use super::{Command, Input, Output, Outside, Signal, TICK, Terminator};
 
 /// A world that is so late has lost the pace.
 const LATE: Duration = Duration::from_millis(250);
@@ -209,6 +209,11 @@ impl Outside for Live {
 }
 
 impl Live {
+    /// Clients must authenticate from now on. The session's plan must have the same users.
+    pub fn secure(&self, terminator: Terminator) {
+        self.connections.terminator.get_or_init(|| Arc::new(terminator));
+    }
+
     pub(super) fn signals(&mut self) -> Receiver<Signal> {
         let (sender, signals) = channel();
         self.signals = Some(sender);

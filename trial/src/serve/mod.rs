@@ -14,9 +14,12 @@
 //! A `plan` with a test adds the `director`, with its `feed` and its `generated` faults. `served` runs all of this in a
 //! thread of the caller.
 //!
+//! The `terminator` handles TLS and SASL on the real side of a connection; `access` has the users on the simulated side.
+//!
 //! With `--data`, `persistent` sits between the gateway and `live`. It saves the simulated disks (`folder`, `disks`)
 //! before a response leaves, and the next session starts its servers on them (`resume`).
 
+mod access;
 mod connections;
 mod control;
 mod director;
@@ -39,6 +42,7 @@ mod replay;
 mod resume;
 mod served;
 mod session;
+mod terminator;
 mod wire;
 mod words;
 
@@ -62,6 +66,7 @@ pub use self::recording::{Header, Recorded, RecordingError};
 pub use self::replay::{Difference, Replay};
 pub use self::served::{Served, with_cluster};
 pub use self::session::{Judged, run, run_with};
+pub use self::terminator::Terminator;
 
 /// Simulated time between two polls for external input.
 pub(crate) const TICK: Duration = Duration::from_millis(1);

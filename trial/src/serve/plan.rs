@@ -25,6 +25,9 @@ pub struct Plan {
     pub is_audited: bool,
     pub expectations: Vec<Expectation>,
     pub test: Option<TestPlan>,
+    /// The users of external clients. If there are any, the session needs a [`Terminator`](super::Terminator).
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub users: Vec<String>,
 }
 
 /// The course of `trial test`: wait for the application, feed it under faults, heal, and let it drain.

@@ -17,6 +17,7 @@ use sim::SimHost;
 use tokio::sync::{Notify, Semaphore, mpsc};
 
 use super::Output;
+use super::access::LENGTH_BYTES;
 use super::gateway::Link;
 use super::wire::Wire;
 use super::words::{Action, Interception, Moment};
@@ -26,8 +27,7 @@ const NEXT_BROKER_AFTER: Duration = Duration::from_millis(500);
 /// The most that is sent to a client at once.
 const CHUNK_BYTES: usize = 64 << 10;
 /// The default of `socket.request.max.bytes`. A longer request is forwarded as it arrives, and not observed.
-const REQUEST_BYTES_MAX: usize = 100 << 20;
-const LENGTH_BYTES: usize = 4;
+pub(super) const REQUEST_BYTES_MAX: usize = 100 << 20;
 
 pub(super) struct Proxy {
     pub(super) host: SimHost,
@@ -66,13 +66,14 @@ impl Proxy {
         mut writer: impl Writer,
         owed: &Owed,
     ) -> io::Result<()> {
-        let (mut buffer, mut is_framed) = (BytesMut::new(), true);
+        let (mut buffer, mut is_framed, mut login) = (BytesMut::new(), true, None);
         while let Some(bytes) = input.recv().await {
             buffer.extend_from_slice(&bytes);
             while is_framed {
                 match frame_size(&buffer, REQUEST_BYTES_MAX) {
                     Ok(Some(size)) if size <= buffer.len() => {
-                        self.request(buffer.split_to(size).freeze(), &mut writer, owed).await?
+                        let frame = self.wire.lock().access.pass(buffer.split_to(size).freeze(), &mut login)?;
+                        self.request(frame, &mut writer, owed).await?;
                     }
                     Ok(_) => break,
                     Err(_) => is_framed = false,

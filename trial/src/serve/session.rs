@@ -15,7 +15,7 @@ use super::director::Director;
 use super::gateway::{self, Link};
 use super::injector::{Injector, Target};
 use super::wire::{Event, Wire};
-use super::{Command, Gate, Output, Plan, control, final_read, resume};
+use super::{Command, Gate, Output, Plan, access, control, final_read, resume};
 use crate::cluster;
 use crate::nodes::Role;
 use crate::results::Finished;
@@ -83,12 +83,18 @@ async fn steps(simulation: &mut Simulation, mut gate: Gate, plan: &Plan, tap: Ta
     let mut plans = cluster::plans_of(&simulation.scenario);
     let listeners =
         cluster::open_outside(&mut plans, &simulation.scenario.cluster, &gate.brokers, plan.advertised_host.as_deref());
+    if !plan.users.is_empty() {
+        plans.iter_mut().for_each(|node| access::secure(&mut node.config, &plan.users));
+    }
     gate.outside.mount(&plans.iter().map(|plan| simulation.world.node(&plan.name)).collect::<Vec<_>>());
     let cluster = setup::start_cluster(simulation, plans).await?;
     let mut workload = Workload::start(simulation, cluster);
+    if !plan.users.is_empty() {
+        access::allow_all(&simulation.world, &workload.context, &plan.users).await?;
+    }
 
     let (world, addresses, is_checked) = (simulation.world.clone(), gate.brokers.clone(), gate.is_checked);
-    let (wire, events) = Wire::new(tap);
+    let (wire, events) = Wire::new(tap, plan.users.clone());
     let link = gateway::open(&mut workload.nodes, listeners, gate, wire.clone(), plan);
     let began = world.now();
     let director = plan.test.as_ref().map(|test| {
@@ -189,7 +195,11 @@ impl Commands {
                     continue;
                 }
                 Some(Event::Heal) => {
-                    self.injector.heal(&mut target);
+                    self.injector.heal(&mut target).await;
+                    continue;
+                }
+                Some(Event::Expired(id)) => {
+                    self.injector.expire(id, &target).await;
                     continue;
                 }
                 None => continue,
@@ -202,13 +212,12 @@ impl Commands {
                     Ok(None)
                 }
                 Command::Heal => {
-                    self.injector.heal(&mut target);
+                    self.injector.heal(&mut target).await;
                     Ok(None)
                 }
                 Command::Fault { fault, lasts } => self.injector.inject(&fault, lasts, target).await.map(Some),
             };
-            let status =
-                |id| control::status(workload, &simulation.view(), &self.addresses, &self.wire.lock().armed, id);
+            let status = |id| control::status(workload, &simulation.view(), &self.addresses, &self.wire.lock(), id);
             self.link.send(Output::Answered { number, answer: id.map(status) });
         }
     }

@@ -7,6 +7,7 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{mpsc, oneshot};
 
 use super::Command;
+use super::access::Access;
 use super::words::{Action, Interception, Moment};
 
 /// What the session acts on.
@@ -17,6 +18,8 @@ pub(super) enum Event {
     Inject(String, oneshot::Sender<Result<u32, String>>),
     /// A test's faults are over.
     Heal,
+    /// The time of the fault with this id, which concerns a user, is over.
+    Expired(u32),
     /// An armed fault has met its request. The gateway holds that until it is told what to do with it.
     Triggered(Armed, oneshot::Sender<Option<Interception>>),
 }
@@ -41,12 +44,23 @@ pub(super) struct Wire {
 pub(super) struct State {
     pub(super) tap: Tap,
     pub(super) armed: Vec<Armed>,
+    pub(super) access: Access,
 }
 
 impl Wire {
-    pub(super) fn new(tap: Tap) -> (Wire, mpsc::UnboundedReceiver<Event>) {
+    pub(super) fn new(tap: Tap, users: Vec<String>) -> (Wire, mpsc::UnboundedReceiver<Event>) {
         let (events, received) = mpsc::unbounded_channel();
-        (Wire { state: Arc::new(Mutex::new(State { tap, armed: Vec::new() })), events }, received)
+        (
+            Wire {
+                state: Arc::new(Mutex::new(State {
+                    tap,
+                    armed: Vec::new(),
+                    access: Access { users, ..Access::default() },
+                })),
+                events,
+            },
+            received,
+        )
     }
 
     pub(super) fn lock(&self) -> MutexGuard<'_, State> {

@@ -13,6 +13,7 @@ use audit::{REFUSABLE, Trigger, error_by_name};
 use scenarios::{PartitionName, Selector, Span};
 
 use super::Signal;
+use super::access::AccessFault;
 
 /// How long a process stays down, unless the fault says.
 const DOWN_DEFAULT: Duration = Duration::from_millis(500);
@@ -36,6 +37,10 @@ pub(super) enum Action {
         to: Option<u32>,
     },
     Application(Signal),
+    Access {
+        fault: AccessFault,
+        lasts: Option<Span>,
+    },
     /// Ends the fault with this id.
     End(u32),
 }
@@ -127,7 +132,13 @@ fn action(words: &str, lasts: Option<Span>) -> Result<Action, String> {
     };
     let instant =
         |action| if lasts.is_some() { Err(format!("{words:?} takes no time; leave out `for`")) } else { Ok(action) };
-    match *words.split_whitespace().collect::<Vec<_>>() {
+    let each: Vec<&str> = words.split_whitespace().collect();
+    match AccessFault::parse(&each).transpose()? {
+        Some(fault @ AccessFault::ExpireLogins(_)) => return instant(Action::Access { fault, lasts }),
+        Some(fault) => return Ok(Action::Access { fault, lasts }),
+        None => {}
+    }
+    match *each {
         ["end", id] | ["end", "fault", id] => instant(Action::End(number(id)?)),
         ["move", "leader", "of", partition, ref rest @ ..] => {
             let Ok(Selector::LeaderOf(partition)) = format!("leader of {partition}").parse() else {

@@ -13,6 +13,7 @@ pub(crate) mod old_producer;
 pub(crate) mod phases;
 pub(crate) mod pipeline;
 pub(crate) mod producer;
+pub(crate) mod security;
 pub(crate) mod tasks;
 
 use std::collections::{BTreeMap, BTreeSet};

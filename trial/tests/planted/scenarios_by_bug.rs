@@ -84,6 +84,11 @@ const COMMITS: &str = "nothing but a fault holds up commits";
 const UNDONE: &str = "not done";
 const REBUILD: &str = "producer state equals its rebuild";
 
+const ACCESS: &str = "access follows the ACLs";
+const LOGIN: &str = "nothing is served without a valid login";
+const QUOTAS: &str = "quotas hold";
+const CONFIRMED: &str = "confirmed changes of ACLs, users and quotas are committed";
+
 tales! {
     end_without_epoch: told(Bug::EndWithoutEpoch, "two-leaders-fall-in-turn", 5, &[COUNT, AGREE]),
     stale_fetch_answer: told(Bug::StaleFetchAnswer, "old-leader-answers-late", 5, &[AGREE]),
@@ -239,4 +244,19 @@ tales! {
     member_id_unbounded: told(Bug::MemberIdUnbounded, "names-are-empty-or-very-long", 2, &[PANICKED]),
     nameless_group_never_ends: told(Bug::NamelessGroupNeverEnds, "names-are-empty-or-very-long", 2, &[PANICKED]),
     gap_in_sequences: told(Bug::GapInSequences, "no-number-is-left-out", 10, &[ORDER]),
+    plain_password_unchecked: told(Bug::PlainPasswordUnchecked, "passwords-change-and-sessions-expire", 5, &[LOGIN]),
+    scram_proof_unchecked: told(Bug::ScramProofUnchecked, "passwords-change-and-sessions-expire", 5, &[LOGIN]),
+    served_during_login: told(Bug::ServedDuringLogin, "passwords-change-and-sessions-expire", 5, &[LOGIN]),
+    expired_login_served: told(Bug::ExpiredLoginServed, "passwords-change-and-sessions-expire", 5, &[LOGIN]),
+    reauthentication_as_another: told(Bug::ReauthenticationAsAnother, "passwords-change-and-sessions-expire", 5, &[LOGIN]),
+    prefix_hides_prefix: told(Bug::PrefixHidesPrefix, "acls-change-while-brokers-restart", 5, &[ACCESS]),
+    topic_prefix_opens_groups: told(Bug::TopicPrefixOpensGroups, "acls-change-while-brokers-restart", 5, &[ACCESS]),
+    exact_allow_beats_deny: told(Bug::ExactAllowBeatsDeny, "acls-change-while-brokers-restart", 5, &[ACCESS]),
+    served_before_acls_load: told(Bug::ServedBeforeAclsLoad, "acls-change-while-brokers-restart", 5, &[ACCESS]),
+    session_keeps_access: told(Bug::SessionKeepsAccess, "acls-change-while-brokers-restart", 5, &[ACCESS]),
+    hidden_topics_listed: told(Bug::HiddenTopicsListed, "acls-change-while-brokers-restart", 5, &[ACCESS]),
+    snapshot_forgets_acls: told(Bug::SnapshotForgetsAcls, "acls-change-while-brokers-restart", 5, &[METADATA]),
+    acl_deletion_answered_only: told(Bug::AclDeletionAnsweredOnly, "acls-change-while-brokers-restart", 5, &[CONFIRMED]),
+    removed_quota_throttles: told(Bug::RemovedQuotaThrottles, "quotas-are-set-and-removed", 5, &[QUOTAS]),
+    throttle_only_reported: told(Bug::ThrottleOnlyReported, "quotas-are-set-and-removed", 5, &[QUOTAS]),
 }

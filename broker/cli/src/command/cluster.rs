@@ -6,6 +6,8 @@
 //!                   └── broker serve --config DATA/broker-3/broker.toml     that we close it or that we are gone
 //! ```
 
+mod secure;
+
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -24,6 +26,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
+use self::secure::Secrets;
 use crate::config_file;
 use crate::failure::Failure;
 
@@ -51,6 +54,10 @@ pub(crate) struct Cluster {
     /// The port of the first broker. The others use the ports after it.
     #[arg(long, default_value_t = 9092, value_parser = clap::value_parser!(u16).range(1..))]
     port: u16,
+    /// Use TLS, SCRAM and ACLs. The client settings of the super user `admin` are written to DIRECTORY/admin.properties,
+    /// and for librdkafka to DIRECTORY/admin-librdkafka.conf.
+    #[arg(long)]
+    secure: bool,
 }
 
 impl Cluster {
@@ -64,6 +71,13 @@ impl Cluster {
         let runtime = super::serve::runtime(1)?;
         let result = runtime.block_on(async {
             let files = self.configure()?;
+            if self.secure {
+                let file = secure::client_file(&self.data);
+                say(&format!(
+                    "clients need TLS and a login; try: broker user list --command-config {}",
+                    file.display()
+                ));
+            }
             Running::start(&files)?.watch().await
         });
         runtime.shutdown_background();
@@ -77,6 +91,7 @@ impl Cluster {
         let data = std::path::absolute(&self.data).map_err(cannot)?;
         let voters: Vec<Voter> = (1..=self.brokers.min(VOTERS)).map(|id| self.voter(id)).collect();
         let cluster_id = self.cluster_id(&data, &voters, cannot)?;
+        let secrets = self.secure.then(|| Secrets::open(&data)).transpose().map_err(cannot)?;
         let mut files = BTreeMap::new();
         for id in 1..=self.brokers {
             let home = data.join(format!("broker-{id}"));
@@ -95,7 +110,11 @@ impl Cluster {
             let in_sync_min = if self.brokers < 3 { "1" } else { "2" };
             config.topic_defaults.set("min.insync.replicas", in_sync_min).map_err(Failure::failed)?;
             std::fs::create_dir_all(&home).map_err(cannot)?;
-            std::fs::write(&file, reference::render(&config)).map_err(cannot)?;
+            match secrets.as_ref().map(|secrets| secrets.apply(&mut config)) {
+                Some(secret_lines) => secure::write_private(&file, &(reference::render(&config) + &secret_lines)),
+                None => std::fs::write(&file, reference::render(&config)),
+            }
+            .map_err(cannot)?;
             files.insert(voter.id, file);
         }
         Ok(files)
@@ -121,6 +140,13 @@ impl Cluster {
                 return Err(Failure::bad_input(format!(
                     "{} holds a cluster whose quorum has {count} voter(s): start it with --brokers {count}, or choose another --data",
                     self.data.display()
+                )));
+            }
+            if before.security.has_authorizer != self.secure {
+                let (kind, flag) = if self.secure { ("an open", "without") } else { ("a secured", "with") };
+                let data = self.data.display();
+                return Err(Failure::bad_input(format!(
+                    "{data} holds {kind} cluster: start it {flag} --secure, or choose another --data"
                 )));
             }
             if let Some(id) = before.cluster_id {

@@ -1,10 +1,11 @@
 //! How the commands that are clients reach their cluster.
 
 use std::future::Future;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use client::{Admin, ClientConfig, ClientError, TopicInfo};
+use client::{Admin, CallError, ClientConfig, ClientError, Security, TopicInfo};
 use host::real::RealHost;
 use model::Endpoint;
 use protocol::ErrorCode;
@@ -19,6 +20,9 @@ pub(crate) struct ClusterAccess {
     /// The bootstrap servers, as a comma-separated list of host:port. The other brokers are discovered through them.
     #[arg(long, value_name = "ADDRESSES", default_value = "localhost:9092", value_delimiter = ',')]
     bootstrap: Vec<Endpoint>,
+    /// A Kafka client properties file with security.protocol and the keys of TLS and SASL. Other keys are ignored.
+    #[arg(long, value_name = "FILE")]
+    command_config: Option<PathBuf>,
 }
 
 impl ClusterAccess {
@@ -27,20 +31,32 @@ impl ClusterAccess {
         self,
         act: impl FnOnce(RealHost, ClientConfig) -> F,
     ) -> Result<(), Failure> {
+        let file = self.command_config.as_deref().map(crate::config_file::read_file).transpose()?;
+        let security = file.map(|(name, bytes)| config::security::client_security(&name, &bytes)).transpose()?;
         let runtime = super::serve::runtime(1)?;
         let result = runtime.block_on(async {
             // A client keeps no files; the directory is only there because every host has one.
             let host =
                 RealHost::new(".").map_err(|error| Failure::failed(format!("cannot use this directory: {error}")))?;
+            let host = host.with_tls(tls::load);
             let config = ClientConfig {
                 client_id: "broker-cli".into(),
                 operation_timeout: PATIENCE,
+                security: Security::load(&host, security.unwrap_or_default()).map_err(Failure::bad_input)?,
                 ..ClientConfig::new(self.bootstrap)
             };
             act(host, config).await
         });
         runtime.shutdown_background();
         result
+    }
+
+    /// The same with an admin client.
+    pub(crate) fn administer(
+        self,
+        act: impl AsyncFnOnce(Admin<RealHost>) -> Result<(), Failure>,
+    ) -> Result<(), Failure> {
+        self.run(|host, config| act(Admin::new(host, config)))
     }
 }
 
@@ -62,6 +78,14 @@ pub(crate) async fn find_served_topic(admin: &Admin<RealHost>, name: &str) -> Re
 
 pub(crate) fn refused(error: ClientError) -> Failure {
     let hint = match &error {
+        ClientError::NoBroker(CallError::Authentication(_)) => "",
+        ClientError::NoBroker(CallError::Connect(why)) if why.contains("closed") || why.contains("malformed") => {
+            ". If the listener uses TLS or SASL, pass its client settings with --command-config"
+        }
+        ClientError::Call(CallError::Closed) => {
+            ". If the listener uses SASL, pass its client settings with --command-config"
+        }
+        ClientError::Refused { code: ErrorCode::SecurityDisabled, .. } => ". Set authorizer.class.name on every node",
         ClientError::NoBroker(_) => {
             ". Is a broker running there? `broker serve` starts one; --bootstrap sets the address"
         }

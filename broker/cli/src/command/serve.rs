@@ -74,7 +74,8 @@ impl Serve {
             // Its roots are the data directories themselves, so that nothing the node does can leave them.
             let host = RealHost::with_directories(&directories)
                 .map_err(|error| Failure::failed(format!("cannot use the data directory {error}")))?
-                .with_log_filter(logging::set_filter);
+                .with_log_filter(logging::set_filter)
+                .with_tls(tls::load);
             let open_files_max = host.disk().open_files().limit;
             tracing::info!(workers, open_files_max, "resource limits");
             let stop = stop_requested(stop_with_stdin)?;

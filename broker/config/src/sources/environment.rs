@@ -34,6 +34,9 @@ pub(super) fn read(variables: &[(String, String)], entries: &mut Entries, proble
         }
         let name = key_name(rest);
         let entry = entry(variable, &name, value);
+        if rest == "OPTS" && value.contains(super::JAAS_OPTION) {
+            continue;
+        }
         if NOT_KEYS.contains(&rest) || rest.ends_with("_OPTS") {
             problems.push(entry.key_problem(Severity::NoEffect, format!("{variable} has no effect"), "remove it"));
         } else {

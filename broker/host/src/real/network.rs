@@ -1,4 +1,4 @@
-//! TCP, as tokio gives it.
+//! TCP as tokio gives it, with or without TLS.
 
 use std::future::poll_fn;
 use std::io::{self, IoSlice};
@@ -13,16 +13,17 @@ use model::Endpoint;
 use rustix::fs::sendfile;
 use rustix::io::Errno;
 use rustix::net::sockopt;
-use tokio::io::AsyncWriteExt;
 #[cfg(target_os = "linux")]
 use tokio::io::Interest;
+use tokio::io::{AsyncWrite, AsyncWriteExt};
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpStream};
 
 #[cfg(target_os = "linux")]
 use super::cold;
+use super::encrypted;
 use crate::file_range::{FileRange, Source};
-use crate::network;
+use crate::{Tls, TlsStream, network};
 
 /// Room made before a read: a frame of a usual size comes in one piece.
 const READ_BYTES: usize = 16 << 10;
@@ -162,8 +163,13 @@ fn is_short_of_room(error: &io::Error) -> bool {
 
 /// One TCP connection, without Nagle's delay; it ends when the peer's machine is gone.
 pub struct RealConnection {
-    stream: TcpStream,
+    stream: Transport<TcpStream, Box<dyn TlsStream>>,
     peer: String,
+}
+
+enum Transport<Tcp, Encrypted> {
+    Tcp(Tcp),
+    Tls(Encrypted),
 }
 
 impl RealConnection {
@@ -177,7 +183,14 @@ impl RealConnection {
             tracing::debug!(%error, "cannot set the keepalive times; the system's defaults apply");
         }
         let peer = stream.peer_addr()?.to_string();
-        Ok(RealConnection { stream, peer })
+        Ok(RealConnection { stream: Transport::Tcp(stream), peer })
+    }
+
+    fn into_tcp(self) -> io::Result<(TcpStream, String)> {
+        match self.stream {
+            Transport::Tcp(stream) => Ok((stream, self.peer)),
+            Transport::Tls(_) => Err(io::Error::other("the connection already uses TLS")),
+        }
     }
 
     pub(super) async fn open(endpoint: Endpoint) -> io::Result<RealConnection> {
@@ -211,25 +224,55 @@ impl network::Connection for RealConnection {
     }
 
     fn split(self) -> (RealReader, RealWriter) {
-        let (reader, writer) = self.stream.into_split();
-        (RealReader(reader), RealWriter(writer))
+        match self.stream {
+            Transport::Tcp(stream) => {
+                let (reader, writer) = stream.into_split();
+                (RealReader(Transport::Tcp(reader)), RealWriter(Transport::Tcp(writer)))
+            }
+            Transport::Tls(stream) => {
+                let (reader, writer) = tokio::io::split(stream);
+                (RealReader(Transport::Tls(reader)), RealWriter(Transport::Tls(writer)))
+            }
+        }
+    }
+
+    async fn accept_tls(self, tls: &dyn Tls) -> io::Result<(RealConnection, Option<String>)> {
+        let (stream, peer) = self.into_tcp()?;
+        let (stream, subject) = tls.accept(stream).await?;
+        Ok((RealConnection { stream: Transport::Tls(stream), peer }, subject))
+    }
+
+    async fn connect_tls(self, tls: &dyn Tls, server_name: &str) -> io::Result<RealConnection> {
+        let (stream, peer) = self.into_tcp()?;
+        Ok(RealConnection { stream: Transport::Tls(tls.connect(stream, server_name).await?), peer })
     }
 }
 
-pub struct RealReader(OwnedReadHalf);
+fn make_room(buffer: &mut BytesMut) {
+    if buffer.capacity() - buffer.len() < READ_BYTES_MIN {
+        buffer.reserve(READ_BYTES);
+    }
+}
+
+pub struct RealReader(Transport<OwnedReadHalf, encrypted::Reader>);
 
 impl network::Reader for RealReader {
     async fn read(&mut self, buffer: &mut BytesMut) -> io::Result<usize> {
         // A peer that sends without end must not keep others from running.
         tokio::task::consume_budget().await;
+        let socket = match &mut self.0 {
+            Transport::Tcp(socket) => socket,
+            Transport::Tls(reader) => {
+                make_room(buffer);
+                return encrypted::read(reader, buffer).await;
+            }
+        };
         loop {
-            self.0.readable().await?;
+            socket.readable().await?;
             // Made only now, so that a connection that says nothing holds no memory.
             let had_none = buffer.capacity() == 0;
-            if buffer.capacity() - buffer.len() < READ_BYTES_MIN {
-                buffer.reserve(READ_BYTES);
-            }
-            match self.0.try_read_buf(buffer) {
+            make_room(buffer);
+            match socket.try_read_buf(buffer) {
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock && had_none => *buffer = BytesMut::new(),
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
                 result => return result,
@@ -238,24 +281,31 @@ impl network::Reader for RealReader {
     }
 }
 
-pub struct RealWriter(OwnedWriteHalf);
+pub struct RealWriter(Transport<OwnedWriteHalf, encrypted::Writer>);
+
+async fn write_all(writer: &mut (impl AsyncWrite + Unpin), parts: &[Bytes]) -> io::Result<()> {
+    let mut slices: Vec<IoSlice<'_>> =
+        parts.iter().filter(|part| !part.is_empty()).map(|part| IoSlice::new(part)).collect();
+    let mut rest = &mut slices[..];
+    while !rest.is_empty() {
+        let written = writer.write_vectored(rest).await?;
+        if written == 0 {
+            return Err(io::ErrorKind::WriteZero.into());
+        }
+        IoSlice::advance_slices(&mut rest, written);
+    }
+    writer.flush().await
+}
 
 impl network::Writer for RealWriter {
     async fn write(&mut self, parts: &[Bytes]) -> io::Result<()> {
-        let mut slices: Vec<IoSlice<'_>> =
-            parts.iter().filter(|part| !part.is_empty()).map(|part| IoSlice::new(part)).collect();
-        let mut rest = &mut slices[..];
-        while !rest.is_empty() {
-            let written = self.0.write_vectored(rest).await?;
-            if written == 0 {
-                return Err(io::ErrorKind::WriteZero.into());
-            }
-            IoSlice::advance_slices(&mut rest, written);
+        match &mut self.0 {
+            Transport::Tcp(socket) => write_all(socket, parts).await,
+            Transport::Tls(writer) => write_all(writer, parts).await,
         }
-        Ok(())
     }
 
-    /// By the kernel, from the page cache to the socket.
+    /// By the kernel, from the page cache to the socket. With TLS, through memory.
     #[cfg(target_os = "linux")]
     async fn send_file(&mut self, range: &FileRange) -> io::Result<()> {
         let FileRange { source, position, length } = range;
@@ -267,7 +317,13 @@ impl network::Writer for RealWriter {
                 in_memory = end.min(position + cold::STRETCH);
                 cold::bring(file, position, in_memory, threads).await;
             }
-            let stream = self.0.as_ref();
+            let Transport::Tcp(socket) = &self.0 else {
+                let length = encrypted::PIECE_BYTES.min(in_memory - position);
+                self.write(&[FileRange { source: source.clone(), position, length: length as usize }.read()?]).await?;
+                position += length;
+                continue;
+            };
+            let stream = socket.as_ref();
             stream.writable().await?;
             let rest = (in_memory - position) as usize;
             let sent = stream.try_io(Interest::WRITABLE, || Ok(sendfile(stream, file, Some(&mut position), rest)?));
@@ -287,7 +343,10 @@ impl network::Writer for RealWriter {
     }
 
     async fn shutdown(&mut self) -> io::Result<()> {
-        self.0.shutdown().await
+        match &mut self.0 {
+            Transport::Tcp(socket) => socket.shutdown().await,
+            Transport::Tls(writer) => writer.shutdown().await,
+        }
     }
 }
 

@@ -11,7 +11,7 @@ use super::setting_values::{Kind, items};
 use super::topic_settings::{self, TopicSetting};
 use super::{
     AlterConfigs, ConfigChanges, ConfigOperation, ConfigResource, Controller, Decision, Image, Record, Refusal, Reply,
-    broker_settings, check_topic_name, dynamic_kind,
+    broker_settings, check_topic_name, dynamic_kind, is_tls_setting,
 };
 
 /// Settings by name.
@@ -91,6 +91,15 @@ impl Controller {
         };
         let requested = changed(&before, changes, inherited)?;
         let after = parsed(&before, requested, broker_settings::parse).map_err(as_invalid_request)?;
+        if let Some(key) = after.keys().find(|key| is_tls_setting(key)) {
+            if broker.is_none() {
+                return Err(Refusal::InvalidRequest(format!("{key} can only be set for a single broker")));
+            }
+            if !image.metadata_version().has_security() {
+                let message = format!("{key} needs a newer metadata.version: run `broker features upgrade`");
+                return Err(Refusal::InvalidRequest(message));
+            }
+        }
         if broker.is_some() && after.contains_key("min.insync.replicas") {
             return Err(Refusal::InvalidConfig(
                 "min.insync.replicas can only be set cluster-wide, because the replicas of a topic must agree: set it \

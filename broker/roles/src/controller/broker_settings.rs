@@ -128,8 +128,30 @@ pub fn dynamic_kind(key: &str) -> Option<Kind> {
     BrokerSetting::of(key).map(|setting| setting.kind).or_else(of_file).or_else(of_topics)
 }
 
+/// The keys of a listener's stores, which can be set for one broker with the prefix `listener.name.LISTENER.`.
+const TLS_KEYS: [&str; 10] = [
+    ".ssl.key.password",
+    ".ssl.keystore.certificate.chain",
+    ".ssl.keystore.key",
+    ".ssl.keystore.location",
+    ".ssl.keystore.password",
+    ".ssl.keystore.type",
+    ".ssl.truststore.certificates",
+    ".ssl.truststore.location",
+    ".ssl.truststore.password",
+    ".ssl.truststore.type",
+];
+
+/// Only the broker itself can check such a setting, because it names a file there.
+pub fn is_tls_setting(key: &str) -> bool {
+    key.starts_with("listener.name.") && TLS_KEYS.iter().any(|end| key.ends_with(end))
+}
+
 /// The canonical form of a dynamic setting's value.
 pub(super) fn parse(key: &str, value: &str) -> Result<String, Refusal> {
+    if is_tls_setting(key) {
+        return Ok(value.trim().into());
+    }
     let kind = dynamic_kind(key).ok_or_else(|| {
         Refusal::InvalidConfig(format!(
             "\"{key}\" cannot be updated dynamically: docs/configuration.md lists the settings that can"

@@ -7,7 +7,7 @@ use model::{
     PartitionEpoch, PartitionId, ProducerId, TopicId,
 };
 
-use super::{DirectoryEpochs, NamedEndpoint, Record, Refusal};
+use super::{AlterSecurity, DirectoryEpochs, NamedEndpoint, Record, Refusal, SecurityRecord};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Command {
@@ -17,6 +17,7 @@ pub enum Command {
     AssignDirectories(AssignDirectories),
     CreateTopics(CreateTopics),
     AlterConfigs(AlterConfigs),
+    AlterSecurity(AlterSecurity),
     DeleteTopics(Vec<TopicReference>),
     CreatePartitions(CreatePartitions),
     ElectLeaders(ElectLeaders),
@@ -246,6 +247,8 @@ pub enum Reply {
     TopicsCreated(Vec<(String, Result<CreatedTopic, Refusal>)>),
     /// In the order asked.
     ConfigsAltered(Vec<Result<(), Refusal>>),
+    /// For each item of the request, what it changes.
+    SecurityAltered(Vec<Result<Vec<SecurityRecord>, Refusal>>),
     /// In the order asked: which topics they were.
     TopicsDeleted(Vec<Result<(TopicId, String), Refusal>>),
     /// By topic and index; of all partitions, only those that were not led as asked before.

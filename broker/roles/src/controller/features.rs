@@ -4,7 +4,9 @@
 use model::{Bug, MetadataVersion, MetadataVersions};
 
 use super::record::FeatureLevel;
-use super::{Controller, Decision, Image, LevelChange, Record, Refusal, Registrant, Reply, UpdateLevel};
+use super::{
+    Controller, Decision, Image, LevelChange, Record, Refusal, Registrant, Reply, UpdateLevel, is_tls_setting,
+};
 
 impl Controller {
     pub(super) fn update_level(&self, request: &UpdateLevel) -> Result<Decision, Refusal> {
@@ -50,6 +52,13 @@ impl Controller {
             return refused(format!(
                 "cannot downgrade from {current}: the set of voters has changed, which metadata.version {level} \
                  cannot represent"
+            ));
+        }
+        // Not even as an unsafe downgrade: to drop a denial would open a resource.
+        let has_tls_settings = || self.image.broker_configs.keys().any(|(_, name)| is_tls_setting(name));
+        if !level.has_security() && (!self.image.security.is_empty() || has_tls_settings()) {
+            return refused(format!(
+                "cannot downgrade to {level}: first delete all ACLs, SCRAM users, quotas and dynamic ssl settings"
             ));
         }
         if request.change == LevelChange::LowerWithoutLoss && self.image.would_forget(level) {

@@ -11,6 +11,7 @@ use model::{
     PartitionEpoch, PartitionId, ProducerId, TopicId,
 };
 
+use super::Security;
 use super::fold::Fold;
 use super::record::{
     BrokerChange, BrokerConfig, FeatureLevel, NamedEndpoint, PartitionChange, PartitionRecord, Record, RegisterBroker,
@@ -32,6 +33,7 @@ pub struct Image {
     pub voters: Option<Arc<VoterSet>>,
     /// The first producer id that no broker has.
     pub next_producer_id: ProducerId,
+    pub security: Security,
     /// The level that metadata is at, if a record ever said.
     pub(super) level: Option<MetadataVersion>,
     /// The sum of the hashes of all that is above but `end`: kept up with each change, the same in any order of changes.
@@ -126,6 +128,10 @@ impl Image {
             Record::Voters(voters) => self.take_voters(voters),
             Record::ProducerIds(ids) => self.take_producer_ids(ids.next),
             Record::FeatureLevel(level) => self.take_level(level),
+            Record::Security(record) => {
+                let (before, after) = self.security.apply(record);
+                self.replaces(before, after);
+            }
         }
         self.end = self.end.plus(1);
     }

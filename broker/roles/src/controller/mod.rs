@@ -39,6 +39,7 @@ mod record;
 mod refusal;
 mod repeated;
 mod rollback;
+mod security;
 mod setting_values;
 mod snapshot;
 mod take_over;
@@ -54,7 +55,7 @@ use model::{BrokerId, MetadataVersion, Planted, Time};
 
 pub use self::broker_settings::{
     BROKER_SETTINGS, BrokerSetting, CLEANER_RATE, CONNECTION_RATE, CONNECTIONS_PER_IP, CONNECTIONS_PER_IP_OVERRIDES,
-    DYNAMIC_KEYS, FOLLOWER_THROTTLE, LEADER_THROTTLE, dynamic_kind,
+    DYNAMIC_KEYS, FOLLOWER_THROTTLE, LEADER_THROTTLE, dynamic_kind, is_tls_setting,
 };
 pub use self::command::{
     AlterConfigs, AlterPartition, AssignDirectories, Command, ConfigChanges, ConfigOperation, ConfigResource,
@@ -77,6 +78,10 @@ pub use self::record::{
 pub use self::refusal::Refusal;
 pub use self::repeated::repeated;
 pub use self::rollback::{DirectoryEpochs, ROLLED_BACK};
+pub use self::security::{
+    Acls, Action, AlterSecurity, Authorizer, CredentialRecord, QuotaChange, QuotaRecord, Security, SecurityRecord,
+    Verdict,
+};
 pub use self::setting_values::{Kind, Syntax, Unit, address_limits};
 pub use self::take_over::TakeOver;
 pub use self::throttled::is_throttled;
@@ -101,6 +106,8 @@ pub struct Settings {
     pub leader_imbalance: Option<LeaderImbalance>,
     /// The newest level of the metadata that this program knows.
     pub metadata_version_max: MetadataVersion,
+    /// The SCRAM users that a new cluster starts with.
+    pub initial_users: Vec<CredentialRecord>,
     pub planted: Planted,
 }
 
@@ -151,6 +158,7 @@ impl Controller {
             | Command::AssignDirectories(_)
             | Command::CreateTopics(_)
             | Command::AlterConfigs(_)
+            | Command::AlterSecurity(_)
             | Command::DeleteTopics(_)
             | Command::CreatePartitions(_)
             | Command::AllocateProducerIds { .. }
@@ -181,6 +189,7 @@ impl Controller {
             Command::AssignDirectories(request) => self.assign_directories(request),
             Command::CreateTopics(request) => self.create_topics(chance, request),
             Command::AlterConfigs(request) => Ok(self.alter_configs(request)),
+            Command::AlterSecurity(request) => self.alter_security(request),
             Command::DeleteTopics(topics) => Ok(self.delete_topics(topics)),
             Command::CreatePartitions(request) => Ok(self.create_partitions(chance, request)),
             Command::AllocateProducerIds { broker, broker_epoch } => self.allocate_producer_ids(*broker, *broker_epoch),
@@ -246,6 +255,7 @@ impl Controller {
             | Record::UnregisterBroker(_)
             | Record::Voters(_)
             | Record::ProducerIds(_)
+            | Record::Security(_)
             | Record::FeatureLevel(_) => return,
         };
         let Some(partition) = self.image.partition(model::PartitionId { topic: id.0, index: id.1 }) else { return };

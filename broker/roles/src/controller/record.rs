@@ -11,10 +11,11 @@
 use minicbor::{Decode, Encode};
 use model::{
     BrokerEpoch, BrokerId, DirectoryId, Endpoint, LeaderEpoch, MetadataVersion, MetadataVersions, PartitionEpoch,
-    ProducerId, TopicId,
+    ProducerId, Secret, TopicId,
 };
 use thiserror::Error;
 
+use super::SecurityRecord;
 use crate::quorum::VoterSet;
 
 /// One fact of the metadata log.
@@ -48,6 +49,8 @@ pub enum Record {
     ProducerIds(#[n(0)] ProducerIds),
     #[n(17)]
     FeatureLevel(#[n(0)] FeatureLevel),
+    #[n(18)]
+    Security(#[n(0)] SecurityRecord),
 }
 
 /// A process of a broker made itself known. Its epoch is this record's offset (KIP-631); it starts fenced.
@@ -187,7 +190,7 @@ pub struct TopicConfig {
 }
 
 /// A setting that brokers take while they run; `None` takes it back to what each one's file says.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
 pub struct BrokerConfig {
     /// None: every broker of the cluster.
@@ -197,6 +200,15 @@ pub struct BrokerConfig {
     pub name: String,
     #[n(2)]
     pub value: Option<String>,
+}
+
+/// Hides the passwords of key stores.
+impl std::fmt::Debug for BrokerConfig {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let BrokerConfig { broker, name, value } = self;
+        let value = value.as_deref().map(|value| if Secret::is_key(name) { Secret::HIDDEN } else { value });
+        f.debug_struct("BrokerConfig").field("broker", broker).field("name", name).field("value", &value).finish()
+    }
 }
 
 /// A topic was deleted, with its partitions and settings. One of the same name that comes later has another id.
@@ -280,6 +292,7 @@ impl Record {
                 Err(RecordError::Level { feature: name, level, known })
             }
             Record::Voters(_) if !newest.has_voters() => Err(RecordError::Newer { needs: record.level(), known }),
+            Record::Security(_) if !newest.has_security() => Err(RecordError::Newer { needs: record.level(), known }),
             // A field of a later level is skipped.
             Record::PartitionChange(change) if !newest.has_last_leaders() => {
                 Ok(Record::PartitionChange(PartitionChange { last_leader: None, ..change }))
@@ -294,6 +307,7 @@ impl Record {
             Record::Voters(_) | Record::PartitionChange(PartitionChange { last_leader: Some(_), .. }) => {
                 MetadataVersion(2)
             }
+            Record::Security(_) => MetadataVersion::SECURITY,
             Record::NoOp
             | Record::RegisterBroker(_)
             | Record::BrokerChange(_)

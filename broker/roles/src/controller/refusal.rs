@@ -64,6 +64,10 @@ pub enum Refusal {
     InvalidLevel(String),
     #[error("{0}")]
     UnsupportedVersion(String),
+    #[error("{0}")]
+    UnacceptableCredential(String),
+    #[error("the user has no credential for this mechanism")]
+    NoCredential,
     #[error("a request can create at most {max} partitions, not {asked}: split it into several requests")]
     PolicyViolation { asked: usize, max: usize },
 }

@@ -2,6 +2,7 @@
 
 use model::{BrokerEpoch, BrokerId, Bug, Offset, PartitionId, Planted, ProducerId};
 
+use super::SecurityRecord;
 use super::image::{Image, Partition, Registration, Topic};
 use super::record::{
     BrokerChange, BrokerConfig, FeatureLevel, PartitionChange, PartitionRecord, ProducerIds, Record, RegisterBroker,
@@ -12,8 +13,18 @@ impl Image {
     /// Records from which [`Image::from_records`] makes this image again.
     pub fn records(&self, planted: Planted) -> Vec<Record> {
         // Whatever an image comes to hold must be told here too, or this does not compile.
-        let Image { end: _, brokers, topics, topic_ids: _, broker_configs, voters, next_producer_id, level, digest: _ } =
-            self;
+        let Image {
+            end: _,
+            brokers,
+            topics,
+            topic_ids: _,
+            broker_configs,
+            voters,
+            next_producer_id,
+            security,
+            level,
+            digest: _,
+        } = self;
         // First of all, so that whoever does not know the level reads no further.
         let mut records: Vec<Record> = level.map(FeatureLevel::of).map(Record::FeatureLevel).into_iter().collect();
         for (&broker, registration) in brokers {
@@ -32,6 +43,9 @@ impl Image {
             let (broker, broker_epoch) = (BrokerId(-1), BrokerEpoch(-1));
             records.push(Record::ProducerIds(ProducerIds { broker, broker_epoch, next: *next_producer_id }));
         }
+        let is_kept =
+            |record: &_| !(planted.has(Bug::SnapshotForgetsAcls) && matches!(record, SecurityRecord::AddAcl(_)));
+        records.extend(security.records().filter(is_kept).map(Record::Security));
         records
     }
 

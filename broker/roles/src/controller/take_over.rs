@@ -5,7 +5,7 @@ use model::{BrokerEpoch, BrokerId, Bug, LeaderEpoch, ProducerId};
 
 use super::draft::changed;
 use super::record::{BrokerConfig, PartitionChange, ProducerIds};
-use super::{Controller, Decision, Image, Record, Reply};
+use super::{Controller, Decision, Image, Record, Reply, SecurityRecord};
 
 /// The history id is a setting of a broker that cannot exist. Every release keeps such a record, also in its snapshots, so it needs no
 /// new `metadata.version`.
@@ -38,6 +38,9 @@ impl Controller {
         if self.image.history().is_none() {
             let (broker, name, value) = (Some(HISTORY_OWNER), HISTORY_KEY.into(), Some(format!("{chance:016x}")));
             draft.push(Record::BrokerConfig(BrokerConfig { broker, name, value }));
+            for user in self.settings.initial_users.iter().filter(|_| self.image.metadata_version().has_security()) {
+                draft.push(Record::Security(SecurityRecord::Credential(user.clone())));
+            }
         }
         let reuses_ids = planted.has(Bug::RestoreReusesProducerIds) || planted.has(Bug::SnapshotForgetsProducerIds);
         if self.image.next_producer_id < request.producer_id_min && !reuses_ids {

@@ -9,26 +9,19 @@ use model::Time;
 use protocol::Listeners;
 use protocol::messages::StrBytes;
 
-use super::Services;
-use crate::memory::Account;
+use super::{Access, Services, Session};
 
 pub(crate) struct RequestContext<H: Host> {
     pub(crate) services: Arc<Services<H>>,
     pub(crate) session: Arc<Session>,
     pub(crate) version: i16,
+    pub(crate) access: Access,
+    /// What the client's quota lets a fetch return now; none without such a quota.
+    pub(crate) fetch_bytes_max: Option<usize>,
     /// A slice of the request's frame, which stays in memory as long as this does.
     pub(crate) client_id: Option<StrBytes>,
     /// When the connection sent its last response before this request arrived.
     pub(crate) previous_response_at: Option<Time>,
-}
-
-/// What all requests of one connection share.
-pub(crate) struct Session {
-    pub(crate) listener: ListenerScope,
-    /// The client's address as Kafka writes it: `/10.0.0.7`.
-    pub(crate) client_host: Arc<str>,
-    /// The connection's share of the memory budget.
-    pub(crate) account: Arc<Account>,
 }
 
 /// A listener, and the APIs that it serves.

@@ -1,7 +1,7 @@
 //! The dispatcher: every request passes through it, from its frame to its handler.
 //!
-//! It refuses what the listener does not serve, and decides whether a request may start before the previous one is
-//! done.
+//! It refuses what the listener does not serve, decides whether a request may start before the previous one is done,
+//! authorizes it, and charges it to the client's quotas.
 
 use std::sync::Arc;
 
@@ -10,11 +10,13 @@ use host::Host;
 use model::Time;
 use protocol::messages::ApiKey;
 use protocol::{
-    Header, Listeners, Processing, Request, RequestError, Response, decode_request_as, refuse_api_versions,
+    Api, Header, Listeners, Processing, Request, RequestError, Response, decode_request_as, refuse_api_versions,
 };
 use thiserror::Error;
 
-use super::{EagerHandler, Outcome, RequestContext, Services, Session};
+use super::authorization::{Guard, Guarded};
+use super::throttling::Meter;
+use super::{Access, EagerHandler, Outcome, RequestContext, Services, Session};
 
 /// Why a request gets no response. As in Kafka, the connection is closed.
 #[derive(Debug, Error)]
@@ -40,9 +42,11 @@ pub(crate) struct OverlapKey {
 
 /// A request that has been decoded and may be served.
 pub(crate) struct Accepted {
-    header: Header,
+    pub(crate) header: Header,
     /// None for an ApiVersions request of a version that is too new.
-    request: Option<Request>,
+    pub(crate) request: Option<Request>,
+    api: Option<&'static Api>,
+    frame_bytes: usize,
     pub(crate) traits: Traits,
 }
 
@@ -82,10 +86,11 @@ pub(crate) struct Dispatcher<H: Host> {
 impl<H: Host> Dispatcher<H> {
     /// Decodes and checks a request, without any effect on the node.
     pub(crate) fn accept(&self, frame: Bytes) -> Result<Accepted, Rejection> {
+        let frame_bytes = frame.len();
         let (header, request) = match decode_request_as(self.services.config.metadata_version_max, frame) {
             Ok(decoded) => decoded,
             Err(RequestError::UnsupportedVersion { header }) if header.api_key == ApiKey::ApiVersions as i16 => {
-                return Ok(Accepted { header, request: None, traits: Traits::default() });
+                return Ok(Accepted { header, request: None, api: None, frame_bytes, traits: Traits::default() });
             }
             Err(RequestError::UnsupportedVersion { header }) => {
                 return Err(Rejection::UnsupportedVersion { api: name(header.api_key), version: header.version });
@@ -103,18 +108,19 @@ impl<H: Host> Dispatcher<H> {
         };
         let traits = Traits {
             is_query: api.processing == Processing::Query,
-            is_from_node: api.listeners == Listeners::Controller || is_between_brokers(&request),
+            is_from_node: self.session.may_be_node()
+                && (api.listeners == Listeners::Controller || is_between_brokers(&request)),
             releases_frame: api.key == ApiKey::Produce && transactional_id.is_none(),
             overlap: (api.processing == Processing::Overlapping)
                 .then_some(OverlapKey { api: api.key, transactional_id }),
         };
-        Ok(Accepted { header, request: Some(request), traits })
+        Ok(Accepted { header, request: Some(request), api: Some(api), frame_bytes, traits })
     }
 
     /// Calls the request's handler.
     pub(crate) fn start(&self, accepted: Accepted, previous_response_at: Option<Time>) -> Started {
-        let Accepted { mut header, request, traits } = accepted;
-        let Some(request) = request else {
+        let Accepted { mut header, request, api, frame_bytes, traits } = accepted;
+        let Some((mut request, api)) = request.zip(api) else {
             let (header, mut response) = refuse_api_versions(self.services.config.metadata_version_max, &header);
             // As in Kafka, the client only learns which version of this request to send.
             if let Response::ApiVersions(response) = &mut response {
@@ -122,20 +128,57 @@ impl<H: Host> Dispatcher<H> {
             }
             return Started { header, traits, outcome: Outcome::Ready(response.into()) };
         };
+        let (Dispatcher { services, session }, version) = (self, header.version);
+        let is_replication = traits.is_from_node || session.may_be_node() && is_verification(&request, version);
+        if is_replication {
+            session.note_node();
+        }
+        let mut meter = Meter::new(services, session, header.client_id.as_ref(), is_replication)
+            .map(|meter| (meter, services.host.now()));
         let context = RequestContext {
-            services: self.services.clone(),
-            session: self.session.clone(),
-            version: header.version,
+            services: services.clone(),
+            session: session.clone(),
+            version,
+            access: Access::new(services, session, api, version),
+            fetch_bytes_max: meter
+                .as_ref()
+                .filter(|_| api.key == ApiKey::Fetch)
+                .and_then(|(meter, _)| meter.fetch_bytes_max()),
             // Taken, or the header would keep the frame in memory until the response is sent.
             client_id: header.client_id.take(),
             previous_response_at,
         };
-        Started { header, traits, outcome: call_handler(context, request) }
+        let of_acls = context.access.is_enforced().then(|| guard(&context.access, &mut request));
+        let of_quotas = meter.as_mut().and_then(|(meter, _)| meter.before(&mut request, version, frame_bytes));
+        let outcome = match of_acls.unwrap_or(Guard::Allowed) {
+            Guard::Allowed => call_handler(context, request),
+            Guard::Denied(response) => Outcome::Ready(response.into()),
+            Guard::Amended(amend) => call_handler(context, request).amended(amend),
+        };
+        let outcome = of_quotas.into_iter().fold(outcome, Outcome::amended);
+        let outcome = meter
+            .into_iter()
+            .fold(outcome, |outcome, (meter, began)| meter.after(outcome, services.host.now().since(began)));
+        Started { header, traits, outcome }
+    }
+}
+
+fn guard_as<R: Guarded<Response: Send>>(access: &Access, request: &mut R) -> Guard<Response> {
+    match request.guard(access) {
+        Guard::Allowed => Guard::Allowed,
+        Guard::Denied(response) => Guard::Denied(R::wrap(response)),
+        Guard::Amended(amend) => Guard::Amended(Box::new(|response| _ = R::unwrap(response).map(amend))),
     }
 }
 
 macro_rules! call_handler {
     ($($name:ident($request:ident) $min:literal..=$max:literal, $listeners:ident, $processing:ident, $acls:tt;)+) => {
+        fn guard(access: &Access, request: &mut Request) -> Guard<Response> {
+            match request {
+                $(Request::$name(request) => guard_as(access, request),)+
+            }
+        }
+
         fn call_handler<H: Host>(context: RequestContext<H>, request: Request) -> Outcome {
             match request {
                 $(Request::$name(request) => {
@@ -156,6 +199,11 @@ fn is_between_brokers(request: &Request) -> bool {
         Request::WriteTxnMarkers(_) => true,
         _ => false,
     }
+}
+
+/// A leader asks the transaction coordinator on behalf of a producer.
+fn is_verification(request: &Request, version: i16) -> bool {
+    matches!(request, Request::AddPartitionsToTxn(_)) && super::transactions::add_partitions::BATCHED_SINCE <= version
 }
 
 fn name(api_key: i16) -> String {

@@ -55,6 +55,21 @@ pub(crate) enum Outcome {
     Close,
 }
 
+impl Outcome {
+    /// Adds the errors of items that the handler has not seen. Without a response, only closing can report them.
+    pub(super) fn amended(self, amend: impl FnOnce(&mut Response) + Send + 'static) -> Outcome {
+        let amended = |mut reply: Reply| {
+            amend(&mut reply.response);
+            reply
+        };
+        match self {
+            Outcome::Ready(reply) => Outcome::Ready(amended(reply)),
+            Outcome::Pending(reply) => Outcome::Pending(Box::pin(reply.map(amended))),
+            Outcome::NoResponse | Outcome::Close => Outcome::Close,
+        }
+    }
+}
+
 /// An [`Outcome`] whose response is of the right type for requests of type `R`.
 pub(crate) struct Handled<R>(Outcome, PhantomData<R>);
 

@@ -1,7 +1,7 @@
 //! Requests: the dispatcher, and a handler for each API of the table in `protocol`.
 
 mod admin;
-mod authorized_operations;
+mod authorization;
 mod context;
 mod controller;
 pub(crate) mod discovery;
@@ -11,6 +11,9 @@ mod groups;
 mod handler;
 mod older_codes;
 pub(crate) mod records;
+mod security;
+mod session;
+mod throttling;
 mod transactions;
 
 use std::sync::Arc;
@@ -22,18 +25,23 @@ use protocol::messages;
 
 use self::admin::auto_create::AutoCreate;
 use self::admin::loggers::Loggers;
+pub(crate) use self::authorization::Access;
+pub(crate) use self::context::ListenerScope;
 use self::context::RequestContext;
-pub(crate) use self::context::{ListenerScope, Session};
 pub(crate) use self::dispatch::{Accepted, Dispatcher, Rejection, Started, Traits};
 use self::handler::{EagerHandler, Handled, Handler};
 pub(crate) use self::handler::{Outcome, Reply};
 use self::records::append_order::AppendOrder;
 use self::records::fetch_sessions::FetchSessions;
+pub(crate) use self::session::{Identity, Session};
 use self::transactions::Verifications;
+use crate::audit::Audit;
+use crate::authentication::Authentication;
 use crate::cluster::Cluster;
 use crate::coordinator::Coordinators;
 use crate::counters::Counters;
 use crate::memory::Memory;
+use crate::quotas::Quotas;
 use crate::replication::ReplicaManager;
 
 /// The parts of a node that handlers use, and the state that handlers share.
@@ -43,6 +51,9 @@ pub(crate) struct Services<H: Host> {
     pub(crate) cluster: Arc<Cluster<H>>,
     pub(crate) replicas: Arc<ReplicaManager<H>>,
     pub(crate) coordinators: Arc<Coordinators<H>>,
+    pub(crate) authentication: Arc<Authentication>,
+    pub(crate) audit: Arc<Audit>,
+    pub(crate) quotas: Quotas,
     pub(crate) memory: Arc<Memory>,
     pub(crate) counters: Arc<Counters>,
     fetch_sessions: FetchSessions,
@@ -56,6 +67,7 @@ impl<H: Host> Services<H> {
     pub(crate) fn new(
         replicas: Arc<ReplicaManager<H>>,
         coordinators: Arc<Coordinators<H>>,
+        authentication: Arc<Authentication>,
         memory: Arc<Memory>,
         counters: Arc<Counters>,
     ) -> Services<H> {
@@ -70,6 +82,9 @@ impl<H: Host> Services<H> {
             verifications: Verifications::default(),
             auto_create: AutoCreate::default(),
             loggers: Loggers::default(),
+            audit: Arc::default(),
+            quotas: Quotas::default(),
+            authentication,
             config,
             host,
             cluster,

@@ -77,7 +77,7 @@ impl<H: Host> ControllerChannel<H> {
         if buggify!(self.dialer.host, "a request to the controller arrived after its retry", 0.05)
             && let Some((_, endpoint)) = self.metadata.leader()
         {
-            self.dialer.send_late(endpoint, version, request);
+            self.dialer.send_late(Purpose::ToController, endpoint, version, request);
             return Err(ControllerError::InDoubt(CallError::Closed));
         }
         self.exchange(version, request).await
@@ -94,7 +94,7 @@ impl<H: Host> ControllerChannel<H> {
             Some(channel) => channel,
             None => tokio::select! {
                 biased;
-                channel = self.dialer.connect(Purpose::Broker, &endpoint, self.timeout) => {
+                channel = self.dialer.connect(Purpose::ToController, &endpoint, self.timeout) => {
                     channel.map_err(ControllerError::Unreachable)?
                 }
                 () = self.metadata.leader_other_than(id) => return Err(ControllerError::Unknown),

@@ -67,7 +67,8 @@ async fn describe_quorum<H: Host>(
     server: &Endpoint,
     timeout: Duration,
 ) -> Result<(ClusterId, Vec<Voter>), String> {
-    let mut channel = dialer.connect(Purpose::Broker, server, timeout).await.map_err(|error| error.to_string())?;
+    let mut channel =
+        dialer.connect(Purpose::ToController, server, timeout).await.map_err(|error| error.to_string())?;
     let request = DescribeClusterRequest::default().with_endpoint_type(CONTROLLERS);
     let response = channel.call(VERSION, &request, timeout).await.map_err(|error| error.to_string())?;
     if response.error_code != NO_ERROR {

@@ -35,6 +35,8 @@ pub(crate) fn controller_code(refusal: &controller::Refusal) -> i16 {
         Refusal::InvalidConfig(_) => ErrorCode::InvalidConfig,
         Refusal::InvalidLevel(_) => ErrorCode::InvalidUpdateVersion,
         Refusal::UnsupportedVersion(_) => ErrorCode::UnsupportedVersion,
+        Refusal::UnacceptableCredential(_) => ErrorCode::UnacceptableCredential,
+        Refusal::NoCredential => ErrorCode::ResourceNotFound,
         Refusal::PolicyViolation { .. } => ErrorCode::PolicyViolation,
     }
     .code()

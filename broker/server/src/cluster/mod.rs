@@ -113,6 +113,10 @@ impl<H: Host> Cluster<H> {
         self.current_config.borrow().clone()
     }
 
+    pub(crate) fn watch_config(&self) -> watch::Receiver<Arc<Config>> {
+        self.current_config.subscribe()
+    }
+
     /// Sleeps for a duration of the configuration. If that changes meanwhile, the new one applies to this sleep.
     pub(crate) async fn sleep_for(&self, duration: fn(&Config) -> Duration) {
         let (start, mut config) = (self.host.now(), self.current_config.subscribe());
@@ -152,9 +156,12 @@ impl<H: Host> Cluster<H> {
         self.metadata.leader().is_some_and(|(leader, _)| leader == self.config.node_id)
     }
 
-    /// The inter-broker address of a registered broker.
+    /// The address of a registered broker on this node's inter-broker listener. The broker's own may be another one,
+    /// while a rolling restart changes it.
     pub(crate) fn endpoint(&self, broker: BrokerId) -> Option<Endpoint> {
-        self.applied.borrow().brokers.get(&broker).map(|registration| registration.endpoint.clone())
+        let image = self.applied.borrow();
+        let registration = image.brokers.get(&broker)?;
+        Some(registration.endpoint_by(&self.config.listener_name).unwrap_or(&registration.endpoint).clone())
     }
 
     /// Stops the node. Only the first failure is kept.

@@ -12,7 +12,7 @@ use std::future::pending;
 use std::time::Duration;
 
 use host::Host;
-use model::{Bug, DirectoryId, Endpoint};
+use model::{Bug, DirectoryId};
 use protocol::messages::update_raft_voter_request::{KRaftVersionFeature, Listener};
 use protocol::messages::{
     AddRaftVoterRequest, RemoveRaftVoterRequest, UpdateRaftVoterRequest, add_raft_voter_request, directory_uuid, string,
@@ -74,7 +74,7 @@ async fn replace<H: Host>(cluster: &Cluster<H>, directory: Option<DirectoryId>, 
     if !is_listed() {
         return;
     }
-    if old.endpoint != own_endpoint(cluster) {
+    if old.endpoint != cluster.config.voter_endpoint() {
         // The old voter may still be running at its own address.
         tracing::warn!(
             voter = %old.endpoint,
@@ -121,15 +121,9 @@ async fn replace<H: Host>(cluster: &Cluster<H>, directory: Option<DirectoryId>, 
 /// This node as it should stand among the voters, if they have it elsewhere.
 fn moved<H: Host>(cluster: &Cluster<H>, directory: Option<DirectoryId>, voters: &VoterSet) -> Option<Voter> {
     let id = cluster.config.node_id;
-    let own = own_endpoint(cluster);
+    let own = cluster.config.voter_endpoint();
     let known = voters.get(id).filter(|known| known.is(Replica { id, directory }) && known.endpoint != own)?;
     Some(Voter { endpoint: own, ..known.clone() })
-}
-
-/// This node's endpoint: for a configured voter, the one in its own `controller.quorum.voters`.
-fn own_endpoint<H: Host>(cluster: &Cluster<H>) -> Endpoint {
-    let configured = cluster.config.voters.iter().find(|voter| voter.id == cluster.config.node_id);
-    configured.map_or(cluster.config.advertised(), |voter| &voter.endpoint).clone()
 }
 
 async fn update_endpoint<H: Host>(cluster: &Cluster<H>, voter: Voter) {

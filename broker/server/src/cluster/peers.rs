@@ -58,7 +58,7 @@ impl<H: Host> Cluster<H> {
     /// See [`Dialer::send_late`](super::dialer::Dialer::send_late).
     pub(crate) fn send_late<R: RequestMessage>(&self, broker: BrokerId, version: i16, request: &R) {
         if let Some(endpoint) = self.endpoint(broker) {
-            self.dialer.send_late(endpoint, version, request);
+            self.dialer.send_late(Purpose::Broker, endpoint, version, request);
         }
     }
 

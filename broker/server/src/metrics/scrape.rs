@@ -75,6 +75,14 @@ fn node_wide<H: Host>(page: &mut Page<'_>, services: &Services<H>, connections: 
     let metrics = &services.counters;
     let connections = connections.count();
     page.gauge("kafka_server_socketservermetrics_connection_count", "open connections", connections)?;
+    let (audit, throttled) = (&services.audit, &services.quotas.throttled);
+    page.counter(
+        "kafka_server_socketservermetrics_failed_authentication",
+        "failed TLS handshakes and logins",
+        &audit.failed_logins,
+    )?;
+    page.counter("kafka_server_authorizer_denied", "resources that the authorizer has denied", &audit.denials)?;
+    page.counter("kafka_server_quota_throttled_responses", "responses with a throttle time", throttled)?;
     let refused = &metrics.connections_refused;
     page.counter(
         "kafka_server_socketservermetrics_connection_refused",

@@ -1,4 +1,5 @@
-//! The limits on new connections that an operator sets on a running cluster: their rate, and their number per address.
+//! The limits on new connections that an operator sets on a running cluster: their rate, and their rate and
+//! number per address.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -6,13 +7,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use host::Host;
-use model::Time;
+use model::{QuotaKey, Time};
 use parking_lot::Mutex;
 use protocol::Listeners;
 use roles::controller::{CONNECTION_RATE, CONNECTIONS_PER_IP, CONNECTIONS_PER_IP_OVERRIDES, address_limits};
 
-use crate::api::ListenerScope;
+use crate::api::{ListenerScope, Services};
 use crate::cluster::Cluster;
+use crate::quotas::Quota;
 
 const RATE_WINDOW: Duration = Duration::from_secs(1);
 
@@ -46,9 +48,7 @@ impl Admission {
             return Some(Admitted(None));
         }
         let image = cluster.image();
-        let has_client_listener =
-            config.more_listeners.iter().any(|other| !config.controller_listener_names.contains(&other.name));
-        if !(has_client_listener && *listener.name == *config.listener_name) {
+        if !is_only_for_nodes(config, listener) {
             let rate = CONNECTION_RATE.number(&image, config.node_id).unwrap_or(u64::MAX);
             let (now, turn) = (host.now(), self.window.lock().take_turn(host.now(), rate));
             if now < turn {
@@ -69,6 +69,34 @@ impl Admission {
         open.insert(address, count + 1);
         Some(Admitted(Some((self.clone(), address))))
     }
+}
+
+fn is_only_for_nodes(config: &config::Config, listener: &ListenerScope) -> bool {
+    let has_client_listener =
+        config.more_listeners.iter().any(|other| !config.controller_listener_names.contains(&other.name));
+    !listener.serves(Listeners::Broker) || has_client_listener && *listener.name == *config.listener_name
+}
+
+/// Applies the `connection_creation_rate` of the peer's address. As in Kafka, a connection waits for up to a second,
+/// and is closed if that is not enough (KIP-612).
+pub(super) async fn wait_for_quota<H: Host>(services: &Services<H>, listener: &ListenerScope, peer: &str) -> bool {
+    let Services { config, host, cluster, quotas, .. } = services;
+    let quota = || {
+        let image = cluster.metadata.image_if(|image| !image.security.quotas.is_empty())?;
+        let found =
+            image.security.connection_quota(&peer.parse::<SocketAddr>().ok()?.ip().to_canonical().to_string())?;
+        Some(Quota::new(&config.security, QuotaKey::ConnectionCreationRate, found))
+    };
+    let Some(quota) = quota().filter(|_| !is_only_for_nodes(config, listener)) else { return true };
+    let wait = quotas.charge(host.now(), &quota, 1.0);
+    let is_admitted = wait <= RATE_WINDOW;
+    if !is_admitted {
+        quotas.charge(host.now(), &quota, -1.0);
+    }
+    if !wait.is_zero() {
+        host.sleep(wait.min(RATE_WINDOW)).await;
+    }
+    is_admitted
 }
 
 impl Window {

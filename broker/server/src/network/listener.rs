@@ -4,41 +4,25 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use host::{Connection, Host, Listener};
-use model::Time;
-use parking_lot::Mutex;
 
-use super::admission::Admission;
-use super::connection::{self, CloseReason};
+use super::admission::{self, Admission};
+use super::connection::{self, CloseReason, Gate};
 use super::limits::Connections;
 use crate::api::{Dispatcher, ListenerScope, Rejection, Services, Session};
+use crate::authentication::ListenerAuthentication;
 use crate::memory::Account;
-
-const WARNING_INTERVAL: Duration = Duration::from_secs(10);
-
-/// Limits a warning that a client can cause at will to one per interval.
-#[derive(Default)]
-struct Warning(Mutex<Option<Time>>);
-
-impl Warning {
-    fn is_due(&self, now: Time) -> bool {
-        let mut last = self.0.lock();
-        let is_due = last.is_none_or(|last| WARNING_INTERVAL <= now.since(last));
-        if is_due {
-            *last = Some(now);
-        }
-        is_due
-    }
-}
+use crate::warning::Warning;
 
 /// Runs until the node stops, and starts a task for each connection.
 pub(crate) async fn accept<H: Host>(
     services: Arc<Services<H>>,
     connections: Arc<Connections>,
     admission: Arc<Admission>,
-    scope: ListenerScope,
+    (scope, authentication): (ListenerScope, Arc<ListenerAuthentication>),
     listener: H::Listener,
 ) {
     let (too_many, rejected) = (Warning::default(), Arc::new(Warning::default()));
+    let gate = Arc::new(Gate::new(authentication));
     loop {
         let connection = match listener.accept().await {
             Ok(connection) => connection,
@@ -68,22 +52,34 @@ pub(crate) async fn accept<H: Host>(
         }
         let Some(mut slot) = slot else { continue };
         let (host, services, listener, rejected) = (&services.host, services.clone(), scope.clone(), rejected.clone());
+        let gate = gate.clone();
         host.spawn_detached(async move {
             let _admitted = admitted;
-            let client_host = format!("/{}", peer.rsplit_once(':').map_or(&*peer, |(host, _port)| host)).into();
+            if !admission::wait_for_quota(&services, &listener, &peer).await {
+                return tracing::debug!(peer, "connection_creation_rate is exceeded; closing the connection");
+            }
             let account = slot.activity.account.get_or_init(|| Account::new(&services.memory)).clone();
-            let dispatcher = Dispatcher { services, session: Arc::new(Session { listener, client_host, account }) };
+            let dispatcher = Dispatcher { services, session: Arc::new(Session::new(listener, &peer, account)) };
             let activity = slot.activity.clone();
             let close_reason = tokio::select! {
                 biased;
                 () = slot.evicted() => CloseReason::Evicted,
-                Err(close_reason) = connection::serve(&dispatcher, connection, &activity) => close_reason,
+                Err(close_reason) = connection::serve(&dispatcher, &gate, connection, &activity) => close_reason,
             };
+            let Dispatcher { services, session } = &dispatcher;
             match close_reason {
+                CloseReason::Unauthenticated(why) => {
+                    services.audit.login_failed(services.host.now(), &session.listener.name, &session.address, why);
+                }
+                // A frame of a client that expects TLS or another listener.
+                CloseReason::Frame(error) if session.identity.get().is_none() => {
+                    let why =
+                        format!("{error}; check the client's security.protocol, and sasl.server.max.receive.size");
+                    services.audit.login_failed(services.host.now(), &session.listener.name, &session.address, why);
+                }
                 // The client only sees its connection close, so the log must say why.
                 CloseReason::Rejected(reason)
-                    if !matches!(reason, Rejection::Malformed(_))
-                        && rejected.is_due(dispatcher.services.host.now()) =>
+                    if !matches!(reason, Rejection::Malformed(_)) && rejected.is_due(services.host.now()) =>
                 {
                     tracing::warn!(peer, "closing the connection: {reason}");
                 }

@@ -17,6 +17,7 @@ use tokio::sync::{mpsc, watch};
 
 use self::lifecycle::BrokerState;
 use crate::api::{ListenerScope, Services};
+use crate::authentication::{Authentication, certificates, jwks};
 use crate::cluster::dialer::Dialer;
 use crate::cluster::metadata::{self, Metadata};
 use crate::cluster::{Cluster, discovery, failure_detection, own_voter};
@@ -88,14 +89,16 @@ pub async fn run<H: Host>(
 ) -> Result<(), StartError> {
     let mut stop = pin!(stop);
     config.topic_defaults.set_broker(config.node_id);
-    let dialer = Dialer::new(host.clone(), config.node_id);
+    let authentication = Arc::new(Box::pin(Authentication::load(&config, &host)).await.map_err(StartError::Refused)?);
+    authentication.warn_of_open_listeners(&config);
+    let dialer = Dialer::new(host.clone(), config.node_id, &authentication);
     let Opened { directories, listeners, metrics_listener, metadata } = tokio::select! {
         biased;
         () = &mut stop => {
             model::reached!("a node was stopped before it had opened its metadata");
             return Ok(());
         }
-        opened = open(&mut config, &host, dialer.clone()) => opened?,
+        opened = open(&mut config, &host, dialer.clone(), &authentication) => opened?,
     };
     let config = Arc::new(config);
     let counters = Arc::new(Counters::default());
@@ -106,7 +109,13 @@ pub async fn run<H: Host>(
     let replicas =
         Arc::new(ReplicaManager::new(cluster.clone(), &directories, counters.clone(), internal_topics, to_background));
     let coordinators = Arc::new(Coordinators::new(replicas.clone()));
-    let services = Arc::new(Services::new(replicas.clone(), coordinators.clone(), memory.clone(), counters));
+    let services = Arc::new(Services::new(
+        replicas.clone(),
+        coordinators.clone(),
+        authentication.clone(),
+        memory.clone(),
+        counters,
+    ));
     let connections = Arc::new(Connections::new(config.connections_max, config.connection_idle_max));
 
     for (_, directory, _) in replicas.directories.each().filter(|(_, _, failure)| failure.is_some()) {
@@ -114,12 +123,17 @@ pub async fn run<H: Host>(
     }
     let mut tasks: Vec<Task> = Vec::new();
     let admission = Arc::new(Admission::default());
-    for (configured, bound) in config.listeners().zip(listeners) {
+    for ((configured, bound), own) in config.listeners().zip(listeners).zip(&authentication.listeners) {
         let scope = ListenerScope::new(&config, &configured);
-        tasks.push(spawn(
-            &host,
-            listener::accept(services.clone(), connections.clone(), admission.clone(), scope, bound),
-        ));
+        let accept =
+            listener::accept(services.clone(), connections.clone(), admission.clone(), (scope, own.clone()), bound);
+        tasks.push(spawn(&host, accept));
+        for (mechanism, keys) in own.mechanisms.iter().filter(|(mechanism, _)| jwks::url(mechanism).is_some()) {
+            tasks.push(spawn(&host, jwks::keep_up_to_date(host.clone(), mechanism.clone(), keys.clone())));
+        }
+    }
+    if !authentication.certificates.is_empty() {
+        tasks.push(spawn(&host, renew_certificates(cluster.clone(), authentication.clone())));
     }
     tasks.push(spawn(&host, limits::close_inactive(host.clone(), connections.clone(), memory.clone())));
     if let Some(listener) = metrics_listener {
@@ -211,7 +225,12 @@ pub async fn run<H: Host>(
     }
 }
 
-async fn open<H: Host>(config: &mut Config, host: &H, dialer: Dialer<H>) -> Result<Opened<H>, StartError> {
+async fn open<H: Host>(
+    config: &mut Config,
+    host: &H,
+    dialer: Dialer<H>,
+    authentication: &Authentication,
+) -> Result<Opened<H>, StartError> {
     discovery::find_voters(config, host, &dialer).await.map_err(StartError::Refused)?;
     let directories = data_directory::open(config, host).await?;
     let listener = listen(host, &config.listener).await?;
@@ -229,13 +248,15 @@ async fn open<H: Host>(config: &mut Config, host: &H, dialer: Dialer<H>) -> Resu
         None => None,
     };
     take_free_port(config, listener.endpoint());
-    let metadata = metadata::open(config, &directories, host, dialer).await.map_err(|error| {
-        if error.is_refusal() {
-            StartError::Refused(error.to_string())
-        } else {
-            StartError::Metadata(error.to_string())
-        }
-    })?;
+    let metadata = metadata::open(config, &directories, host, dialer, authentication.initial_users.clone())
+        .await
+        .map_err(|error| {
+            if error.is_refusal() {
+                StartError::Refused(error.to_string())
+            } else {
+                StartError::Metadata(error.to_string())
+            }
+        })?;
     let listeners = std::iter::once(listener).chain(others).collect();
     Ok(Opened { directories, listeners, metrics_listener, metadata })
 }
@@ -256,6 +277,15 @@ fn take_free_port(config: &mut Config, bound: Endpoint) {
     }
 }
 
+async fn renew_certificates<H: Host>(cluster: Arc<Cluster<H>>, authentication: Arc<Authentication>) {
+    let mut config = cluster.watch_config();
+    loop {
+        let current = config.borrow_and_update().clone();
+        authentication.certificates.refresh(&current, &cluster.host);
+        let _or_a_file_has_changed = timeout(&cluster.host, certificates::CHECK_INTERVAL, config.changed()).await;
+    }
+}
+
 /// Applies committed metadata to this node's partitions, and then publishes it to the rest of the node.
 ///
 /// Partitions hear nothing from before this process registered: until then metadata may still name it leader of an epoch in which
@@ -266,7 +296,11 @@ async fn apply_metadata<H: Host>(replicas: Arc<ReplicaManager<H>>, coordinators:
     let mut applied = Arc::new(Image::default());
     loop {
         let image = images.borrow_and_update().clone();
-        let may_lead = cluster.is_registered_in(&image) || host.planted().has(Bug::ResumeOldEpoch);
+        let is_registered = cluster.is_registered_in(&image);
+        if is_registered {
+            cluster.metadata.set_current();
+        }
+        let may_lead = is_registered || host.planted().has(Bug::ResumeOldEpoch);
         if config.is_broker && may_lead {
             if buggify!(replicas.host, "metadata came late to partitions", 0.1) {
                 host.sleep(LATE).await;

@@ -54,6 +54,7 @@ impl World {
             | What::LogStored { .. }
             | What::LogFlawed { .. }
             | What::DiskMeasured { .. }
+            | What::Probed(_)
             | What::Note { .. } => {}
         }
     }
@@ -361,6 +362,7 @@ impl World {
             | Event::CompactedRead { .. }
             | Event::Burden { .. }
             | Event::MemoryUsed { .. }
+            | Event::SecurityChanged { .. }
             | Event::StateMeasured { .. }
             | Event::CompactionEnded { .. }
             | Event::HeldBack { .. }

@@ -146,6 +146,7 @@ fn a_new_controller_gives_every_broker_a_whole_session() {
         consumer_timers: cluster.controller.settings.consumer_timers.clone(),
         leader_imbalance: None,
         metadata_version_max: MetadataVersion::NEWEST,
+        initial_users: Vec::new(),
         planted: Planted::NONE,
     };
     cluster.controller = Controller::new(settings, cluster.controller.image().clone(), start);

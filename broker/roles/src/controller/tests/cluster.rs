@@ -58,6 +58,7 @@ impl Cluster {
             },
             leader_imbalance: None,
             metadata_version_max: MetadataVersion::NEWEST,
+            initial_users: Vec::new(),
             planted,
         };
         let controller = Controller::new(settings, Image::default(), Time(0));

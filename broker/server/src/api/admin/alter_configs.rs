@@ -18,7 +18,7 @@ use roles::controller::{
 };
 
 use super::config_resource::{BROKER_LOGGER, check_is_own, resource};
-use super::loggers;
+use super::{loggers, tls_settings};
 use crate::api::forward::{ApiError, forward, wait_until_applied};
 use crate::api::{Handler, RequestContext, Services};
 use crate::cluster::Cluster;
@@ -53,12 +53,12 @@ impl Handler for IncrementalAlterConfigsRequest {
             if kind == BROKER_LOGGER {
                 return alter_loggers(services, name, &operations, request.validate_only);
             }
-            Ok(Change::ForController(resource(kind, name)?, ConfigChanges::Single(operations)))
+            for_controller(context, resource(kind, name)?, ConfigChanges::Single(operations))
         });
         let changes: Vec<Change> = changes.map(|change| change.unwrap_or_else(decided)).collect();
         let forwarded = async {
             let rest = request.clone().with_resources(undecided(&request.resources, &changes));
-            let response = forward(&services.cluster, INCREMENTAL_VERSION, &rest).await?;
+            let response = forward(context, INCREMENTAL_VERSION, &rest).await?;
             Ok(response.responses.into_iter().map(|one| (one.error_code, one.error_message)).collect())
         };
         let outcomes = outcomes(&services.cluster, &changes, request.validate_only, forwarded).await;
@@ -85,12 +85,12 @@ impl Handler for AlterConfigsRequest {
                 Ok((config.name.to_string(), Some(value)))
             });
             let settings = settings.collect::<Result<_, Refusal>>()?;
-            Ok(Change::ForController(resource(kind, name)?, ConfigChanges::Whole(settings)))
+            for_controller(context, resource(kind, name)?, ConfigChanges::Whole(settings))
         });
         let changes: Vec<Change> = changes.map(|change| change.unwrap_or_else(decided)).collect();
         let forwarded = async {
             let rest = request.clone().with_resources(undecided(&request.resources, &changes));
-            let response = forward(cluster, LEGACY_VERSION, &rest).await?;
+            let response = forward(context, LEGACY_VERSION, &rest).await?;
             Ok(response.responses.into_iter().map(|one| (one.error_code, one.error_message)).collect())
         };
         let outcomes = outcomes(cluster, &changes, request.validate_only, forwarded).await;
@@ -103,6 +103,15 @@ impl Handler for AlterConfigsRequest {
         });
         AlterConfigsResponse::default().with_responses(responses.collect())
     }
+}
+
+fn for_controller<H: Host>(
+    context: &RequestContext<H>,
+    resource: ConfigResource,
+    changes: ConfigChanges,
+) -> Result<Change, Refusal> {
+    tls_settings::check(context, &resource, &changes)?;
+    Ok(Change::ForController(resource, changes))
 }
 
 fn check_is_single(is_repeated: bool) -> Result<(), Refusal> {

@@ -1,12 +1,16 @@
 //! The settings of each type of resource as DescribeConfigs and CreateTopics list them, with Kafka's types, sources and
 //! synonyms.
 
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
 use config::keys::{Key, Shape, keys};
 use config::{Config, VOID, canonical_name, derived_keys};
+use model::Secret;
 use roles::controller::{
     BROKER_SETTINGS, BrokerSetting, CLEANER_RATE, CLIENT_METRICS_SETTINGS, CONSUMER_HEARTBEAT_INTERVAL,
     CONSUMER_SESSION_TIMEOUT, GROUP_SETTINGS, Image, Kind, Source, Syntax, TOPIC_SETTINGS, Topic, TopicSetting,
-    dynamic_kind,
+    dynamic_kind, is_tls_setting,
 };
 
 /// Sources of values (KIP-226).
@@ -30,6 +34,7 @@ mod types {
     pub(super) const LONG: i8 = 5;
     pub(super) const DOUBLE: i8 = 6;
     pub(super) const LIST: i8 = 7;
+    pub(super) const PASSWORD: i8 = 9;
 }
 
 /// Broker keys that have no default in Kafka, with the key and value that supply it.
@@ -41,11 +46,13 @@ const FALLBACKS: [(&str, &str, &str); 4] = [
 ];
 
 pub(super) struct Entry {
-    pub(super) name: &'static str,
+    pub(super) name: Cow<'static, str>,
     pub(super) value: Option<String>,
     pub(super) source: i8,
     pub(super) kind: i8,
     pub(super) is_read_only: bool,
+    /// Its value is withheld.
+    pub(super) is_sensitive: bool,
     pub(super) means: &'static str,
     /// Every source that has a value, by falling precedence.
     pub(super) synonyms: Vec<Synonym>,
@@ -59,9 +66,18 @@ pub(super) struct Synonym {
 
 impl Entry {
     /// An entry with the value of its first synonym.
-    fn new(name: &'static str, kind: i8, means: &'static str, synonyms: Vec<Synonym>) -> Entry {
+    fn new(name: impl Into<Cow<'static, str>>, kind: i8, means: &'static str, synonyms: Vec<Synonym>) -> Entry {
         let (value, source) = synonyms.first().map(|first| (first.value.clone(), first.source)).unzip();
-        Entry { name, value, source: source.unwrap_or(sources::DEFAULT), kind, is_read_only: false, means, synonyms }
+        Entry {
+            name: name.into(),
+            value,
+            source: source.unwrap_or(sources::DEFAULT),
+            kind,
+            is_read_only: false,
+            is_sensitive: false,
+            means,
+            synonyms,
+        }
     }
 
     pub(super) fn logger((name, level): (&'static str, String)) -> Entry {
@@ -118,7 +134,22 @@ impl Describer<'_> {
             let synonyms = if value.is_some() { self.with_dynamic(name, value, default) } else { Vec::new() };
             Entry { is_read_only: true, ..Entry::new(name, kind, means, synonyms) }
         });
-        of_file.chain(dynamic_only).chain(derived).collect()
+        of_file.chain(dynamic_only).chain(derived).chain(self.security_settings()).collect()
+    }
+
+    /// The keys of TLS and SASL that are set.
+    fn security_settings(&self) -> impl Iterator<Item = Entry> {
+        let of_file = self.config.security.settings.public().map(|(name, value)| (name, (value, sources::FILE)));
+        let dynamic = self.image.broker_configs_of(Some(self.config.node_id)).filter(|(name, _)| is_tls_setting(name));
+        let all: BTreeMap<_, _> =
+            of_file.chain(dynamic.map(|(name, value)| (name, (Some(value), sources::BROKER)))).collect();
+        all.into_iter().map(|(name, (value, source))| {
+            let is_sensitive = Secret::is_key(name);
+            let entry =
+                Entry::new(name.to_owned(), if is_sensitive { types::PASSWORD } else { types::STRING }, "", Vec::new());
+            let value = value.filter(|_| !is_sensitive).map(Into::into);
+            Entry { value, source, is_read_only: !is_tls_setting(name), is_sensitive, ..entry }
+        })
     }
 
     /// Only what has been set for all brokers.

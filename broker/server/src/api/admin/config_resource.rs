@@ -3,11 +3,11 @@
 use model::BrokerId;
 use roles::controller::{ConfigResource, Refusal};
 
-pub(super) const TOPIC: i8 = 2;
+pub(in crate::api) const TOPIC: i8 = 2;
 pub(super) const BROKER: i8 = 4;
 pub(super) const BROKER_LOGGER: i8 = 8;
 pub(super) const CLIENT_METRICS: i8 = 16;
-pub(super) const GROUP: i8 = 32;
+pub(in crate::api) const GROUP: i8 = 32;
 
 pub(super) const TYPES: [i8; 5] = [TOPIC, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP];
 

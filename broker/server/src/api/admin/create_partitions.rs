@@ -24,7 +24,7 @@ impl Handler for CreatePartitionsRequest {
             topics: request.topics.iter().map(new_partitions).collect(),
             validate_only: request.validate_only,
         });
-        let result = submit_or_forward(cluster, VERSION, &request, command, |reply| {
+        let result = submit_or_forward(context, VERSION, &request, command, |reply| {
             let Reply::PartitionsCreated(results) = reply else { return None };
             let outcomes = request.topics.iter().zip(results).map(|(topic, result)| {
                 let outcome = CreatePartitionsTopicResult::default().with_name(topic.name.clone());

@@ -15,7 +15,7 @@ use roles::controller::{Command, CreateTopics, CreatedTopic, NewTopic, Refusal, 
 use roles::limits::PARTITIONS_CREATED_AT_ONCE_MAX;
 
 use super::config_entries::Describer;
-use crate::api::forward::{ApiError, request_timeout, submit_or_forward, wait_until_applied};
+use crate::api::forward::{ApiError, Origin, request_timeout, submit_or_forward, wait_until_applied};
 use crate::api::{Handler, RequestContext, Services};
 use crate::cluster::errors::controller_code;
 use crate::coordinator::{InternalTopic, kind_of};
@@ -27,7 +27,7 @@ impl Handler for CreateTopicsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> CreateTopicsResponse {
         let (services, version) = (&context.services, context.version);
         let wait_max = request_timeout(request.timeout_ms);
-        let mut response = create(services, request.clone()).await;
+        let mut response = create(services, context.into(), request.clone()).await;
         // A repeated name has one result.
         let mut seen = BTreeSet::new();
         response.topics.retain(|topic| seen.insert(topic.name.clone()));
@@ -48,7 +48,7 @@ pub(super) async fn create_by_default<H: Host>(services: &Services<H>, names: im
     let wait_max = services.config.request_timeout;
     let timeout_ms = i32::try_from(wait_max.as_millis()).unwrap_or(i32::MAX);
     let request = CreateTopicsRequest::default().with_topics(names.map(topic).collect()).with_timeout_ms(timeout_ms);
-    let response = create(services, request).await;
+    let response = create(services, (&*services.cluster).into(), request).await;
     for refused in response.topics.iter().filter(|topic| topic.error_code != NO_ERROR) {
         tracing::debug!(topic = refused.name.as_str(), code = refused.error_code, "topic auto-creation failed");
     }
@@ -73,13 +73,17 @@ fn internal_topic(
         .with_configs(settings.into_iter().chain(in_sync_min).map(setting).collect())
 }
 
-async fn create<H: Host>(services: &Services<H>, mut request: CreateTopicsRequest) -> CreateTopicsResponse {
+async fn create<H: Host>(
+    services: &Services<H>,
+    origin: Origin<'_, H>,
+    mut request: CreateTopicsRequest,
+) -> CreateTopicsResponse {
     let refused = refuse_too_many_files(services, &mut request).await;
     let command = Command::CreateTopics(CreateTopics {
         topics: request.topics.iter().map(new_topic).collect(),
         validate_only: request.validate_only,
     });
-    let result = submit_or_forward(&services.cluster, VERSION, &request, command, |reply| match reply {
+    let result = submit_or_forward(origin, VERSION, &request, command, |reply| match reply {
         Reply::TopicsCreated(created) => {
             let results = created.into_iter().map(|(name, result)| outcome(&name, result));
             Some(CreateTopicsResponse::default().with_topics(results.collect()))
@@ -203,7 +207,7 @@ fn with_settings<H: Host>(
         configs.extend(own.filter_map(|own| Some((own.name.to_string(), own.value.as_ref()?.to_string()))));
         let settings = describer.topic(&Topic { configs, ..Topic::default() }).into_iter().map(|entry| {
             CreatableTopicConfigs::default()
-                .with_name(string(entry.name))
+                .with_name(string(&entry.name))
                 .with_value(entry.value.as_deref().map(string))
                 .with_config_source(entry.source)
         });

@@ -14,7 +14,6 @@ use roles::controller::{Command, Image, Refusal, Reply, TopicReference, repeated
 
 use crate::api::forward::{request_timeout, submit_or_forward, wait_until_applied};
 use crate::api::{Handler, RequestContext};
-use crate::cluster::Cluster;
 use crate::cluster::errors::controller_code;
 
 /// The version in which the request is forwarded.
@@ -34,7 +33,7 @@ impl Handler for DeleteTopicsRequest {
         };
         let known = cluster.image();
         let (named, duplicates) = split_duplicates(&known, &named);
-        let mut response = delete(cluster, &named, request.timeout_ms).await;
+        let mut response = delete(context, &named, request.timeout_ms).await;
         let refused = || Err(Refusal::InvalidRequest("duplicate topic in the request".into()));
         response.responses.extend(duplicates.iter().map(|duplicate| outcome(duplicate, refused())));
         let deleted: Vec<TopicId> = response
@@ -69,7 +68,7 @@ fn split_duplicates(image: &Image, named: &[NameOrId]) -> (Vec<NameOrId>, BTreeS
     (single, duplicates)
 }
 
-async fn delete<H: Host>(cluster: &Cluster<H>, named: &[NameOrId], timeout_ms: i32) -> DeleteTopicsResponse {
+async fn delete<H: Host>(context: &RequestContext<H>, named: &[NameOrId], timeout_ms: i32) -> DeleteTopicsResponse {
     let is_named_once = |(name, id): &NameOrId| name.is_some() == id.is_nil();
     let reference = |(name, id): &NameOrId| match name {
         Some(name) => TopicReference::Name(name.to_string()),
@@ -79,7 +78,7 @@ async fn delete<H: Host>(cluster: &Cluster<H>, named: &[NameOrId], timeout_ms: i
     let state = |(name, id): &NameOrId| DeleteTopicState::default().with_name(name.clone()).with_topic_id(*id);
     let request =
         DeleteTopicsRequest::default().with_topics(named.iter().map(state).collect()).with_timeout_ms(timeout_ms);
-    let result = submit_or_forward(cluster, VERSION, &request, command, |reply| {
+    let result = submit_or_forward(context, VERSION, &request, command, |reply| {
         let Reply::TopicsDeleted(results) = reply else { return None };
         let mut results = results.into_iter();
         let outcomes = named.iter().map(|each| {

@@ -75,7 +75,8 @@ fn described(request: &DescribeConfigsRequest, entry: Entry) -> DescribeConfigsR
             .with_source(synonym.source)
     });
     DescribeConfigsResourceResult::default()
-        .with_name(string(entry.name))
+        .with_name(string(&entry.name))
+        .with_is_sensitive(entry.is_sensitive)
         .with_value(entry.value.as_deref().map(string))
         .with_config_source(entry.source)
         .with_config_type(entry.kind)

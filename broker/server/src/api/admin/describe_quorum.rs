@@ -1,11 +1,10 @@
 //! DescribeQuorum: served by the leader of the metadata quorum. Other nodes forward it.
 
 use host::Host;
-use protocol::ErrorCode;
 use protocol::messages::{DescribeQuorumRequest, DescribeQuorumResponse, directory_uuid, string};
 
+use crate::api::forward::forward;
 use crate::api::{Handler, RequestContext};
-use crate::cluster::controller_channel::ControllerError;
 
 /// The version in which the request is forwarded.
 const VERSION: i16 = 2;
@@ -17,9 +16,11 @@ impl Handler for DescribeQuorumRequest {
         let (cluster, version) = (&context.services.cluster, context.version);
         let mut response = match cluster.metadata.describe(&request).await {
             Some(response) => response,
-            None => {
-                cluster.controller.forward(VERSION, &request).await.unwrap_or_else(|error| forwarding_failed(&error))
-            }
+            None => forward(context, VERSION, &request).await.unwrap_or_else(|error| {
+                DescribeQuorumResponse::default()
+                    .with_error_code(error.code)
+                    .with_error_message(Some(string(&error.message)))
+            }),
         };
         if version < NODES_VERSION {
             response.nodes.clear();
@@ -30,13 +31,4 @@ impl Handler for DescribeQuorumRequest {
         }
         response
     }
-}
-
-fn forwarding_failed(error: &ControllerError) -> DescribeQuorumResponse {
-    tracing::debug!(%error, "cannot forward DescribeQuorum to the quorum leader");
-    let code = match error {
-        ControllerError::Unknown | ControllerError::Unreachable(_) => ErrorCode::NotController,
-        ControllerError::InDoubt(_) => ErrorCode::RequestTimedOut,
-    };
-    DescribeQuorumResponse::default().with_error_code(code.code()).with_error_message(Some(string(&error.to_string())))
 }

@@ -11,7 +11,6 @@ use roles::controller::{Command, ElectLeaders, Election, Image, Reply};
 
 use crate::api::forward::{ApiError, request_timeout, submit_or_forward, wait_until_applied};
 use crate::api::{Handler, RequestContext};
-use crate::cluster::Cluster;
 use crate::cluster::errors::controller_code;
 
 /// The version in which the request is forwarded.
@@ -24,7 +23,7 @@ impl Handler for ElectLeadersRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> ElectLeadersResponse {
         let (cluster, version) = (&context.services.cluster, context.version);
         let mut response = match election(request.election_type) {
-            Some(election) => elect(cluster, &request, election).await,
+            Some(election) => elect(context, &request, election).await,
             None => {
                 let message = "the election type must be 0 (preferred) or 1 (unclean)".into();
                 refuse_all(&request, &ApiError { code: ErrorCode::InvalidRequest.code(), message })
@@ -54,7 +53,7 @@ fn election(kind: i8) -> Option<Election> {
 }
 
 async fn elect<H: Host>(
-    cluster: &Cluster<H>,
+    context: &RequestContext<H>,
     request: &ElectLeadersRequest,
     election: Election,
 ) -> ElectLeadersResponse {
@@ -65,7 +64,7 @@ async fn elect<H: Host>(
         partitions.collect()
     });
     let command = Command::ElectLeaders(ElectLeaders { election, partitions: named });
-    let result = submit_or_forward(cluster, VERSION, request, command, |reply| {
+    let result = submit_or_forward(context, VERSION, request, command, |reply| {
         let Reply::LeadersElected(results) = reply else { return None };
         let mut results = results.into_iter().map(|((topic, index), result)| {
             let (code, message) = result.err().map(|refusal| (controller_code(&refusal), refusal.to_string())).unzip();
@@ -82,7 +81,7 @@ async fn elect<H: Host>(
             None => {
                 // Kafka lists every topic, even if none of its partitions needed an election.
                 let mut topics: BTreeMap<String, Vec<PartitionResult>> =
-                    cluster.image().topic_ids.keys().map(|name| (name.clone(), Vec::new())).collect();
+                    context.services.cluster.image().topic_ids.keys().map(|name| (name.clone(), Vec::new())).collect();
                 results.for_each(|(topic, result)| topics.entry(topic).or_default().push(result));
                 topics.into_iter().map(|(topic, partitions)| topic_result(&topic, partitions)).collect()
             }
@@ -94,7 +93,7 @@ async fn elect<H: Host>(
 }
 
 /// The error is repeated for each partition, because version 0 has no other place for it.
-fn refuse_all(request: &ElectLeadersRequest, error: &ApiError) -> ElectLeadersResponse {
+pub(in crate::api) fn refuse_all(request: &ElectLeadersRequest, error: &ApiError) -> ElectLeadersResponse {
     let topics = request.topic_partitions.iter().flatten().map(|requested| {
         let refused = |&index: &i32| partition_result(index, error.code, Some(&error.message));
         topic_result(&requested.topic, requested.partitions.iter().map(refused).collect())

@@ -24,7 +24,6 @@ const VERSION: i16 = 0;
 
 impl Handler for AddRaftVoterRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> AddRaftVoterResponse {
-        let cluster = &context.services.cluster;
         let added = match request.listeners.first() {
             Some(listener) => {
                 let voter = Voter {
@@ -32,7 +31,7 @@ impl Handler for AddRaftVoterRequest {
                     directory: directory_id(request.voter_directory_id),
                     endpoint: Endpoint::new(listener.host.as_str(), listener.port),
                 };
-                add(cluster, &request, voter).await
+                add(context, &request, voter).await
             }
             None => Err(ApiError {
                 code: ErrorCode::InvalidRequest.code(),
@@ -49,10 +48,11 @@ impl Handler for AddRaftVoterRequest {
 
 /// Checks first that a node responds at the new voter's endpoint, because the other voters will connect to it there.
 async fn add<H: Host>(
-    cluster: &Cluster<H>,
+    context: &RequestContext<H>,
     request: &AddRaftVoterRequest,
     voter: Voter,
 ) -> Result<Option<AddRaftVoterResponse>, ApiError> {
+    let cluster = &context.services.cluster;
     if cluster.is_active_controller()
         && let Err(error) = api_versions::query(cluster, &voter.endpoint).await
     {
@@ -64,15 +64,14 @@ async fn add<H: Host>(
             ),
         });
     }
-    change(cluster, request.cluster_id.as_ref(), request, VoterChange::Add(voter)).await
+    change(context, request.cluster_id.as_ref(), request, VoterChange::Add(voter)).await
 }
 
 impl Handler for RemoveRaftVoterRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> RemoveRaftVoterResponse {
-        let cluster = &context.services.cluster;
         let (id, directory) = (BrokerId(request.voter_id), directory_id(request.voter_directory_id));
         let removal = VoterChange::Remove(Replica { id, directory });
-        let removed = change(cluster, request.cluster_id.as_ref(), &request, removal).await;
+        let removed = change(context, request.cluster_id.as_ref(), &request, removal).await;
         let response = RemoveRaftVoterResponse::default().with_error_message(None);
         match removed {
             Ok(forwarded) => forwarded.unwrap_or(response),
@@ -133,11 +132,12 @@ async fn update<H: Host>(
 
 /// Returns `None` once the change is committed, or the leader's response if the request was forwarded.
 async fn change<H: Host, R: RequestMessage + Sync>(
-    cluster: &Cluster<H>,
+    context: &RequestContext<H>,
     cluster_id: Option<&StrBytes>,
     request: &R,
     change: VoterChange,
 ) -> Result<Option<R::Response>, ApiError> {
+    let cluster = &context.services.cluster;
     if cluster_id.is_some_and(|id| id.as_str() != cluster.id.0) {
         let message = format!("the request has the wrong cluster id; this cluster's id is {}", cluster.id);
         return Err(ApiError { code: ErrorCode::InconsistentClusterId.code(), message });
@@ -147,7 +147,7 @@ async fn change<H: Host, R: RequestMessage + Sync>(
     }
     match cluster.metadata.change_voters(change).await {
         Ok(()) => Ok(None),
-        Err(ChangeRefusal::NotLeader) => forward(cluster, VERSION, request).await.map(Some),
+        Err(ChangeRefusal::NotLeader) => forward(context, VERSION, request).await.map(Some),
         Err(refusal) => Err(refused(refusal)),
     }
 }

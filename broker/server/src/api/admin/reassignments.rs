@@ -20,7 +20,7 @@ use protocol::messages::{
 };
 use roles::controller::{Command, Image, Reassign, Reassignment, Refusal, Reply, Topic};
 
-use crate::api::forward::{request_timeout, submit_or_forward, wait_until_applied};
+use crate::api::forward::{ApiError, request_timeout, submit_or_forward, wait_until_applied};
 use crate::api::{Handler, RequestContext, wire_ids};
 use crate::cluster::errors::controller_code;
 
@@ -38,7 +38,7 @@ impl Handler for AlterPartitionReassignmentsRequest {
         let base = AlterPartitionReassignmentsResponse::default()
             .with_allow_replication_factor_change(allows_other_factor)
             .with_error_message(None);
-        let result = submit_or_forward(cluster, VERSION, &request, command, |reply| {
+        let result = submit_or_forward(context, VERSION, &request, command, |reply| {
             let Reply::Reassigned(results) = reply else { return None };
             let mut results = results.into_iter();
             let topics = request.topics.iter().map(|topic| {
@@ -70,6 +70,24 @@ impl Handler for AlterPartitionReassignmentsRequest {
         }
         response
     }
+}
+
+/// As in Kafka, the error is repeated for each partition.
+pub(in crate::api) fn refuse_all(
+    request: &AlterPartitionReassignmentsRequest,
+    error: &ApiError,
+) -> AlterPartitionReassignmentsResponse {
+    let message = Some(error_message(&error.message));
+    let refused =
+        ReassignablePartitionResponse::default().with_error_code(error.code).with_error_message(message.clone());
+    let topics = request.topics.iter().map(|topic| {
+        let partitions = topic.partitions.iter().map(|one| refused.clone().with_partition_index(one.partition_index));
+        ReassignableTopicResponse::default().with_name(topic.name.clone()).with_partitions(partitions.collect())
+    });
+    AlterPartitionReassignmentsResponse::default()
+        .with_error_code(error.code)
+        .with_error_message(message)
+        .with_responses(topics.collect())
 }
 
 fn reassignments(topic: &ReassignableTopic) -> impl Iterator<Item = Reassignment> {

@@ -13,10 +13,9 @@ const VERSION: i16 = 0;
 
 impl Handler for UnregisterBrokerRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> UnregisterBrokerResponse {
-        let cluster = &context.services.cluster;
         let command = Command::UnregisterBroker(BrokerId(request.broker_id.0));
         let response = UnregisterBrokerResponse::default().with_error_message(None);
-        let result = submit_or_forward(cluster, VERSION, &request, command, |reply| {
+        let result = submit_or_forward(context, VERSION, &request, command, |reply| {
             (reply == Reply::Unregistered).then(|| response.clone())
         })
         .await;

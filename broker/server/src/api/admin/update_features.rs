@@ -24,9 +24,9 @@ const UNSAFE_DOWNGRADE: i8 = 3;
 
 impl Handler for UpdateFeaturesRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> UpdateFeaturesResponse {
-        let (cluster, version) = (&context.services.cluster, context.version);
+        let version = context.version;
         let features: Vec<_> = request.feature_updates.iter().map(|update| update.feature.clone()).collect();
-        let updated = update(cluster, normalize_request(version, request)).await;
+        let updated = update(context, normalize_request(version, request)).await;
         let response = UpdateFeaturesResponse::default().with_error_message(None);
         match updated {
             // From version 2, the response has no per-feature results.
@@ -54,7 +54,8 @@ fn normalize_request(version: i16, mut request: UpdateFeaturesRequest) -> Update
     request
 }
 
-async fn update<H: Host>(cluster: &Cluster<H>, mut request: UpdateFeaturesRequest) -> Result<(), ApiError> {
+async fn update<H: Host>(context: &RequestContext<H>, mut request: UpdateFeaturesRequest) -> Result<(), ApiError> {
+    let cluster = &context.services.cluster;
     // A feature with a fixed level can only be set to that level, which changes nothing.
     request.feature_updates.retain(|update| {
         !api_versions::FIXED_FEATURES.contains(&(update.feature.as_str(), update.max_version_level))
@@ -69,7 +70,7 @@ async fn update<H: Host>(cluster: &Cluster<H>, mut request: UpdateFeaturesReques
     let command =
         Command::UpdateLevel(UpdateLevel { level, change, controllers, validate_only: request.validate_only });
     let to_response = |reply| (reply == Reply::LevelUpdated).then(UpdateFeaturesResponse::default);
-    let response = submit_or_forward(cluster, VERSION, &request, command, to_response).await?;
+    let response = submit_or_forward(context, VERSION, &request, command, to_response).await?;
     // A controller of an earlier release reports the error with the feature.
     let of_features = response.results.into_iter().map(|result| (result.error_code, result.error_message));
     let mut results = std::iter::once((response.error_code, response.error_message)).chain(of_features);

@@ -6,7 +6,7 @@ use protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use protocol::messages::{DescribeClusterRequest, DescribeClusterResponse, string};
 
 use super::metadata::some_live_broker;
-use crate::api::authorized_operations::{CLUSTER, OMITTED};
+use crate::api::authorization::OMITTED;
 use crate::api::{Handler, RequestContext, wire_id};
 
 /// Endpoint types (KIP-919).
@@ -21,7 +21,7 @@ impl Handler for DescribeClusterRequest {
         let response = DescribeClusterResponse::default()
             .with_cluster_id(string(&cluster.id.0))
             .with_cluster_authorized_operations(if request.include_cluster_authorized_operations {
-                CLUSTER
+                context.access.cluster_operations()
             } else {
                 OMITTED
             });

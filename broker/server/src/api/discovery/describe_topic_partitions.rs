@@ -1,15 +1,15 @@
 //! DescribeTopicPartitions: topics in pages, so that the size of a response does not grow with the cluster (KIP-966).
 
 use host::Host;
-use protocol::ErrorCode;
 use protocol::messages::describe_topic_partitions_response::{
     Cursor, DescribeTopicPartitionsResponsePartition, DescribeTopicPartitionsResponseTopic,
 };
 use protocol::messages::{DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, topic_name, uuid};
+use protocol::{ErrorCode, Operation, Resource};
 use roles::controller::{Image, Partition, check_topic_name};
 
 use super::metadata::offline_replicas;
-use crate::api::{Handler, RequestContext, authorized_operations, wire_id, wire_ids};
+use crate::api::{Handler, RequestContext, wire_id, wire_ids};
 use crate::coordinator::is_internal;
 
 /// Upper limit on the partitions in one response (`max.request.partition.size.limit`).
@@ -24,11 +24,16 @@ impl Handler for DescribeTopicPartitionsRequest {
             });
             return DescribeTopicPartitionsResponse::default().with_topics(refused.collect());
         }
-        let cluster = &context.services.cluster;
+        let (cluster, access) = (&context.services.cluster, &context.access);
         let image = cluster.image();
         let mut remaining = usize::try_from(request.response_partition_limit).unwrap_or(0).clamp(1, PARTITIONS_MAX);
         let mut names: Vec<&str> = match request.topics.as_slice() {
-            [] => image.topic_ids.keys().map(String::as_str).collect(),
+            [] => image
+                .topic_ids
+                .keys()
+                .map(String::as_str)
+                .filter(|name| access.permits(Operation::Describe, Resource::Topic, name))
+                .collect(),
             requested => requested.iter().map(|topic| topic.name.as_str()).collect(),
         };
         names.sort_unstable();
@@ -45,10 +50,14 @@ impl Handler for DescribeTopicPartitionsRequest {
             if remaining == 0 {
                 return response.with_next_cursor(Some(cursor(name, first)));
             }
-            let result = DescribeTopicPartitionsResponseTopic::default()
-                .with_name(Some(topic_name(name)))
+            let result = DescribeTopicPartitionsResponseTopic::default().with_name(Some(topic_name(name)));
+            if let Some(code) = access.denial(Resource::Topic, name) {
+                response.topics.push(result.with_error_code(code));
+                continue;
+            }
+            let result = result
                 .with_is_internal(is_internal(name))
-                .with_topic_authorized_operations(authorized_operations::TOPIC);
+                .with_topic_authorized_operations(access.operations(Resource::Topic, name));
             let Some(topic) = image.topic_by_name(name) else {
                 let is_name = check_topic_name(name).is_ok();
                 let error = if is_name { ErrorCode::UnknownTopicOrPartition } else { ErrorCode::InvalidTopicException };

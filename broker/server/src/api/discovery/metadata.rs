@@ -1,20 +1,19 @@
 //! Metadata: the live brokers, and the leader and replicas of each partition.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::Duration;
 
 use host::Host;
-use model::BrokerId;
+use model::{BrokerId, Bug};
 use protocol::messages::metadata_request::MetadataRequestTopic;
 use protocol::messages::metadata_response::{MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic};
 use protocol::messages::{MetadataRequest, MetadataResponse, TopicName, Uuid, string, topic_id, topic_name, uuid};
-use protocol::{ErrorCode, NO_ERROR};
+use protocol::{ErrorCode, NO_ERROR, Operation, Resource};
 use roles::controller::{Image, Partition, Topic, check_topic_name};
 
 use crate::api::admin::auto_create;
-use crate::api::authorized_operations::{CLUSTER, OMITTED, TOPIC};
-use crate::api::{Handler, RequestContext, Services, wire_id, wire_ids};
+use crate::api::authorization::OMITTED;
+use crate::api::{Access, Handler, RequestContext, Services, wire_id, wire_ids};
 use crate::cluster::Cluster;
 use crate::coordinator::is_internal;
 
@@ -27,8 +26,7 @@ const TOPIC_IDS_SINCE: i16 = 12;
 
 impl Handler for MetadataRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> MetadataResponse {
-        let (services, version, listener) =
-            (&context.services, context.version, &*context.session.listener.advertised_name);
+        let (services, version) = (&context.services, context.version);
         let requested = request.topics.as_deref().unwrap_or_default();
         if !is_valid(version, requested) {
             let refused = requested.iter().map(|topic| {
@@ -47,7 +45,7 @@ impl Handler for MetadataRequest {
             let started = applied.wait_for(|image| is_ready(image));
             let _in_time = host::timeout(&services.host, START_WAIT_MAX, started).await.is_ok();
         }
-        build_response(services, version, listener, request)
+        build_response(context, request)
     }
 }
 
@@ -68,19 +66,15 @@ struct View<'a> {
     image: &'a Image,
     listener: &'a str,
     version: i16,
-    /// The authorized operations of a topic.
-    operations: i32,
+    access: &'a Access,
+    includes_operations: bool,
 }
 
-fn build_response<H: Host>(
-    services: &Arc<Services<H>>,
-    version: i16,
-    listener: &str,
-    request: MetadataRequest,
-) -> MetadataResponse {
-    let image = services.cluster.image();
-    let operations = if request.include_topic_authorized_operations { TOPIC } else { OMITTED };
-    let view = View { image: &image, listener, version, operations };
+fn build_response<H: Host>(context: &RequestContext<H>, request: MetadataRequest) -> MetadataResponse {
+    let (RequestContext { services, access, .. }, version) = (context, context.version);
+    let (image, listener) = (services.cluster.image(), &*context.session.listener.advertised_name);
+    let includes_operations = request.include_topic_authorized_operations;
+    let view = View { image: &image, listener, version, access, includes_operations };
     // Version 0 has no null list: an empty one requests all topics (KIP-4).
     let all = request.topics.is_none() || (version == 0 && request.topics.as_ref().is_some_and(Vec::is_empty));
     let requested = request.topics.unwrap_or_default();
@@ -88,7 +82,12 @@ fn build_response<H: Host>(
     let by_id = requested.iter().map(|topic| topic.topic_id).filter(|id| !id.is_nil() && ids.insert(*id));
     let by_id: Vec<_> = by_id.map(|id| view.topic_by_id(id)).collect();
     let topics = if all {
-        image.topics.values().map(|topic| view.topic(topic)).collect()
+        let lists_all = services.host.planted().has(Bug::HiddenTopicsListed);
+        let visible = image
+            .topics
+            .values()
+            .filter(|topic| lists_all || access.permits(Operation::Describe, Resource::Topic, &topic.name));
+        visible.map(|topic| view.topic(topic)).collect()
     } else if !by_id.is_empty() {
         // With any id in the request Kafka ignores all names. The Java client sends an empty name with each id.
         by_id
@@ -116,7 +115,7 @@ fn build_response<H: Host>(
         .with_controller_id(wire_id(some_live_broker(&services.cluster, &image)))
         .with_topics(topics)
         .with_cluster_authorized_operations(if request.include_cluster_authorized_operations {
-            CLUSTER
+            access.cluster_operations()
         } else {
             OMITTED
         })
@@ -137,7 +136,13 @@ fn by_name<H: Host>(
     name: TopicName,
     to_create: Option<&mut Vec<TopicName>>,
 ) -> MetadataResponseTopic {
-    if let Some(topic) = view.image.topic_by_name(&name) {
+    let (access, topic) = (view.access, view.image.topic_by_name(&name));
+    let needs_create = topic.is_none() && to_create.is_some() && !access.permits_on_cluster(Operation::Create);
+    let of_creation = || needs_create.then(|| access.denial_of(Operation::Create, Resource::Topic, &name))?;
+    if let Some(code) = access.denial(Resource::Topic, &name).or_else(of_creation) {
+        return MetadataResponseTopic::default().with_error_code(code).with_name(Some(name));
+    }
+    if let Some(topic) = topic {
         return view.topic(topic);
     }
     let error = if check_topic_name(&name).is_err() {
@@ -153,19 +158,27 @@ fn by_name<H: Host>(
     MetadataResponseTopic::default()
         .with_error_code(error.code())
         .with_is_internal(is_internal(&name))
+        .with_topic_authorized_operations(view.operations(&name))
         .with_name(Some(name))
-        .with_topic_authorized_operations(view.operations)
 }
 
 impl View<'_> {
+    fn operations(&self, topic: &str) -> i32 {
+        if self.includes_operations { self.access.operations(Resource::Topic, topic) } else { OMITTED }
+    }
+
     fn topic_by_id(&self, id: Uuid) -> MetadataResponseTopic {
-        match self.image.topics.get(&topic_id(id)) {
-            Some(topic) => self.topic(topic),
-            None => MetadataResponseTopic::default()
-                .with_error_code(ErrorCode::UnknownTopicId.code())
-                .with_name(None)
-                .with_topic_id(id),
-        }
+        let code = match self
+            .image
+            .topics
+            .get(&topic_id(id))
+            .map(|topic| (topic, self.access.denial(Resource::Topic, &topic.name)))
+        {
+            Some((topic, None)) => return self.topic(topic),
+            Some((_, Some(code))) => code,
+            None => ErrorCode::UnknownTopicId.code(),
+        };
+        MetadataResponseTopic::default().with_error_code(code).with_name(None).with_topic_id(id)
     }
 
     fn topic(&self, topic: &Topic) -> MetadataResponseTopic {
@@ -175,7 +188,7 @@ impl View<'_> {
             .with_topic_id(uuid(topic.id))
             .with_is_internal(is_internal(&topic.name))
             .with_partitions(partitions.collect())
-            .with_topic_authorized_operations(self.operations)
+            .with_topic_authorized_operations(self.operations(&topic.name))
     }
 
     fn partition(&self, index: i32, partition: &Partition) -> MetadataResponsePartition {

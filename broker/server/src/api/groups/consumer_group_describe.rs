@@ -2,17 +2,17 @@
 
 use futures_util::future::join_all;
 use host::Host;
-use protocol::ErrorCode;
 use protocol::messages::consumer_group_describe_response::{Assignment, DescribedGroup, Member, TopicPartitions};
 use protocol::messages::{
     ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, GroupId, string, topic_name, uuid,
 };
+use protocol::{ErrorCode, Resource};
 use roles::controller::Image;
 use roles::group::{Answer, Ask, ConsumerDescribed, Partitions};
 
 use super::list_groups::state;
 use super::{name, send_to_named_group, wire};
-use crate::api::authorized_operations::{GROUP, OMITTED};
+use crate::api::authorization::OMITTED;
 use crate::api::{Handler, RequestContext};
 use crate::coordinator::CoordinatorError;
 
@@ -25,8 +25,12 @@ impl Handler for ConsumerGroupDescribeRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> ConsumerGroupDescribeResponse {
         let (services, version) = (&context.services, context.version);
         let image = services.cluster.image();
-        let operations = if request.include_authorized_operations { GROUP } else { OMITTED };
         let describe = |group: GroupId| {
+            let operations = if request.include_authorized_operations {
+                context.access.operations(Resource::Group, &group)
+            } else {
+                OMITTED
+            };
             let image = &image;
             let reply = send_to_named_group(services, Ask::DescribeConsumers { group: name(&group) });
             async move {

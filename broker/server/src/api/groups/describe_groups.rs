@@ -2,14 +2,14 @@
 
 use futures_util::future::join_all;
 use host::Host;
-use protocol::ErrorCode;
 use protocol::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
 use protocol::messages::{DescribeGroupsRequest, DescribeGroupsResponse, GroupId, error_message, string};
+use protocol::{ErrorCode, Resource};
 use roles::group::{Answer, Ask, DescribedMember, Groups, Refusal, State};
 
 use super::list_groups::state;
 use super::{name, wire};
-use crate::api::authorized_operations::{GROUP, OMITTED};
+use crate::api::authorization::OMITTED;
 use crate::api::{Handler, RequestContext};
 use crate::coordinator::CoordinatorError;
 
@@ -19,8 +19,12 @@ const GROUP_NOT_FOUND_SINCE: i16 = 6;
 impl Handler for DescribeGroupsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> DescribeGroupsResponse {
         let (services, version) = (&context.services, context.version);
-        let operations = if request.include_authorized_operations { GROUP } else { OMITTED };
         let describe = |group: GroupId| {
+            let operations = if request.include_authorized_operations {
+                context.access.operations(Resource::Group, &group)
+            } else {
+                OMITTED
+            };
             let reply = services.coordinators.send::<Groups>(Ask::Describe { group: name(&group) });
             async move {
                 let response = DescribedGroup::default().with_group_id(group);

@@ -82,7 +82,7 @@ fn joined_response(version: i16, joined: Joined) -> JoinGroupResponse {
         .with_members(joined.members.into_iter().map(member).collect())
 }
 
-fn refused(version: i16, member: StrBytes, code: i16) -> JoinGroupResponse {
+pub(in crate::api) fn refused(version: i16, member: StrBytes, code: i16) -> JoinGroupResponse {
     JoinGroupResponse::default()
         .with_error_code(code)
         .with_generation_id(-1)

@@ -6,12 +6,12 @@ mod delete_groups;
 mod describe_groups;
 mod find_coordinator;
 mod heartbeat;
-mod join_group;
+pub(super) mod join_group;
 mod leave_group;
 mod list_groups;
-mod offset_commit;
+pub(super) mod offset_commit;
 mod offset_delete;
-mod offset_fetch;
+pub(super) mod offset_fetch;
 mod offset_partitions;
 mod sync_group;
 

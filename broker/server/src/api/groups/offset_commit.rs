@@ -15,7 +15,7 @@ use crate::coordinator::CoordinatorError;
 /// First version with member epochs and GROUP_ID_NOT_FOUND (KIP-848).
 const MEMBER_EPOCHS_SINCE: i16 = 9;
 /// First version that identifies topics by id.
-const TOPIC_IDS_SINCE: i16 = 10;
+pub(in crate::api) const TOPIC_IDS_SINCE: i16 = 10;
 
 impl EagerHandler for OffsetCommitRequest {
     fn start<H: Host>(context: RequestContext<H>, request: Self) -> Handled<Self> {

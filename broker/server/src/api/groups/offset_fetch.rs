@@ -22,12 +22,12 @@ use crate::coordinator::errors::group_code;
 use crate::coordinator::{CoordinatorError, GROUPS_TOPIC, partition_of};
 
 /// First version with several groups in one request.
-const BATCHED_SINCE: i16 = 8;
+pub(in crate::api) const BATCHED_SINCE: i16 = 8;
 /// First version with a top-level error code. Earlier ones report the error for each partition.
-const TOP_LEVEL_ERROR_SINCE: i16 = 2;
+pub(in crate::api) const TOP_LEVEL_ERROR_SINCE: i16 = 2;
 const LEADER_EPOCH_SINCE: i16 = 5;
 /// First version that identifies topics by id.
-const TOPIC_IDS_SINCE: i16 = 10;
+pub(in crate::api) const TOPIC_IDS_SINCE: i16 = 10;
 
 impl Handler for OffsetFetchRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> OffsetFetchResponse {

@@ -8,6 +8,6 @@ pub(super) mod fetch_sessions;
 mod leader_hints;
 mod list_offsets;
 mod offset_for_leader_epoch;
-mod produce;
+pub(super) mod produce;
 pub(super) mod repeats;
 mod timeouts;

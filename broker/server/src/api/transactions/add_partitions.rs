@@ -20,7 +20,7 @@ use crate::api::{Handler, RequestContext, Services};
 use crate::coordinator::is_internal;
 
 /// First version with several transactions in one request.
-pub(super) const BATCHED_SINCE: i16 = 4;
+pub(in crate::api) const BATCHED_SINCE: i16 = 4;
 
 impl Handler for AddPartitionsToTxnRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> AddPartitionsToTxnResponse {

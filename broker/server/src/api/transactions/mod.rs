@@ -1,7 +1,7 @@
 //! Requests of transactional producers, and those that brokers send each other on their behalf (KIP-98, KIP-890).
 
 mod add_offsets;
-mod add_partitions;
+pub(super) mod add_partitions;
 mod describe;
 mod end;
 mod init_producer_id;

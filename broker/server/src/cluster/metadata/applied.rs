@@ -64,6 +64,10 @@ fn apply_record<H: Host>(host: &H, image: &mut Image, record: &Record) {
         | Record::BrokerConfig(_)
         | Record::Voters(_)
         | Record::ProducerIds(_) => image.apply(record),
+        Record::Security(security) => {
+            host.witness(Event::SecurityChanged { offset: image.end, change: Box::new(security.change()) });
+            image.apply(record);
+        }
         Record::FeatureLevel(feature) => {
             image.apply(record);
             host.witness(Event::LevelFinalized { level: feature.level });

@@ -29,7 +29,7 @@ use config::{Config, FlushPolicy};
 use host::{Host, Task, spawn, timeout};
 use model::{BrokerId, Endpoint, Event, LeaderEpoch, Offset};
 use protocol::messages::{DescribeQuorumRequest, DescribeQuorumResponse, StrBytes, string};
-use roles::controller::{Command, Image, LeaderImbalance, Refusal, Reply, Settings};
+use roles::controller::{Command, CredentialRecord, Image, LeaderImbalance, Refusal, Reply, Settings};
 use roles::quorum::{self, ChangeRefusal, Positions, Quorum, Recovered, VoterChange, VoterSet};
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -70,6 +70,7 @@ pub(crate) struct Metadata<H: Host> {
     request_timeout: Duration,
     calls: mpsc::Sender<Call>,
     images: watch::Receiver<Arc<Image>>,
+    is_current: watch::Sender<bool>,
     leadership: watch::Receiver<Leadership>,
     failed: watch::Receiver<Option<Failure>>,
     free_space: Arc<FreeSpace<H::Disk>>,
@@ -89,6 +90,7 @@ impl<H: Host> Clone for Metadata<H> {
             request_timeout: self.request_timeout,
             calls: self.calls.clone(),
             images: self.images.clone(),
+            is_current: self.is_current.clone(),
             leadership: self.leadership.clone(),
             failed: self.failed.clone(),
             free_space: self.free_space.clone(),
@@ -102,6 +104,30 @@ impl<H: Host> Metadata<H> {
     /// Committed metadata, applied in order.
     pub(crate) fn images(&self) -> watch::Receiver<Arc<Image>> {
         self.images.clone()
+    }
+
+    /// The newest of them. Partitions may not have applied it yet.
+    pub(crate) fn image(&self) -> Arc<Image> {
+        self.images.borrow().clone()
+    }
+
+    pub(crate) fn image_if(&self, is_wanted: impl FnOnce(&Image) -> bool) -> Option<Arc<Image>> {
+        let image = self.images.borrow();
+        is_wanted(&image).then(|| image.clone())
+    }
+
+    /// True once the image has caught up with the quorum since this process started.
+    pub(crate) fn is_current(&self) -> bool {
+        *self.is_current.borrow()
+    }
+
+    pub(crate) async fn until_current(&self) {
+        let _never_closed = self.is_current.subscribe().wait_for(|is_current| *is_current).await.is_ok();
+    }
+
+    /// A broker is certain of that when its image has its own registration.
+    pub(crate) fn set_current(&self) {
+        self.is_current.send_if_modified(|is_current| !std::mem::replace(is_current, true));
     }
 
     /// The last batch that this node knows to be committed.
@@ -218,6 +244,7 @@ pub(crate) async fn open<H: Host>(
     directories: &DataDirectories,
     host: &H,
     dialer: Dialer<H>,
+    initial_users: Vec<CredentialRecord>,
 ) -> Result<Metadata<H>, OpenError> {
     let free_space = Arc::new(FreeSpace::new(host.disk(), config.metadata_directory(), config.reserve_bytes_max));
     let Found { stored, state, voters, checkpoint } = recovery::find(config, host, &free_space).await?;
@@ -261,12 +288,13 @@ pub(crate) async fn open<H: Host>(
     for voter in configured.iter().chain(quorum.voters().iter()) {
         peers.set_endpoint(voter.id, &voter.endpoint);
     }
-    let own = configured.get(config.node_id).map_or(config.advertised(), |voter| &voter.endpoint).clone();
+    let own = config.voter_endpoint();
     let (voters, voters_seen) = watch::channel(quorum.voters().clone());
     let (images, images_seen) = watch::channel(Arc::new(image.clone()));
     let leader = quorum.leader();
     let leader_at = leader.and_then(|leader| peers.endpoint(leader));
     let (leadership, leadership_seen) = watch::channel(Leadership { leader, leader_at, epoch: quorum.epoch() });
+    let is_current = watch::Sender::new(false);
     let (failed, failed_seen) = watch::channel(None);
     let (calls, called) = mpsc::channel(CALLS_MAX);
     let settings = Settings {
@@ -286,6 +314,7 @@ pub(crate) async fn open<H: Host>(
             percentage_max: config.leader_imbalance_percentage,
         }),
         metadata_version_max: newest,
+        initial_users,
         planted: host.planted(),
     };
     let task = MetadataTask::new(Parts {
@@ -304,6 +333,8 @@ pub(crate) async fn open<H: Host>(
         configured,
         voters,
         images,
+        is_current: is_current.clone(),
+        is_broker: config.is_broker,
         leadership,
     });
     Ok(Metadata {
@@ -315,6 +346,7 @@ pub(crate) async fn open<H: Host>(
         request_timeout: config.request_timeout,
         calls,
         images: images_seen,
+        is_current,
         leadership: leadership_seen,
         failed: failed_seen,
         free_space,

@@ -193,7 +193,7 @@ struct Call<'a, H: Host> {
 impl<H: Host> Call<'_, H> {
     async fn send<R: RequestMessage + Sync>(self, version: i16, request: &R) -> Result<R::Response, CallError> {
         if buggify!(self.dialer.host, "a request to a voter arrived after its retry", 0.02) {
-            self.dialer.send_late(self.endpoint.clone(), version, request);
+            self.dialer.send_late(Purpose::Quorum, self.endpoint.clone(), version, request);
             return Err(CallError::Closed);
         }
         self.channel.call(version, request, self.timeout).await

@@ -82,6 +82,8 @@ pub(super) struct MetadataTask<H: Host> {
     resigning: Option<(oneshot::Sender<()>, BTreeSet<RequestId>)>,
     closing: Option<oneshot::Sender<()>>,
     images: watch::Sender<Arc<Image>>,
+    is_current: watch::Sender<bool>,
+    is_broker: bool,
     leadership: watch::Sender<Leadership>,
 }
 
@@ -103,6 +105,8 @@ pub(super) struct Parts<H: Host> {
     pub(super) configured: VoterSet,
     pub(super) voters: watch::Sender<VoterSet>,
     pub(super) images: watch::Sender<Arc<Image>>,
+    pub(super) is_current: watch::Sender<bool>,
+    pub(super) is_broker: bool,
     pub(super) leadership: watch::Sender<Leadership>,
 }
 
@@ -137,6 +141,8 @@ impl<H: Host> MetadataTask<H> {
             resigning: None,
             closing: None,
             images: parts.images,
+            is_current: parts.is_current,
+            is_broker: parts.is_broker,
             leadership: parts.leadership,
         }
     }
@@ -273,7 +279,21 @@ impl<H: Host> MetadataTask<H> {
             Outcome::Response(QuorumResponse { response, leader_at }) => {
                 self.learn_leader(response.leader, leader_at);
                 self.publish_leader_endpoint();
-                self.step(Input::Answered { id, from, response })
+                let committed = if let Body::Records { high_watermark, .. } = response.body {
+                    high_watermark
+                } else {
+                    Offset::ZERO
+                };
+                self.step(Input::Answered { id, from, response })?;
+                // A broker waits for its registration instead: the high watermark of a new leader may be outdated.
+                if !self.is_broker
+                    && Offset::ZERO < committed
+                    && committed <= self.image.end
+                    && self.image.history().is_some()
+                {
+                    self.set_current();
+                }
+                Ok(())
             }
             Outcome::Failed => self.step(Input::Failed { id }),
             Outcome::Refused => self.step(Input::Refused { id }),
@@ -459,7 +479,15 @@ impl<H: Host> MetadataTask<H> {
             self.active = Some(Active::new(self.settings.clone(), self.image.clone(), self.host.now()));
             self.submit(&Command::TakeOver(self.history.take_over()), None)?;
         }
+        // Not before the take-over is committed, which has the first users of a new cluster.
+        if self.active.is_some() && !*self.is_current.borrow() && self.image.history().is_some() {
+            self.set_current();
+        }
         Ok(())
+    }
+
+    fn set_current(&self) {
+        self.is_current.send_if_modified(|is_current| !std::mem::replace(is_current, true));
     }
 
     /// What timeouts are drawn from.

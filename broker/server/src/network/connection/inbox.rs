@@ -39,6 +39,8 @@ pub(super) struct Frame {
 pub(super) struct Inbox {
     account: Arc<Account>,
     frame_bytes_max: usize,
+    /// A frame with the client id of a node gets the memory that is reserved for nodes.
+    may_be_node: bool,
     buffer: BytesMut,
     /// The memory granted to the first frame in the buffer.
     charge: Option<Charge>,
@@ -47,7 +49,11 @@ pub(super) struct Inbox {
 
 impl Inbox {
     pub(super) fn new(account: Arc<Account>, frame_bytes_max: usize) -> Inbox {
-        Inbox { account, frame_bytes_max, buffer: BytesMut::new(), charge: None, waiting: None }
+        Inbox { account, frame_bytes_max, may_be_node: false, buffer: BytesMut::new(), charge: None, waiting: None }
+    }
+
+    pub(super) fn authenticated(&mut self, frame_bytes_max: usize, may_be_node: bool) {
+        (self.frame_bytes_max, self.may_be_node) = (frame_bytes_max, may_be_node);
     }
 
     pub(super) fn waits_for_memory(&self) -> bool {
@@ -73,7 +79,7 @@ impl Inbox {
             if held == size {
                 return Ok(Some(self.cut_large(size)));
             }
-            if held == 0 && has_node_client_id(&self.buffer[size_of::<i32>()..]) {
+            if held == 0 && self.may_be_node && has_node_client_id(&self.buffer[size_of::<i32>()..]) {
                 self.account.belongs_to_a_node();
             }
             match self.account.take(Need { total: size, held, step: size.min(GROWTH * arrived) - held }) {

@@ -1,10 +1,12 @@
 //! One connection: reads requests, and writes their responses in the same order.
 //!
 //! Requests take effect in the order in which they were sent. A request starts when the previous response has been
-//! sent, unless the dispatcher allows the two to overlap.
+//! sent, unless the dispatcher allows the two to overlap. No request starts while the client is throttled.
 
 mod inbox;
+mod login;
 mod outbox;
+mod sasl;
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
@@ -13,14 +15,16 @@ use bytes::Bytes;
 use futures_util::FutureExt;
 use host::{Connection, Host, buggify};
 use model::{Bug, Time};
-use protocol::{FrameError, Header};
+use protocol::messages::ApiKey;
+use protocol::{FrameError, Header, Response};
 use thiserror::Error;
 
 use self::inbox::{Frame, Inbox};
+pub(super) use self::login::Gate;
 use self::outbox::{Encoded, KEPT_ENTRIES_MAX, Outbox};
 use super::limits::Activity;
 use crate::LATE;
-use crate::api::{Accepted, Dispatcher, Outcome, Rejection, Reply, Started, Traits};
+use crate::api::{Accepted, Dispatcher, Outcome, Rejection, Reply, Services, Started, Traits};
 use crate::memory::{Charge, Memory, Need, UNCHARGED_BYTES};
 
 /// Overlapping requests of one connection. Further frames stay in the socket.
@@ -40,6 +44,12 @@ pub(super) enum CloseReason {
     ProduceFailed,
     #[error("idle, stalled, or replaced by a new connection")]
     Evicted,
+    #[error("{0}")]
+    Unauthenticated(String),
+    #[error("it did not authenticate in time")]
+    LoginTimedOut,
+    #[error("its SASL session has expired")]
+    SessionExpired,
     #[error(transparent)]
     Network(#[from] std::io::Error),
     #[error(transparent)]
@@ -70,26 +80,67 @@ struct Received {
     previous_response_at: Option<Time>,
 }
 
+/// Both directions of a connection.
+struct Link<H: Host> {
+    reader: <H::Connection as Connection>::Reader,
+    inbox: Inbox,
+    outbox: Outbox<H>,
+}
+
+impl<H: Host> Link<H> {
+    /// With the frame limit of a connection that has not authenticated.
+    fn new(Dispatcher { services, session }: &Dispatcher<H>, connection: H::Connection) -> Link<H> {
+        let (reader, writer) = connection.split();
+        let inbox = Inbox::new(session.account.clone(), services.config.security.login_bytes_max);
+        Link { reader, inbox, outbox: Outbox::new(writer, session.account.clone()) }
+    }
+
+    async fn next_frame(&mut self) -> Result<Bytes, CloseReason> {
+        loop {
+            match self.inbox.next()? {
+                Some(frame) => return Ok(frame.bytes),
+                None => self.inbox.fill(&mut self.reader).await?,
+            }
+        }
+    }
+
+    async fn respond(
+        &mut self,
+        services: &Services<H>,
+        header: &Header,
+        response: Response,
+    ) -> Result<(), CloseReason> {
+        self.outbox.push(services, header.api_key, services.host.now(), Encoded::new(header, response.into())?).await?;
+        self.outbox.flush(services).await
+    }
+}
+
 pub(super) async fn serve<H: Host>(
     dispatcher: &Dispatcher<H>,
+    gate: &Gate,
     connection: H::Connection,
     activity: &Activity,
 ) -> Result<Infallible, CloseReason> {
     let Dispatcher { services, session } = dispatcher;
-    let (mut reader, writer) = connection.split();
-    let mut inbox = Inbox::new(session.account.clone(), services.config.request_bytes_max);
-    let mut outbox = Outbox::new(writer, session.account.clone());
+    let host = &services.host;
+    let (mut link, mut sasl) = Box::pin(login::establish(dispatcher, gate, connection)).await?;
     let mut in_flight = InFlight::default();
     // The next request, while it must wait for those in flight.
     let mut held: Option<Received> = None;
     let mut previous_response_at = None;
     loop {
-        let mut needs_input = false;
-        while in_flight.0.is_empty() || held.is_none() && in_flight.has_space(&services.memory, &inbox) {
+        let (mut needs_input, mut muted_until) = (false, None);
+        while in_flight.0.is_empty() || held.is_none() && in_flight.has_space(&services.memory, &link.inbox) {
+            muted_until = session
+                .muted_until()
+                .filter(|until| host.now() < *until && !host.planted().has(Bug::ThrottleOnlyReported));
+            if muted_until.is_some() {
+                break;
+            }
             let received = match held.take() {
                 Some(received) => received,
                 None => {
-                    let Some(frame) = inbox.next()? else {
+                    let Some(frame) = link.inbox.next()? else {
                         needs_input = true;
                         break;
                     };
@@ -103,16 +154,24 @@ pub(super) async fn serve<H: Host>(
             };
             // A request that is rejected waits too, so that the client gets the responses before it.
             let accepted = dispatcher.accept(received.frame.bytes.clone());
+            let has_expired = sasl.is_some_and(|sasl| sasl.has_expired(host));
             if let Some((last, _)) = in_flight.0.back()
-                && !accepted.as_ref().is_ok_and(|next| next.traits.may_overlap(&last.traits))
+                && (has_expired || !accepted.as_ref().is_ok_and(|next| next.traits.may_overlap(&last.traits)))
             {
                 held = Some(received);
                 break;
             }
-            if services.host.planted().has(Bug::ReorderAppends) {
-                in_flight.start_after_next(dispatcher, activity, accepted?, received, &mut inbox)?;
+            let accepted = accepted?;
+            if let Some(previous) = sasl.filter(|_| accepted.header.api_key == ApiKey::SaslHandshake as i16) {
+                let renewal = sasl::log_in(dispatcher, &gate.authentication, &mut link, Some((previous, accepted)));
+                sasl = Some(Box::pin(gate.limit(host, renewal)).await?);
+            } else if has_expired {
+                model::reached!("a SASL session expired");
+                return Err(CloseReason::SessionExpired);
+            } else if host.planted().has(Bug::ReorderAppends) {
+                in_flight.start_after_next(dispatcher, activity, accepted, received, &mut link.inbox)?;
             } else {
-                in_flight.start(dispatcher, activity, accepted?, received);
+                in_flight.start(dispatcher, activity, accepted, received);
             }
         }
         let ready = match in_flight.take_ready() {
@@ -123,11 +182,12 @@ pub(super) async fn serve<H: Host>(
                     Some(_) => {}
                     None => in_flight.0.shrink_to(KEPT_ENTRIES_MAX),
                 }
-                activity.set_waiting(!in_flight.0.is_empty() || inbox.waits_for_memory());
+                activity.set_waiting(!in_flight.0.is_empty() || link.inbox.waits_for_memory());
                 tokio::select! {
                     biased;
                     ready = in_flight.next() => ready,
-                    filled = inbox.fill(&mut reader), if needs_input => {
+                    () = async { host.sleep_until(muted_until.unwrap_or_default()).await }, if muted_until.is_some() => continue,
+                    filled = link.inbox.fill(&mut link.reader), if needs_input => {
                         filled?;
                         activity.touch(services.host.now());
                         continue;
@@ -135,7 +195,7 @@ pub(super) async fn serve<H: Host>(
                 }
             }
         };
-        send(dispatcher, ready, &mut in_flight, &mut outbox).await?;
+        send(dispatcher, ready, &mut in_flight, &mut link.outbox).await?;
         previous_response_at = Some(activity.touch(services.host.now()));
     }
 }

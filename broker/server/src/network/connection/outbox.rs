@@ -87,6 +87,12 @@ impl<H: Host> Outbox<H> {
         Ok(())
     }
 
+    /// Sends a SASL message that has no response header.
+    pub(super) async fn write_bare(&mut self, message: Bytes) -> Result<(), CloseReason> {
+        self.parts.extend([Bytes::copy_from_slice(&(message.len() as u32).to_be_bytes()), message]);
+        self.write().await
+    }
+
     /// A long write is split, so that a peer that reads it steadily is seen to make progress.
     async fn write(&mut self) -> Result<(), CloseReason> {
         let (mut first, mut bytes) = (0, 0);

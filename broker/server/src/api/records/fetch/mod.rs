@@ -9,10 +9,10 @@ use std::time::Duration;
 
 use config::{Config, ReplicaSelector};
 use host::{FileRange, Host, buggify, timeout};
-use model::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionId, Time};
+use model::{BrokerEpoch, BrokerId, Bug, LeaderEpoch, Offset, PartitionId, Time};
 use protocol::messages::fetch_response::FetchableTopicResponse;
 use protocol::messages::{ApiKey, FetchRequest, FetchResponse, uuid};
-use protocol::{ErrorCode, Listeners};
+use protocol::{ErrorCode, Listeners, Resource};
 use roles::controller::Registration;
 use roles::replica::{ConsumerFetch, FollowerFetch, Refusal};
 use storage::{ReadLimits, Records};
@@ -23,7 +23,7 @@ use self::partition_response::UNKNOWN;
 use super::fetch_sessions::{FetchParams, Key, PartitionRequest, PartitionResult, SessionContext, SessionFetch, Topic};
 use super::leader_hints::LeaderHints;
 use crate::api::older_codes::code_for_version;
-use crate::api::{EagerHandler, Handled, Reply, RequestContext, Services};
+use crate::api::{Access, EagerHandler, Handled, Reply, RequestContext, Services};
 use crate::counters::Traffic;
 use crate::memory::Charge;
 use crate::replication::errors::error_code;
@@ -51,12 +51,32 @@ enum Fetcher {
     },
 }
 
+/// What a fetch may read. It is decided anew for each request of a session.
+enum Permission {
+    Everything,
+    ByTopic(Access),
+    Nothing,
+}
+
+impl Permission {
+    fn check(&self, topic: &str) -> Result<(), ErrorCode> {
+        match self {
+            Permission::Everything => Ok(()),
+            Permission::ByTopic(access) if access.denial(Resource::Topic, topic).is_none() => Ok(()),
+            Permission::ByTopic(_) | Permission::Nothing => Err(ErrorCode::TopicAuthorizationFailed),
+        }
+    }
+}
+
 impl EagerHandler for FetchRequest {
     fn start<H: Host>(context: RequestContext<H>, request: Self) -> Handled<Self> {
         let (services, version) = (&context.services, context.version);
         if context.session.listener.serves(Listeners::Controller)
             && services.cluster.metadata.is_metadata_fetch(version, &request)
         {
+            if let Some(code) = context.access.cluster_denial() {
+                return Handled::now(FetchResponse::default().with_error_code(code));
+            }
             return Handled::later(async move { context.services.cluster.metadata.fetch(version, &request).await });
         }
         let now = services.host.now();
@@ -64,9 +84,13 @@ impl EagerHandler for FetchRequest {
         if buggify!(services.host, "every fetch session was forgotten", 0.01) {
             services.fetch_sessions.clear();
         }
-        let follower = match fetcher {
-            Fetcher::Follower { replica, broker_epoch } => Some((replica, broker_epoch)),
-            Fetcher::LeaderOnlyConsumer | Fetcher::Consumer => None,
+        let (follower, permission) = match fetcher {
+            Fetcher::Follower { .. } if context.access.cluster_denial().is_some() => (None, Permission::Nothing),
+            Fetcher::Follower { replica, broker_epoch } => (Some((replica, broker_epoch)), Permission::Everything),
+            _ if 0 < request.session_epoch && services.host.planted().has(Bug::SessionKeepsAccess) => {
+                (None, Permission::Everything)
+            }
+            Fetcher::LeaderOnlyConsumer | Fetcher::Consumer => (None, Permission::ByTopic(context.access.clone())),
         };
         let SessionFetch { context: session, requests, changes } =
             match services.fetch_sessions.begin(now, version, &request, follower) {
@@ -76,7 +100,10 @@ impl EagerHandler for FetchRequest {
                 }
             };
         let bytes_max = usize::try_from(request.max_bytes).unwrap_or(0).min(RESPONSE_BYTES_MAX);
-        let (mut partitions, isolation) = (resolve(services, requests), Isolation::of_wire(request.isolation_level));
+        let (bytes_max, is_throttled) =
+            (bytes_max.min(context.fetch_bytes_max.unwrap_or(usize::MAX)), context.fetch_bytes_max == Some(0));
+        let (mut partitions, isolation) =
+            (resolve(services, &permission, requests), Isolation::of_wire(request.isolation_level));
         if isolation.is_none() {
             partitions.iter_mut().for_each(|requested| requested.replica = Err(ErrorCode::InvalidRequest));
         }
@@ -86,6 +113,8 @@ impl EagerHandler for FetchRequest {
             listener: context.session.listener.advertised_name.clone(),
             version,
             fetcher,
+            permission,
+            is_throttled,
             isolation: isolation.unwrap_or(Isolation::ReadUncommitted),
             rack_replicas: rack_replicas(services, version, &request),
             sent_after: context.previous_response_at,
@@ -143,6 +172,9 @@ struct Fetch<H: Host> {
     listener: Arc<str>,
     version: i16,
     fetcher: Fetcher,
+    permission: Permission,
+    /// The consumer has exceeded its quota, and gets no records.
+    is_throttled: bool,
     isolation: Isolation,
     /// The brokers that the consumer may be redirected to.
     rack_replicas: Vec<BrokerId>,
@@ -187,13 +219,20 @@ struct Reads {
 /// Looks up the local replicas.
 fn resolve<H: Host>(
     services: &Services<H>,
+    permission: &Permission,
     requests: impl IntoIterator<Item = PartitionRequest>,
 ) -> Vec<PartitionFetch<H>> {
     let image = services.cluster.applied.borrow();
     let find = |key: &Key| {
         let (topic, unknown) = match &key.topic {
-            Topic::Id(id) => (Some(*id).filter(|id| image.topics.contains_key(id)), ErrorCode::UnknownTopicId),
-            Topic::Name(name) => (image.topic_ids.get(name.as_str()).copied(), ErrorCode::UnknownTopicOrPartition),
+            Topic::Id(id) => {
+                let known = image.topics.get(id).map(|topic| permission.check(&topic.name).map(|()| *id));
+                (known.transpose()?, ErrorCode::UnknownTopicId)
+            }
+            Topic::Name(name) => {
+                permission.check(name)?;
+                (image.topic_ids.get(name.as_str()).copied(), ErrorCode::UnknownTopicOrPartition)
+            }
         };
         let topic = topic.ok_or_else(|| services.cluster.unknown(&image, unknown))?;
         let id = PartitionId { topic, index: key.index };
@@ -251,7 +290,7 @@ impl<H: Host> Fetch<H> {
         let read_bytes_max = self.read_bytes_max();
         let unseen = changed.iter().filter(|number| !positions.contains_key(number));
         let unseen: Vec<_> = unseen.filter_map(|&number| self.context.request_for(number)).collect();
-        for requested in resolve(&self.services, unseen) {
+        for requested in resolve(&self.services, &self.permission, unseen) {
             model::reached!("a partition changed on which nothing had happened since the fetch before");
             positions.insert(requested.number, self.partitions.len());
             self.partitions.push(requested);
@@ -273,7 +312,7 @@ impl<H: Host> Fetch<H> {
         let previous = &reads.responses[position];
         reads.bytes -= previous.counted_bytes;
         reads.memory_bytes -= previous.memory_bytes();
-        let is_first = reads.bytes == 0 || !previous.records.is_empty();
+        let is_first = !self.is_throttled && (reads.bytes == 0 || !previous.records.is_empty());
         let partition_bytes_max = usize::try_from(requested.params.bytes_max).unwrap_or(0);
         let bytes_max = read_bytes_max.saturating_sub(reads.bytes).min(partition_bytes_max);
         let memory_bytes_max = reads.charge.fetch_bytes_max().saturating_sub(reads.memory_bytes);

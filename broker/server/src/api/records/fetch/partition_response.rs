@@ -58,8 +58,9 @@ impl PartitionResponse {
 
     /// Records that are in a file are left out of the data and returned separately.
     pub(crate) fn into_wire(self, partition: i32) -> (PartitionData, Option<FileRange>) {
-        // As in Kafka, an unknown partition has an empty list where other errors have none.
-        let listed = if self.is_unknown() { Some(Vec::new()) } else { self.aborted };
+        // As in Kafka, an unknown or denied partition has an empty list where other errors have none.
+        let is_denied = self.error_code == ErrorCode::TopicAuthorizationFailed.code();
+        let listed = if self.is_unknown() || is_denied { Some(Vec::new()) } else { self.aborted };
         let (records, in_file) = match self.records {
             Records::InMemory(bytes) => (bytes, None),
             Records::InFile(range) => (Bytes::new(), Some(range)),

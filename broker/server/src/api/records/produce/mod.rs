@@ -28,7 +28,7 @@ use crate::replication::errors::error_code;
 use crate::replication::partition::{Partition, PartitionError, PendingAppend as PendingAcks, Transaction};
 
 /// First version that identifies topics by id.
-const TOPIC_IDS_SINCE: i16 = 13;
+pub(in crate::api) const TOPIC_IDS_SINCE: i16 = 13;
 
 /// One topic of the request. Depending on the version, it has either a name or an id.
 struct TopicOutcome {

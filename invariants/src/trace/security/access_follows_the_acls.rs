@@ -1,0 +1,70 @@
+//! A broker allows a request, and shows a name, exactly if the ACLs say so.
+//!
+//! Broken if a scan of all ACLs gives the other decision for every state that the broker has had between the request and its
+//! response.
+
+use evidence::{Entry, Probe, Seen};
+use model::AclOperation::{self, All, Alter, AlterConfigs, Delete, Describe, DescribeConfigs, Read, Write};
+use model::{Acl, PatternType, Permission, ResourceType};
+
+use super::policy::History;
+use crate::trace::{Invariant, NodeId, World};
+
+#[derive(Clone, Default)]
+pub(crate) struct AccessFollowsTheAcls {
+    history: History,
+    judged: u64,
+}
+
+impl Invariant for AccessFollowsTheAcls {
+    fn name(&self) -> &'static str {
+        "access follows the ACLs"
+    }
+
+    fn observe(&mut self, entry: &Entry, _: NodeId, _: &World) -> Result<(), String> {
+        let Some(Probe { user, broker, sent, seen: Seen::Access { request, operation, resource, name, is_allowed } }) =
+            self.history.observe(entry)
+        else {
+            return Ok(());
+        };
+        self.judged += 1;
+        let mut states = self.history.since(broker, *sent).map(|policy| policy.acls()).peekable();
+        let acls: Vec<String> = states.peek().into_iter().flatten().map(ToString::to_string).collect();
+        if states.any(|acls| allows(&acls, user, *operation, *resource, name) == *is_allowed) {
+            return Ok(());
+        }
+        let (broker, verb) =
+            (broker.as_ref().map_or("", |name| &name.0), if *is_allowed { "allowed" } else { "denied" });
+        Err(format!(
+            "{broker} {verb} {user} to {operation:?} {resource:?} {name:?} in {request}, but its ACLs are: [{}]",
+            acls.join("; ")
+        ))
+    }
+
+    fn judged(&self) -> u64 {
+        self.judged
+    }
+}
+
+fn allows(acls: &[&Acl], user: &str, operation: AclOperation, resource: ResourceType, name: &str) -> bool {
+    let has = |permission, operations: &[AclOperation]| {
+        acls.iter().any(|acl| {
+            let has_name = match acl.pattern {
+                PatternType::Literal => acl.name == name || acl.name == "*",
+                PatternType::Prefixed => name.starts_with(&acl.name),
+            };
+            let has_user = acl.principal.strip_prefix("User:").is_some_and(|named| named == user || named == "*");
+            has_name
+                && has_user
+                && (acl.resource, acl.permission) == (resource, permission)
+                && operations.contains(&acl.operation)
+        })
+    };
+    let implying: &[AclOperation] = match operation {
+        Describe => &[Read, Write, Delete, Alter],
+        DescribeConfigs => &[AlterConfigs],
+        _ => &[],
+    };
+    !has(Permission::Deny, &[operation, All])
+        && (has(Permission::Allow, &[operation, All]) || has(Permission::Allow, implying))
+}

@@ -1,0 +1,125 @@
+//! The clients of a secured cluster: an administrator who changes ACLs, users and quotas, and guests who probe them.
+
+mod guest;
+mod logins;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use client::{Admin, ClientError, UserInfo};
+use evidence::{Probe, Seen, What};
+use host::Host;
+use model::{AclFilter, ScramCredential, SecurityChange, Time};
+use parking_lot::Mutex;
+use protocol::ErrorCode;
+use scenarios::{SaslMechanism, Scenario, SecurityAction};
+use server::Mechanism;
+use sim::{Node, SimHost, World};
+
+use self::guest::Guest;
+use super::{WorkloadContext, sleep_until, tasks};
+use crate::cluster::security::{mechanism, password, secured_address};
+
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);
+
+/// The iterations of each SCRAM guest's newest password. Each password has one more than the last.
+type Passwords = Arc<Mutex<BTreeMap<String, i32>>>;
+
+/// Starts them, to run until `end`.
+pub(crate) fn start_all(world: &World, scenario: &Scenario, context: &WorkloadContext, end: Time) -> Vec<Node> {
+    let Some(security) = &scenario.security else { return Vec::new() };
+    let (start, passwords, mut stream) = (world.now(), Passwords::default(), world.stream("workload/security"));
+    let first = security.guests.keys().map(|user| (start, SecurityAction::NewPassword(user.clone())));
+    let later = security
+        .changes
+        .iter()
+        .filter_map(|change| Some((start + super::phases::draw(change.at, &mut stream), change.action().ok()?)));
+    let mut actions: Vec<_> = first.chain(later).collect();
+    actions.sort_by_key(|(at, _)| *at);
+    let administrator =
+        Administrator { context: context.clone(), guests: security.guests.clone(), passwords: passwords.clone() };
+    let mut nodes = vec![tasks::start(world, "security administrator", move |host| {
+        administrator.clone().run(host, actions.clone(), end)
+    })];
+    for (user, of_user) in &security.guests {
+        let guest = Guest {
+            user: user.clone(),
+            mechanism: mechanism(*of_user),
+            passwords: passwords.clone(),
+            brokers: context.bootstrap.iter().map(secured_address).collect(),
+            topics: scenario.topics.iter().map(|topic| topic.name.clone()).collect(),
+            known: Arc::default(),
+        };
+        nodes.push(tasks::start(world, &format!("guest {user}"), move |host| guest.clone().run(host, end)));
+    }
+    nodes
+}
+
+#[derive(Clone)]
+struct Administrator {
+    context: WorkloadContext,
+    guests: BTreeMap<String, SaslMechanism>,
+    passwords: Passwords,
+}
+
+impl Administrator {
+    async fn run(self, host: SimHost, actions: Vec<(Time, SecurityAction)>, end: Time) {
+        let admin = Admin::new(host.clone(), self.context.client(&host));
+        let work = async {
+            for (at, action) in actions {
+                sleep_until(&host, at).await;
+                for change in self.changes(action) {
+                    let sent = host.world_time();
+                    while make(&admin, &change).await.is_err() {
+                        host.sleep(RETRY_INTERVAL).await;
+                    }
+                    let seen = Seen::Confirmed(change);
+                    host.note(What::Probed(Box::new(Probe { user: "ANONYMOUS".into(), broker: None, sent, seen })));
+                }
+            }
+        };
+        let _or_time_is_up = host::timeout(&host, end.since(host.world_time()), work).await;
+    }
+
+    fn changes(&self, action: SecurityAction) -> Vec<SecurityChange> {
+        let credential = |user: String, is_set: bool| {
+            let Mechanism::Scram(mechanism) = mechanism(*self.guests.get(&user)?) else { return None };
+            let iterations = is_set.then(|| {
+                let mut passwords = self.passwords.lock();
+                *passwords
+                    .entry(user.clone())
+                    .and_modify(|last| *last += 1)
+                    .or_insert(*ScramCredential::ITERATIONS.start())
+            });
+            Some(SecurityChange::Credential { user, mechanism, iterations })
+        };
+        match action {
+            SecurityAction::Add(acl) => vec![SecurityChange::AclAdded(acl)],
+            SecurityAction::Revoke(acls) => acls.map(SecurityChange::AclRemoved).into(),
+            SecurityAction::NewPassword(user) => Vec::from_iter(credential(user, true)),
+            SecurityAction::DeleteUser(user) => Vec::from_iter(credential(user, false)),
+            SecurityAction::Quota(entity, key, rate) => {
+                vec![SecurityChange::Quota { entity, key, rate: rate.map(Into::into) }]
+            }
+        }
+    }
+}
+
+async fn make(admin: &Admin<SimHost>, change: &SecurityChange) -> Result<(), ClientError> {
+    match change.clone() {
+        SecurityChange::AclAdded(acl) => admin.create_acls(&[acl]).await,
+        SecurityChange::AclRemoved(acl) => admin.delete_acls(&[AclFilter::from(acl)]).await.map(drop),
+        SecurityChange::Credential { user, mechanism, iterations: Some(iterations) } => {
+            let word = password(&user, iterations);
+            admin.set_password(&UserInfo { name: user, mechanism, iterations }, &word).await
+        }
+        SecurityChange::Credential { user, mechanism, iterations: None } => {
+            match admin.delete_password(&user, mechanism).await {
+                Err(ClientError::Refused { code: ErrorCode::ResourceNotFound, .. }) => Ok(()),
+                result => result,
+            }
+        }
+        SecurityChange::Quota { entity, key, rate } => admin.alter_quotas(&entity, &[(key, rate.map(f64::from))]).await,
+    }
+}
