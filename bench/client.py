@@ -4,6 +4,7 @@ import json
 import re
 import subprocess
 import time
+from collections.abc import Sequence
 from typing import Any
 
 from rows import MIB, RECORD_BYTES
@@ -17,11 +18,11 @@ class Failed(Exception):
 
 
 class Client:
-    def __init__(self, binary: str, bootstrap: str) -> None:
-        self.binary, self.bootstrap = binary, bootstrap
+    def __init__(self, binary: str, bootstrap: str, options: Sequence[str] = ()) -> None:
+        self.binary, self.bootstrap, self.options = binary, bootstrap, options
 
     def command(self, *arguments: str) -> list[str]:
-        return [self.binary, *arguments, "--bootstrap", self.bootstrap]
+        return [self.binary, *arguments, "--bootstrap", self.bootstrap, *self.options]
 
     def run(self, *arguments: str) -> str:
         command = self.command(*arguments)

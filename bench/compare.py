@@ -24,7 +24,7 @@ from client import Client, Failed
 from generators import JavaClients
 from results import WINDOW_SECONDS_MIN, Results, Run
 from schedule import Plan, Schedule
-from systems import allow_files
+from systems import Tls, allow_files
 from testbed import Tools
 
 __all__ = ["Client", "main"]
@@ -64,6 +64,7 @@ def parse() -> argparse.Namespace:
     add("--read", action="store_true", help="measure nothing, and use the saved results")
     add("--quick", action="store_true", help="a smoke test: one round of one-second windows, without warm-up")
     add("--trial", action="store_true", help="for tuning: only Trial, one node, one round, without warm-up")
+    add("--tls", action="store_true", help="one node, with TLS between it and `broker bench`; has its own results and tables")
     add("--nodes", type=positive, nargs="+", metavar="N", help="cluster sizes (default: 1 3)")
     add("--only", type=row_or_group, nargs="+", default=[], metavar="ROW", help="measure only these rows or groups")
     add("--systems", nargs="+", choices=rows.SYSTEMS, help="measure only these systems")
@@ -84,14 +85,18 @@ def parse() -> argparse.Namespace:
     options = parser.parse_args()
 
     is_short = options.quick or options.trial
-    options.nodes = list(dict.fromkeys(options.nodes or ([1] if options.trial else [1, 3])))
+    options.nodes = list(dict.fromkeys(options.nodes or ([1] if options.trial or options.tls else [1, 3])))
     systems = options.systems or ([rows.TRIAL, rows.TRIAL_OS] if options.trial else rows.SYSTEMS)
     options.systems = [system for system in rows.SYSTEMS if system in systems]
     options.rounds = options.rounds or (1 if is_short else rules.ROUNDS_MIN)
     options.seconds = options.seconds or (1 if options.quick else WINDOW_SECONDS_MIN)
     options.warm_up = options.warm_up or ((0, 0) if is_short else WARM_UP_SECONDS)
     options.records = options.records or (50_000 if options.quick else 500_000)
-    options.report = options.report or options.home / ("scratch" if is_short else "report")
+    options.report = options.report or options.home / ("scratch" if is_short else "report-tls" if options.tls else "report")
+    if options.tls:
+        options.only = options.only or list(rows.OVER_TLS)
+        if options.nodes != [1] or not set(options.only) <= set(rows.OVER_TLS):
+            parser.error(f"--tls measures one node, and these rows: {' '.join(rows.OVER_TLS)}")
     if options.rounds > ROUNDS_MAX:
         parser.error(f"--rounds can be at most {ROUNDS_MAX}")
     if not 0 <= options.warm_up[0] <= options.warm_up[1]:
@@ -178,7 +183,15 @@ def measure(options: argparse.Namespace, results: Results, saved: pathlib.Path) 
         if saved.exists():
             shutil.copy(saved, saved.with_suffix(".previous.json"))
         results.runs.append(this_run(options))
-        tools = Tools(options.broker, options.jars, options.tools / "rdkafka_performance", java, directory, options.records)
+        tools = Tools(
+            options.broker,
+            options.jars,
+            options.tools / "rdkafka_performance",
+            java,
+            directory,
+            options.records,
+            Tls(directory) if options.tls else None,
+        )
         plan = Plan(options.systems, options.rounds, options.seconds, options.warm_up[0], options.warm_up[1], options.write)
         schedule = Schedule(plan, tools, results, saved)
         for nodes in options.nodes:
@@ -204,13 +217,13 @@ def main() -> None:
     measured.write_text(json.dumps(report.measurements(results)))
     subprocess.run([options.broker, "bench", "report", measured, "--report", options.report], check=True, stdout=subprocess.DEVNULL)
     print(f"report: {options.report / 'bench.html'}", file=sys.stderr)
-    text = tables.render(results)
+    text = tables.render_tls(results) if options.tls else tables.render(results)
     print(results.to_json() if options.json else text)
     if options.write:
         if obstacles := results.obstacles():
             fail("\n  ".join([f"bench/{PAGE.name} was not changed:", *obstacles]))
         try:
-            PAGE.write_text(tables.replace_in(PAGE.read_text(), text))
+            PAGE.write_text(tables.replace_in(PAGE.read_text(), text, tables.BEGIN_TLS if options.tls else tables.BEGIN))
         except ValueError as error:
             fail(f"cannot update bench/{PAGE.name}: {error}")
 

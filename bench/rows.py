@@ -125,6 +125,7 @@ OPTIONAL = ("java-p1", "rdkafka-p100", "txn-rdkafka-10", "txn-java-1", "txn-late
 """Rows that only --only selects, which keeps a full run under 45 minutes."""
 REPLICATED = ("p1", "p100", "txn-rdkafka-1")
 """The default rows for more than one node."""
+OVER_TLS = ("p1", "p100", "read-cache")
 
 
 def named(name: str) -> Row:

@@ -6,6 +6,7 @@ import pathlib
 import resource
 import shutil
 import socket
+import ssl
 import subprocess
 import sys
 import time
@@ -14,6 +15,7 @@ from collections.abc import Mapping, Sequence
 
 # Last, because compat/ also has a transactions.py.
 sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "compat"))
+from certificates import Authority  # type: ignore[import-not-found]
 from cluster import Cluster  # type: ignore[import-not-found]
 
 HEAP = ["-Xms1g", "-Xmx1g", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35"]
@@ -48,14 +50,36 @@ def java(jars: str | pathlib.Path, *arguments: str, options: Sequence[str] = ())
     return ["java", *options, "-cp", f"{jars}/*", *arguments]
 
 
+class Tls:
+    """Turns the listener for clients into one with TLS, for either system."""
+
+    def __init__(self, directory: pathlib.Path) -> None:
+        authority = Authority(directory.resolve())
+        trust = {"ssl.truststore.type": "PEM", "ssl.truststore.location": str(authority.truststore)}
+        self.settings = trust | {
+            "listener.security.protocol.map": "PLAINTEXT:SSL,CONTROLLER:PLAINTEXT",
+            "inter.broker.listener.name": "PLAINTEXT",
+            "ssl.keystore.type": "PEM",
+            "ssl.keystore.location": str(authority.keystore("node")),
+        }
+        properties = directory / "client.properties"
+        properties.write_text("".join(f"{key}={value}\n" for key, value in (trust | {"security.protocol": "SSL"}).items()))
+        self.client_options = ["--command-config", str(properties)]
+        self.context = ssl.create_default_context(cafile=authority.truststore)
+
+
 class Ours:
     """Trial's default: a record is synced before it is acknowledged."""
 
     name = "Trial"
     settings = ""
 
-    def __init__(self, binary: str, directory: str | pathlib.Path, nodes: int, extra: Mapping[str, int] | None = None) -> None:
-        settings = self.settings + "".join(f"{json.dumps(key)} = {value}\n" for key, value in (extra or {}).items())
+    def __init__(
+        self, binary: str, directory: str | pathlib.Path, nodes: int, extra: Mapping[str, int] | None = None, tls: Tls | None = None
+    ) -> None:
+        keys = {**(extra or {}), **(tls.settings if tls else {})}
+        settings = self.settings + "".join(f"{json.dumps(key)} = {json.dumps(value)}\n" for key, value in keys.items())
+        self.context = tls.context if tls else None
         self.cluster = Cluster(binary, directory, nodes, settings, ports=free_ports(nodes))
         self.directory = pathlib.Path(directory)
         self.bootstrap: str = self.cluster.bootstrap
@@ -63,7 +87,7 @@ class Ours:
     def start(self) -> float:
         """Returns the seconds until every node responds to a request."""
         began = time.monotonic()
-        self.cluster.start_all()
+        self.cluster.start_all(self.context)
         return time.monotonic() - began
 
     @property
@@ -89,8 +113,12 @@ class ApacheKafka:
     name = "Apache Kafka"
     settings = ""
 
-    def __init__(self, jars: str | pathlib.Path, directory: str | pathlib.Path, nodes: int, extra: Mapping[str, int] | None = None) -> None:
-        settings = self.settings + "".join(f"{key}={value}\n" for key, value in (extra or {}).items())
+    def __init__(
+        self, jars: str | pathlib.Path, directory: str | pathlib.Path, nodes: int, extra: Mapping[str, int] | None = None, tls: Tls | None = None
+    ) -> None:
+        keys = {**(extra or {}), **(tls.settings if tls else {})}
+        settings = self.settings + "".join(f"{key}={value}\n" for key, value in keys.items())
+        self.context = tls.context if tls else None
         self.jars = jars
         self.directory = pathlib.Path(directory)
         shutil.rmtree(self.directory, ignore_errors=True)
@@ -135,7 +163,7 @@ class ApacheKafka:
             with open(home / "log.txt", "wb") as log:
                 self.processes.append(subprocess.Popen(command, stdout=log, stderr=log))
         for port in self.clients:
-            Cluster.wait_for(port, seconds=120)
+            Cluster.wait_for(port, seconds=120, tls=self.context)
         return time.monotonic() - began
 
     @property

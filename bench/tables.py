@@ -8,6 +8,7 @@ from rows import DEFAULTS, HALF_PEAK, MEMORY, PAIRS, SYNCING, SYSTEMS, UNSYNCED,
 from targets import TARGETS, Figure, Target, ratio
 
 BEGIN, END = "<!-- figures: bench/run --write -->\n", "<!-- end of the figures -->\n"
+BEGIN_TLS = "<!-- figures: bench/run --tls --write -->\n"
 NOISE, GENERATOR_BOUND, NOT_LEVEL = "≈", "†", "‡"
 LEGEND = (
     f"Ratios are Trial's median divided by Kafka's; **bold** marks a loss for Trial. {NOISE} Within noise (tested with four or more rounds). "
@@ -28,13 +29,18 @@ def render(results: Results) -> str:
     return "\n\n".join([*blocks, "### Conditions", *conditions(results)])
 
 
-def replace_in(page: str, tables: str) -> str:
+def render_tls(results: Results) -> str:
+    tables = [f"**{pair.title}**\n\n{text}" for pair in PAIRS if (text := comparison(results, 1, pair))]
+    return "\n\n".join([*tables, *conditions(results)])
+
+
+def replace_in(page: str, tables: str, marker: str = BEGIN) -> str:
     """The page with `tables` between its markers. Raises ValueError if a marker is missing."""
-    before, begin, rest = page.partition(BEGIN)
+    before, begin, rest = page.partition(marker)
     _, end, after = rest.partition(END)
     if not begin or not end:
-        raise ValueError(f"the page needs the lines {BEGIN.strip()} and {END.strip()}")
-    return f"{before}{BEGIN}\n{tables}\n\n{END}{after}"
+        raise ValueError(f"the page needs the lines {marker.strip()} and {END.strip()}")
+    return f"{before}{marker}\n{tables}\n\n{END}{after}"
 
 
 def number(value: float | None) -> str:

@@ -51,6 +51,7 @@ class Tools:
     directory: pathlib.Path
     """Holds the data of all clusters."""
     backlog_records: int
+    tls: systems.Tls | None = None
 
 
 class Testbed:
@@ -59,11 +60,11 @@ class Testbed:
         self.system: systems.Ours | systems.ApacheKafka
         if name in (TRIAL, TRIAL_OS):
             trial = systems.Ours if name == TRIAL else systems.OursUnsynced
-            self.system = trial(tools.broker, tools.directory / name, nodes, SETTINGS)
+            self.system = trial(tools.broker, tools.directory / name, nodes, SETTINGS, tools.tls)
         else:
             kafka = {KAFKA: systems.ApacheKafka, KAFKA_SYNCED: systems.ApacheKafkaSynced}[name]
-            self.system = kafka(tools.jars, tools.directory / name, nodes, KAFKA_SETTINGS)
-        self.client = Client(tools.broker, self.system.bootstrap)
+            self.system = kafka(tools.jars, tools.directory / name, nodes, KAFKA_SETTINGS, tools.tls)
+        self.client = Client(tools.broker, self.system.bootstrap, tools.tls.client_options if tools.tls else ())
         self.numbers = itertools.count()
         self.lasting_topics: set[str] = set()
         self.written: dict[str, float] = {}

@@ -35,9 +35,10 @@ def ports_in_a_row(count: int) -> range:
     raise OSError(f"no {count} ports in a row are free")
 
 
-def api_versions(port, timeout=0.5):
+def api_versions(port, timeout=0.5, tls=None):
     """The answer to one ApiVersions request of version 0: bytes, or an OSError."""
-    with socket.create_connection(("127.0.0.1", port), timeout=timeout) as peer:
+    plain = socket.create_connection(("127.0.0.1", port), timeout=timeout)
+    with tls.wrap_socket(plain, server_hostname="127.0.0.1") if tls else plain as peer:
         request = struct.pack(">hhih", 18, 0, 1, -1)
         peer.sendall(struct.pack(">i", len(request)) + request)
         (length,) = struct.unpack(">i", read_exactly(peer, 4))
@@ -93,18 +94,18 @@ class Cluster:
             [self.binary, "serve", "--config", "broker.toml"], cwd=home, stdout=log, stderr=log
         )
 
-    def start_all(self):
+    def start_all(self, tls=None):
         for node in range(1, len(self.ports) + 1):
             self.start(node)
         for port in self.ports:
-            self.wait_for(port)
+            self.wait_for(port, tls=tls)
 
     @staticmethod
-    def wait_for(port, seconds=20):
+    def wait_for(port, seconds=20, tls=None):
         deadline = time.monotonic() + seconds
         while True:
             try:
-                return api_versions(port)
+                return api_versions(port, tls=tls)
             except OSError:
                 if time.monotonic() > deadline:
                     raise
