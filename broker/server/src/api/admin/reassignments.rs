@@ -141,6 +141,21 @@ impl Handler for ListPartitionReassignmentsRequest {
     }
 }
 
+/// As in Kafka, the response repeats the requested partitions.
+pub(in crate::api) fn refuse_listing(
+    request: &ListPartitionReassignmentsRequest,
+    code: i16,
+) -> ListPartitionReassignmentsResponse {
+    let topics = request.topics.iter().flatten().map(|topic| {
+        let partitions = topic
+            .partition_indexes
+            .iter()
+            .map(|&index| OngoingPartitionReassignment::default().with_partition_index(index));
+        OngoingTopicReassignment::default().with_name(topic.name.clone()).with_partitions(partitions.collect())
+    });
+    ListPartitionReassignmentsResponse::default().with_error_code(code).with_topics(topics.collect())
+}
+
 /// The requested partitions of a topic that are being reassigned, if there are any.
 fn ongoing(topic: &Topic, is_requested: impl Fn(i32) -> bool) -> Option<OngoingTopicReassignment> {
     let moving =

@@ -121,6 +121,10 @@ impl Access {
         })
     }
 
+    pub(super) fn has_topic(&self, name: &str) -> bool {
+        self.0.as_ref().is_some_and(|enforced| enforced.image.topic_by_name(name).is_some())
+    }
+
     /// The name of a topic that a request has the id of.
     pub(super) fn topic_name(&self, id: Uuid) -> Option<&str> {
         Some(&self.0.as_ref()?.image.topics.get(&topic_id(id))?.name)

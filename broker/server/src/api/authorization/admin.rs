@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use protocol::ErrorCode;
 use protocol::NO_ERROR;
 use protocol::Operation::{Create, Delete, Describe, DescribeConfigs};
 use protocol::Resource::{Group, Topic};
@@ -25,7 +26,7 @@ const CONFIGS_SINCE: i16 = 5;
 fn once_each<N: Ord, T>(denied: Vec<(N, i16)>, result: impl Fn(N, i16) -> T) -> Vec<T> {
     let mut codes = BTreeMap::new();
     for (name, code) in denied {
-        codes.entry(name).and_modify(|first| *first = protocol::ErrorCode::InvalidRequest.code()).or_insert(code);
+        codes.entry(name).and_modify(|first| *first = ErrorCode::InvalidRequest.code()).or_insert(code);
     }
     codes.into_iter().map(|(name, code)| result(name, code)).collect()
 }
@@ -68,13 +69,20 @@ impl Guarded for DeleteTopicsRequest {
         if access.permits_on_cluster(Delete) {
             return Guard::Allowed;
         }
+        // As in Kafka, a client that may describe a topic learns that it does not exist.
+        let by_name = |name: &str| {
+            let is_missing = || access.permits(Describe, Topic, name) && !access.has_topic(name);
+            access
+                .denial(Topic, name)
+                .map(|code| if is_missing() { ErrorCode::UnknownTopicOrPartition.code() } else { code })
+        };
         let mut denied = remove(
             &mut self.topic_names,
-            |name| access.denial(Topic, name),
+            |name| by_name(name),
             |name, code| DeletableTopicResult::default().with_name(Some(name)).with_error_code(code),
         );
         let denial = |topic: &DeleteTopicState| match &topic.name {
-            Some(name) => access.denial(Topic, name),
+            Some(name) => by_name(name),
             // The handler refuses a topic with neither a name nor an id.
             None if topic.topic_id.is_nil() => None,
             None => access.topic_denial("", Some(topic.topic_id)),

@@ -7,6 +7,7 @@ use protocol::messages::*;
 
 use super::{Access, Guard, Guarded};
 use crate::api::admin::elect_leaders;
+use crate::api::admin::reassignments;
 use crate::api::forward::ApiError;
 use crate::api::security::{quotas, users};
 
@@ -34,7 +35,7 @@ of_the_cluster! {
     AddRaftVoterRequest;
     AllocateProducerIdsRequest;
     AlterClientQuotasRequest => |request, code| quotas::refuse_all(request, &error(code));
-    AlterPartitionReassignmentsRequest => |request, code| crate::api::admin::reassignments::refuse_all(request, &error(code));
+    AlterPartitionReassignmentsRequest => |request, code| reassignments::refuse_all(request, &error(code));
     AlterPartitionRequest;
     AlterUserScramCredentialsRequest => |request, code| users::refuse_all(request, &error(code));
     AssignReplicasToDirsRequest;
@@ -62,7 +63,7 @@ of_the_cluster! {
     EnvelopeRequest;
     FetchSnapshotRequest;
     ListConfigResourcesRequest;
-    ListPartitionReassignmentsRequest;
+    ListPartitionReassignmentsRequest => reassignments::refuse_listing;
     RemoveRaftVoterRequest;
     UnregisterBrokerRequest;
     UpdateFeaturesRequest;

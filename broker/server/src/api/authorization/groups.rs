@@ -18,6 +18,7 @@ use protocol::messages::*;
 use protocol::{NO_ERROR, Resource};
 
 use super::{Access, Guard, Guarded, code_of, remove};
+use crate::api::groups::join_group;
 use crate::api::groups::{offset_commit, offset_fetch};
 
 /// The key type of FindCoordinator for a transactional id. The others are groups.
@@ -40,7 +41,7 @@ of_one_group!(SyncGroupRequest, HeartbeatRequest, LeaveGroupRequest);
 impl Guarded for JoinGroupRequest {
     fn guard(&mut self, access: &Access) -> Guard<Self::Response> {
         Guard::unless(access.denial(Group, &self.group_id), |code| {
-            crate::api::groups::join_group::refused(access.version(), string(""), code)
+            join_group::refused(access.version(), string(""), code)
         })
     }
 }

@@ -40,10 +40,11 @@ impl Guarded for ProduceRequest {
         let failed = |(index, code)| {
             PartitionProduceResponse::default().with_index(index).with_error_code(code).with_base_offset(-1)
         };
-        let denied = partitions.into_iter().map(|((name, id), partitions)| {
-            let result = TopicProduceResponse::default().with_name(name).with_topic_id(id);
-            result.with_partition_responses(partitions.into_iter().map(failed).collect())
-        });
+        let denied =
+            partitions.into_iter().filter(|(_, partitions)| !partitions.is_empty()).map(|((name, id), partitions)| {
+                let result = TopicProduceResponse::default().with_name(name).with_topic_id(id);
+                result.with_partition_responses(partitions.into_iter().map(failed).collect())
+            });
         Guard::adding(denied.collect(), |response| &mut response.responses)
     }
 }

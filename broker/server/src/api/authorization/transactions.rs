@@ -1,5 +1,7 @@
 //! Guards of the requests of transactions.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use protocol::ErrorCode;
 use protocol::Operation::{Alter, Describe, IdempotentWrite};
 use protocol::Resource::{Group, Topic, TransactionalId};
@@ -43,12 +45,16 @@ impl Guarded for AddPartitionsToTxnRequest {
         let denials: Vec<_> = topics.iter().map(|topic| of_id.or_else(|| access.denial(Topic, &topic.name))).collect();
         // If any partition is denied, none is added.
         Guard::unless(of_id.or(denials.iter().flatten().next().copied()), |_| {
-            let results = topics.iter().zip(denials).map(|(topic, denial)| {
+            let mut distinct = BTreeMap::<_, (_, BTreeSet<i32>)>::new();
+            for (topic, denial) in topics.iter().zip(denials) {
+                distinct.entry(&topic.name).or_insert((denial, BTreeSet::new())).1.extend(&topic.partitions);
+            }
+            let results = distinct.into_iter().map(|(name, (denial, partitions))| {
                 let code = denial.unwrap_or(ErrorCode::OperationNotAttempted.code());
                 let failed = AddPartitionsToTxnPartitionResult::default().with_partition_error_code(code);
-                let partitions = topic.partitions.iter().map(|&index| failed.clone().with_partition_index(index));
+                let partitions = partitions.iter().map(|&index| failed.clone().with_partition_index(index));
                 AddPartitionsToTxnTopicResult::default()
-                    .with_name(topic.name.clone())
+                    .with_name(name.clone())
                     .with_results_by_partition(partitions.collect())
             });
             Self::Response::default().with_results_by_topic_v3_and_below(results.collect())

@@ -51,7 +51,7 @@ enum Fetcher {
     },
 }
 
-/// What a fetch may read. It is decided anew for each request of a session.
+/// What a fetch may read. It is decided again for each request of a session.
 enum Permission {
     Everything,
     ByTopic(Access),
