@@ -81,7 +81,8 @@ fn a_secured_cluster_serves_a_user_only_what_the_acls_allow() {
 
     let cluster = Running::start(&arguments);
     cluster.says("ready: a cluster of 3");
-    refused(call("alice", "consume orders", ""), 1);
+    let said = refused(call("alice", "consume orders", ""), 1);
+    assert!(said.contains("AuthorizationFailed"), "a denied topic is not reported as missing: {said}");
     assert_eq!(admin("acl list").lines().count(), 3);
     assert!(admin("quota list").contains("producer_byte_rate=1000"));
     cluster.stop();

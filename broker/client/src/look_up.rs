@@ -25,10 +25,16 @@ impl<H: Host> Admin<H> {
         let brokers = self.cluster.brokers().into_values();
         let mut asked: FuturesUnordered<_> = brokers.map(|broker| self.cluster.ask_about(broker, &name)).collect();
         while let Some(answer) = asked.next().await {
-            // Whoever does not answer may be gone.
-            if let Ok(Some(topic)) = answer {
-                model::reached!("a topic was found that not every broker had heard of");
-                return Ok(topic);
+            match answer {
+                Ok(Some(topic)) => {
+                    model::reached!("a topic was found that not every broker had heard of");
+                    return Ok(topic);
+                }
+                Err(denied @ ClientError::Refused { code: ErrorCode::TopicAuthorizationFailed, .. }) => {
+                    return Err(denied);
+                }
+                // A broker that does not respond may be down.
+                Ok(None) | Err(_) => {}
             }
         }
         Err(ClientError::Refused { code: ErrorCode::UnknownTopicOrPartition, message: Some(name.to_string()) })
@@ -40,6 +46,10 @@ impl<H: Host> Cluster<H> {
         let asked = MetadataRequestTopic::default().with_name(Some(topic_name(name)));
         let request = MetadataRequest::default().with_topics(Some(vec![asked])).with_allow_auto_topic_creation(false);
         let answer = self.connect(&broker).await?.ask(|_version| request, self.config().request_timeout).await?;
+        let code = ErrorCode::TopicAuthorizationFailed;
+        if answer.topics.iter().any(|topic| topic.error_code == code.code()) {
+            return Err(ClientError::Refused { code, message: Some(name.to_string()) });
+        }
         self.learn(false, answer);
         Ok(self.topic(name))
     }
