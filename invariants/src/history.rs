@@ -35,17 +35,15 @@ use evidence::Table;
 pub use anomaly::{Gravity, NEEDS_MORE_THAN_SENDS_AND_POLLS};
 pub(crate) use available_after_healing::Calm;
 pub(crate) use case::Case;
-pub(crate) use case::Whereabouts;
 pub use case::{Finding, Report};
 pub use impact::{Impact, impact};
 
 /// Judges a history by itself, by what it claims.
 pub fn check(table: &Table) -> Report {
-    judge(table, &|_, _| None).into_report()
+    judge(Case::new(table, &|_, _| None)).into_report()
 }
 
-pub(crate) fn judge<'a>(table: &'a Table, whereabouts: Whereabouts<'a>) -> Case<'a> {
-    let mut case = Case::new(table, whereabouts);
+pub(crate) fn judge(mut case: Case<'_>) -> Case<'_> {
     values::judge(&mut case);
     let told = sessions::judge(&mut case);
     loss::judge(&mut case, &told.rests);

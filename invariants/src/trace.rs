@@ -5,6 +5,7 @@
 
 mod admin;
 mod cause;
+mod consumers;
 mod converges_after_healing;
 mod frequent;
 mod groups;
@@ -146,6 +147,9 @@ pub(crate) fn invariants(expectations: &Expectations) -> Vec<Box<dyn Invariant>>
         Box::<security::LoginsAreValid>::default(),
         Box::<security::QuotasHold>::default(),
         Box::<security::SecurityChangesTakeEffect>::default(),
+        Box::<admin::ReassignmentsCompleteInSync>::default(),
+        Box::<consumers::RecordsAreUnaltered>::default(),
+        Box::<consumers::DivergenceIsReported>::default(),
         Box::<replication::CommitsGoOn>::default(),
         Box::new(requests::WhatWaitsIsAnswered::new(expectations.flush_on_commit)),
     ];

@@ -305,7 +305,24 @@ impl Watch {
             let partition = PartitionId { topic: *topics.get(topic)?, index: index? };
             whereabouts(&self.world, partition, Offset(offset))
         };
-        then(judge(table, &whereabouts))
+        let mut case = Case::new(table, &whereabouts);
+        if table.claims.unclean_election {
+            case.without_unclean_election = self.without_unclean_election(&topics);
+        }
+        then(judge(case))
+    }
+
+    /// None if an internal topic had one, because a lost transaction or offset shows in other partitions.
+    fn without_unclean_election(&self, topics: &BTreeMap<String, TopicId>) -> BTreeSet<Key> {
+        let is_clean = |id: &PartitionId| {
+            self.world.partition(*id).is_some_and(|state| state.elected_uncleanly.is_empty() && !state.has_given_up())
+        };
+        let (clean, unclean): (Vec<PartitionId>, Vec<PartitionId>) = self.world.partitions().partition(is_clean);
+        let name = |id: &PartitionId| topics.iter().find(|(_, topic)| **topic == id.topic).map(|(name, _)| name);
+        if unclean.iter().any(|id| name(id).is_none()) {
+            return BTreeSet::new();
+        }
+        clean.iter().filter_map(|id| Some(Key::new(name(id)?, id.index))).collect()
     }
 
     fn verdict(&self, invariant: &dyn Invariant, violation: Option<&Violation>) -> Verdict {

@@ -117,6 +117,17 @@ const PAIRS: &[Pair] = &[
         || TraceBuilder::begin().says(9, read_compacted(1, 3)).says(9, read_compacted(0, 4)),
     ),
     (
+        "a reassignment completes with its replicas in sync",
+        || moving_to_broker_3().says(1, assigned(3, &[1, 3], &[])).state(1, 3, 1, 0, &[1]),
+        || moving_to_broker_3().says(1, assigned(3, &[1, 3], &[])).state(1, 3, 1, 0, &[1, 3]),
+    ),
+    (
+        "keys, headers and timestamps are read as written",
+        || TraceBuilder::begin().says(9, Event::RecordsCompared { count: 1, difference: Some("another key".into()) }),
+        || TraceBuilder::begin().says(9, Event::RecordsCompared { count: 1, difference: None }),
+    ),
+    ("a consumer is told when its log diverges", || crosses_into_epoch_2(5), || crosses_into_epoch_2(4)),
+    (
         "retention takes only what it may",
         || TraceBuilder::replicated().says(1, deleted(4)),
         || {
@@ -256,6 +267,22 @@ fn deleted(to: i64) -> Event {
 }
 
 /// A client is given so many records up to `to`, of four that are committed.
+fn assigned(epoch: i32, replicas: &[i32], adding: &[i32]) -> Event {
+    let [replicas, adding] = [replicas, adding].map(|ids| ids.iter().copied().map(model::BrokerId).collect());
+    Event::ReplicasChanged { partition: P, partition_epoch: model::PartitionEpoch(epoch), replicas, adding }
+}
+
+fn moving_to_broker_3() -> TraceBuilder {
+    TraceBuilder::begin().says(1, assigned(2, &[1, 3, 2], &[3]))
+}
+
+/// The epoch begins at offset 4.
+fn crosses_into_epoch_2(position: i64) -> TraceBuilder {
+    let (position, last_epoch, epoch) = (Offset(position), model::LeaderEpoch(1), model::LeaderEpoch(2));
+    let crossed = Event::ConsumerCrossedEpochs { partition: P, position, last_epoch, epoch };
+    TraceBuilder::replicated().leads(2, 2, 4).says(9, crossed)
+}
+
 fn read_compacted(records: u64, to: i64) -> Event {
     Event::CompactedRead { partition: P, from: Offset(1), to: Offset(to), records, high_watermark: Offset(4) }
 }

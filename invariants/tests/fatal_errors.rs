@@ -37,6 +37,13 @@ fn a_producer_is_fenced_only_in_an_epoch_that_its_coordinator_has_ended() {
 }
 
 #[test]
+fn a_damaged_disk_explains_only_later_errors() {
+    let damage = |trace: TraceBuilder| trace.hurts(1, evidence::Harm::Wiped, "");
+    assert_eq!(judged(fails(damage(TraceBuilder::begin()), FatalError::OutOfSequence)), Outcome::Kept);
+    assert_eq!(judged(damage(fails(TraceBuilder::begin(), FatalError::OutOfSequence))), Outcome::Broken);
+}
+
+#[test]
 fn nothing_explains_an_error_that_the_client_does_not_expect() {
     assert_eq!(judged(fails(fenced(3, FenceReason::Successor), FatalError::Unexpected)), Outcome::Broken);
 }

@@ -20,7 +20,7 @@ fn an_ordinary_run_keeps_every_trace_invariant() {
     let verdicts = builder.applied(1, 5, 77).applied(2, 5, 77).keeps();
     let trace = verdicts.iter().take_while(|verdict| verdict.promise != "the cluster converges after healing");
     let trace: Vec<_> = trace.collect();
-    assert_eq!(trace.len(), 53);
+    assert_eq!(trace.len(), 56);
     // Of what nobody bore witness here, nothing is claimed.
     let unknown = [
         "leaders count what followers have",
@@ -56,6 +56,9 @@ fn an_ordinary_run_keeps_every_trace_invariant() {
         "one failure stays one failure",
         "batches are compressed as ordered",
         "what waits is answered",
+        "a reassignment completes with its replicas in sync",
+        "keys, headers and timestamps are read as written",
+        "a consumer is told when its log diverges",
         "access follows the ACLs",
         "nothing is served without a valid login",
         "quotas hold",
@@ -321,6 +324,20 @@ fn a_disk_holds_the_batches_that_its_broker_wrote_and_no_flaw() {
     let size = LogStartReason::Size { kept_bytes: 1_000, retention_bytes: 1_000 };
     ground().stores(1, 2, &[11]).keeps();
     ground().commits(1, 1, 4).advances(1, 2, size).stores(1, 0, &[10, 11]).breaks(INVARIANT);
+}
+
+#[test]
+fn a_crash_may_hide_that_a_compacted_file_was_swapped_in() {
+    let (base, end, epoch) = (Offset(0), Offset(4), model::LeaderEpoch(1));
+    let has_one_batch = |mut builder: TraceBuilder| {
+        builder.watch.name_topic("orders", P.topic);
+        let batches = vec![evidence::StoredBatch { base, end, epoch, crc: 99, codec: None }];
+        builder.what(1, What::LogStored { directory: "data/orders-0".into(), start: base, end, batches })
+    };
+    let written = Event::BatchCompacted { partition: P, epoch, base, end, crc: 99, kept: vec![Offset(3)] };
+    let compacting = || TraceBuilder::replicated().says(1, written.clone());
+    has_one_batch(compacting()).breaks("disks hold what logs say");
+    has_one_batch(compacting().crashes(1).recovers(1, 4)).keeps();
 }
 
 #[test]

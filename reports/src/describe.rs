@@ -101,6 +101,20 @@ pub(crate) fn describe(entry: &Entry, names: &Names) -> Description {
     }
 }
 
+/// One entry as a line of its own: the node, what it does, and to which partition.
+pub(crate) fn sentence(entry: &Entry, names: &Names) -> String {
+    let Description { what, partition, epoch, weight, .. } = describe(entry, names);
+    let about: Vec<String> = partition
+        .map(|id| names.partition(id))
+        .into_iter()
+        .chain(epoch.map(|epoch| format!("epoch {epoch}")))
+        .collect();
+    let about = if about.is_empty() { String::new() } else { format!(" ({})", about.join(", ")) };
+    let is_narrated = weight == Importance::Narration && &*entry.node.0 == "world";
+    let node = if is_narrated { String::new() } else { format!("{} ", entry.node) };
+    format!("{node}{what}{about}").replace(['\n', '\r'], " ")
+}
+
 fn corruption(harm: Harm, file: &str, position: u64) -> String {
     match harm {
         Harm::Rotted => format!("has a flipped bit in {file} at byte {position}"),
@@ -244,6 +258,12 @@ fn broker_event(event: &Event, names: &Names) -> Description {
         Event::ProducersKnown { partition, start, end, digest } => {
             let what = format!("has producer state for {start}..{end} ({digest:016x})");
             Description::new('p', Flow, what).on(*partition)
+        }
+        Event::ProducersListed { partition, producers } => {
+            Description::new('p', Flow, format!("knows {} producers", producers.len())).on(*partition)
+        }
+        Event::StateDiffers { partition, difference } => {
+            Description::new('g', Flow, format!("finds a difference in {difference}")).on(*partition)
         }
         Event::TransactionAppended { partition, producer, producer_epoch, base } => {
             let what =
@@ -389,6 +409,16 @@ fn broker_event(event: &Event, names: &Names) -> Description {
         Event::CompactedRead { partition, from, to, records, .. } => {
             let what = format!("reads {records} records from the compacted range {from}..{to}");
             Description::new('<', Flow, what).on(*partition)
+        }
+        Event::ConsumerCrossedEpochs { partition, position, last_epoch, epoch } => {
+            let what = format!("reads on at {position}, after a batch of epoch {last_epoch}");
+            Description::new('<', Flow, what).on(*partition).epoch(*epoch)
+        }
+        Event::RecordsCompared { count, difference: None } => {
+            Description::new('<', Flow, format!("reads {count} records as they were written"))
+        }
+        Event::RecordsCompared { difference: Some(difference), .. } => {
+            Description::new('!', Transition, format!("reads an altered record: {difference}"))
         }
         Event::BatchRecompressed { partition, sent, crc } => {
             Description::new('z', Flow, format!("recompresses a batch ({sent:08x} to {crc:08x})")).on(*partition)

@@ -6,7 +6,8 @@
 //!    ├──▶ report(run, history)   one HTML file, nothing to fetch; comparison(…) has two runs side by side
 //!    ├──▶ json(run)       one object
 //!    ├──▶ perfetto(run)   trace events, for viewers of traces
-//!    └──▶ write(run, history), and read: the run as a file
+//!    ├──▶ Snapshot        the state after one event; Explanation: the event that caused a failure
+//!    ├──▶ write(run, history), and read: the run as a file
 //!    └──▶ findings(run, history)   what it showed, in numbers and names: the first line of all of them
 //! ```
 //! Pure: the same run gives the same text. Absent from here: judging, running, files.
@@ -21,7 +22,9 @@ mod page;
 mod perfetto;
 mod run;
 mod screen;
+mod snapshot;
 mod terminal;
+mod why;
 mod world;
 
 pub use file::{RunError, read, write};
@@ -32,4 +35,6 @@ pub use page::{comparison, page, report};
 pub use perfetto::perfetto;
 pub use run::{Run, Stats};
 pub use screen::{conclusion, overview};
+pub use snapshot::{CoordinatorStates, Snapshot, Subject};
 pub use terminal::{Terminal, View, details, terminal, verdicts};
+pub use why::{Explanation, Jump, LaterFaults, Sample};

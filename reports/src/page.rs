@@ -29,7 +29,7 @@ use self::view::{View, ended_early};
 use crate::findings::{Finding, findings, headline};
 use crate::run::Run;
 
-const STYLE: &str = concat!(include_str!("page/vendor/uplot.min.css"), include_str!("page/style.css"));
+pub(crate) const STYLE: &str = concat!(include_str!("page/vendor/uplot.min.css"), include_str!("page/style.css"));
 
 /// In the order in which they use each other.
 const SCRIPT: &str = concat!(

@@ -102,6 +102,11 @@ impl Run {
         })
     }
 
+    /// The event with this index, if the run kept its trace.
+    pub fn entry(&self, index: u64) -> Option<&Entry> {
+        self.entries.get(usize::try_from(index).ok()?)
+    }
+
     /// The first trace entry that a broken promise points to.
     pub fn first_bad(&self) -> Option<u64> {
         let broken = self.verdicts.iter().filter(|verdict| verdict.outcome == Outcome::Broken);

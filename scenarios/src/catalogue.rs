@@ -253,4 +253,10 @@ const FILES: &[ScenarioFile] = files![
     "security/acls-change-while-brokers-restart.toml",
     "security/passwords-change-and-sessions-expire.toml",
     "security/quotas-are-set-and-removed.toml",
+    "explore/one-compaction.toml",
+    "explore/one-election.toml",
+    "explore/one-produce.toml",
+    "explore/one-reassignment.toml",
+    "explore/one-rebalance.toml",
+    "explore/one-transaction.toml",
 ];

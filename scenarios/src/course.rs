@@ -221,6 +221,7 @@ const LESSONS: &[(&str, &str, &str)] = lessons![
     "11-quorum",
     "12-groups",
     "13-exactly-once",
+    "14-debugging",
 ];
 
 /// The lessons in order.

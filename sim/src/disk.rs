@@ -47,7 +47,8 @@ use futures_util::future::{Either, select};
 use host::Space;
 use model::Time;
 
-use crate::digest::{Kind, fingerprint};
+use crate::digest::{Kind, NodeIndex, fingerprint};
+use crate::hooks::{Hooks, Step, StepResult};
 use crate::life::Life;
 use crate::seam::DiskSeam;
 pub use backup::DirectoryCopy;
@@ -102,6 +103,9 @@ pub enum Operation {
 pub struct DiskState(Arc<Shared>);
 
 struct Shared {
+    /// Copied from the seam, which must not be locked while a hook runs.
+    node: NodeIndex,
+    hooks: Hooks,
     seam: Confined<DiskSeam>,
     state: Confined<State>,
 }
@@ -171,7 +175,8 @@ impl DiskState {
             trouble: Trouble::default(),
             lying: None,
         };
-        DiskState(Arc::new(Shared { seam: Confined::new(seam), state: Confined::new(state) }))
+        let (node, hooks) = (seam.node, seam.hooks.clone());
+        DiskState(Arc::new(Shared { node, hooks, seam: Confined::new(seam), state: Confined::new(state) }))
     }
 
     pub(crate) fn mount(&self, life: Life) -> SimDisk {
@@ -279,6 +284,24 @@ impl SimDisk {
         self.state.check_alive(path)
     }
 
+    /// Shows a step to the scenario's hook, which may make it fail or end the process.
+    fn step(&self, step: Step<'_>) -> io::Result<()> {
+        self.check()?;
+        let result = self.state.0.hooks.step(self.state.0.node, step);
+        self.check()?;
+        match (result, step) {
+            (StepResult::Proceed, _) => Ok(()),
+            (StepResult::Fail, Step::Sync { .. }) => Err(self.state.refuse(Operation::Sync, 0)),
+            (StepResult::Fail, _) => Err(self.state.refuse(Operation::Write, 0)),
+        }
+    }
+
+    /// Checks and announces a change to the file or directory at `path`.
+    fn begin_change(&self, path: &str) -> io::Result<()> {
+        self.check_at(path)?;
+        self.step(Step::Write { path })
+    }
+
     fn file(&self, path: &str, inode: Inode) -> SimFile {
         SimFile::new(self.clone(), path, inode)
     }
@@ -305,7 +328,7 @@ impl host::Disk for SimDisk {
     }
 
     fn create(&self, path: &str) -> io::Result<SimFile> {
-        self.check_at(path)?;
+        self.begin_change(path)?;
         self.state.charge(Kind::DiskCreated, fingerprint(path), 0);
         self.state.0.state.lock().check_creation(path)?;
         let inode = self.state.0.state.lock().names.create(path)?;
@@ -313,7 +336,7 @@ impl host::Disk for SimDisk {
     }
 
     fn create_directory(&self, path: &str) -> io::Result<()> {
-        self.check_at(path)?;
+        self.begin_change(path)?;
         self.state.charge(Kind::DiskDirectory, fingerprint(path), 0);
         self.state.0.state.lock().check_creation(path)?;
         self.state.0.state.lock().names.create_directory(path)
@@ -325,20 +348,20 @@ impl host::Disk for SimDisk {
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        self.check_at(to)?;
+        self.begin_change(to)?;
         self.state.charge(Kind::DiskRenamed, fingerprint(from), fingerprint(to));
         self.state.0.state.lock().check_rename(from)?;
         self.change(|names| names.rename(from, to).map(|replaced| ((), replaced)))
     }
 
     fn remove(&self, path: &str) -> io::Result<()> {
-        self.check_at(path)?;
+        self.begin_change(path)?;
         self.state.charge(Kind::DiskRemoved, fingerprint(path), 0);
         self.change(|names| names.remove(path).map(|removed| ((), Some(removed))))
     }
 
     fn remove_directory(&self, path: &str) -> io::Result<()> {
-        self.check_at(path)?;
+        self.begin_change(path)?;
         self.state.charge(Kind::DiskRemoved, fingerprint(path), 0);
         let state = &mut *self.state.0.state.lock();
         for inode in state.names.remove_directory(path)? {
@@ -352,7 +375,7 @@ impl host::Disk for SimDisk {
         self.state.trouble(Operation::Sync, path, 0)?;
         let changes = self.state.0.state.lock().names.begin_sync(path)?;
         self.state.wait_for_device(&format!("{path}/"), Dirty::default()).await;
-        self.check()?;
+        self.step(Step::Sync { path })?;
         self.state.0.state.lock().names.finish_sync(path, changes);
         self.state.charge(Kind::DiskDirectory, fingerprint(path), changes);
         Ok(())
@@ -364,6 +387,7 @@ impl host::Disk for SimDisk {
         let changes = self.state.0.state.lock().names.begin_sync(path)?;
         self.state.wait_for_device(&format!("{path}/"), Dirty::default()).await;
         self.check_at(path)?;
+        self.step(Step::Sync { path })?;
         self.state.0.state.lock().names.finish_sync_below(path, changes);
         self.state.charge(Kind::DiskDirectory, fingerprint(path), changes);
         Ok(())

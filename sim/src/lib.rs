@@ -16,7 +16,7 @@ mod clock;
 mod confined;
 pub mod digest;
 mod disk;
-
+mod hooks;
 mod life;
 mod network;
 mod node;
@@ -24,6 +24,7 @@ mod panics;
 mod process;
 mod run;
 mod seam;
+mod stalls;
 mod streams;
 mod tally;
 mod tasks;
@@ -37,6 +38,7 @@ pub use digest::{Digest, NodeIndex, Recording};
 pub use disk::{
     DirectoryCopy, DiskChange, DiskExport, DiskImage, DiskState, Operation, Scope, SimDisk, SimFile, SyncDelay,
 };
+pub use hooks::{Step, StepResult};
 pub use life::Life;
 pub use network::{
     Fault, GIVEN_UP_AFTER, Knock, LinkSettings, Links, Network, SimConnection, SimListener, SimReader, SimWriter,
@@ -47,7 +49,7 @@ pub use panics::PANICKED;
 pub use process::SimHost;
 pub use run::{Failure, Observer, Options, Outcome, Reason, run, run_strict};
 pub use seam::DiskSeam;
-pub use streams::{Stream, Streams};
+pub use streams::{Randomness, Stream, Streams, reseed};
 pub use tally::Tally;
 pub use wall_clock::WORLD_EPOCH;
 pub use world::World;

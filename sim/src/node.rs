@@ -269,6 +269,7 @@ impl NodeState {
             clock: core.clock.clone(),
             digest: core.digest.clone(),
             trace: core.trace.clone(),
+            hooks: core.hooks.clone(),
             stream: core.streams.stream(&format!("disk/{name}")),
         };
         let machine =

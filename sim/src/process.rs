@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use crate::confined::Confined;
 use evidence::{NodeName, What};
-use model::{Endpoint, Event, Planted, Time, Timestamp};
+use model::{Endpoint, Event, PartitionId, Planted, StateFields, Time, Timestamp};
 
 use crate::digest::{Kind, NodeIndex};
 use crate::disk::SimDisk;
@@ -116,6 +116,12 @@ impl host::Host for SimHost {
 
     fn buggify(&self, site: &'static str, chance: f64) -> bool {
         self.0.life.is_on() && self.0.core.buggify.fires(site, chance)
+    }
+
+    fn publish_state(&self, partition: PartitionId, state: &dyn Fn() -> StateFields) {
+        if self.0.life.is_on() {
+            self.0.core.hooks.state(&self.0.name, partition, state);
+        }
     }
 
     fn planted(&self) -> Planted {

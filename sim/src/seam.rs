@@ -11,6 +11,7 @@ use evidence::NodeName;
 
 use crate::clock::Clock;
 use crate::digest::{Digest, NodeIndex};
+use crate::hooks::Hooks;
 use crate::streams::Stream;
 use crate::trace::Trace;
 
@@ -24,6 +25,7 @@ pub struct DiskSeam {
     pub digest: Digest,
     /// Where harm is told.
     pub(crate) trace: Arc<Trace>,
+    pub(crate) hooks: Hooks,
     /// The chance of this disk alone.
     pub stream: Stream,
 }

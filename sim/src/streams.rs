@@ -1,13 +1,74 @@
 //! Streams of chance: one root seed, an independent stream for each label.
 //!
 //! A stream depends on the seed and on its label alone, so taking one fault out of a scenario moves no other draw.
+//!
+//! A fork [reseeds](reseed) the streams in the middle of a run. They are owned all over the simulation, so each kind has a salt on
+//! the run's thread, which is mixed into every later draw.
 
+use std::cell::Cell;
 use std::ops::Range;
 use std::time::Duration;
 
 use rand_chacha::ChaCha8Rng;
 use rand_core::{Rng, SeedableRng};
-use xxhash_rust::xxh3::xxh3_128;
+use xxhash_rust::xxh3::{xxh3_64_with_seed, xxh3_128};
+
+/// What a stream decides.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Randomness {
+    /// Latencies and retransmissions.
+    Network,
+    /// How long syncs take, and what a power loss keeps.
+    Disk,
+    /// The order of tasks, stalls, rare paths, and the random numbers of processes, such as election timeouts.
+    Scheduling,
+    /// What the scenario leaves open: times and targets of faults, and what clients send.
+    Scenario,
+}
+
+thread_local! {
+    /// By [`Randomness`]. Zero until the run is forked.
+    static SALTS: [Cell<u64>; Randomness::ALL.len()] = const { [const { Cell::new(0) }; Randomness::ALL.len()] };
+}
+
+impl Randomness {
+    pub const ALL: [Randomness; 4] =
+        [Randomness::Network, Randomness::Disk, Randomness::Scheduling, Randomness::Scenario];
+
+    pub fn name(self) -> &'static str {
+        match self {
+            Randomness::Network => "network",
+            Randomness::Disk => "disk",
+            Randomness::Scheduling => "scheduling",
+            Randomness::Scenario => "scenario",
+        }
+    }
+
+    fn of(label: &str) -> Randomness {
+        match label.split('/').next() {
+            Some("network") => Randomness::Network,
+            Some("disk") => Randomness::Disk,
+            Some("schedule" | "tasks" | "stalls" | "buggify" | "entropy" | "origin") => Randomness::Scheduling,
+            _ => Randomness::Scenario,
+        }
+    }
+}
+
+/// Changes all later draws of one kind in the run on this thread. An [`Observer`](crate::Observer) may call it.
+///
+/// # Panics
+/// Outside a run, for [`Randomness::Scheduling`].
+pub fn reseed(randomness: Randomness, seed: u64) {
+    let salt = SALTS.with(|salts| {
+        let salt = &salts[randomness as usize];
+        salt.set(xxh3_64_with_seed(&seed.to_le_bytes(), salt.get()) | 1);
+        salt.get()
+    });
+    if randomness == Randomness::Scheduling {
+        // madsim chooses the next process, and its generator cannot be reseeded, only advanced.
+        (0..=salt % 4_096).for_each(|_| _ = madsim::rand::random::<u64>());
+    }
+}
 
 /// Where the streams of one run come from.
 #[derive(Clone, Copy, Debug)]
@@ -25,17 +86,24 @@ impl Streams {
         let mut key = [0; 32];
         key[..8].copy_from_slice(&self.seed.to_le_bytes());
         key[8..24].copy_from_slice(&xxh3_128(label.as_bytes()).to_le_bytes());
-        Stream(ChaCha8Rng::from_seed(key))
+        Stream(ChaCha8Rng::from_seed(key), Randomness::of(label))
     }
 }
 
 /// One stream of draws.
 #[derive(Clone, Debug)]
-pub struct Stream(ChaCha8Rng);
+pub struct Stream(ChaCha8Rng, Randomness);
 
 impl Stream {
     pub fn bits(&mut self) -> u64 {
-        self.0.next_u64()
+        match (self.0.next_u64(), self.salt()) {
+            (bits, 0) => bits,
+            (bits, salt) => xxh3_64_with_seed(&bits.to_le_bytes(), salt),
+        }
+    }
+
+    fn salt(&self) -> u64 {
+        SALTS.with(|salts| salts[self.1 as usize].get())
     }
 
     /// A number below `end`, which is not zero. (Bias below 2^-32 for the small ranges in use.)
@@ -81,7 +149,10 @@ impl Stream {
     }
 
     pub fn fill(&mut self, bytes: &mut [u8]) {
-        self.0.fill_bytes(bytes);
+        match self.salt() {
+            0 => self.0.fill_bytes(bytes),
+            _ => bytes.fill_with(|| self.bits() as u8),
+        }
     }
 }
 

@@ -19,15 +19,20 @@ use std::sync::{Arc, Weak};
 use std::task::{Context, Poll, RawWaker, RawWakerVTable, Waker};
 
 use madsim::runtime::NodeHandle;
+use model::Time;
 
 use crate::clock::Clock;
 use crate::confined::Confined;
 use crate::life::Life;
 use crate::panics::caught;
+use crate::stalls::Stalls;
 use crate::streams::Stream;
 
 /// A process gives way after so many polls at most, though another of its tasks is ready.
 const STRETCH_MAX: u64 = 16;
+
+/// The first crew runs the world's own tasks, such as faults, which are never stalled.
+const WORLD_CREW: usize = 0;
 
 /// A waker has room for two numbers.
 const _: () = assert!(usize::BITS == 64, "the simulator needs a 64-bit target");
@@ -56,11 +61,14 @@ struct State {
     is_polling: bool,
     polls: u64,
     chance: Stream,
+    stalls: Option<Stalls>,
 }
 
 struct Task {
     crew: Crew,
     is_ready: bool,
+    /// It is not polled before this time, at which a timer wakes it.
+    stalled_until: Option<Time>,
     future: Progress,
 }
 
@@ -88,10 +96,10 @@ thread_local! {
 
 impl Tasks {
     /// Of a world that lives on this thread until [`Tasks::clear`].
-    pub(crate) fn new(clock: Clock, chance: Stream) -> Tasks {
+    pub(crate) fn new(clock: Clock, chance: Stream, stalls: Option<Stalls>) -> Tasks {
         static WORLDS: AtomicU32 = AtomicU32::new(0);
         let world = WORLDS.fetch_add(1, Ordering::Relaxed);
-        let state = State { tasks: vec![], crews: vec![], woken: vec![], is_polling: false, polls: 0, chance };
+        let state = State { tasks: vec![], crews: vec![], woken: vec![], is_polling: false, polls: 0, chance, stalls };
         let tasks = Tasks(Arc::new(Shared { world, clock, state: Confined::new(state) }));
         HERE.set(Some(tasks.clone()));
         tasks
@@ -159,6 +167,10 @@ impl Tasks {
         unsafe { Waker::new(without_provenance(number as usize), &BY_NUMBER) }
     }
 
+    pub(crate) fn stop_stalls(&self) {
+        self.0.state.lock().stalls = None;
+    }
+
     /// Tells whether anything of the world is still held.
     pub(crate) fn ghost(&self) -> Weak<Shared> {
         Arc::downgrade(&self.0)
@@ -200,7 +212,7 @@ impl State {
     }
 
     fn add_task(&mut self, crew: Crew, future: Progress) -> u32 {
-        self.tasks.push(Task { crew, is_ready: false, future });
+        self.tasks.push(Task { crew, is_ready: false, stalled_until: None, future });
         u32::try_from(self.tasks.len() - 1).unwrap_or(u32::MAX)
     }
 
@@ -247,7 +259,7 @@ impl State {
     }
 
     /// One of the crew's tasks that are ready, to be polled now.
-    fn next(&mut self, crew: Crew) -> Option<(u32, Body)> {
+    fn next(&mut self, crew: Crew, tasks: &Tasks) -> Option<(u32, Body)> {
         loop {
             let ready = &mut self.crews[crew.0].ready;
             let place = match ready.len() {
@@ -258,6 +270,17 @@ impl State {
             let birth = ready.swap_remove(place);
             let task = &mut self.tasks[birth as usize];
             task.is_ready = false;
+            if let Some(until) = task.stalled_until {
+                if tasks.0.clock.now() < until {
+                    continue;
+                }
+                task.stalled_until = None;
+            } else if let Some(stall) = self.stalls.as_mut().filter(|_| crew.0 != WORLD_CREW).and_then(Stalls::next) {
+                let until = tasks.0.clock.now() + stall;
+                task.stalled_until = Some(until);
+                tasks.0.clock.wake_at(until, &tasks.waker(birth));
+                continue;
+            }
             match std::mem::replace(&mut task.future, Progress::IsPolled) {
                 Progress::Waits(future) => {
                     self.begin_poll();
@@ -324,7 +347,7 @@ impl Future for Running {
                 if let Some(last) = last.take() {
                     state.put_back(last);
                 }
-                if life.is_on() { state.next(*crew) } else { None }
+                if life.is_on() { state.next(*crew, tasks) } else { None }
             };
             let Some((birth, body)) = next else { break };
             last = Some((birth, self.poll_one(birth, body)));

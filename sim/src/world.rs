@@ -7,16 +7,18 @@ use std::time::Duration;
 use crate::confined::Confined;
 use evidence::{NodeName, What};
 use madsim::runtime::{Handle, NodeHandle};
-use model::{Planted, Time, Timestamp, coverage};
+use model::{PartitionId, Planted, StateFields, Time, Timestamp, coverage};
 
 use crate::buggify::Buggify;
 use crate::clock::{Clock, Sleep};
 use crate::digest::{Digest, NodeIndex, Recording};
+use crate::hooks::{Hooks, Step, StepResult};
 use crate::life::Life;
 use crate::network::{Fabric, Network};
 use crate::node::{Node, NodeState};
 use crate::panics::PanicEnds;
 use crate::run::{Keep, Observer, Outcome};
+use crate::stalls::Stalls;
 use crate::streams::{Stream, Streams};
 use crate::tasks::{Crew, Tasks};
 use crate::trace::Trace;
@@ -52,6 +54,7 @@ pub(crate) struct Core {
     pub(crate) clock: Clock,
     pub(crate) digest: Digest,
     pub(crate) trace: Arc<Trace>,
+    pub(crate) hooks: Hooks,
     pub(crate) fabric: Fabric,
     pub(crate) madsim: Handle,
     /// Where tasks of the world itself run.
@@ -137,6 +140,18 @@ impl World {
     /// From now on no broker does what it may do and hardly ever does.
     pub fn stop_buggify(&self) {
         self.core.buggify.stop();
+        self.core.tasks.stop_stalls();
+    }
+
+    /// From now on `hook` sees each write, sync and message just before it happens. It may inject faults, also into the node
+    /// that takes the step.
+    pub fn watch_steps(&self, hook: impl FnMut(NodeIndex, Step<'_>) -> StepResult + Send + 'static) {
+        self.core.hooks.set_step(Box::new(hook));
+    }
+
+    /// From now on `hook` gets what processes pass to [`host::Host::publish_state`].
+    pub fn watch_states(&self, hook: impl FnMut(&NodeName, PartitionId, &dyn Fn() -> StateFields) + Send + 'static) {
+        self.core.hooks.set_state(Box::new(hook));
     }
 
     /// Forgets which points of the code were passed: what was preparation does not count.
@@ -158,12 +173,14 @@ impl Core {
         let streams = Streams::new(seed);
         let digest = Digest::new(clock.clone(), keep.every_event);
         let trace = Arc::new(Trace::new(clock.clone(), digest.clone(), observer, keep.trace));
-        let fabric = Fabric::new(clock.clone(), digest.clone(), streams.stream("network"));
+        let hooks = Hooks::default();
+        let fabric = Fabric::new(clock.clone(), digest.clone(), hooks.clone(), streams.stream("network"));
         let world = fabric.add_machine(WORLD);
         assert_eq!(world, NodeIndex(0));
         let Nodes { planted, buggify, epoch, panic_ends } = nodes;
+        let stalls = buggify.then(|| Stalls::new(streams.stream("stalls"))).flatten();
         let buggify = Buggify::new(buggify, streams);
-        let tasks = Tasks::new(clock.clone(), streams.stream("tasks"));
+        let tasks = Tasks::new(clock.clone(), streams.stream("tasks"), stalls);
         let own_tasks = tasks.begin(&keeper, Life::begin(), None);
         Arc::new(Core {
             seed,
@@ -175,6 +192,7 @@ impl Core {
             clock,
             digest,
             trace,
+            hooks,
             fabric,
             madsim,
             keeper,
@@ -203,6 +221,7 @@ impl Core {
 
     /// Kills all tasks; madsim drops them a moment later.
     pub(crate) fn end(&self) {
+        self.hooks.clear();
         for state in self.nodes.lock().iter() {
             state.end(&self.madsim);
         }

@@ -135,3 +135,31 @@ fn a_waker_that_strayed_into_another_world_wakes_nobody_there() {
     assert!(stray.is_some());
     assert_eq!((polls(None), polls(stray)), (1, 1));
 }
+
+/// Whether something that happens every millisecond ever comes between a check and its effect, one `await` later.
+fn race_is_lost(buggify: bool, seed: u64) -> bool {
+    let outcome = sim::run_strict(Options { buggify, ..Options::new(seed) }, async |world| {
+        let is_lost = Arc::new(AtomicBool::new(false));
+        let found = is_lost.clone();
+        world.node("node").start(move |host| {
+            let found = found.clone();
+            async move {
+                loop {
+                    host.sleep(Duration::from_millis(1)).await;
+                    let checked = host.now();
+                    give_way().await;
+                    found.fetch_or(Duration::from_millis(1) < host.now().since(checked), Ordering::Relaxed);
+                }
+            }
+        });
+        world.sleep(Duration::from_secs(2)).await;
+        is_lost.load(Ordering::Relaxed)
+    });
+    outcome.unwrap().value
+}
+
+#[test]
+fn with_buggify_a_task_can_stall_at_any_await() {
+    assert!((1..=8).any(|seed| race_is_lost(true, seed)));
+    assert!(!(1..=8).any(|seed| race_is_lost(false, seed)));
+}

@@ -1,8 +1,8 @@
 //! The commands of `trial`, and what they share: exit codes, reading files, printing, writing reports.
 //!
 //! ```text
-//! run/        run a scenario and show the result: run, report, compare, check
-//! campaign/   search many runs for failures, in worker processes: fuzz, hunt, shrink
+//! run/        run a scenario and show the result: run, report, compare, inspect, check
+//! campaign/   search many runs for failures, in worker processes: fuzz, explore, why, hunt, shrink
 //! serve/      a simulated cluster for external clients: serve, replay, fault, heal, status
 //! conform/    compare a broker with Apache Kafka
 //! course/     the lessons: lesson, site

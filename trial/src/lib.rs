@@ -13,6 +13,7 @@
 //! old                     the past of a cluster that starts old
 //! workload                producers, consumers, pipelines and administrators
 //! nodes                   the simulated machines, and what can be done to them
+//! fork                    changes in the middle of a run
 //! view                    leaders and in-sync sets, according to the trace
 //! cluster                 the configuration of each server
 //! ```
@@ -22,6 +23,7 @@
 mod assert;
 mod cluster;
 mod faults;
+mod fork;
 mod nodes;
 mod old;
 mod results;
@@ -34,11 +36,13 @@ mod workload;
 
 pub use assert::{assert_random, assert_scenario, assert_scenario_seeds, assert_scenario_with};
 pub use audit;
+pub use fork::{Branch, Fork, StepFault};
 pub use results::Finished;
+pub use results::branch::{BranchResults, Placements};
 pub use results::lesson::{is_green, shows_surprise};
 pub use results::reason::Reason;
 pub use results::records::Records;
-pub use run::{Options, quoted, run};
+pub use run::{Options, quoted, run, run_branch};
 pub use serve::with_cluster;
 pub use shrink::{Failure, Seen, ShrinkLimits, Small, shrink};
 pub use subject::SimulatedBroker;

@@ -30,6 +30,12 @@ enum Command {
     Run(run::Arguments),
     /// Run random scenarios, and shrink those that fail
     Fuzz(Box<campaign::fuzz::Arguments>),
+    /// Place a fault at every write, sync and message of a short scenario
+    Explore(campaign::explore::Arguments),
+    /// Find the event that caused a saved run to fail
+    Why(campaign::why::Arguments),
+    /// Print the state of nodes, partitions, groups and transactions at an event of a saved run
+    Inspect(run::inspect::Arguments),
     /// Shrink a failing scenario to the smallest one that still fails
     Shrink(campaign::shrink::Arguments),
     /// Plant known bugs in the broker, and count the random scenarios needed to find each
@@ -67,7 +73,7 @@ enum Command {
     Bench(bench::Arguments),
     /// Print the JSON Schema of scenario files, for completion in editors
     Schema,
-    /// Run jobs read from standard input (used by fuzz, hunt and shrink)
+    /// Run jobs read from standard input (used by fuzz, explore, why, hunt and shrink)
     #[command(hide = true)]
     Worker,
     /// Print a completion script for a shell
@@ -90,6 +96,9 @@ fn main() -> ExitCode {
         Some(Command::Test(arguments)) => test::test(arguments),
         Some(Command::Run(arguments)) => run::run(arguments),
         Some(Command::Fuzz(arguments)) => campaign::fuzz::fuzz(arguments),
+        Some(Command::Explore(arguments)) => campaign::explore::explore(arguments),
+        Some(Command::Why(arguments)) => campaign::why::why(arguments),
+        Some(Command::Inspect(arguments)) => run::inspect::inspect(arguments),
         Some(Command::Shrink(arguments)) => campaign::shrink::shrink(arguments),
         Some(Command::Hunt(arguments)) => campaign::hunt::hunt(arguments),
         Some(Command::Conform(arguments)) => conform::conform(arguments),

@@ -215,7 +215,8 @@ fn a_crate_that_only_runs_scenarios_builds_no_http_server_and_no_argument_parser
 
 /// The modules of trial's library, lowest layer first.
 const TRIAL_LAYERS: &[&str] = &[
-    "cluster", "view", "nodes", "workload", "old", "faults", "results", "run", "subject", "serve", "shrink", "assert",
+    "cluster", "view", "fork", "nodes", "workload", "old", "faults", "results", "run", "subject", "serve", "shrink",
+    "assert",
 ];
 
 #[test]

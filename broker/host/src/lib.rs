@@ -28,7 +28,7 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::{Endpoint, Event, Planted, Time, Timestamp, TlsSettings};
+use model::{Endpoint, Event, PartitionId, Planted, StateFields, Time, Timestamp, TlsSettings};
 pub use network::{Connection, Listener, Reader, Writer};
 pub use task::{Elapsed, Task, on_disk, spawn, timeout};
 pub use tls::{Handshake, Tls, TlsStream};
@@ -120,6 +120,9 @@ pub trait Host: Clone + Send + Sync + 'static {
     /// Whether to do, at this place and time, what a broker may do and hardly ever does. Never on a real host; in a trial as
     /// likely as `chance`, if the site is in use in this run at all. Asked through [`buggify!`].
     fn buggify(&self, site: &'static str, chance: f64) -> bool;
+
+    /// Offers the state of the coordinator of `partition` to `trial inspect`. A real host never calls `state`.
+    fn publish_state(&self, _partition: PartitionId, _state: &dyn Fn() -> StateFields) {}
 
     /// What this process takes of the machine; none where nobody can tell, as in a trial.
     fn usage(&self) -> Option<Usage> {

@@ -6,6 +6,8 @@
 //! Who wants to know whether a trial would notice something writes `if model::planted!(planted, "forgets-the-tail") { … }` where it would be
 //! wrong, builds the trial, and says `--plant forgets-the-tail`. No catalogue needs to know.
 
+use std::cell::Cell;
+
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -447,6 +449,16 @@ bugs! {
     RemovedQuotaThrottles = "removed-quota-throttles", had: "Kafka before 2.4.1 (KAFKA-9658)", breaks: "the client is throttled for ever";
     /// A broker reports a throttle time, and serves the next request at once.
     ThrottleOnlyReported = "throttle-only-reported", had: "prevented by muting the connection (KIP-219)", breaks: "a client that ignores the throttle time has no quota";
+    /// A leader expects a negative sequence number after the largest one, instead of zero.
+    SequenceWrapRefused = "sequence-wrap-refused", had: "a limit that a producer reaches only after two billion records", breaks: "an idempotent producer fails with OUT_OF_ORDER_SEQUENCE_NUMBER";
+    /// Compaction replaces a batch's base timestamp with the delete horizon, and does not adjust the deltas of its records.
+    CompactionShiftsTimestamps = "compaction-shifts-timestamps", had: "a risk of the delete horizon's encoding (KIP-534)", breaks: "consumers read other timestamps than were written";
+    /// A leader that recompresses a batch stamps it with its own clock, although the topic uses CreateTime.
+    RecompressionStampsTime = "recompression-stamps-time", had: "a risk of any code that rewrites batches", breaks: "consumers read other timestamps than were written";
+    /// A reassignment is completed before its new replicas are in sync.
+    MoveCompletesEarly = "move-completes-early", had: "prevented by KIP-455, which removes the old replicas last", breaks: "a partition has fewer copies than it should, and the next failure loses records";
+    /// A broker does not compare the epoch of a consumer's last record with its log.
+    DivergenceNotReported = "divergence-not-reported", had: "Kafka before KIP-320", breaks: "after an unclean election a consumer skips records without knowing it";
 }
 
 /// The bugs that are planted in one host.
@@ -473,15 +485,30 @@ impl Planted {
     #[inline]
     pub fn has(self, bug: Bug) -> bool {
         match bug.place() {
-            Some((word, bit)) => self.of_the_catalogue[word] & bit != 0,
+            Some((word, bit)) => self.of_the_catalogue[word] & bit != 0 && count_check(),
             None => matches!(bug, Bug::Own(OwnBug(name)) if self.has_own(name)),
         }
     }
 
     #[doc(hidden)]
     pub fn has_own(self, name: &str) -> bool {
-        self.own.is_some_and(|own| own.0 == name)
+        self.own.is_some_and(|own| own.0 == name) && count_check()
     }
+}
+
+thread_local! {
+    static CHECKS: Cell<u64> = const { Cell::new(0) };
+}
+
+#[cold]
+fn count_check() -> bool {
+    CHECKS.set(CHECKS.get() + 1);
+    true
+}
+
+/// How often this thread has passed the check of a planted bug. `trial why` compares its result with these places.
+pub fn planted_checks() -> u64 {
+    CHECKS.get()
 }
 
 impl Bug {

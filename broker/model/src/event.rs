@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     BrokerEpoch, BrokerId, LeaderEpoch, MetadataVersion, MetadataVersions, Offset, PartitionEpoch, PartitionId,
-    ProducerId, SecurityChange, Timestamp, TopicId,
+    ProducerId, Producers, SecurityChange, StateDifference, Timestamp, TopicId,
 };
 
 /// Why a transaction coordinator takes an epoch away from a producer.
@@ -72,6 +72,29 @@ impl KeySent {
         let mut hasher = DefaultHasher::new();
         key.hash(&mut hasher);
         KeySent { key: hasher.finish(), is_tombstone }
+    }
+}
+
+/// A replica's state of one producer, without its earlier batches.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct ProducerSummary {
+    pub id: ProducerId,
+    pub epoch: i16,
+    /// The last sequence number and the base offset of its last batch.
+    pub last: Option<(i32, Offset)>,
+    /// How many batches are kept to detect duplicates.
+    pub batches: u8,
+}
+
+impl ProducerSummary {
+    pub fn all(producers: &Producers) -> Vec<ProducerSummary> {
+        let summaries = producers.iter().map(|(id, producer)| ProducerSummary {
+            id,
+            epoch: producer.epoch,
+            last: producer.batches.back().map(|batch| (batch.last_sequence, batch.base)),
+            batches: u8::try_from(producer.batches.len()).unwrap_or(u8::MAX),
+        });
+        summaries.collect()
     }
 }
 
@@ -536,5 +559,27 @@ pub enum Event {
     SecurityChanged {
         offset: Offset,
         change: Box<SecurityChange>,
+    },
+    /// A consumer has read up to `position`, where its last batch was of `last_epoch`, and gets a batch of a later `epoch`.
+    ConsumerCrossedEpochs {
+        partition: PartitionId,
+        position: Offset,
+        last_epoch: LeaderEpoch,
+        epoch: LeaderEpoch,
+    },
+    /// A consumer has compared this many records with what their producers sent. `difference` describes the first altered one.
+    RecordsCompared {
+        count: u32,
+        difference: Option<String>,
+    },
+    /// The producers behind the digest of the `ProducersKnown` that follows.
+    ProducersListed {
+        partition: PartitionId,
+        producers: Vec<ProducerSummary>,
+    },
+    /// Why the `DecisionsCompared` that follows is not equal.
+    StateDiffers {
+        partition: PartitionId,
+        difference: Box<StateDifference>,
     },
 }

@@ -17,6 +17,7 @@ mod metadata_version;
 mod producers;
 mod quota;
 mod security_change;
+mod state;
 mod time;
 mod transactions;
 
@@ -27,11 +28,11 @@ pub use batch::{
 };
 #[doc(hidden)]
 pub use bug::OWN_BUGS;
-pub use bug::{Bug, OwnBug, Planted};
+pub use bug::{Bug, OwnBug, Planted, planted_checks};
 pub use credentials::{ClientAuth, ScramCredential, ScramMechanism, Secret, Store, TlsSettings};
 pub use endpoint::Endpoint;
 pub use epochs::{EpochStart, Epochs};
-pub use event::{Event, FatalError, FenceReason, KeySent, LogStartReason};
+pub use event::{Event, FatalError, FenceReason, KeySent, LogStartReason, ProducerSummary};
 pub use ids::{
     BrokerEpoch, BrokerId, ClusterId, DirectoryId, LeaderEpoch, Offset, PartitionEpoch, PartitionId, ProducerId,
     SnapshotId, TopicId,
@@ -43,5 +44,6 @@ pub use producers::{
 };
 pub use quota::{EntityName, QuotaEntity, QuotaKey, Rate};
 pub use security_change::SecurityChange;
+pub use state::{StateDifference, StateField, StateFields};
 pub use time::{Time, Timestamp};
 pub use transactions::{Ended, LastMarker, Open, Transactions};

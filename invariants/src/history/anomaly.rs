@@ -134,6 +134,12 @@ impl Anomaly {
         }
     }
 
+    /// Whether only the log of the partition that shows it can have caused it.
+    pub(crate) fn is_within_partition(self) -> bool {
+        let invariant = self.invariant().name;
+        [&SURVIVE, &DUPLICATE, &OFFSETS, &ORDER, &REAL_TIME, &ENDS, &DELETED].iter().any(|one| one.name == invariant)
+    }
+
     pub(crate) fn invariant(self) -> &'static Invariant {
         match self {
             Anomaly::LostWrite | Anomaly::Unseen => &SURVIVE,
@@ -188,6 +194,10 @@ impl Terms {
             unclean_election: claims.unclean_election,
             beyond_crashes,
         }
+    }
+
+    pub(crate) fn without_unclean_election(self) -> Terms {
+        Terms { unclean_election: false, ..self }
     }
 
     /// Even what was committed may vanish, and its offsets be given again.

@@ -66,7 +66,13 @@ impl Calm {
             What::NodeCrashed | What::PowerLost | What::NodePaused | What::NodeStopped { .. } => Change::Down(node),
             What::NodeStarted | What::NodeResumed => Change::Up(node),
             // What clients say of themselves: one that is done is no broker that is down.
-            What::Witnessed(Event::BatchSent { .. } | Event::CompactedRead { .. } | Event::DeletionSent { .. }) => {
+            What::Witnessed(
+                Event::BatchSent { .. }
+                | Event::CompactedRead { .. }
+                | Event::ConsumerCrossedEpochs { .. }
+                | Event::RecordsCompared { .. }
+                | Event::DeletionSent { .. },
+            ) => {
                 return;
             }
             What::Witnessed(_) => {

@@ -1,6 +1,6 @@
 //! The case: a history with all that invariants look up in it, and what they have found so far.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use evidence::Key;
 use evidence::history::{Moment, Row, Sent, Table};
@@ -56,6 +56,8 @@ pub(crate) struct Case<'a> {
     pub(crate) logs: Logs,
     pub(crate) terms: Terms,
     pub(crate) whereabouts: Whereabouts<'a>,
+    /// Partitions that had no unclean election, according to the trace. The claim excuses nothing within them.
+    pub(crate) without_unclean_election: BTreeSet<Key>,
     /// By key: the offsets of acknowledged records that are gone, where they are known.
     pub(crate) lost: BTreeMap<u32, Vec<Option<i64>>>,
     /// By key: the offsets of acknowledged records that lie below the log's start, and were never read.
@@ -85,6 +87,7 @@ impl<'a> Case<'a> {
             logs: Logs::new(table, terms),
             terms,
             whereabouts,
+            without_unclean_election: BTreeSet::new(),
             lost: BTreeMap::new(),
             expired: BTreeMap::new(),
             duplicated: BTreeMap::new(),
@@ -104,7 +107,11 @@ impl<'a> Case<'a> {
 
     /// Notes an anomaly; `tell` gives the lines that show it and the sentence.
     pub(crate) fn find(&mut self, anomaly: Anomaly, key: u32, tell: impl FnOnce(&Self) -> (Vec<u64>, String)) {
-        let (name, invariant, verdict) = (anomaly.name(), anomaly.invariant().name, self.terms.gravity(anomaly));
+        let is_clean = anomaly.is_within_partition()
+            && !self.without_unclean_election.is_empty()
+            && self.without_unclean_election.contains(&self.table.keys.key(key));
+        let terms = if is_clean { self.terms.without_unclean_election() } else { self.terms };
+        let (name, invariant, verdict) = (anomaly.name(), anomaly.invariant().name, terms.gravity(anomaly));
         *self.tallies.entry(invariant).or_default().found.entry(verdict).or_default() += 1;
         let count = self.counts.entry((name, verdict)).or_default();
         *count += 1;

@@ -33,7 +33,7 @@ pub struct Impact {
 
 /// Measures a history.
 pub fn impact(table: &Table) -> Impact {
-    let case = judge(table, &|_, _| None);
+    let case = judge(super::Case::new(table, &|_, _| None));
     let key = |number: &u32| table.keys.key(*number);
     let terms = Terms::of(&table.claims);
     Impact {

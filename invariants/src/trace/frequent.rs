@@ -13,6 +13,7 @@ pub(crate) enum Frequent {
     BatchSent,
     Burden,
     ProducerAppended,
+    RecordsCompared,
 }
 
 impl Frequent {
@@ -25,6 +26,7 @@ impl Frequent {
         Frequent::BatchSent,
         Frequent::Burden,
         Frequent::ProducerAppended,
+        Frequent::RecordsCompared,
     ];
 
     /// None for an entry of any other kind: it comes seldom, and everybody sees it.
@@ -39,6 +41,7 @@ impl Frequent {
             Event::BatchSent { .. } => Some(Frequent::BatchSent),
             Event::Burden { .. } => Some(Frequent::Burden),
             Event::ProducerAppended { .. } => Some(Frequent::ProducerAppended),
+            Event::RecordsCompared { .. } => Some(Frequent::RecordsCompared),
             _ => None,
         }
     }
@@ -74,6 +77,7 @@ mod tests {
                 base,
                 end,
             },
+            Event::RecordsCompared { count: 1, difference: None },
         ]
     }
 

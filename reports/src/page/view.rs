@@ -26,12 +26,17 @@ const PARTITIONS_MAX: usize = 40;
 /// Numbers of all logs together; partitions beyond have none.
 const LOG_NUMBERS_MAX: usize = 2_000_000;
 
+/// Microseconds that the timeline shows before a fault, and after its consequence.
+const FOCUS_MARGIN_MIN: u64 = 500_000;
+
 #[derive(Serialize)]
 pub(super) struct View {
     /// Scenario and seed.
     name: String,
     /// Microseconds.
     end: u64,
+    /// The interval that the timeline shows first, in microseconds.
+    focus: (u64, u64),
     nodes: Vec<String>,
     faults: Vec<Stretch>,
     lives: BTreeMap<usize, Vec<Stretch>>,
@@ -107,6 +112,7 @@ impl View {
         View {
             name: format!("{}, seed {}", run.source, run.seed),
             end: micros(end),
+            focus: focus(run, opens_at, micros(end)),
             faults: faults(&run.entries, end),
             lives: lives(&run.entries, &names, end),
             marks: marks(run, &names, &ids, findings),
@@ -118,6 +124,19 @@ impl View {
             omitted,
         }
     }
+}
+
+/// A failed run opens on the time around `event`, from the last fault before it, or else from the first record.
+fn focus(run: &Run, event: Option<u64>, end: u64) -> (u64, u64) {
+    let Some(entry) = event.and_then(|event| run.entry(event)).filter(|_| !run.disappointments().is_empty()) else {
+        return (0, end);
+    };
+    let (at, mut earlier) = (micros(entry.time), run.entries.iter().take_while(|other| other.time <= entry.time));
+    let fault = earlier.clone().filter(|other| matches!(other.what, What::FaultBegan { .. })).last();
+    let first_record = earlier.find(|other| matches!(other.what, What::Witnessed(Event::BatchSent { .. })));
+    let from = fault.or(first_record).map_or(0, |other| micros(other.time));
+    let margin = ((at - from) / 4).max(if fault.is_some() { FOCUS_MARGIN_MIN } else { 2_000 });
+    (from.saturating_sub(margin), (at + margin).min(end))
 }
 
 /// The partitions that the page shows, those with losses first, then those of users, and who they are.

@@ -1,6 +1,7 @@
 //! Random unclean elections: in a few runs topics prefer losing records to having no leader, as the claims allow.
 //!
-//! In some of them nobody is left, in the end, but a broker that fell behind long ago, and lacks what the others have deleted by then.
+//! In some of them nobody is left, in the end, but a broker that fell behind long ago, and lacks what the others have deleted by then. In
+//! others it is only a little behind, and a consumer sleeps until the new leader has written past its position.
 
 use std::time::Duration;
 
@@ -29,6 +30,8 @@ const CONTROLLERS: u32 = 3;
 const GOES: std::ops::RangeInclusive<u64> = 2_000..=3_500;
 const DELETED: std::ops::RangeInclusive<u64> = 4_000..=6_000;
 const OTHERS_FALL: std::ops::RangeInclusive<u64> = 500..=4_000;
+/// How long it is away before the others fall, if a consumer sleeps: just enough to leave the in-sync set.
+const BRIEFLY: u64 = 2_500;
 const BACK: u64 = 1_500;
 const LEADS: std::ops::RangeInclusive<u64> = 2_500..=4_500;
 const ALL_BACK: std::ops::RangeInclusive<u64> = 500..=3_000;
@@ -102,9 +105,15 @@ impl UncleanElection {
 
 impl FarBehind {
     /// Hardly anything else happens, or it would not be missed alone. Not where voters change: others would have their numbers.
-    fn add_to(self, scenario: &mut Scenario) {
+    fn add_to(mut self, scenario: &mut Scenario) {
         if do_voters_change(scenario) {
             return;
+        }
+        let has_sleeper = self.deleted.is_multiple_of(2) && !scenario.consumers.is_empty();
+        if has_sleeper {
+            let earlier = self.others_fall - (self.goes + BRIEFLY);
+            (self.others_fall, self.leads, self.all_back) =
+                (self.others_fall - earlier, self.leads - earlier, self.all_back - earlier);
         }
         scenario.cluster.config.extend(knobs(PATIENCE));
         scenario.cluster.controllers = CONTROLLERS;
@@ -117,7 +126,16 @@ impl FarBehind {
         scenario.faults.push(falls(self.broker, self.goes, self.others_fall + BACK));
         scenario.faults.extend(others.map(|other| falls(other, self.others_fall, self.all_back)));
         let change = |at: u64, kind| Change { at: Range::exactly(millis(at)), kind };
-        scenario.changes.push(change(self.deleted, ChangeKind::DeleteRecords(self.topic.clone())));
+        if has_sleeper {
+            let pause = FaultKind::Node(NodeFault::Pause(Selector::Consumer(1)));
+            scenario.faults.push(once(
+                pause,
+                millis(self.others_fall),
+                millis(self.all_back - self.others_fall + 2 * BRIEFLY),
+            ));
+        } else {
+            scenario.changes.push(change(self.deleted, ChangeKind::DeleteRecords(self.topic.clone())));
+        }
         scenario.changes.push(change(self.leads, ChangeKind::ElectUnclean(self.topic)));
     }
 }

@@ -8,6 +8,7 @@ use host::FileRange;
 use super::content::{SECTOR, SyncId};
 use super::{Inode, Operation, SimDisk};
 use crate::digest::Kind;
+use crate::hooks::Step;
 
 /// An open file of one process. Cheap to clone.
 #[derive(Clone)]
@@ -71,7 +72,7 @@ impl host::File for SimFile {
     }
 
     fn write_at(&self, position: u64, bytes: &[u8]) -> io::Result<()> {
-        self.0.disk.check()?;
+        self.0.disk.step(Step::Write { path: &self.0.path })?;
         self.0.disk.state.trouble(Operation::Write, &self.0.path, position)?;
         let state = &mut *self.0.disk.state.0.state.lock();
         state.note_write();
@@ -115,7 +116,7 @@ impl host::File for SimFile {
     }
 
     fn set_length(&self, length: u64) -> io::Result<()> {
-        self.0.disk.check_at(&self.0.path)?;
+        self.0.disk.begin_change(&self.0.path)?;
         let state = &mut *self.0.disk.state.0.state.lock();
         state.note_write();
         let mut content = self.0.inode.lock();
@@ -136,8 +137,9 @@ impl host::File for SimFile {
         self.0.disk.state.0.state.lock().note_write();
         let running = Running { inode: &self.0.inode, id };
         self.0.disk.state.wait_for_device(&self.0.path, dirty).await;
+        let stepped = self.0.disk.step(Step::Sync { path: &self.0.path });
         self.0.disk.check()?;
-        if let Err(error) = self.0.disk.state.trouble(Operation::Sync, &self.0.path, 0) {
+        if let Err(error) = stepped.and_then(|()| self.0.disk.state.trouble(Operation::Sync, &self.0.path, 0)) {
             let mut seam = self.0.disk.state.0.seam.lock();
             self.0.inode.lock().fail_sync(&mut seam.stream);
             return Err(error);

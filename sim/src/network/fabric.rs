@@ -20,6 +20,7 @@ use super::connection::{Connection, End, EndState, HELD, Pipe, Side};
 use super::link::{Card, Flight, Link, LinkSettings, Queue};
 use crate::clock::Clock;
 use crate::digest::{Digest, Kind, NodeIndex};
+use crate::hooks::Hooks;
 use crate::streams::Stream;
 
 /// Connections that wait to be accepted; one more is not answered.
@@ -31,6 +32,7 @@ const FREE_PORTS: std::ops::Range<u16> = 32_768..61_000;
 #[derive(Clone)]
 pub(crate) struct Fabric {
     pub(super) clock: Clock,
+    pub(super) hooks: Hooks,
     state: Arc<Confined<State>>,
 }
 
@@ -80,7 +82,7 @@ pub enum Knock {
 }
 
 impl Fabric {
-    pub(crate) fn new(clock: Clock, digest: Digest, stream: Stream) -> Fabric {
+    pub(crate) fn new(clock: Clock, digest: Digest, hooks: Hooks, stream: Stream) -> Fabric {
         let state = State {
             clock: clock.clone(),
             digest,
@@ -94,7 +96,7 @@ impl Fabric {
             free: Vec::new(),
             serial: 0,
         };
-        Fabric { clock, state: Arc::new(Confined::new(state)) }
+        Fabric { clock, hooks, state: Arc::new(Confined::new(state)) }
     }
 
     pub(super) fn state(&self) -> Taken<'_, State> {

@@ -9,9 +9,10 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use model::Endpoint;
 
-use super::connection::Side;
+use super::connection::{EndState, Side};
 use super::fabric::{ConnectionId, Fabric, Half, Knock};
 use crate::digest::{Kind, NodeIndex};
+use crate::hooks::{Step, StepResult};
 
 /// An unanswered request for a connection is made again after this,
 const CONNECT_RETRY: Duration = Duration::from_secs(1);
@@ -198,10 +199,38 @@ impl host::Reader for SimReader {
     }
 }
 
+impl SimWriter {
+    /// Shows a message to the scenario's hook, which may lose it or end the process.
+    fn step(&mut self, parts: &[Bytes]) -> io::Result<()> {
+        let Socket { fabric, id, side, .. } = &self.socket;
+        // A process that a hook has ended runs on until its next `await`, and must send nothing.
+        let open_ends = || {
+            let state = &mut *fabric.state();
+            let ends = &state.find(*id).ok_or(io::ErrorKind::ConnectionReset)?.ends;
+            match ends[*side].state {
+                EndState::Closed | EndState::Forgotten => Err(io::ErrorKind::ConnectionReset),
+                EndState::Open | EndState::Lost => Ok((ends[*side].node, ends[1 - side].node)),
+            }
+        };
+        let (from, to) = open_ends()?;
+        let result = fabric.hooks.step(from, Step::Send { to, length: parts.iter().map(Bytes::len).sum() });
+        open_ends()?;
+        if result == StepResult::Fail {
+            fabric.state().reset_connection(id.slot, *side);
+            self.is_shut = true;
+            return Err(io::ErrorKind::ConnectionReset.into());
+        }
+        Ok(())
+    }
+}
+
 impl host::Writer for SimWriter {
     async fn write(&mut self, parts: &[Bytes]) -> io::Result<()> {
         if self.is_shut {
             return Err(io::ErrorKind::BrokenPipe.into());
+        }
+        if self.socket.fabric.hooks.watches_steps() {
+            self.step(parts)?;
         }
         let Socket { fabric, id, side, .. } = &self.socket;
         let mut rest = Rest { parts, taken: 0 };

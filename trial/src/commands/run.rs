@@ -4,6 +4,8 @@ pub(crate) mod check;
 pub(crate) mod compare;
 pub(crate) mod determinism;
 pub(crate) mod first;
+pub(crate) mod inspect;
+pub(crate) mod replay;
 pub(crate) mod report;
 mod summary;
 
@@ -15,7 +17,7 @@ use miette::miette;
 use model::Bug;
 use reports::{Finding, FindingKind, View, findings};
 use scenarios::{Setting, WordError};
-use trial::{Finished, Options};
+use trial::{Branch, Finished, Fork, Options};
 
 use self::summary::Summary;
 use super::{
@@ -55,6 +57,12 @@ pub(crate) struct Arguments {
     /// Plant a bug in every broker (see docs/bugs.md)
     #[arg(long, value_name = "BUG", value_parser = parse_bug)]
     plant: Option<Bug>,
+    /// Change the run at an event, such as 'event 1200: seed 7' or 'event 1200: crash broker 2 for 5s' (see docs/debugging.md)
+    #[arg(long = "fork", value_name = "FORK")]
+    forks: Vec<Fork>,
+    /// Continue after an invariant is violated, to see what clients suffer
+    #[arg(long)]
+    keep_going: bool,
     /// Print every invariant and the whole trace: each fault, and each change of a role, an epoch or a node
     #[arg(long, conflicts_with = "json")]
     trace: bool,
@@ -102,9 +110,13 @@ fn one(
 ) -> miette::Result<(Exit, BTreeSet<String>)> {
     let record = arguments.twice || arguments.record.is_some();
     let settings = arguments.settings.clone();
-    let options =
-        Options { source: named.source.clone(), plant: arguments.plant, settings, record, ..Options::default() };
-    let finished = trial::run(&named.scenario, seed, &options);
+    let (source, plant, to_the_end) = (named.source.clone(), arguments.plant, arguments.keep_going);
+    let options = Options { source, plant, settings, record, to_the_end, ..Options::default() };
+    let finished = trial::run_branch(&named.scenario, seed, &options, &Branch::of(arguments.forks.clone()));
+    // A violation may have ended the run before a fork was due.
+    if let Some(error) = finished.branch.errors.first().filter(|_| finished.violation.is_none()) {
+        return Err(miette!(help = "--trace shows the events of the run without the fork", "{error}"));
+    }
     if let (Some(path), Some(recording)) = (&arguments.record, &finished.recording) {
         write_file(path, &recording.to_bytes())?;
     }
@@ -130,7 +142,7 @@ fn one(
     }
     let mut exit = if finished.is_as_expected() { Exit::AsExpected } else { Exit::NotAsExpected };
     if arguments.twice {
-        match determinism::compare(named, seed, arguments.plant, &finished)? {
+        match determinism::compare(named, &finished)? {
             None if arguments.json => {}
             None => print("twice     the same digest in another process\n"),
             Some(difference) => {

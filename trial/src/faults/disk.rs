@@ -178,7 +178,7 @@ impl Undo {
                 return Undo::Restart(members).undo(nodes, view);
             }
             Undo::Restart(members) => {
-                let rest = without(members, |member| restart(member, nodes, view));
+                let rest = without(members, |member| restart_after_disk_error(member, nodes, view));
                 return (!rest.is_empty()).then_some(Undo::Restart(rest));
             }
             Undo::RestartIfFailed(members) => members,
@@ -217,7 +217,7 @@ pub(crate) fn restart_if_failed(member: usize, nodes: &Nodes, view: &ClusterView
 }
 
 /// The disk is in its place again, and the broker is started with it. False if that must wait: another of its logs may be hurt.
-fn restart(member: usize, nodes: &Nodes, view: &ClusterView) -> bool {
+pub(crate) fn restart_after_disk_error(member: usize, nodes: &Nodes, view: &ClusterView) -> bool {
     if !view.has_lost_directory(nodes.node(member).name()) {
         return restart_if_failed(member, nodes, view);
     }

@@ -12,6 +12,7 @@ mod network;
 mod node;
 pub(crate) mod operator;
 pub(crate) mod selection;
+pub(crate) mod words;
 
 use std::collections::BTreeMap;
 use std::future::poll_fn;
@@ -19,7 +20,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 pub(crate) use damage_limits::may_replace_disk;
-pub(crate) use disk::restart_if_failed;
+pub(crate) use disk::{restart_after_disk_error, restart_if_failed};
 use evidence::{Recorder, What};
 use model::Time;
 pub(crate) use node::start_if_allowed;
@@ -402,6 +403,16 @@ impl Faults {
         for id in self.active.keys().copied().collect::<Vec<_>>() {
             self.end_one(id, nodes, view);
         }
+    }
+
+    /// Lets no further fault or sleep begin. Those that are active end as planned.
+    pub(crate) fn begin_no_more(&mut self, now: Time) {
+        self.end = self.end.min(now);
+        self.waiting.clear();
+        self.schedule.retain(|_, action| match action {
+            Action::Begin(_) | Action::AwaitElection { .. } | Action::LookForWrites(_) | Action::Sleep(_) => false,
+            Action::Note(_) | Action::Step(_) | Action::End(_) | Action::Wake(_) => true,
+        });
     }
 
     /// False if no such fault is active.

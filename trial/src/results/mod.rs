@@ -1,6 +1,7 @@
 //! The results of a run, and what can be computed from them.
 
 pub(crate) mod bounds;
+pub(crate) mod branch;
 pub(crate) mod lesson;
 pub(crate) mod reach;
 pub(crate) mod reason;
@@ -13,6 +14,8 @@ use evidence::History;
 use invariants::Violation;
 use reports::Run;
 use sim::{Recording, Tally};
+
+use self::branch::BranchResults;
 
 /// The note of the trace at time zero of the scenario.
 pub(crate) const WORKLOAD_BEGINS: &str = "the workload begins";
@@ -29,6 +32,7 @@ pub struct Finished {
     pub tally: Tally,
     /// Every simulator event, if `Options::record` was set.
     pub recording: Option<Recording>,
+    pub branch: BranchResults,
     /// The history processes of each consumer or consumer group.
     pub(crate) consumers: Vec<BTreeSet<u64>>,
     /// The process that read everything in the end, if one did.

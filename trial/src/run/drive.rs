@@ -22,6 +22,7 @@ use crate::workload::changes::Changes;
 use crate::workload::clients::ClientStarter;
 use crate::workload::consumer::EndOffsets;
 use crate::workload::phases::Windows;
+use crate::workload::written::Written;
 use crate::workload::{job, security};
 
 /// A cluster under its workload and its faults.
@@ -43,7 +44,7 @@ pub(crate) struct Workload {
 impl Workload {
     /// Starts the clients and the changes, and schedules the faults. This is the scenario's time zero.
     pub(crate) fn start(simulation: &mut Simulation, cluster: ReadyCluster) -> Workload {
-        let Simulation { world, scenario, recorder, monitor, progress } = simulation;
+        let Simulation { world, scenario, recorder, monitor, progress, .. } = simulation;
         let ReadyCluster { mut nodes, bootstrap, topics } = cluster;
         let (start, end) = (world.now(), world.now() + scenario.length());
         world.count_points_anew();
@@ -67,6 +68,7 @@ impl Workload {
             topics: Arc::new(topics),
             grown: changes.grown.clone(),
             probes: Arc::default(),
+            written: Written::new(scenario),
             compacted: Arc::new(compacting.filter_map(|change| Some(change.topic()?.to_owned())).collect()),
         };
         let consumer_ends = watch::Sender::new(EndOffsets::None);
@@ -86,12 +88,24 @@ impl Workload {
 
     /// Injects each fault when it is due, until the scenario's time is up.
     pub(super) async fn run(&mut self, simulation: &Simulation) {
+        let forks = &simulation.forks;
+        forks.watch_steps(simulation, &self.nodes);
         loop {
-            self.next_fault().await;
+            tokio::select! {
+                biased;
+                () = forks.next_fault() => {}
+                () = self.next_fault() => {}
+            }
+            forks.begin_faults(simulation, self);
             if self.step(simulation).is_none() {
-                return;
+                return forks.end_workload();
             }
         }
+    }
+
+    /// Postpones the end of the workload. Clients still stop at their planned times.
+    pub(super) fn last_until(&mut self, end: Time) {
+        self.end = self.end.max(end);
     }
 
     /// Waits until a fault is due to begin or end, or the scenario's time is up.

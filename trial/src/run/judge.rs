@@ -26,7 +26,8 @@ pub(super) fn judge(
     wall: Duration,
 ) -> Finished {
     let (progress, observations) = outcome.value;
-    let Progress { topics, mut missed, workload, readers, has_consumer_slept, last_reader, external } = progress;
+    let Progress { topics, mut missed, workload, readers, has_consumer_slept, last_reader, external, branch } =
+        progress;
     let Observations { mut invariants, mut reached, violation, unexpected_stops, restores } = observations;
     missed.extend(unexpected_stops);
 
@@ -65,7 +66,7 @@ pub(super) fn judge(
         source: options.source.clone(),
         seed: outcome.seed,
         digest: format!("{:016x}", outcome.digest),
-        replay: replay_command(options, outcome.seed),
+        replay: replay_command(options, clients, outcome.seed),
         verdicts: with_topic_names(invariants.finish_with(&history, &table), &topic_names),
         entries: outcome.entries,
         topics: topics.into_iter().map(|(name, info)| (info.id, name)).collect(),
@@ -80,7 +81,16 @@ pub(super) fn judge(
             consumed: count_records(&history, Kind::Poll),
         },
     };
-    Finished { run, history, violation, tally: outcome.tally, recording: outcome.recording, consumers, last_reader }
+    Finished {
+        run,
+        history,
+        violation,
+        tally: outcome.tally,
+        recording: outcome.recording,
+        branch,
+        consumers,
+        last_reader,
+    }
 }
 
 fn tabulate(invariants: &Watch, history: &History, missed: &mut Vec<String>) -> Table {
@@ -137,10 +147,15 @@ fn successful(history: &History, kind: Kind) -> impl Iterator<Item = &MicroOpera
     lines.flat_map(|line| line.action.micro_operations())
 }
 
-fn replay_command(options: &Options, seed: u64) -> String {
+fn replay_command(options: &Options, clients: Clients, seed: u64) -> String {
     let settings: String = options.settings.iter().map(|setting| format!(" --set {}", quoted(setting))).collect();
     let plant = options.plant.map(|bug| format!(" --plant {}", bug.name())).unwrap_or_default();
-    format!("trial run {} --seed {seed}{settings}{plant}", options.source)
+    let mut command = format!("trial run {} --seed {seed}{settings}{plant}", options.source);
+    if let Clients::Simulated(branch) = clients {
+        command.extend(branch.forks.iter().map(|fork| format!(" --fork {}", quoted(fork))));
+        command.extend(options.to_the_end.then_some(" --keep-going"));
+    }
+    command
 }
 
 /// Quotes a word for a shell, if it needs quotes.

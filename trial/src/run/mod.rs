@@ -12,6 +12,7 @@
 mod claims;
 mod degraded;
 pub(crate) mod drive;
+mod forks;
 mod judge;
 mod monitor;
 pub(crate) mod recover;
@@ -22,14 +23,17 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use client::TopicInfo;
-use evidence::{History, Recorder};
+use evidence::{Entry, History, Recorder};
 use model::{Bug, Planted, Time, Timestamp};
 use scenarios::{Scenario, Setting};
 use sim::{WORLD_EPOCH, World};
 
 use self::drive::Workload;
+use self::forks::Forks;
 pub use self::judge::quoted;
 use self::monitor::{Monitor, Observations};
+use crate::fork::Branch;
+use crate::results::branch::BranchResults;
 use crate::results::{Finished, bounds};
 use crate::view::ClusterView;
 use crate::workload::clients::Readers;
@@ -57,7 +61,12 @@ pub struct Options {
 
 /// Runs a scenario with one seed, on a thread of its own.
 pub fn run(scenario: &Scenario, seed: u64, options: &Options) -> Finished {
-    simulate(scenario, seed, options, Clients::Simulated, async |simulation| {
+    run_branch(scenario, seed, options, &Branch::default())
+}
+
+/// The same with forks. Check [`BranchResults::errors`] for those that could not take effect.
+pub fn run_branch(scenario: &Scenario, seed: u64, options: &Options, branch: &Branch) -> Finished {
+    simulate(scenario, seed, options, Clients::Simulated(branch), async |simulation| {
         let cluster = setup::start_cluster(simulation, cluster::plans_of(&simulation.scenario)).await?;
         let mut workload = Workload::start(simulation, cluster);
         workload.run(simulation).await;
@@ -68,9 +77,9 @@ pub fn run(scenario: &Scenario, seed: u64, options: &Options) -> Finished {
 
 /// Which clients use the cluster.
 #[derive(Clone, Copy)]
-pub(crate) enum Clients {
-    /// Only those of the scenario.
-    Simulated,
+pub(crate) enum Clients<'a> {
+    /// Only those of the scenario, so the run can be forked.
+    Simulated(&'a Branch),
     /// External ones too. They write no trace events, and their clocks read `epoch` when the run starts.
     External { epoch: Timestamp },
 }
@@ -81,6 +90,7 @@ pub(crate) struct Simulation {
     pub(crate) scenario: Scenario,
     pub(crate) recorder: Recorder,
     monitor: Monitor,
+    forks: Forks,
     progress: Progress,
 }
 
@@ -98,6 +108,7 @@ struct Progress {
     last_reader: Option<u64>,
     /// What external clients did, if it is known.
     external: Option<History>,
+    branch: BranchResults,
 }
 
 /// Runs `steps` in a new simulation and judges the run. An error from them counts as a failed expectation.
@@ -112,12 +123,22 @@ pub(crate) fn simulate(
     let started = Instant::now();
     let recorder = Recorder::new(claims::claims(scenario));
     let monitor = Monitor::new(scenario, options, clients);
-    let sim_options = sim_options(scenario, seed, options, clients, monitor.clone());
+    let forks = match clients {
+        Clients::Simulated(branch) => Forks::new(branch),
+        Clients::External { .. } => Forks::new(&Branch::default()),
+    };
+    let observers = (forks.clone(), monitor.clone());
+    let observer = Box::new(move |entry: &Entry| {
+        observers.0.observe(entry)?;
+        observers.1.observe(entry)
+    });
+    let sim_options = sim::Options { observer, ..sim_options(scenario, seed, options, clients) };
     let moved = (scenario.clone(), recorder.clone());
     #[allow(clippy::disallowed_methods, reason = "a panic in a process is read from the trace and fails the run")]
     let result = sim::run(sim_options, move |world| {
         let (scenario, recorder) = moved;
-        Simulation { world, scenario, recorder, monitor, progress: Progress::default() }.execute(steps)
+        forks.watch_states(&world);
+        Simulation { world, scenario, recorder, monitor, forks, progress: Progress::default() }.execute(steps)
     });
     let outcome = result.unwrap_or_else(|failure| salvage(failure, Monitor::new(scenario, options, clients)));
     judge::judge(scenario, options, clients, outcome, recorder.into_history(), started.elapsed())
@@ -155,6 +176,7 @@ impl Simulation {
             }
         };
         self.progress.missed.extend(result.err());
+        self.progress.branch = self.forks.finish();
         (self.progress, self.monitor.finish())
     }
 }
@@ -163,19 +185,18 @@ fn time_limit(scenario: &Scenario) -> Duration {
     setup::STARTUP_MAX + old::duration_max(scenario) + scenario.length() + recover::duration_max(scenario) + SLACK
 }
 
-fn sim_options(scenario: &Scenario, seed: u64, options: &Options, clients: Clients, monitor: Monitor) -> sim::Options {
+fn sim_options(scenario: &Scenario, seed: u64, options: &Options, clients: Clients) -> sim::Options {
     sim::Options {
         // Only a backstop: `Simulation::execute` enforces the limit, and can still return its results.
         time_limit: time_limit(scenario) + SLACK,
         planted: options.plant.map_or(Planted::NONE, |bug| Planted::NONE.with(bug)),
         buggify: scenario.cluster.buggify,
         epoch: match clients {
-            Clients::Simulated => WORLD_EPOCH,
+            Clients::Simulated(_) => WORLD_EPOCH,
             Clients::External { epoch } => epoch,
         },
         record: options.record,
         keep_trace: !options.without_trace || bounds::need_trace(&scenario.expect),
-        observer: Box::new(move |entry| monitor.observe(entry)),
         ..sim::Options::new(seed)
     }
 }
@@ -200,7 +221,13 @@ mod tests {
     use super::*;
 
     fn simulate_steps(steps: impl AsyncFnOnce(&mut Simulation) -> Result<(), String> + Send + 'static) -> Finished {
-        simulate(&catalogue()[0].scenario().unwrap(), 1, &Options::default(), Clients::Simulated, steps)
+        simulate(
+            &catalogue()[0].scenario().unwrap(),
+            1,
+            &Options::default(),
+            Clients::Simulated(&Branch::default()),
+            steps,
+        )
     }
 
     #[test]

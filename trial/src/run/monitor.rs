@@ -51,8 +51,8 @@ impl Monitor {
         let runs_program = scenario.changes.iter().any(|change| matches!(change.kind, ChangeKind::RunProgram(_)));
         let observations = Observations {
             invariants: match clients {
-                Clients::Simulated if !runs_program => Watch::new(expectations),
-                Clients::Simulated | Clients::External { .. } => Watch::with_external_clients(expectations),
+                Clients::Simulated(_) if !runs_program => Watch::new(expectations),
+                Clients::Simulated(_) | Clients::External { .. } => Watch::with_external_clients(expectations),
             },
             reached: Reached::default(),
             violation: None,
@@ -116,6 +116,10 @@ impl Monitor {
     /// Announces a fault that is not in the scenario.
     pub(super) fn expect_fault(&self, fault: &Fault) {
         self.0.lock().may_stop_a_node |= may_stop_a_node(fault);
+    }
+
+    pub(super) fn expect_disk_error(&self) {
+        self.0.lock().may_stop_a_node = true;
     }
 
     /// Whether the nodes that must recover have converged.

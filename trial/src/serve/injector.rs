@@ -12,11 +12,11 @@ use scenarios::{PartitionName, Span};
 use sim::World;
 use tokio::sync::oneshot;
 
+use super::Signal;
 use super::access::AccessFault;
 use super::gateway::Link;
 use super::wire::{Armed, Event, Wire};
 use super::words::{self, Action, Interception, Order};
-use super::{Signal, control};
 use crate::run::Simulation;
 use crate::run::drive::Workload;
 use crate::view::ClusterView;
@@ -133,9 +133,7 @@ impl Injector {
             ) if Some(self.copies) < *copy => {
                 Err(format!("the application has only {} copies; raise --copies", self.copies))
             }
-            Action::Cluster { words, lasts } => {
-                control::fault(words, *lasts, &target.simulation.scenario, target.view).map(drop)
-            }
+            Action::Cluster { words, lasts } => cluster_fault(words, *lasts, target).map(drop),
             Action::Access { fault, .. } => match &self.wire.lock().access.users[..] {
                 [] => Err("the cluster has no users; start it with --security-protocol and --user".into()),
                 users if users.iter().any(|user| user == fault.user()) => Ok(()),
@@ -157,7 +155,7 @@ impl Injector {
             Action::End(id) => return self.end(*id, target).await,
             Action::Access { fault, lasts } => self.begin_access(fault, *lasts, &words, target).await?,
             Action::Cluster { words, lasts } => {
-                let fault = control::fault(words, *lasts, &target.simulation.scenario, target.view)?;
+                let fault = cluster_fault(words, *lasts, target)?;
                 target.workload.inject(target.simulation, fault, target.view)?
             }
             Action::Intercept(_) | Action::MoveLeader { .. } | Action::Application(_) => {
@@ -272,4 +270,9 @@ impl Injector {
         });
         moved.await.ok_or_else(|| format!("broker {next} did not become the leader of {name}; heal the cluster first"))
     }
+}
+
+fn cluster_fault(words: &str, lasts: Option<Span>, target: &Target<'_>) -> Result<scenarios::Fault, String> {
+    let others = "; or drop, delay, fail or move, as docs/serve.md shows";
+    crate::faults::words::parse(words, lasts, &target.simulation.scenario, target.view, others)
 }

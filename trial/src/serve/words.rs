@@ -14,6 +14,7 @@ use scenarios::{PartitionName, Selector, Span};
 
 use super::Signal;
 use super::access::AccessFault;
+use crate::faults::words::{split, without_length};
 
 /// How long a process stays down, unless the fault says.
 const DOWN_DEFAULT: Duration = Duration::from_millis(500);
@@ -81,21 +82,6 @@ pub(super) fn parse(words: &str, lasts: Option<Span>) -> Result<Order, String> {
         (words.as_str(), None)
     };
     Ok(Order { action: self::action(action, lasts)?, trigger })
-}
-
-/// Splits at a phrase that is not inside an inline table.
-fn split<'a>(words: &'a str, phrase: &str) -> Option<(&'a str, &'a str)> {
-    let from = words.rfind('}').unwrap_or(0);
-    let at = from + words[from..].find(phrase)?;
-    Some((&words[..at], &words[at + phrase.len()..]))
-}
-
-fn without_length(words: &str) -> (String, Option<Span>) {
-    let found = split(words, " for ").and_then(|(before, rest)| {
-        let (length, after) = rest.split_once(' ').unwrap_or((rest, ""));
-        Some((format!("{before} {after}").trim().to_owned(), Some(length.parse().ok()?)))
-    });
-    found.unwrap_or_else(|| (words.to_owned(), None))
 }
 
 fn interception(words: &str, lasts: Option<Span>) -> Result<Option<Order>, String> {

@@ -73,7 +73,7 @@ impl ConsumerTask {
         identity.ok(&host, keys);
         let mut failed = None;
         while !self.is_done(&host, &consumer, &partitions, failed.as_deref()) {
-            failed = poll(&identity, &host, &mut consumer, POLL_WAIT).await;
+            failed = poll(&self.context, &identity, &host, &mut consumer, POLL_WAIT).await;
             if let Some(looks) = self.plan.looks.filter(|_| looks_at.is_some_and(|at| at <= host.now())) {
                 look(&host, &mut consumer, &partitions).await;
                 looks_at = Some(host.now() + one_of(&host, looks));
@@ -150,6 +150,7 @@ fn unread(
 
 /// One poll, taken down. Says why it failed.
 pub(crate) async fn poll(
+    context: &WorkloadContext,
     identity: &Identity,
     host: &SimHost,
     consumer: &mut client::Consumer<SimHost>,
@@ -159,6 +160,7 @@ pub(crate) async fn poll(
     identity.invoke(host, asked.clone());
     match consumer.poll(wait_max).await {
         Ok(batches) => {
+            context.written.compare(host, &batches);
             identity.ok(host, Action::Poll(vec![polled(&batches)]));
             None
         }

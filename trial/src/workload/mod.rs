@@ -15,6 +15,7 @@ pub(crate) mod pipeline;
 pub(crate) mod producer;
 pub(crate) mod security;
 pub(crate) mod tasks;
+pub(crate) mod written;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -42,6 +43,7 @@ pub(crate) struct WorkloadContext {
     pub(crate) probes: Arc<AtomicI64>,
     /// Topics that take only records with keys, sooner or later.
     pub(crate) compacted: Arc<BTreeSet<String>>,
+    pub(crate) written: written::Written,
 }
 
 impl WorkloadContext {

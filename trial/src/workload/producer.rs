@@ -11,7 +11,7 @@ use bytes::Bytes;
 use client::{Compression, Message, ProducerConfig, RecordHeader, SendError, partition_of_key};
 use evidence::{Action, Key, MicroOperation};
 use futures_util::future::join_all;
-use host::Host;
+use host::{Host, buggify};
 use model::Time;
 use scenarios::{Acks, Codec};
 use sim::{SimHost, Stream};
@@ -32,6 +32,9 @@ const PIPELINE_GAP: Duration = Duration::from_micros(50);
 /// One record in so many is large, unless its scenario says otherwise: it spans sectors of a disk, and segments of a network.
 const LARGE_ODDS: u64 = 10;
 const LARGE_BYTES_MAX: u64 = 4_000;
+
+/// How far the timestamp of a record may be behind its producer's clock, so that those of a batch are out of order.
+const TIMESTAMP_AGE_MS_MAX: u64 = 200;
 
 /// The header that tells the number of a record without a value.
 pub(super) const NUMBER: &str = "number";
@@ -84,7 +87,7 @@ impl ProducerTask {
         while due < self.to {
             sleep_until(&host, due).await;
             let count = if self.stream.below(BURST_ODDS) == 0 { self.stream.between(2..BURST_MAX + 1) } else { 1 };
-            let records: Vec<Chosen> = (0..count).map(|_| self.choose()).collect();
+            let records: Vec<Chosen> = (0..count).map(|_| self.choose(&host)).collect();
             let asked = records.iter().map(|record| MicroOperation::send(&record.key, record.value)).collect();
             identity.invoke(&host, Action::Send(asked));
             let mut answers = Vec::new();
@@ -134,7 +137,7 @@ impl ProducerTask {
     }
 
     /// The next record: its value, its key if there are keys, its partition.
-    fn choose(&mut self) -> Chosen {
+    fn choose(&mut self, host: &SimHost) -> Chosen {
         let count = self.counter.fetch_add(1, Ordering::Relaxed);
         let value = i64::from(self.number) * VALUES_MAX + i64::try_from(count).unwrap_or(i64::MAX);
         let partitions = self.context.partitions(&self.plan.topic).max(1);
@@ -164,6 +167,17 @@ impl ProducerTask {
             }
             (None, None) => i32::try_from(count % partitions as u64).unwrap_or(0),
         };
+        let mut timestamp = host.wall_clock();
+        if buggify!(*host, "a record had an earlier timestamp and unusual headers", 0.3) {
+            timestamp.0 -= (host.entropy() % TIMESTAMP_AGE_MS_MAX) as i64;
+            let header = |key: &'static str, value: Option<&'static str>| RecordHeader {
+                key: key.into(),
+                value: value.map(Bytes::from),
+            };
+            message.headers.extend([header("twice", None), header("", Some("")), header("twice", Some("again"))]);
+        }
+        message.timestamp = Some(timestamp);
+        self.context.written.note(&self.plan.topic, value, &message);
         Chosen { key: Key::new(&self.plan.topic, partition), partition, message, value }
     }
 }

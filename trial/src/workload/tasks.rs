@@ -225,7 +225,7 @@ pub(crate) async fn read_all(host: SimHost, context: WorkloadContext) -> ReadAll
     consumer.assign(partitions.iter().map(|partition| (partition.clone(), Position::Earliest)));
     identity.ok(&host, keys);
     while !has_read(&consumer, &partitions, &ends) {
-        poll(&identity, &host, &mut consumer, Duration::from_secs(1)).await;
+        poll(&context, &identity, &host, &mut consumer, Duration::from_secs(1)).await;
     }
     ReadAll { process: identity.process(), ends }
 }

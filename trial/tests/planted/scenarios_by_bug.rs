@@ -71,6 +71,10 @@ const CLEANED: &str = "compaction acts in time";
 const NO_ORDER: &str = "acknowledged records are never deleted without an order";
 const REUSES: &str = "a restored cluster reuses no leader epoch or producer id";
 const STUCK: &str = "is not done 120 s after the faults ended";
+const UNALTERED: &str = "keys, headers and timestamps are read as written";
+const MARGIN: &str = "a reassignment completes with its replicas in sync";
+const DIVERGES: &str = "a consumer is told when its log diverges";
+const FATAL: &str = "a fatal error has a cause";
 const PANICKED: &str = "panicked";
 const NOT_REFUSED: &str = "and was not refused";
 const LIFTED: &str = "a lifted throttle holds nobody back";
@@ -259,4 +263,9 @@ tales! {
     acl_deletion_answered_only: told(Bug::AclDeletionAnsweredOnly, "acls-change-while-brokers-restart", 5, &[CONFIRMED]),
     removed_quota_throttles: told(Bug::RemovedQuotaThrottles, "quotas-are-set-and-removed", 5, &[QUOTAS]),
     throttle_only_reported: told(Bug::ThrottleOnlyReported, "quotas-are-set-and-removed", 5, &[QUOTAS]),
+    sequence_wrap_refused: told(Bug::SequenceWrapRefused, "numbers-run-out", 2, &[FATAL]),
+    compaction_shifts_timestamps: told(Bug::CompactionShiftsTimestamps, "tombstones-wait-for-their-readers", 2, &[UNALTERED]),
+    recompression_stamps_time: told(Bug::RecompressionStampsTime, "batches-are-compressed-otherwise", 1, &[UNALTERED]),
+    move_completes_early: told(Bug::MoveCompletesEarly, "topic-moves-under-load", 1, &[MARGIN]),
+    divergence_not_reported: told(Bug::DivergenceNotReported, "reader-sleeps-through-an-unclean-election", 2, &[DIVERGES]),
 }

@@ -284,7 +284,7 @@ impl<H: Host> Consumer<H> {
         let aborted = aborted.into_iter().map(|one| (Offset(one.first_offset), one.producer_id.0)).collect();
         let walked = walk(data.records.unwrap_or_default(), position, Aborted::new(aborted), &mut records);
         self.backoff.reset();
-        let Walked { next, last_epoch, record_count, has_holes } = match walked {
+        let Walked { next, first_epoch, last_epoch, record_count, has_holes } = match walked {
             Ok(walked) => walked,
             Err(error) => {
                 self.hold_off(&partition);
@@ -301,6 +301,13 @@ impl<H: Host> Consumer<H> {
             });
         }
         if let Some(assigned) = self.assigned.get_mut(&partition) {
+            let last = assigned.last_epoch;
+            if let Some(epoch) = first_epoch.filter(|epoch| LeaderEpoch(0) <= last && last < *epoch)
+                && let Some(leader) = self.cluster.leader(&partition)
+            {
+                let partition = PartitionId { topic: leader.topic, index: partition.partition };
+                self.host.witness(Event::ConsumerCrossedEpochs { partition, position, last_epoch: last, epoch });
+            }
             assigned.position = Position::Offset(next);
             assigned.last_epoch = last_epoch.unwrap_or(assigned.last_epoch);
         }
@@ -386,6 +393,7 @@ fn request(
 struct Walked {
     /// Where to go on.
     next: Offset,
+    first_epoch: Option<LeaderEpoch>,
     /// Of the last batch.
     last_epoch: Option<LeaderEpoch>,
     /// In all of them, those below the position too.
@@ -428,7 +436,7 @@ fn walk(
     mut aborted: Aborted,
     records: &mut Vec<StoredRecord>,
 ) -> Result<Walked, DecodeError> {
-    let mut walked = Walked { next: position, last_epoch: None, record_count: 0, has_holes: false };
+    let mut walked = Walked { next: position, first_epoch: None, last_epoch: None, record_count: 0, has_holes: false };
     let mut first = true;
     while !bytes.is_empty() {
         let header = match BatchHeader::verify(&bytes) {
@@ -452,6 +460,7 @@ fn walk(
             let below = records[start..].iter().take_while(|record| record.offset < next).count();
             records.drain(start..start + below);
         }
+        walked.first_epoch.get_or_insert(header.leader_epoch);
         (walked.next, walked.last_epoch) = (header.end_offset(), Some(header.leader_epoch));
     }
     Ok(walked)

@@ -70,7 +70,7 @@ fn check(draft: &Draft, target: &[BrokerId]) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// The partition with these replicas from now on; the move is over at once if everybody who comes is in sync.
+/// The partition with these replicas from now on; the reassignment completes at once if it has nothing to wait for.
 pub(super) fn moved(
     draft: &Draft,
     id: PartitionId,
@@ -89,16 +89,18 @@ pub(super) fn moved(
     Ok(difference(draft, id, partition, next))
 }
 
-/// The partition after its move, if everybody who comes is in sync and somebody who stays is.
+/// The partition after its reassignment, once the new replicas are in sync. If the replication factor falls, those that stay must be
+/// in sync too, or the complete copies might be the ones that are removed (KAFKA-19975).
 pub(super) fn completed(draft: &Draft, partition: &Partition) -> Option<Partition> {
-    if !partition.is_moving()
-        || draft.planted.has(Bug::MoveNeverEnds)
-        || partition.adding.iter().any(|id| !partition.in_sync.contains(id))
-    {
+    if !partition.is_moving() || draft.planted.has(Bug::MoveNeverEnds) {
         return None;
     }
     let replicas = without(&partition.replicas, &partition.removing);
     let in_sync = without(&partition.in_sync, &partition.removing);
+    let awaited = if partition.adding.len() < partition.removing.len() { &replicas } else { &partition.adding };
+    if awaited.iter().any(|id| !in_sync.contains(id)) && !draft.planted.has(Bug::MoveCompletesEarly) {
+        return None;
+    }
     // One of them must be there, or the partition would be led by nobody.
     if !in_sync.iter().any(|&id| draft.image.is_online(partition, id)) {
         return None;

@@ -116,6 +116,21 @@ impl Consumers {
             && self.members.iter().all(|(id, here)| told.members.get(id).is_some_and(|there| kept(here) == kept(there)))
     }
 
+    pub(super) fn fields(&self, add: &mut impl FnMut(String, String)) {
+        add("epoch".into(), self.epoch.to_string());
+        add("assignment epoch".into(), self.target_epoch.to_string());
+        add("hash of its topics".into(), format!("{:016x}", self.topics_hash));
+        for (id, Member { said, target, current, .. }) in &self.members {
+            let [target, assigned, revoking] =
+                [target, &current.assigned, &current.revoking].map(super::fields::partitions);
+            let value = format!(
+                "{}, epoch {}, {:?}, subscribed to {:?}, assigned {assigned}, revoking {revoking}, target {target}",
+                said.client_id, current.epoch, current.progress, said.topics
+            );
+            add(format!("member {id}"), value);
+        }
+    }
+
     pub(super) fn begin_sessions(&mut self, now: Time, session_timeout: Duration) {
         for member in self.members.values_mut() {
             member.expires_at = now + member.session_timeout(session_timeout);

@@ -20,6 +20,7 @@ mod assignors;
 mod classic;
 mod consumer;
 mod describe;
+mod fields;
 mod offsets;
 mod record;
 mod sizes;

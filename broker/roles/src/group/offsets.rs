@@ -33,7 +33,7 @@ impl Offsets {
         }
     }
 
-    fn each(&self) -> impl Iterator<Item = (&Name, i32, &Committed)> {
+    pub(super) fn each(&self) -> impl Iterator<Item = (&Name, i32, &Committed)> {
         self.0.iter().flat_map(|(topic, own)| own.iter().map(move |(partition, known)| (topic, *partition, known)))
     }
 

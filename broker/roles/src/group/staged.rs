@@ -37,6 +37,15 @@ impl Staged {
         self.0.remove(&(topic.clone(), partition));
     }
 
+    pub(super) fn fields(&self, add: &mut impl FnMut(String, String)) {
+        for ((topic, partition), all) in &self.0 {
+            for Pending { producer, committed } in all {
+                let value = committed.as_ref().map_or("superseded".into(), super::fields::offset);
+                add(format!("pending offset of {topic}/{partition} from producer {producer}"), value);
+            }
+        }
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

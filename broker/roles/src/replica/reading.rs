@@ -19,9 +19,12 @@ impl LogView<'_> {
 impl ConsumerFetch {
     /// Checks that the log has what the consumer has read, which an unclean election may have replaced (KIP-320).
     /// `last_epoch_end` is where the consumer's last epoch ends in the log.
-    fn compare(&self, last_epoch_end: (LeaderEpoch, Offset)) -> Result<(), Refusal> {
+    fn compare(&self, last_epoch_end: (LeaderEpoch, Offset), planted: model::Planted) -> Result<(), Refusal> {
         let (epoch, end) = last_epoch_end;
-        if LeaderEpoch(0) <= self.last_epoch && (epoch < self.last_epoch || end < self.offset) {
+        if LeaderEpoch(0) <= self.last_epoch
+            && (epoch < self.last_epoch || end < self.offset)
+            && !planted.has(Bug::DivergenceNotReported)
+        {
             model::reached!("a consumer had read what its log holds no more");
             return Err(Refusal::Diverging { epoch, end });
         }
@@ -39,7 +42,7 @@ impl Replica {
         if fetch.offset < log.start || self.leader_epoch < fetch.last_epoch {
             return Err(Refusal::OffsetOutOfRange);
         }
-        last_epoch_end.map_or(Ok(()), |end| fetch.compare(end))?;
+        last_epoch_end.map_or(Ok(()), |end| fetch.compare(end, self.planted))?;
         if log.end < fetch.offset {
             return Err(Refusal::OffsetOutOfRange);
         }
@@ -79,7 +82,7 @@ impl Replica {
             return Err(Refusal::OffsetNotAvailable);
         }
         // A follower that is behind has not parted: only what it knows to be committed can tell.
-        fetch.compare(log.end_of(fetch.last_epoch))?;
+        fetch.compare(log.end_of(fetch.last_epoch), self.planted)?;
         Ok(committed)
     }
 

@@ -17,6 +17,7 @@
 
 mod ask;
 mod end;
+mod fields;
 mod gaps;
 mod init;
 mod record;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use config::Config;
 use host::Host;
-use model::{BatchHeader, Event, LeaderEpoch, Marker, Planted, ProducerId, Time, Timestamp};
+use model::{BatchHeader, Event, LeaderEpoch, Marker, Planted, ProducerId, StateField, StateFields, Time, Timestamp};
 use protocol::records::Record;
 use roles::controller::Image;
 use roles::group::Name;
@@ -97,6 +97,14 @@ pub(crate) trait Role: Send + Sized + 'static {
 
     /// True if this state equals that of `replayed`, which was built from the log alone.
     fn matches_replay(&self, replayed: &Self) -> bool;
+
+    /// The state as text.
+    fn fields(&self) -> StateFields;
+
+    /// Whether a replay of the log must give this field the value that it has now.
+    fn is_logged(&self, _field: &StateField) -> bool {
+        true
+    }
 
     /// The replay is complete.
     fn begin(&mut self, moment: Moment<'_>, out: &mut Vec<Decision<Self>>);

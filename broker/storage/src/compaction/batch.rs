@@ -72,7 +72,7 @@ pub(super) fn compact(header: &BatchHeader, batch: &[u8], rules: &Rules<'_>) -> 
     }
     let horizon = needs_horizon.then(|| rules.horizon());
     let offsets = kept.iter().map(|record| header.base_offset.plus(record.offset_delta)).collect();
-    Ok(Compacted::Rewritten { bytes: encode(header, &kept, horizon), kept: offsets })
+    Ok(Compacted::Rewritten { bytes: encode(header, &kept, horizon, rules.planted), kept: offsets })
 }
 
 /// The keys of a batch's records, with their offsets.
@@ -100,14 +100,14 @@ fn all_records<'a>(header: &BatchHeader, plain: &'a [u8]) -> Result<Vec<RawRecor
     Ok(all)
 }
 
-fn encode(header: &BatchHeader, kept: &[&RawRecord<'_>], horizon: Option<Timestamp>) -> Vec<u8> {
+fn encode(header: &BatchHeader, kept: &[&RawRecord<'_>], horizon: Option<Timestamp>, planted: Planted) -> Vec<u8> {
     let base_timestamp = horizon.unwrap_or(header.base_timestamp);
     let mut plain = Vec::new();
     let mut latest = i64::MIN;
     for record in kept {
         let timestamp = header.base_timestamp.0.wrapping_add(record.timestamp_delta);
         latest = latest.max(timestamp);
-        match horizon {
+        match horizon.filter(|_| !planted.has(Bug::CompactionShiftsTimestamps)) {
             Some(horizon) => record.put_at(timestamp.wrapping_sub(horizon.0), &mut plain),
             None => plain.extend(record.bytes),
         }

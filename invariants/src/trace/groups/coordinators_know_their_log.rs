@@ -10,6 +10,8 @@ use crate::trace::{Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct CoordinatorsKnowTheirLog {
+    /// What the comparison that is about to be reported has found.
+    difference: Option<String>,
     judged: u64,
 }
 
@@ -19,14 +21,18 @@ impl Invariant for CoordinatorsKnowTheirLog {
     }
 
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
+        if let What::Witnessed(Event::StateDiffers { difference, .. }) = &entry.what {
+            self.difference = Some(format!(" ({difference})"));
+        }
         let What::Witnessed(Event::DecisionsCompared { partition, are_equal }) = entry.what else { return Ok(()) };
+        let difference = self.difference.take().unwrap_or_default();
         self.judged += 1;
         let is_hurt = before.replica(partition, node).is_some_and(|replica| replica.is_hurt);
         if are_equal || is_hurt {
             return Ok(());
         }
         Err(format!(
-            "{partition}: the groups or offsets in the coordinator on {} differ from its log",
+            "{partition}: the state of the coordinator on {} differs from its log{difference}",
             before.name(node)
         ))
     }

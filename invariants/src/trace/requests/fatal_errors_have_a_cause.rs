@@ -7,7 +7,7 @@
 //!                                          its transaction timed out, unless it tries to abort and continue
 //!                                          an EndTxn of its own came late, with transaction version 1
 //!   an idempotent producer is unknown      a replica has lost the start of its log
-//!   both, or a gap in sequence numbers     committed data or a topic was lost
+//!   both, or a gap in sequence numbers     committed data or a topic was lost, or a disk was damaged before
 //!   a client is excluded                   the configuration, or another member; not examined
 //!   an error that it does not expect       none
 //! ```
@@ -105,6 +105,9 @@ impl Invariant for FatalErrorsHaveACause {
             Event::ClientFailed { ref request, ref error, kind } => {
                 self.judged += 1;
                 let Some(why) = self.missing_cause(kind) else { return Ok(()) };
+                if self.may_have_lost_data && kind != FatalError::Unexpected {
+                    return Ok(());
+                }
                 let (name, at) = (before.name(node), entry.time.0 as f64 / 1e9);
                 let first = if kind == FatalError::Unexpected { &mut self.unexpected } else { &mut self.suspect };
                 first.get_or_insert(format!(
@@ -120,7 +123,7 @@ impl Invariant for FatalErrorsHaveACause {
         let is_lost = |id: model::PartitionId| {
             world.is_removed(id.topic) || world.partition(id).is_some_and(|state| state.has_given_up())
         };
-        let has_lost_data = self.may_have_lost_data || world.partitions().any(is_lost);
+        let has_lost_data = world.partitions().any(is_lost);
         let suspect = self.suspect.as_ref().filter(|_| !has_lost_data);
         self.unexpected.as_ref().or(suspect).cloned().map_or(Ok(()), Err)
     }

@@ -26,8 +26,8 @@ pub(crate) struct DisksHoldWhatLogsSay {
     forgotten: BTreeSet<(PartitionId, NodeId, ProducerId)>,
     /// Logs that the world hurt ever.
     were_hurt: BTreeSet<(PartitionId, NodeId)>,
-    /// Whoever lost its power ever.
-    went_dark: BTreeSet<NodeId>,
+    /// Nodes whose batches may have other boundaries than they reported: a power loss can undo a compaction, and a crash can hide one.
+    with_other_boundaries: BTreeSet<NodeId>,
     stored: BTreeMap<PartitionId, Vec<Stored>>,
     judged: u64,
 }
@@ -53,8 +53,8 @@ impl DisksHoldWhatLogsSay {
     fn differs(&self, stored: &Batch, node: NodeId, replica: &Replica) -> Option<Batch> {
         let witnessed = replica.log.holding(stored.base)?;
         let borders = |batch: &Batch| (batch.base, batch.end);
-        let is_same =
-            witnessed.agrees_with(stored) && (borders(witnessed) == borders(stored) || self.went_dark.contains(&node));
+        let is_same = witnessed.agrees_with(stored)
+            && (borders(witnessed) == borders(stored) || self.with_other_boundaries.contains(&node));
         (!is_same).then_some(*witnessed)
     }
 
@@ -107,11 +107,14 @@ impl Invariant for DisksHoldWhatLogsSay {
             }
             What::Witnessed(Event::Recovered { partition, .. }) => {
                 self.given_up.remove(&(*partition, node));
+                if before.replica(*partition, node).is_some_and(Replica::is_compacting) {
+                    self.with_other_boundaries.insert(node);
+                }
             }
             What::Witnessed(Event::ProducerForgotten { partition, producer }) => {
                 self.forgotten.insert((*partition, node, *producer));
             }
-            What::PowerLost => _ = self.went_dark.insert(node),
+            What::PowerLost => _ = self.with_other_boundaries.insert(node),
             What::DiskHurt { file, .. } => {
                 self.were_hurt.extend(before.partition_of(file).map(|partition| (partition, node)));
             }

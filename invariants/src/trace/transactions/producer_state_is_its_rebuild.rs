@@ -16,7 +16,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use evidence::{Entry, Harm, OperatorStep, What};
-use model::{Event, Marker, Offset, PartitionId, Producer, ProducerId, ProducerStamp, Producers, Timestamp};
+use model::{
+    Event, Marker, Offset, PartitionId, Producer, ProducerId, ProducerStamp, ProducerSummary, Producers, Timestamp,
+};
 
 use crate::trace::{Frequent, Invariant, NodeId, World};
 
@@ -30,6 +32,8 @@ pub(crate) struct ProducerStateIsItsRebuild {
     questions: BTreeMap<(PartitionId, NodeId, u64), (i32, i32)>,
     /// The logs on each node's disk when the operator last saved it.
     saved: BTreeMap<(PartitionId, NodeId), Log>,
+    /// The producers behind the digest that is about to be reported.
+    listed: Option<Vec<ProducerSummary>>,
     judged: u64,
 }
 
@@ -173,6 +177,22 @@ fn is_faded(world: &World, partition: PartitionId, node: NodeId, base: Offset) -
     has_given_up && batch.is_some_and(|batch| batch.is_compacted())
 }
 
+/// Describes the first producer whose state in memory is not that of the log.
+fn difference(in_memory: &[ProducerSummary], in_log: &Producers) -> Option<String> {
+    let in_log = ProducerSummary::all(in_log);
+    let find = |all: &[ProducerSummary], id| all.iter().find(|producer| producer.id == id).copied();
+    let mut ids = in_memory.iter().chain(&in_log).map(|producer| producer.id);
+    let id = ids.find(|&id| find(in_memory, id) != find(&in_log, id))?;
+    let [in_memory, in_log] = [in_memory, &in_log].map(|all| match find(all, id) {
+        None => "no state".to_owned(),
+        Some(ProducerSummary { epoch, last: None, .. }) => format!("epoch {epoch} and no batch"),
+        Some(ProducerSummary { epoch, last: Some((sequence, offset)), batches, .. }) => {
+            format!("epoch {epoch} and {batches} batches up to sequence {sequence} at offset {offset}")
+        }
+    });
+    Some(format!(": producer {id} has {in_memory} in memory, and {in_log} in the log"))
+}
+
 /// True if `earlier` is less than half the circle of sequences before `later`.
 fn comes_before(earlier: i32, later: i32) -> bool {
     let distance = later.wrapping_sub(earlier) & i32::MAX;
@@ -285,7 +305,9 @@ impl Invariant for ProducerStateIsItsRebuild {
                     log.begins_at(to);
                 }
             }
+            Event::ProducersListed { ref producers, .. } => self.listed = Some(producers.clone()),
             Event::ProducersKnown { partition, start, end, digest } => {
+                let listed = self.listed.take();
                 let is_hurt = before.replica(partition, node).is_some_and(|replica| replica.is_hurt);
                 let Some(rebuilt) = self.log(partition, node).rebuild(start).filter(|_| !is_hurt) else {
                     return Ok(());
@@ -293,8 +315,9 @@ impl Invariant for ProducerStateIsItsRebuild {
                 self.judged += 1;
                 if rebuilt.digest() != digest {
                     let name = before.name(node);
+                    let difference = listed.and_then(|listed| difference(&listed, &rebuilt)).unwrap_or_default();
                     return Err(format!(
-                        "{partition}: the producer state of {name} differs from its log (offsets {start}..{end})"
+                        "{partition}: the producer state of {name} differs from its log (offsets {start}..{end}){difference}"
                     ));
                 }
             }

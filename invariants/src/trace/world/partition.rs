@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use model::{BrokerId, LeaderEpoch, Offset, PartitionEpoch, Time};
 use rangemap::RangeSet;
 
-use super::super::shadow::Shadow;
+use super::super::shadow::{Batch, Shadow};
 use super::NodeId;
 
 /// What all nodes together know of one partition.
@@ -76,6 +76,15 @@ pub(super) fn add(set: &mut RangeSet<Offset>, from: Offset, to: Offset) {
 }
 
 impl Partition {
+    /// Of the records of `batch`, a replica has only those at `kept`.
+    pub(super) fn note_compacted(&mut self, batch: Batch, kept: Vec<Offset>) {
+        let mut from = batch.base;
+        for to in kept.into_iter().chain([batch.end]) {
+            add(&mut self.gone, from, to);
+            from = to.plus(1);
+        }
+    }
+
     /// What leaders before `epoch` committed: the least that the leader of `epoch` must have. One that learns late of its
     /// election need not have what later epochs wrote.
     pub(crate) fn committed_before(&self, epoch: LeaderEpoch) -> Offset {

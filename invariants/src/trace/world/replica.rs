@@ -52,6 +52,11 @@ pub(crate) struct Replica {
 }
 
 impl Replica {
+    /// Whether it has written a compacted file that it has not reported as swapped in.
+    pub(crate) fn is_compacting(&self) -> bool {
+        !self.compacting.is_empty()
+    }
+
     /// What lies below is nobody's to read any more.
     pub(super) fn begins_at(&mut self, start: Offset) {
         self.start = start;

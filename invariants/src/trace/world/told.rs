@@ -122,7 +122,6 @@ impl World {
             replica.leads_no_more();
             replica.following = None;
             replica.high_watermark = Offset::ZERO;
-            replica.compacting.clear();
         }
     }
 
@@ -309,12 +308,7 @@ impl World {
                         continue;
                     }
                     replica.log.compact(batch);
-                    // Between one that is left and the next, all are gone.
-                    let mut from = batch.base;
-                    for to in kept.into_iter().chain([batch.end]) {
-                        add(&mut state.gone, from, to);
-                        from = to.plus(1);
-                    }
+                    state.note_compacted(batch, kept);
                 }
             }
             Event::LogDirectoryFailed { ref replicas, .. } => {
@@ -350,6 +344,8 @@ impl World {
             | Event::DecisionsCompared { .. }
             | Event::ProducerAppended { .. }
             | Event::ProducersKnown { .. }
+            | Event::ProducersListed { .. }
+            | Event::StateDiffers { .. }
             | Event::TransactionsKnown { .. }
             | Event::TransactionDecided { .. }
             | Event::ProducerFenced { .. }
@@ -360,6 +356,8 @@ impl World {
             | Event::BatchSent { .. }
             | Event::BatchRecompressed { .. }
             | Event::CompactedRead { .. }
+            | Event::ConsumerCrossedEpochs { .. }
+            | Event::RecordsCompared { .. }
             | Event::Burden { .. }
             | Event::MemoryUsed { .. }
             | Event::SecurityChanged { .. }
@@ -412,6 +410,9 @@ impl World {
     }
 
     fn recovered(&mut self, entry: &Entry, node: NodeId, partition: PartitionId, log_end: Offset) {
+        // A process can end after it has swapped in a compacted file, and before it has reported that.
+        let (state, replica) = self.known_mut(partition).both_mut(node);
+        replica.compacting.drain(..).for_each(|(batch, kept)| state.note_compacted(batch, kept));
         let replica = self.replica_mut(partition, node);
         let from = replica.end;
         let uncertain_from = replica.lost_power.then(|| replica.cut_unsafely.take()).flatten();

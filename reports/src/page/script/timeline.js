@@ -14,12 +14,16 @@ class Timeline {
     this.moment = moment;
     this.link = link;
     this.partition = 0;
+    [this.from, this.to] = run.focus;
+    this.zoom = make("button", { type: "button", class: "zoom" });
+    this.zoom.hidden = this.isWhole();
+    this.zoom.addEventListener("click", () => this.showInterval(this.isWhole() ? run.focus : [0, run.end]));
     this.picture = make("div", { class: "picture" });
     this.slider = /** @type {HTMLInputElement} */ (
-      make("input", { type: "range", min: 0, max: run.end, step: 1000, "aria-label": "Time in the run", class: "slider" })
+      make("input", { type: "range", min: this.from, max: this.to, step: "any", "aria-label": "Time in the run", class: "slider" })
     );
-    home.append(this.picture, this.slider);
-    this.slider.addEventListener("input", () => moment.goTo(Number(this.slider.value)));
+    home.append(this.picture, this.slider, this.zoom);
+    this.slider.addEventListener("input", () => moment.goTo(Math.round(Number(this.slider.value))));
     this.slider.addEventListener("keydown", (event) => this.key(event));
     this.picture.addEventListener("pointerdown", (event) => this.point(event));
     new ResizeObserver(() => this.draw()).observe(this.picture);
@@ -29,6 +33,18 @@ class Timeline {
   /** @param {number} partition */
   show(partition) {
     this.partition = partition;
+    this.draw();
+  }
+
+  isWhole() {
+    return this.from === 0 && this.to === this.run.end;
+  }
+
+  /** @param {number[]} interval */
+  showInterval([from, to]) {
+    [this.from, this.to] = [from, to];
+    [this.slider.min, this.slider.max] = [String(from), String(to)];
+    if (this.moment.time < from || to < this.moment.time) this.moment.goTo(to);
     this.draw();
   }
 
@@ -50,8 +66,8 @@ class Timeline {
   point(event) {
     if (event.target instanceof Element && event.target.closest("a")) return;
     const x = event.clientX - this.picture.getBoundingClientRect().left;
-    const time = ((x - LEFT) / (this.width() - LEFT - RIGHT)) * this.run.end;
-    this.moment.goTo(Math.min(this.run.end, Math.max(0, Math.round(time))));
+    const time = this.from + ((x - LEFT) / (this.width() - LEFT - RIGHT)) * (this.to - this.from);
+    this.moment.goTo(Math.min(this.to, Math.max(this.from, Math.round(time))));
   }
 
   width() {
@@ -60,10 +76,12 @@ class Timeline {
 
   /** @param {number} time */
   x(time) {
-    return LEFT + (time / this.run.end) * (this.width() - LEFT - RIGHT);
+    const share = (time - this.from) / Math.max(1, this.to - this.from);
+    return LEFT + Math.min(1, Math.max(0, share)) * (this.width() - LEFT - RIGHT);
   }
 
   draw() {
+    this.zoom.textContent = this.isWhole() ? "Show the failure" : "Show the whole run";
     const rows = [this.marks(), ...this.faults(), ...this.nodes()];
     const height = rows.length * ROW + 22;
     const picture = draw("svg", { width: this.width(), height, role: "group", "aria-label": "Timeline" });
@@ -80,6 +98,8 @@ class Timeline {
 
   now() {
     const { time, event } = this.moment;
+    // A link or a step can lead to an event outside the interval.
+    if (event?.trace === this.trace && (time < this.from || this.to < time)) return this.showInterval([0, this.run.end]);
     this.line?.setAttribute("x1", String(this.x(time)));
     this.line?.setAttribute("x2", String(this.x(time)));
     this.slider.value = String(time);
@@ -89,13 +109,13 @@ class Timeline {
 
   /** @param {number} height */
   axis(height) {
-    const all = this.run.end / 1e6;
+    const all = (this.to - this.from) / 1e6;
     const room = Math.max(3, (this.width() - LEFT) / 70);
-    const step = [0.01, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1800, 3600].find((one) => all / one <= room) ?? all;
+    const step = [0.001, 0.002, 0.005, 0.01, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1800, 3600].find((one) => all / one <= room) ?? all;
     const axis = draw("g", { class: "axis", "aria-hidden": "true" });
-    for (let at = 0; at <= all; at += step) {
+    for (let at = Math.ceil(this.from / 1e6 / step) * step; at <= this.to / 1e6; at += step) {
       const x = this.x(at * 1e6);
-      const text = at < 120 ? `${Number(at.toFixed(2))} s` : `${Number((at / 60).toFixed(1))} min`;
+      const text = at < 120 ? `${Number(at.toFixed(3))} s` : `${Number((at / 60).toFixed(1))} min`;
       axis.append(draw("line", { x1: x, x2: x, y1: 0, y2: height }), draw("text", { x, y: height + 14 }, text));
     }
     return axis;
@@ -112,6 +132,7 @@ class Timeline {
     const taken = [];
     for (const mark of this.run.marks) {
       if (mark.partition !== null && mark.partition !== this.partition) continue;
+      if (mark.time < this.from || this.to < mark.time) continue;
       const kind = /** @type {keyof typeof MARKS} */ (mark.kind);
       const x = this.x(mark.time);
       // Elections that cannot be told apart are one mark; what went wrong always has its own.
@@ -128,6 +149,7 @@ class Timeline {
     /** @type {{to: number, row: Element}[]} */
     const rows = [];
     for (const fault of this.run.faults) {
+      if (fault.to < this.from || this.to < fault.from) continue;
       let free = rows.find((row) => row.to <= fault.from);
       if (!free) {
         free = { to: 0, row: this.row(rows.length === 0 ? "faults" : "") };
@@ -181,6 +203,7 @@ class Timeline {
 
   /** @param {Element} row @param {Stretch} stretch @param {string} kind @param {string} label */
   bar(row, { from, to, event }, kind, label) {
+    if (to < this.from || this.to < from) return;
     const x = this.x(from);
     // What is too short to be seen is still there to be found.
     const width = Math.max(1.5, this.x(to) - x);

@@ -25,11 +25,7 @@ impl State {
             self.each_pipe(Some(to), Some(from), |state, slot, side| {
                 state.charge(Kind::Severed, from, state.serial(slot), severance as u64);
                 match severance {
-                    Severance::Reset => {
-                        model::reached!("a connection was reset by the network");
-                        state.cut(slot, side);
-                        state.cut(slot, 1 - side);
-                    }
+                    Severance::Reset => state.reset_connection(slot, side),
                     Severance::Forgotten => {
                         model::reached!("a connection was forgotten at one end");
                         let now = state.clock.now();
@@ -39,6 +35,13 @@ impl State {
                 }
             });
         }
+    }
+
+    /// Resets both ends, `side` first.
+    pub(in crate::network) fn reset_connection(&mut self, slot: usize, side: Side) {
+        model::reached!("a connection was reset by the network");
+        self.cut(slot, side);
+        self.cut(slot, 1 - side);
     }
 
     fn serial(&self, slot: usize) -> u64 {

@@ -8,11 +8,20 @@
 //!             fresh one in the place of its own
 //! ```
 //! New is a point in the code that no run had passed, or not so often; and two rare ones in the same run.
+//!
+//! Every other run is a scenario of the catalogue until all have run, because they reach situations that the generator does not. Such a
+//! scenario is changed only by its seed: it may use settings under which the faults of a random one could legally lose records.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
-use scenarios::{Profile, Scenario, random};
+use scenarios::{Profile, Scenario, catalogue, random};
 use sim::{Stream, Streams};
+
+use super::without_expectations;
+
+/// A longer scenario of the catalogue takes as long as many random ones, and is left out.
+const LENGTH_MAX: Duration = Duration::from_secs(90);
 
 /// A point counts as rare if fewer runs than one in so many passed it.
 const RARE: u64 = 10;
@@ -28,6 +37,10 @@ pub(crate) struct GuidedSearch {
     stream: Stream,
     /// Seeds that an earlier fuzz commends.
     first: Vec<u64>,
+    /// The scenarios of the catalogue, and how many of them have been started.
+    catalogue: Vec<Scenario>,
+    catalogue_started: usize,
+    is_catalogues_turn: bool,
     /// The seed of the next fresh scenario.
     fresh: u64,
     kept: Vec<CorpusEntry>,
@@ -49,15 +62,36 @@ struct CorpusEntry {
 impl GuidedSearch {
     /// `first` are seeds that reached something new, in their order; `part` is which of several searches this is.
     pub(crate) fn new(profile: Profile, first: Vec<u64>, part: u64) -> GuidedSearch {
-        let stream = Streams::new(part).stream("guide");
+        let mut stream = Streams::new(part).stream("guide");
         let (kept, points, features) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
-        GuidedSearch { profile, stream, first, fresh: 0, kept, points, features, runs: 0 }
+        let catalogue = catalogue().iter().filter_map(|file| file.scenario().ok());
+        let mut catalogue: Vec<Scenario> =
+            catalogue.filter(|one| one.length() <= LENGTH_MAX).map(without_expectations).collect();
+        stream.shuffle(&mut catalogue);
+        GuidedSearch {
+            profile,
+            stream,
+            first,
+            catalogue,
+            catalogue_started: 0,
+            is_catalogues_turn: true,
+            fresh: 0,
+            kept,
+            points,
+            features,
+            runs: 0,
+        }
     }
 
     /// What to run next, and with which seed.
     pub(crate) fn next(&mut self) -> (Scenario, u64) {
         if let Some(seed) = self.first.pop() {
             return (random(seed, self.profile), seed);
+        }
+        self.is_catalogues_turn = !self.is_catalogues_turn;
+        if let Some(scenario) = self.catalogue.get(self.catalogue_started).filter(|_| self.is_catalogues_turn) {
+            self.catalogue_started += 1;
+            return (scenario.clone(), scenario.seed.unwrap_or(1));
         }
         if self.kept.is_empty() || self.stream.chance(1.0 / 3.0) {
             let fresh = self.generate();
@@ -66,6 +100,9 @@ impl GuidedSearch {
         let best = self.best();
         let (mut scenario, mut seed) = (self.kept[best].scenario.clone(), self.kept[best].seed);
         self.kept[best].changed += 1;
+        if self.catalogue.contains(&scenario) {
+            return (scenario, self.stream.bits() >> 1);
+        }
         for _ in 0..8 {
             let donor = self.generate();
             let mut changed = scenario.clone();

@@ -1,6 +1,7 @@
 //! Commands that work for long: whoever ends one by a signal is told first what was done until then.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::mpsc::{self, Sender};
 
 use miette::{IntoDiagnostic, WrapErr};
@@ -54,6 +55,31 @@ pub(crate) fn work(threads: u64, task: impl Fn() + Sync, on_signal: impl FnOnce(
         }
     });
     Ok(())
+}
+
+/// For a command that stops by itself after SIGINT or SIGTERM.
+pub(super) struct Interruption(Arc<AtomicUsize>);
+
+impl Interruption {
+    pub(super) fn listen() -> miette::Result<Interruption> {
+        let received = Arc::new(AtomicUsize::new(0));
+        for signal in [SIGINT, SIGTERM] {
+            let registered = signal_hook::flag::register_usize(signal, received.clone(), signal as usize);
+            registered.into_diagnostic().wrap_err("cannot install the signal handlers")?;
+        }
+        Ok(Interruption(received))
+    }
+
+    pub(super) fn has_come(&self) -> bool {
+        self.0.load(Ordering::SeqCst) != 0
+    }
+
+    /// Ends the process by the signal, if one has come.
+    pub(super) fn obey(&self) {
+        if self.has_come() {
+            end(self.0.load(Ordering::SeqCst) as i32);
+        }
+    }
 }
 
 /// Where a process was ended by a signal that this one gets too, as on ctrl-c: waits for that, and does not come back.

@@ -1,8 +1,8 @@
 //! Workers: processes that run what they are asked to, one run after the other, so that no run can harm another or whoever asked.
 //!
 //! ```text
-//! fuzz, hunt, shrink ── Job, one line of JSON ──▶ trial worker
-//!                    ◀── RunResult, one line of JSON ──
+//! fuzz, hunt, shrink ── Job ────────▶ trial worker ── RunResult ────▶    one line of JSON each
+//! explore, why ──────── BranchJob ──▶ trial worker ── BranchResult ─▶
 //! ```
 //! A run that kills its process (an abort, a stack that overflows, a task that never waits) is a result too:
 //! [`Response::Died`].
@@ -18,11 +18,20 @@ use invariants::Outcome;
 use miette::{IntoDiagnostic, WrapErr, miette};
 use model::Bug;
 use scenarios::{Happened, Profile, Scenario, random};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use trial::{Finished, Options, Reason};
 
+use super::branches::{BranchJob, BranchResult};
 use super::interrupt;
 use crate::commands::{Exit, print, write_report};
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Request {
+    Run(Job),
+    Branch(BranchJob),
+}
 
 /// One run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -68,8 +77,8 @@ pub(crate) struct RunResult {
 
 /// What a worker is heard to say.
 #[derive(Debug)]
-pub(crate) enum Response {
-    Completed(Box<RunResult>),
+pub(crate) enum Response<T = RunResult> {
+    Completed(Box<T>),
     /// The run ended its process.
     Died {
         how: String,
@@ -115,9 +124,11 @@ impl RunResult {
 pub(crate) fn worker() -> miette::Result<Exit> {
     for line in std::io::stdin().lines() {
         let line = line.into_diagnostic()?;
-        let job: Job = serde_json::from_str(&line).into_diagnostic().wrap_err("cannot parse the worker's job")?;
-        let result = work(&job)?;
-        print(&format!("{}\n", serde_json::to_string(&result).into_diagnostic()?));
+        let result = match serde_json::from_str(&line).into_diagnostic().wrap_err("cannot parse the worker's job")? {
+            Request::Run(job) => serde_json::to_string(&work(&job)?),
+            Request::Branch(job) => serde_json::to_string(&job.work()?),
+        };
+        print(&format!("{}\n", result.into_diagnostic()?));
     }
     Ok(Exit::AsExpected)
 }
@@ -168,6 +179,14 @@ impl Worker {
     /// # Errors
     /// If no process can be started, or one says what nobody understands.
     pub(crate) fn run(&mut self, job: &Job) -> miette::Result<Response> {
+        self.request(&Request::Run(job.clone()))
+    }
+
+    pub(super) fn run_branch(&mut self, job: BranchJob) -> miette::Result<Response<BranchResult>> {
+        self.request(&Request::Branch(job))
+    }
+
+    fn request<T: DeserializeOwned>(&mut self, job: &Request) -> miette::Result<Response<T>> {
         let mut process = match self.process.take() {
             Some(process) => process,
             None => Process::start().into_diagnostic().wrap_err("cannot start a worker process")?,
@@ -181,7 +200,7 @@ impl Worker {
             return Ok(death(status));
         }
         self.process = Some(process);
-        let result: RunResult = serde_json::from_str(&result)
+        let result: T = serde_json::from_str(&result)
             .into_diagnostic()
             .wrap_err("cannot parse the response of a worker process")?;
         Ok(Response::Completed(Box::new(result)))
@@ -214,7 +233,7 @@ impl Drop for Worker {
 const WATCHDOG: i32 = Exit::Stuck as i32;
 
 /// What a process says by its death.
-fn death(status: ExitStatus) -> Response {
+fn death<T>(status: ExitStatus) -> Response<T> {
     if status.code() == Some(WATCHDOG) {
         return Response::Died { how: "a task never waits".into(), is_stuck: true };
     }

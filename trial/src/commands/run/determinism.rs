@@ -3,21 +3,17 @@
 use std::process::Command;
 
 use miette::{IntoDiagnostic, WrapErr, miette};
-use model::Bug;
 use sim::Recording;
 use trial::Finished;
 
+use super::replay::Replay;
 use crate::commands::{NamedScenario, write_file};
 
 /// Runs a seed again in a process of its own. None if every event is the same, else the first that differs.
-pub(crate) fn compare(
-    named: &NamedScenario,
-    seed: u64,
-    plant: Option<Bug>,
-    finished: &Finished,
-) -> miette::Result<Option<String>> {
+pub(crate) fn compare(named: &NamedScenario, finished: &Finished) -> miette::Result<Option<String>> {
+    let (seed, replay) = (finished.run.seed, Replay::of(&finished.run)?);
     let folder = std::env::temp_dir().join(format!("trial-twice-{}-{seed}", std::process::id()));
-    let result = run_again(named, seed, plant, &folder);
+    let result = run_again(named, &replay, &folder);
     // What cannot be removed is the system's to clean up.
     let _left = std::fs::remove_dir_all(&folder);
     let other = result?;
@@ -27,20 +23,15 @@ pub(crate) fn compare(
     Ok(recording.first_difference(&other).map(|difference| difference.to_string()))
 }
 
-fn run_again(
-    named: &NamedScenario,
-    seed: u64,
-    plant: Option<Bug>,
-    folder: &std::path::Path,
-) -> miette::Result<Recording> {
+fn run_again(named: &NamedScenario, replay: &Replay, folder: &std::path::Path) -> miette::Result<Recording> {
     let events = folder.join("events");
     let scenario = folder.join("scenario.toml");
     write_file(&scenario, named.scenario.to_toml().as_bytes())?;
     let mut command = Command::new(std::env::current_exe().into_diagnostic()?);
-    command.arg("run").arg(&scenario).args(["--json", "--seed", &seed.to_string()]).arg("--record").arg(&events);
-    if let Some(bug) = plant {
-        command.args(["--plant", bug.name()]);
-    }
+    command.arg("run").arg(&scenario).args(["--json", "--seed", &replay.seed.to_string()]).arg("--record").arg(&events);
+    command.args(replay.options.plant.iter().flat_map(|bug| ["--plant", bug.name()]));
+    command.args(replay.forks.iter().map(|fork| format!("--fork={fork}")));
+    command.args(replay.options.to_the_end.then_some("--keep-going"));
     let output = command.output().into_diagnostic().wrap_err("cannot start the second process")?;
     let said = || String::from_utf8_lossy(&output.stderr).trim().to_owned();
     #[allow(clippy::disallowed_methods, reason = "what the other process left")]

@@ -80,7 +80,7 @@ pub(crate) fn read_or_run(name: &str, seed: Option<u64>, changes: Changes) -> mi
     Ok(LoadedRun { run: finished.run, history: finished.history, folder })
 }
 
-fn read_run(path: &Path) -> miette::Result<(Run, History)> {
+pub(super) fn read_run(path: &Path) -> miette::Result<(Run, History)> {
     #[allow(clippy::disallowed_methods, reason = "a command reads the user's files")]
     let file =
         std::fs::File::open(path).into_diagnostic().wrap_err_with(|| format!("cannot read {}", path.display()))?;

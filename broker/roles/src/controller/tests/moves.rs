@@ -101,6 +101,18 @@ fn a_partition_moves_once_all_who_come_are_in_sync() {
 }
 
 #[test]
+fn a_lower_replication_factor_waits_for_the_replicas_that_stay() {
+    let mut cluster = Cluster::of(3);
+    let orders = cluster.orders(&[1, 2, 3]);
+    cluster.alter(1, cluster.change(orders, &[1, 2])).unwrap();
+    let asked = Reassignment { topic: "orders".into(), index: 0, replicas: Some(ids(&[1, 3])) };
+    cluster.ask(Command::Reassign(Reassign { partitions: vec![asked], allows_other_factor: true })).unwrap();
+    assert!(cluster.partition(orders).is_moving(), "removing broker 2 now would leave one copy");
+    cluster.alter(1, cluster.change(orders, &[1, 2, 3])).unwrap();
+    assert_eq!(cluster.partition(orders).replicas, ids(&[1, 3]));
+}
+
+#[test]
 fn a_move_that_only_changes_the_order_is_over_at_once() {
     let mut cluster = Cluster::of(3);
     let orders = cluster.orders(&[1, 2, 3]);

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use config::Config;
 use config::groups::GroupConfig;
 use host::Host;
-use model::{BatchHeader, LeaderEpoch, Marker, Planted, ProducerId, Time};
+use model::{BatchHeader, LeaderEpoch, Marker, Planted, ProducerId, StateField, StateFields, Time};
 use protocol::records::Record;
 use roles::group::{self, Answer, Ask, Groups, Input, Name, Output, Refusal};
 use roles::replica::Ticket;
@@ -97,6 +97,14 @@ impl Role for Groups {
 
     fn matches_replay(&self, replayed: &Groups) -> bool {
         self.is_as_told(replayed)
+    }
+
+    fn fields(&self) -> StateFields {
+        self.fields()
+    }
+
+    fn is_logged(&self, field: &StateField) -> bool {
+        self.is_logged(field)
     }
 
     fn perform<H: Host>(

@@ -57,6 +57,9 @@ enum LoadError {
     Interrupted(Interruption),
 }
 
+/// Sees the role after each batch of a replay, and the batch's base offset.
+type AfterBatch<'a, R> = &'a mut (dyn FnMut(&R, Offset) + Send);
+
 /// The state of a replay in progress.
 struct Replay<R: Role> {
     role: R,
@@ -81,7 +84,7 @@ impl<H: Host, R: Role> Coordinator<H, R> {
         let has_waited = damage.since.zip(damage_wait).is_some_and(|(since, damage_wait)| since + damage_wait <= began);
         let on_damage =
             if has_waited && !planted.has(Bug::DamageBlocksCoordinator) { OnDamage::Skip } else { OnDamage::Stop };
-        let Replay { role, end, skipped, .. } = match self.read_log(until, on_damage).await {
+        let Replay { role, end, skipped, .. } = match self.read_log(until, on_damage, &mut |_, _| {}).await {
             Ok(replay) => replay,
             Err(LoadError::Interrupted(interruption)) => return Err(interruption),
             Err(LoadError::Damaged) => {
@@ -108,8 +111,8 @@ impl<H: Host, R: Role> Coordinator<H, R> {
     }
 
     /// Replays the whole log into a new role, without skipping damage.
-    pub(super) async fn read_intact_log(&self) -> Result<R, Interruption> {
-        match self.read_log(LOG_END, OnDamage::Stop).await {
+    pub(super) async fn read_intact_log(&self, after_batch: AfterBatch<'_, R>) -> Result<R, Interruption> {
+        match self.read_log(LOG_END, OnDamage::Stop, after_batch).await {
             Ok(replay) => Ok(replay.role),
             Err(LoadError::Interrupted(interruption)) => Err(interruption),
             Err(LoadError::Damaged) => Err(Interruption::Reload),
@@ -137,7 +140,12 @@ impl<H: Host, R: Role> Coordinator<H, R> {
     }
 
     /// Replays the log up to its end or `until`, whichever comes first.
-    async fn read_log(&self, until: Offset, on_damage: OnDamage) -> Result<Replay<R>, LoadError> {
+    async fn read_log(
+        &self,
+        until: Offset,
+        on_damage: OnDamage,
+        after_batch: AfterBatch<'_, R>,
+    ) -> Result<Replay<R>, LoadError> {
         let mut replay = Replay {
             role: R::new(&self.coordinators.config, self.host.planted(), self.host.now()),
             state: R::ReplayState::default(),
@@ -151,7 +159,10 @@ impl<H: Host, R: Role> Coordinator<H, R> {
                 Err(LoadError::Damaged) if on_damage == OnDamage::Skip => self.salvage(&mut replay)?,
                 read => read?,
             };
-            batches.into_iter().for_each(|(header, batch)| self.replay(&mut replay, &header, batch, until));
+            for (header, batch) in batches {
+                self.replay(&mut replay, &header, batch, until);
+                after_batch(&replay.role, header.base_offset);
+            }
         }
         Ok(replay)
     }

@@ -7,6 +7,7 @@
 //! Fault model: leadership can be lost at any time and regained. The disk may be full, or too few replicas may be in
 //! sync, for a long time.
 
+mod difference;
 mod loading;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -130,6 +131,7 @@ impl<H: Host, R: Role> Coordinator<H, R> {
     async fn run(self, mut calls: mpsc::Receiver<Call<R>>) {
         let mut damage = Damage::default();
         loop {
+            self.host.publish_state(self.partition.id, &model::StateFields::new);
             let interruption = match self.load(&mut damage).await {
                 Ok(role) => {
                     self.is_ready.store(true, Ordering::Release);
@@ -277,6 +279,7 @@ impl<'a, H: Host, R: Role> ActiveCoordinator<'a, H, R> {
         let cluster = self.coordinator.cluster.borrow().clone();
         let moment = Moment { now: host.now(), clock: host.wall_clock(), chance: 0, cluster: &cluster };
         self.role.begin(moment, &mut self.decisions);
+        host.publish_state(self.coordinator.partition.id, &|| self.role.fields());
     }
 
     /// Traces whether the state equals a fresh replay of the log. No append may be in flight.
@@ -284,8 +287,12 @@ impl<'a, H: Host, R: Role> ActiveCoordinator<'a, H, R> {
         if self.has_gaps {
             return Ok(());
         }
-        let replayed = self.coordinator.read_intact_log().await?;
+        let replayed = self.coordinator.read_intact_log(&mut |_, _| {}).await?;
         let (partition, are_equal) = (self.coordinator.partition.id, self.role.matches_replay(&replayed));
+        if !are_equal && let Some((field, in_memory)) = difference::first(&self.role, &replayed) {
+            let difference = Box::new(self.coordinator.trace_field(field, in_memory).await?);
+            self.coordinator.host.witness(Event::StateDiffers { partition, difference });
+        }
         self.coordinator.host.witness(Event::DecisionsCompared { partition, are_equal });
         Ok(())
     }
@@ -342,6 +349,7 @@ impl<'a, H: Host, R: Role> ActiveCoordinator<'a, H, R> {
         let cluster = self.coordinator.cluster.borrow().clone();
         let moment = Moment { now: host.now(), clock: host.wall_clock(), chance, cluster: &cluster };
         act(&mut self.role, moment, &mut self.decisions);
+        host.publish_state(self.coordinator.partition.id, &|| self.role.fields());
     }
 
     /// Appends the pending decisions in as few batches as possible. Then it sends the responses and starts the effects

@@ -128,6 +128,10 @@ impl Role for Transactions {
         self.is_as_told(replayed)
     }
 
+    fn fields(&self) -> model::StateFields {
+        self.fields()
+    }
+
     fn perform<H: Host>(
         coordinators: Arc<Coordinators<H>>,
         epoch: LeaderEpoch,

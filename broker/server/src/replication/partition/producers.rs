@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use host::{Disk, Host};
-use model::{Admission, Bug, Event, Offset, ProducerId, ProducerStamp, Producers, SequenceError, Time};
+use model::{
+    Admission, Bug, Event, Offset, ProducerId, ProducerStamp, ProducerSummary, Producers, SequenceError, Time,
+};
 use storage::Log;
 
 use super::{Partition, State, Transaction};
@@ -35,8 +37,9 @@ impl<H: Host> Partition<H> {
     /// Says what is known of the producers, wherever it did not just come from a batch.
     pub(super) fn witness_producers(&self, log: &Log<H::Disk>) {
         let (start, end) = (log.start(), log.end());
-        let digest = log.producers().since(start).digest();
-        self.host.witness(Event::ProducersKnown { partition: self.id, start, end, digest });
+        let producers = log.producers().since(start);
+        self.host.witness(Event::ProducersListed { partition: self.id, producers: ProducerSummary::all(&producers) });
+        self.host.witness(Event::ProducersKnown { partition: self.id, start, end, digest: producers.digest() });
         self.witness_transactions(log);
     }
 
@@ -100,12 +103,22 @@ impl<H: Host> Partition<H> {
         match known.admit(stamp) {
             Err(SequenceError::OutOfOrder { expected: 0, .. }) if may_predate_marker => Err(unknown_producer),
             Err(SequenceError::OutOfOrder { .. }) if planted.has(Bug::GapInSequences) => Ok(Admission::New),
+            Ok(Admission::New)
+                if asked == 0 && planted.has(Bug::SequenceWrapRefused) && is_at_last_sequence(known, stamp) =>
+            {
+                Err(out_of_order(i32::MIN))
+            }
             Ok(Admission::Again { .. }) if planted.has(Bug::NoRepeatedBatches) => {
                 Err(out_of_order(model::sequence_after(stamp.last_sequence, 1)))
             }
             admission => admission,
         }
     }
+}
+
+fn is_at_last_sequence(known: &Producers, stamp: &ProducerStamp) -> bool {
+    let producer = known.iter().find(|(id, producer)| *id == stamp.id && producer.epoch == stamp.epoch);
+    producer.and_then(|(_, producer)| producer.batches.back()).is_some_and(|last| last.last_sequence == i32::MAX)
 }
 
 pub(super) fn forget_all<D: Disk>(log: &mut Log<D>) {

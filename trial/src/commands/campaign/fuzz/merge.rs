@@ -9,8 +9,8 @@ use miette::miette;
 use super::location::Location;
 use super::mirror::{self, Mirror};
 use super::plan::{NotRun, Plan};
-use super::seeds::Shard;
 use super::state::{self, Saved};
+use crate::commands::campaign::shard::Shard;
 use crate::commands::{Exit, coverage, print, read_file, write_file};
 
 /// More missing shards than this are not named one by one.

@@ -38,10 +38,11 @@ use self::location::Location;
 use self::mirror::Mirror;
 use self::plan::{End, NotRun, Plan};
 use self::progress::Progress;
-use self::seeds::{Seeds, Shard};
+use self::seeds::Seeds;
 use self::state::{Header, Saved, State};
 use super::guided_search::GuidedSearch;
 use super::interrupt;
+use super::shard::Shard;
 use super::shrink::Shrinker;
 use super::worker::{Job, Response, RunResult, ScenarioSource, Worker};
 use crate::commands::run::determinism;
@@ -377,7 +378,7 @@ impl Fuzz<'_> {
         let options = Options { source: "twice".into(), plant, record: true, ..Options::default() };
         let finished = trial::run(&scenario, first.seed, &options);
         let named = NamedScenario { source: "twice".into(), scenario };
-        let event = determinism::compare(&named, first.seed, plant, &finished)?;
+        let event = determinism::compare(&named, &finished)?;
         Ok(Some(event.map_or(second.clone(), |event| format!("{second}\n{event}"))))
     }
 

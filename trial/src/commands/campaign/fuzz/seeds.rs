@@ -1,56 +1,8 @@
 //! Which seeds a fuzz runs: from the first, in order, those of its shard that are not done.
 
 use std::collections::{BTreeSet, VecDeque};
-use std::fmt::{Display, Formatter};
-use std::str::FromStr;
-
-use serde::{Deserialize, Serialize};
 
 use super::plan::{self, Plan};
-
-/// The part of the seeds that one machine of several runs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(try_from = "String", into = "String")]
-pub(crate) struct Shard {
-    /// From 1.
-    pub(crate) number: u64,
-    pub(crate) of: u64,
-}
-
-impl FromStr for Shard {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Shard, String> {
-        let help = "write I/N, such as 2/3 for the second of three";
-        let wrong = || format!("\"{text}\" is not a valid shard: {help}");
-        let (number, of) = text.split_once('/').ok_or_else(wrong)?;
-        let (number, of) = (number.parse().map_err(|_| wrong())?, of.parse().map_err(|_| wrong())?);
-        if !(1..=of).contains(&number) {
-            return Err(format!("there is no shard {number} of {of}: {help}"));
-        }
-        Ok(Shard { number, of })
-    }
-}
-
-impl TryFrom<String> for Shard {
-    type Error = String;
-
-    fn try_from(text: String) -> Result<Shard, String> {
-        text.parse()
-    }
-}
-
-impl From<Shard> for String {
-    fn from(shard: Shard) -> String {
-        shard.to_string()
-    }
-}
-
-impl Display for Shard {
-    fn fmt(&self, f: &mut Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{}/{}", self.number, self.of)
-    }
-}
 
 /// The seeds of a fuzz.
 #[derive(Debug)]
@@ -125,15 +77,8 @@ mod tests {
     #[test]
     fn what_failed_before_is_tried_first() {
         let again = [9, 40].into();
-        let plan = Plan::new(7, Some(4), Shard { number: 1, of: 1 });
+        let plan = Plan::new(7, Some(4), "1/1".parse().unwrap());
         let mut seeds = Seeds::new(plan, BTreeSet::new(), again);
         assert_eq!(std::iter::from_fn(|| seeds.next()).collect::<Vec<_>>(), [9, 7, 8, 10]);
-    }
-
-    #[test]
-    fn a_shard_is_one_of_as_many_as_there_are() {
-        for wrong in ["", "x", "1", "0/3", "4/3", "1/0", "-1/3", "1/2/3", "1/99999999999999999999999"] {
-            wrong.parse::<Shard>().unwrap_err();
-        }
     }
 }

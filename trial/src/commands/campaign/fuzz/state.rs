@@ -22,10 +22,10 @@ use model::Bug;
 use scenarios::Profile;
 use serde::{Deserialize, Serialize};
 use trial::Reason;
-use xxhash_rust::xxh3::xxh3_64;
 
 use super::findings::{Findings, SeedResult, ShrunkFailure};
 use super::plan::{End, Plan};
+use crate::commands::campaign::build_id;
 use crate::commands::{read_text, write_file};
 
 pub(super) const FILE: &str = "fuzz.jsonl";
@@ -159,7 +159,7 @@ impl State {
 impl Header {
     /// Of a fuzz by this program.
     pub(crate) fn new(profile: Profile, plant: Option<Bug>, guided: bool) -> miette::Result<Header> {
-        Ok(Header { fuzz: VERSION, profile: profile.name().into(), plant, guided, program: program()? })
+        Ok(Header { fuzz: VERSION, profile: profile.name().into(), plant, guided, program: build_id()? })
     }
 
     /// # Errors
@@ -322,13 +322,4 @@ fn before(path: &Path, header: &Header) -> miette::Result<Resumed> {
         return Ok(Resumed { again: findings.failed, ..Resumed::default() });
     }
     Ok(Resumed { again: BTreeSet::new(), reducing: saved.reducing, findings })
-}
-
-/// What program this is: another one gives other runs.
-fn program() -> miette::Result<String> {
-    let path = std::env::current_exe().into_diagnostic()?;
-    #[allow(clippy::disallowed_methods, reason = "the program's own file")]
-    let bytes =
-        std::fs::read(&path).into_diagnostic().wrap_err("cannot read the trial executable to identify its build")?;
-    Ok(format!("{:016x}", xxh3_64(&bytes)))
 }

@@ -230,13 +230,18 @@ fn prepare<H: Host>(
         settings.recompression = None;
     }
     let now = services.host.wall_clock();
-    let Validated { sent, batch: records, keys, rewritten_crc } =
+    let Validated { sent, batch: mut records, keys, mut rewritten_crc } =
         validate(batch, &settings, now).map_err(|refused| {
             // Only the leader's settings and clock may fail a batch for good.
             let refused =
                 partition.admit(acks).map_or_else(|refusal| PartitionError::from(refusal).into(), |()| refused);
             refused.in_log(partition.log_start())
         })?;
+    if rewritten_crc.is_some() && services.host.planted().has(Bug::RecompressionStampsTime) {
+        let mut stamped = records.to_vec();
+        model::patch_append_time(&mut stamped, now);
+        (rewritten_crc, records) = (Some(model::batch_checksum(&stamped)), stamped.into());
+    }
     if let Some(crc) = rewritten_crc {
         services.host.witness(Event::BatchRecompressed { partition: partition.id, sent: sent.crc, crc });
     }

@@ -1,0 +1,50 @@
+//! A consumer is told when its log diverges (KIP-320).
+//!
+//! Violated if a consumer continues with a batch of an epoch that began below its position. Its last record is then not in the log
+//! that it now reads, and it has skipped the records that replaced it. An unclean election excuses the loss, but not the silence.
+
+use std::collections::BTreeMap;
+
+use evidence::{Entry, What};
+use model::{Event, LeaderEpoch, Offset, PartitionId};
+
+use crate::trace::{Invariant, NodeId, World};
+
+#[derive(Clone, Default)]
+pub(crate) struct DivergenceIsReported {
+    /// The first offset of each leader epoch.
+    starts: BTreeMap<(PartitionId, LeaderEpoch), Offset>,
+    judged: u64,
+}
+
+impl Invariant for DivergenceIsReported {
+    fn name(&self) -> &'static str {
+        "a consumer is told when its log diverges"
+    }
+
+    fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
+        match entry.what {
+            What::Witnessed(Event::BecameLeader { partition, epoch, log_end, .. }) => {
+                self.starts.entry((partition, epoch)).or_insert(log_end);
+            }
+            What::Witnessed(Event::ConsumerCrossedEpochs { partition, position, last_epoch, epoch }) => {
+                let Some(&start) = self.starts.get(&(partition, epoch)) else { return Ok(()) };
+                self.judged += 1;
+                if start < position {
+                    return Err(format!(
+                        "{}: {} has read epoch {last_epoch} up to offset {position} and continues in epoch {epoch}, \
+                         which replaced those records from offset {start} on",
+                        before.words(partition),
+                        before.name(node)
+                    ));
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn judged(&self) -> u64 {
+        self.judged
+    }
+}

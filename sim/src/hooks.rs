@@ -1,0 +1,77 @@
+//! What a scenario can watch besides the trace: each step of I/O, and the state that processes publish.
+//!
+//! A hook draws no randomness and takes no time, so a run that is only watched keeps its digest.
+
+use std::sync::Arc;
+
+use evidence::NodeName;
+use model::{PartitionId, StateFields};
+
+use crate::confined::Confined;
+use crate::digest::NodeIndex;
+
+/// What a process is about to do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Step<'a> {
+    /// Change a file's bytes, length or name, or create or remove a file or directory.
+    Write { path: &'a str },
+    /// Complete the sync of a file or directory.
+    Sync { path: &'a str },
+    /// Write to a connection.
+    Send { to: NodeIndex, length: usize },
+}
+
+/// What becomes of a step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StepResult {
+    /// It happens, unless the hook has ended the process.
+    Proceed,
+    /// A disk returns an I/O error. A message is lost, and its connection is reset.
+    Fail,
+}
+
+pub(crate) type StepHook = Box<dyn FnMut(NodeIndex, Step<'_>) -> StepResult + Send>;
+pub(crate) type StateHook = Box<dyn FnMut(&NodeName, PartitionId, &dyn Fn() -> StateFields) + Send>;
+
+/// Cheap to clone.
+#[derive(Clone, Default)]
+pub(crate) struct Hooks(Arc<Shared>);
+
+#[derive(Default)]
+struct Shared {
+    step: Confined<Option<StepHook>>,
+    state: Confined<Option<StateHook>>,
+}
+
+impl Hooks {
+    pub(crate) fn set_step(&self, hook: StepHook) {
+        *self.0.step.lock() = Some(hook);
+    }
+
+    pub(crate) fn set_state(&self, hook: StateHook) {
+        *self.0.state.lock() = Some(hook);
+    }
+
+    #[inline]
+    pub(crate) fn watches_steps(&self) -> bool {
+        self.0.step.lock().is_some()
+    }
+
+    /// The caller must hold no lock of the simulation, because the hook may crash nodes.
+    #[inline]
+    pub(crate) fn step(&self, node: NodeIndex, step: Step<'_>) -> StepResult {
+        self.0.step.lock().as_mut().map_or(StepResult::Proceed, |hook| hook(node, step))
+    }
+
+    pub(crate) fn state(&self, node: &NodeName, partition: PartitionId, state: &dyn Fn() -> StateFields) {
+        if let Some(hook) = &mut *self.0.state.lock() {
+            hook(node, partition, state);
+        }
+    }
+
+    /// A hook may hold the world that holds it.
+    pub(crate) fn clear(&self) {
+        let hooks = (self.0.step.lock().take(), self.0.state.lock().take());
+        drop(hooks);
+    }
+}

@@ -1,0 +1,35 @@
+//! What was observed in a run besides its trace and its history.
+
+use reports::CoordinatorStates;
+use serde::{Deserialize, Serialize};
+
+use crate::fork::Fork;
+
+/// The results of a [`Branch`](crate::Branch).
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct BranchResults {
+    /// Forks that could not take effect, a sentence each.
+    pub errors: Vec<String>,
+    /// `until` ended the run, so its verdicts mean nothing.
+    pub was_cut_short: bool,
+    pub placements: Placements,
+    /// A hash of the last step fault, the node that it hit, and the kinds of events that each node had after it.
+    pub recovery: u64,
+    /// The events before which a broker passed the check of the planted bug.
+    pub planted_checks: Vec<u64>,
+    /// The last state that each node's coordinators had published at `inspect_at`.
+    pub states: CoordinatorStates,
+}
+
+/// Where one more fault can be placed in a run.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Placements {
+    pub forks: Vec<Fork>,
+    /// The steps that these forks are at.
+    pub writes: u64,
+    pub syncs: u64,
+    pub messages: u64,
+    /// Messages without forks, because the same was sent before and no node's state has changed since.
+    pub repeated_messages: u64,
+}

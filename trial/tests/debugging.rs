@@ -1,0 +1,106 @@
+//! `trial explore`, `trial why`, `trial inspect` and `--keep-going`, as commands.
+
+use std::path::Path;
+use std::process::Command;
+
+use serde_json::Value;
+
+/// Standard output and standard error.
+fn trial(folder: &Path, command: &str, exit: i32) -> (String, String) {
+    let arguments = shlex::split(command).unwrap();
+    let output = Command::new(env!("CARGO_BIN_EXE_trial")).current_dir(folder).args(arguments).output().unwrap();
+    let [out, error] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
+    assert_eq!(output.status.code(), Some(exit), "{command}: {out}{error}");
+    (out, error)
+}
+
+fn json(folder: &Path, command: &str, exit: i32) -> Value {
+    serde_json::from_str(&trial(folder, &format!("{command} --json"), exit).0).unwrap()
+}
+
+#[test]
+fn shards_and_resumed_runs_add_up_to_the_whole_exploration() {
+    let folder = tempfile::tempdir().unwrap();
+    let explore =
+        |more: &str| json(folder.path(), &format!("explore one-produce --faults disk-error --depth 1 {more}"), 0);
+    let stopped = explore("--for 1ms");
+    assert!(stopped["singles_run"].as_u64() < Some(3), "{stopped}");
+    let whole = explore("");
+    let count = |json: &Value, key: &str| json[key].as_u64().unwrap();
+    assert_eq!(count(&whole, "singles_run"), count(&whole, "writes") + count(&whole, "syncs"));
+    // Nothing is left to run, so there is time for all of it.
+    assert_eq!(explore("--for 1ms"), whole);
+    let shards = count(&explore("--shard 1/2"), "singles_run") + count(&explore("--shard 2/2"), "singles_run");
+    assert_eq!(shards, count(&whole, "singles_run"));
+}
+
+#[test]
+fn an_exploration_finds_a_planted_bug_and_its_replay_shows_it() {
+    let folder = tempfile::tempdir().unwrap();
+    trial(folder.path(), "run one-produce --plant forget-producers-on-restart", 0);
+    let found = json(folder.path(), "explore one-produce --plant forget-producers-on-restart --faults crash", 1);
+    let replay = found["failures"][0]["replay"].as_str().unwrap();
+    let out = trial(folder.path(), &format!("{} --twice", replay.strip_prefix("trial ").unwrap()), 1).0;
+    let out = out.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(out.contains("has no state in memory") && out.contains("the same digest"), "{out}");
+}
+
+#[test]
+fn second_faults_are_placed_in_a_recovery() {
+    let folder = tempfile::tempdir().unwrap();
+    let done = json(folder.path(), "explore one-produce --faults lost-message --shard 30/1000", 0);
+    assert_eq!([&done["singles_run"], &done["recoveries"], &done["recoveries_covered"]], [1, 1, 1]);
+    assert!(Some(10) < done["pairs_run"].as_u64(), "{done}");
+}
+
+#[test]
+fn why_names_the_fault_and_saves_twins() {
+    let folder = tempfile::tempdir().unwrap();
+    trial(folder.path(), "run one-election --plant leader-without-new-epoch --report runs", 1);
+    let why = json(folder.path(), "why runs/one-election-1 --forks 6", 0);
+    let state = json(folder.path(), &format!("inspect runs/one-election-1 --at {}", why["cause"]), 0);
+    assert!(state["description"].as_str().unwrap().ends_with("crashes"), "{why}{state}");
+    let (out, _) = trial(folder.path(), "compare runs/one-election-1/why/passing runs/one-election-1/why/failing", 0);
+    assert_eq!(out.matches("nothing was lost, duplicated or violated").count(), 1, "{out}");
+}
+
+#[test]
+fn inspect_shows_each_kind_of_subject() {
+    let folder = tempfile::tempdir().unwrap();
+    trial(folder.path(), "run one-transaction --report runs", 0);
+    for (subject, expected) in [
+        ("'broker 1'", "running since"),
+        ("invoices/0", "leader in epoch 0"),
+        ("'group billing'", "offset of orders/0"),
+        ("transaction", "CompleteCommit"),
+    ] {
+        let (out, _) = trial(folder.path(), &format!("inspect runs/one-transaction-1 {subject}"), 0);
+        assert!(out.contains(expected), "{out}");
+    }
+    for (command, expected) in [
+        ("inspect runs/one-transaction-1 --at 3 'group billing'", "choose from"),
+        ("inspect runs/one-transaction-1 --at 99999999", "the run ends at event"),
+        ("why runs/one-transaction-1", "went as expected"),
+        ("why nowhere", "no saved run"),
+    ] {
+        let (_, error) = trial(folder.path(), command, 2);
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[test]
+fn keep_going_shows_what_clients_lose() {
+    let folder = tempfile::tempdir().unwrap();
+    let run = "run acks-one-loses --set producers.0.acks=all --plant ack-before-replication";
+    assert!(!trial(folder.path(), run, 1).0.contains("were lost"));
+    let (out, _) = trial(folder.path(), &format!("{run} --keep-going"), 1);
+    assert!(out.contains("were lost") && out.contains("--keep-going"), "{out}");
+}
+
+#[test]
+fn a_state_that_differs_from_its_log_names_the_field() {
+    let folder = tempfile::tempdir().unwrap();
+    let run = "run one-rebalance --set cluster.buggify=true --plant commit-not-written --seeds 20";
+    let out = trial(folder.path(), run, 1).0.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(out.contains("group billing: offset of orders/") && out.contains("absent in the log"), "{out}");
+}
