@@ -327,6 +327,20 @@ fn a_disk_holds_the_batches_that_its_broker_wrote_and_no_flaw() {
 }
 
 #[test]
+fn a_divergence_need_not_be_reported_once_the_new_records_are_deleted() {
+    let (last_epoch, epoch) = (model::LeaderEpoch(1), model::LeaderEpoch(2));
+    let crossed = Event::ConsumerCrossedEpochs { partition: P, position: Offset(6), last_epoch, epoch };
+    let deletes_below = |offset| {
+        let size = LogStartReason::Size { kept_bytes: 1_000, retention_bytes: 1_000 };
+        let leader =
+            TraceBuilder::begin().leads(1, 2, 0).appends(1, 2, 0, 10).appends(1, 2, 2, 11).appends(1, 2, 4, 12);
+        leader.syncs(1, 6).commits(1, 2, 6).advances(1, offset, size).says(9, crossed.clone())
+    };
+    deletes_below(4).breaks("a consumer is told when its log diverges");
+    deletes_below(6).keeps();
+}
+
+#[test]
 fn a_crash_may_hide_that_a_compacted_file_was_swapped_in() {
     let (base, end, epoch) = (Offset(0), Offset(4), model::LeaderEpoch(1));
     let has_one_batch = |mut builder: TraceBuilder| {

@@ -2,6 +2,9 @@
 //!
 //! Violated if a consumer continues with a batch of an epoch that began below its position. Its last record is then not in the log
 //! that it now reads, and it has skipped the records that replaced it. An unclean election excuses the loss, but not the silence.
+//!
+//! Once those records are deleted, the consumer misses nothing that it could have read, and no broker can tell: the epoch then starts at
+//! the log start offset, as after Kafka's `LeaderEpochFileCache.truncateFromStart`.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +15,7 @@ use crate::trace::{Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct DivergenceIsReported {
-    /// The first offset of each leader epoch.
+    /// The first offset of each leader epoch that is not deleted.
     starts: BTreeMap<(PartitionId, LeaderEpoch), Offset>,
     judged: u64,
 }
@@ -26,6 +29,10 @@ impl Invariant for DivergenceIsReported {
         match entry.what {
             What::Witnessed(Event::BecameLeader { partition, epoch, log_end, .. }) => {
                 self.starts.entry((partition, epoch)).or_insert(log_end);
+            }
+            What::Witnessed(Event::LogStartAdvanced { partition, to, .. }) => {
+                let epochs = self.starts.range_mut((partition, LeaderEpoch(0))..=(partition, LeaderEpoch(i32::MAX)));
+                epochs.for_each(|(_, start)| *start = to.max(*start));
             }
             What::Witnessed(Event::ConsumerCrossedEpochs { partition, position, last_epoch, epoch }) => {
                 let Some(&start) = self.starts.get(&(partition, epoch)) else { return Ok(()) };
