@@ -43,7 +43,7 @@ pub struct Jump {
     pub to: Sample,
     /// A fault of the scenario begins here, and the run passes without it.
     pub is_fault: bool,
-    /// The forks after `after` that draw only one kind of randomness anew, by the kind's name.
+    /// The forks after `after` that reseed only one kind of randomness, by the kind's name.
     pub reseeded: BTreeMap<&'static str, Sample>,
 }
 
@@ -96,7 +96,7 @@ impl LaterFaults {
 }
 
 impl Jump {
-    /// The kinds of randomness that undo at least half of the jump when they alone are drawn anew, strongest first.
+    /// The kinds of randomness that undo at least half of the jump when they alone are reseeded, strongest first.
     pub fn decided_by(&self) -> Vec<&'static str> {
         let middle = self.from.probability().midpoint(self.to.probability());
         let mut kinds: Vec<_> = self.reseeded.iter().filter(|(_, sample)| sample.probability() <= middle).collect();
@@ -112,7 +112,7 @@ impl Jump {
             self.reseeded.iter().map(|(kind, sample)| format!("{kind} {}/{}", sample.failures, sample.forks)).collect();
         let kinds = self.decided_by();
         let kinds = if kinds.is_empty() { "no single kind of randomness".into() } else { kinds.join(", ") };
-        format!("{kinds} (failures if only one kind is drawn anew: {})", each.join(", "))
+        format!("{kinds} (failures if only one kind is reseeded: {})", each.join(", "))
     }
 }
 

@@ -1,7 +1,7 @@
 //! Forks: changes that take effect in the middle of a run. Up to its first fork a run is the same as without any.
 //!
 //! ```text
-//! event 1200: seed 7                             all randomness is drawn anew
+//! event 1200: seed 7                             all randomness is reseeded
 //! event 1200: seed 7 for disk                    only one kind of it
 //! event 1200: no more faults                     the scenario's later faults are dropped
 //! event 1200: crash leader of orders/0 for 5s    any fault of a scenario file
@@ -19,7 +19,7 @@ use sim::Randomness;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub enum Fork {
-    /// Draws `only` one kind of randomness anew, or all kinds.
+    /// Reseeds `only` one kind of randomness, or all kinds.
     Reseed { event: u64, seed: u64, only: Option<Randomness> },
     /// Active faults end as planned, and no other begins.
     NoMoreFaults { event: u64 },
