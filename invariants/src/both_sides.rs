@@ -11,7 +11,7 @@ use model::{Offset, PartitionId, Time, TopicId};
 use serde::Serialize;
 
 use crate::trace::{World, is_of_the_trace};
-use crate::{Outcome, Verdict};
+use crate::{Clue, Clues, Outcome, Verdict};
 
 const COMMITTED: &str = "clients read only what is committed";
 const VOUCHED: &str = "clients hear only what brokers vouched for";
@@ -56,7 +56,12 @@ pub fn compare(verdicts: &[Verdict]) -> Comparison {
 }
 
 /// Judges what clients were told by what brokers witnessed.
-pub(crate) fn judge(history: &History, world: &World, topics: &BTreeMap<String, TopicId>) -> Vec<Verdict> {
+pub(crate) fn judge(
+    history: &History,
+    world: &World,
+    topics: &BTreeMap<String, TopicId>,
+    clues: &mut Clues,
+) -> Vec<Verdict> {
     let partition = |key: &Key| {
         let (topic, index) = key.parts();
         Some(PartitionId { topic: *topics.get(topic)?, index: index? })
@@ -81,6 +86,9 @@ pub(crate) fn judge(history: &History, world: &World, topics: &BTreeMap<String, 
                 }
                 MicroOperation::Polled(_) | MicroOperation::Send { .. } | MicroOperation::Poll => {}
             }
+        }
+        for judged in [&committed, &vouched].into_iter().filter(|judged| judged.first.is_some()) {
+            clues.entry(judged.invariant).or_insert(Clue::Response(operation.time.unwrap_or_default()));
         }
     }
     // An unclean election takes back what was committed, and the records of before are read in the meantime.

@@ -15,6 +15,7 @@
 mod anomaly;
 mod available_after_healing;
 mod case;
+mod clues;
 mod commits;
 pub(crate) mod consumers_keep_up;
 mod cycles;

@@ -5,16 +5,19 @@
 //!   history ─────────▶ Watch::finish ───▶ a Verdict for each invariant
 //!   both ──────────── compare ─▶ what one side saw and the other missed
 //!   history alone ───▶ check ───────────▶ Report: findings with their names, and verdicts
+//!   a Clue ──────────▶ trace_back ──────▶ the events that led to a failure
 //! ```
 //! Absent from here: the broker. An invariant knows the nouns of `model` and the evidence, and nothing of how a record travels.
 
 mod both_sides;
+mod cause;
 mod history;
 mod trace;
 mod verdict;
 mod watch;
 
 pub use both_sides::{Comparison, compare};
+pub use cause::{Clue, Clues, Link, StateChange, trace_back};
 pub use history::{Finding, Gravity, Impact, NEEDS_MORE_THAN_SENDS_AND_POLLS, Report, check, impact};
 pub use verdict::{Outcome, Verdict, Violation};
 pub use watch::{Expectations, Watch};

@@ -4,11 +4,11 @@
 //! never what they say of each other's, and stay silent about stretches of a log that nobody witnessed.
 
 mod admin;
-mod cause;
 mod consumers;
 mod converges_after_healing;
 mod frequent;
 mod groups;
+mod holdup;
 mod quorum;
 mod replication;
 mod requests;
@@ -21,7 +21,7 @@ mod world;
 
 use evidence::{Acks, Entry};
 
-use crate::Expectations;
+use crate::{Clue, Expectations};
 pub(crate) use converges_after_healing::ConvergesAfterHealing;
 pub(crate) use frequent::Frequent;
 pub(crate) use storage::{COMPACTION, RETENTION};
@@ -54,11 +54,16 @@ pub(crate) trait Invariant: Send + CloneBoxed {
     /// Why the invariant is broken.
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String>;
 
+    /// What the last error of `observe` is about, if not its entry.
+    fn clue(&self) -> Option<Clue> {
+        None
+    }
+
     /// Judges the world as the run left it.
     ///
     /// # Errors
-    /// As above.
-    fn at_end(&self, _world: &World) -> Result<(), String> {
+    /// As above, and what that is about.
+    fn at_end(&self, _world: &World) -> Result<(), (String, Clue)> {
         Ok(())
     }
 
@@ -150,6 +155,8 @@ pub(crate) fn invariants(expectations: &Expectations) -> Vec<Box<dyn Invariant>>
         Box::<admin::ReassignmentsCompleteInSync>::default(),
         Box::<consumers::RecordsAreUnaltered>::default(),
         Box::<consumers::DivergenceIsReported>::default(),
+        Box::<storage::SegmentsRollWhenFull>::default(),
+        Box::<transactions::IdsExpireOnlyWhenIdle>::default(),
         Box::<replication::CommitsGoOn>::default(),
         Box::new(requests::WhatWaitsIsAnswered::new(expectations.flush_on_commit)),
     ];

@@ -1,6 +1,7 @@
 //! The watch: all invariants at once, fed by the trace as it happens and by the history when the run is over.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::time::Duration;
 
 use evidence::{Acks, Claims, Entry, History, HistoryError, Key, OperatorStep, Table, What};
@@ -11,7 +12,7 @@ use crate::history::{Calm, Case, consumers_keep_up, groups_settle, judge, member
 use crate::trace::{
     COMPACTION, ConvergesAfterHealing, Frequent, Invariant, NodeId, RETENTION, World, invariants, whereabouts,
 };
-use crate::{Outcome, Report, Verdict, Violation};
+use crate::{Clue, Clues, Outcome, Report, Verdict, Violation};
 
 /// What a scenario expects of its cluster, beyond and including what its history claims.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -223,23 +224,34 @@ impl Watch {
 
     /// The same for whoever has the [`Watch::table`] of the history already.
     pub fn finish_with(self, history: &History, table: &Table) -> Vec<Verdict> {
+        self.finish_with_clues(history, table).0
+    }
+
+    /// The same, with what [`trace_back`](crate::trace_back) needs for the violations.
+    pub fn finish_with_clues(self, history: &History, table: &Table) -> (Vec<Verdict>, Clues) {
+        let mut clues = Clues::new();
         let mut verdicts: Vec<Verdict> = self
             .invariants
             .iter()
-            .map(|watched| self.verdict(watched.invariant.as_ref(), watched.violation.as_ref()))
+            .map(|watched| self.verdict(watched.invariant.as_ref(), watched.violation.as_ref(), &mut clues))
             .collect();
-        verdicts.push(self.verdict(self.convergence.invariant.as_ref(), self.convergence.violation.as_ref()));
+        verdicts.push(self.verdict(
+            self.convergence.invariant.as_ref(),
+            self.convergence.violation.as_ref(),
+            &mut clues,
+        ));
         self.judge(table, |case| {
-            verdicts.push(members_go_on::judge(&case, &self.remade));
+            verdicts.push(members_go_on::judge(&case, &self.remade, &mut clues));
+            clues.extend(case.clues(history));
             verdicts.extend(case.into_report().verdicts);
         });
-        verdicts.push(groups_settle::judge(&self.calm, table));
+        verdicts.push(groups_settle::judge(&self.calm, table, &mut clues));
         verdicts.push(consumers_keep_up::judge(&self.calm, table));
-        verdicts.extend(both_sides::judge(history, &self.world, &self.topics(table)));
+        verdicts.extend(both_sides::judge(history, &self.world, &self.topics(table), &mut clues));
         if let Some(bound) = self.expectations.unavailable_at_most {
             verdicts.push(self.calm.judge(table, bound));
         }
-        verdicts
+        (verdicts, clues)
     }
 
     /// Offsets at which clients may miss a record: those below where a log begins by now, and those that compaction took, of each
@@ -307,27 +319,30 @@ impl Watch {
         };
         let mut case = Case::new(table, &whereabouts);
         if table.claims.unclean_election {
-            case.without_unclean_election = self.without_unclean_election(&topics);
+            case.replaced = self.replaced_offsets(&topics);
         }
         then(judge(case))
     }
 
-    /// None if an internal topic had one, because a lost transaction or offset shows in other partitions.
-    fn without_unclean_election(&self, topics: &BTreeMap<String, TopicId>) -> BTreeSet<Key> {
-        let is_clean = |id: &PartitionId| {
-            self.world.partition(*id).is_some_and(|state| state.elected_uncleanly.is_empty() && !state.has_given_up())
-        };
-        let (clean, unclean): (Vec<PartitionId>, Vec<PartitionId>) = self.world.partitions().partition(is_clean);
-        let name = |id: &PartitionId| topics.iter().find(|(_, topic)| **topic == id.topic).map(|(name, _)| name);
-        if unclean.iter().any(|id| name(id).is_none()) {
-            return BTreeSet::new();
+    /// Empty if an internal topic had an unclean election, because a lost transaction or offset shows in other partitions.
+    fn replaced_offsets(&self, topics: &BTreeMap<String, TopicId>) -> BTreeMap<Key, Vec<Range<Offset>>> {
+        let mut replaced = BTreeMap::new();
+        for (id, state) in self.world.partitions().filter_map(|id| Some((id, self.world.partition(id)?))) {
+            match topics.iter().find(|(_, topic)| **topic == id.topic) {
+                Some((name, _)) => {
+                    _ = replaced.insert(Key::new(name, id.index), state.replaced.values().cloned().collect())
+                }
+                None if state.replaced.is_empty() => {}
+                None => return BTreeMap::new(),
+            }
         }
-        clean.iter().filter_map(|id| Some(Key::new(name(id)?, id.index))).collect()
+        replaced
     }
 
-    fn verdict(&self, invariant: &dyn Invariant, violation: Option<&Violation>) -> Verdict {
-        let at_end = || invariant.at_end(&self.world).err();
-        let why = violation.map(|violation| violation.why.clone()).or_else(at_end);
+    fn verdict(&self, invariant: &dyn Invariant, violation: Option<&Violation>, clues: &mut Clues) -> Verdict {
+        let observed = violation.map(|first| (first.why.clone(), invariant.clue().unwrap_or(Clue::Event(first.at))));
+        let (why, clue) = observed.or_else(|| invariant.at_end(&self.world).err()).unzip();
+        clues.extend(clue.map(|clue| (invariant.name(), clue)));
         let (outcome, detail) = match (why, invariant.allowed()) {
             (Some(why), _) => (Outcome::Broken, why),
             (None, Some(text)) => (Outcome::Allowed, text),

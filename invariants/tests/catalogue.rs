@@ -123,8 +123,19 @@ const PAIRS: &[Pair] = &[
     ),
     (
         "keys, headers and timestamps are read as written",
-        || TraceBuilder::begin().says(9, Event::RecordsCompared { count: 1, difference: Some("another key".into()) }),
-        || TraceBuilder::begin().says(9, Event::RecordsCompared { count: 1, difference: None }),
+        || {
+            TraceBuilder::begin()
+                .says(9, Event::RecordsCompared { count: 1, difference: Some("another key".into()), record: None })
+        },
+        || TraceBuilder::begin().says(9, Event::RecordsCompared { count: 1, difference: None, record: None }),
+    ),
+    ("segments roll when they are full", || ordered::rolled("999"), || ordered::rolled("1000")),
+    ("segments roll when they are full", || ordered::rolled("4000"), || ordered::rolled("3999")),
+    ("transactional ids expire only when idle", || ordered::expired(5), || ordered::expired(10)),
+    (
+        "a fatal error has a cause",
+        || ordered::group_is_full("num.partitions"),
+        || ordered::group_is_full("group.max.size"),
     ),
     ("a consumer is told when its log diverges", || crosses_into_epoch_2(5), || crosses_into_epoch_2(4)),
     (

@@ -16,4 +16,5 @@ mod trace;
 mod trace_builder;
 mod trace_log_contents;
 mod twins;
+mod unclean_elections;
 mod watch;

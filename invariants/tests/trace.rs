@@ -20,7 +20,7 @@ fn an_ordinary_run_keeps_every_trace_invariant() {
     let verdicts = builder.applied(1, 5, 77).applied(2, 5, 77).keeps();
     let trace = verdicts.iter().take_while(|verdict| verdict.promise != "the cluster converges after healing");
     let trace: Vec<_> = trace.collect();
-    assert_eq!(trace.len(), 56);
+    assert_eq!(trace.len(), 58);
     // Of what nobody bore witness here, nothing is claimed.
     let unknown = [
         "leaders count what followers have",
@@ -59,6 +59,8 @@ fn an_ordinary_run_keeps_every_trace_invariant() {
         "a reassignment completes with its replicas in sync",
         "keys, headers and timestamps are read as written",
         "a consumer is told when its log diverges",
+        "segments roll when they are full",
+        "transactional ids expire only when idle",
         "access follows the ACLs",
         "nothing is served without a valid login",
         "quotas hold",

@@ -262,6 +262,9 @@ fn broker_event(event: &Event, names: &Names) -> Description {
         Event::ProducersListed { partition, producers } => {
             Description::new('p', Flow, format!("knows {} producers", producers.len())).on(*partition)
         }
+        Event::CoordinatorLoaded { partition, epoch } => {
+            Description::new('g', Flow, format!("has loaded its coordinator in epoch {epoch}")).on(*partition)
+        }
         Event::StateDiffers { partition, difference } => {
             Description::new('g', Flow, format!("finds a difference in {difference}")).on(*partition)
         }
@@ -414,7 +417,7 @@ fn broker_event(event: &Event, names: &Names) -> Description {
             let what = format!("reads on at {position}, after a batch of epoch {last_epoch}");
             Description::new('<', Flow, what).on(*partition).epoch(*epoch)
         }
-        Event::RecordsCompared { count, difference: None } => {
+        Event::RecordsCompared { count, difference: None, .. } => {
             Description::new('<', Flow, format!("reads {count} records as they were written"))
         }
         Event::RecordsCompared { difference: Some(difference), .. } => {

@@ -188,7 +188,8 @@ impl Cluster {
                 let named =
                     names.topics.iter().fold(value.clone(), |text, (id, name)| text.replace(&id.to_string(), name));
                 let fields = subjects.entry((&field.subject, node));
-                fields.or_insert_with(|| vec![("coordinator".into(), coordinator())]).push((field.name.clone(), named));
+                let owner = if *partition == PartitionId::METADATA { "controller" } else { "coordinator" };
+                fields.or_insert_with(|| vec![(owner.into(), coordinator())]).push((field.name.clone(), named));
             }
         }
         subjects.into_iter().map(|((name, _), fields)| Subject { name: name.to_owned(), fields }).collect()

@@ -1,10 +1,11 @@
-//! The result of `trial why`: the probability of a failure over a run, and the events at which it jumps.
+//! The result of `trial why`: the events that led to a failure, its probability over the run, and where that jumps.
 
 mod page;
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Write};
 
+use invariants::Link;
 use serde::Serialize;
 
 use crate::describe::sentence;
@@ -58,6 +59,10 @@ pub struct Explanation {
     pub curves: BTreeMap<LaterFaults, BTreeMap<u64, Sample>>,
     /// In the order of their events. None if the run fails in nearly every fork.
     pub jumps: Vec<Jump>,
+    /// From the failure back to its cause. Empty if the trace does not tell.
+    pub chain: Vec<Link>,
+    /// The time limit ended the forks, so a jump may be missing.
+    pub is_out_of_time: bool,
 }
 
 impl Sample {
@@ -117,13 +122,27 @@ impl Jump {
 }
 
 impl Explanation {
+    /// The event to look at first.
+    pub fn cause(&self) -> u64 {
+        let traced = self.chain.last().map(|link| link.event);
+        traced.or(self.trigger().map(|jump| jump.event)).unwrap_or(self.failed_at)
+    }
+
     /// The last jump, which is the closest to the failure.
-    pub fn cause(&self) -> Option<&Jump> {
+    pub fn trigger(&self) -> Option<&Jump> {
         self.jumps.last()
     }
 
     /// The plot and the findings, for a terminal.
     pub fn text(&self, run: &Run) -> String {
+        let mut text = if self.curves.is_empty() { String::new() } else { self.bars(run) };
+        for (label, line, _) in self.findings(run) {
+            let _ = writeln!(text, "{label:<11} {line}");
+        }
+        text
+    }
+
+    fn bars(&self, run: &Run) -> String {
         let mut text = String::from("Probability of this failure in forks of the run, with 95% intervals:\n\n");
         let labels: String = self.curves.keys().map(|faults| format!("  {:<26}", faults.label())).collect();
         let _ = writeln!(text, "{:>8} {:>9}{}", "event", "seconds", labels.trim_end());
@@ -138,11 +157,7 @@ impl Explanation {
             let cells: String = self.curves.values().map(cell).collect();
             let _ = writeln!(text, "{event:>8} {:>9.3}{}", seconds(run, event), cells.trim_end());
         }
-        text.push('\n');
-        for (label, line, _) in self.findings(run) {
-            let _ = writeln!(text, "{label:<11} {line}");
-        }
-        text
+        text + "\n"
     }
 
     /// Leaves out the events at which each probability is about the same as just before and after.
@@ -168,22 +183,33 @@ impl Explanation {
             let what = run.entry(index).map(|entry| sentence(entry, &names)).unwrap_or_default();
             format!("event {index} at {:.3} s: {what}", seconds(run, index))
         };
-        let mut findings = Vec::new();
+        let mut findings = vec![("failure", self.failure.clone(), None)];
+        for (place, link) in self.chain.iter().enumerate() {
+            let label = if place + 1 == self.chain.len() { "cause" } else { "through" };
+            let note =
+                names.topics.iter().fold(link.note.clone(), |text, (id, name)| text.replace(&id.to_string(), name));
+            if link.is_event {
+                findings.extend([(label, event(link.event), Some(link.event)), ("", note, None)]);
+            } else {
+                let text = format!("after event {} at {:.3} s: {note}", link.event, seconds(run, link.event));
+                findings.push((label, text, Some(link.event)));
+            }
+        }
+        if self.chain.is_empty() {
+            findings.push(("cause", "the trace does not show where this failure began".into(), None));
+        }
         for jump in &self.jumps {
             let Jump { later_faults, after, until, from, to, .. } = jump;
             let gradually =
                 if after + 1 < *until { format!(", between events {after} and {until}") } else { String::new() };
-            findings.push(("cause", event(jump.event), Some(jump.event)));
+            findings.push(("trigger", event(jump.event), Some(jump.event)));
             findings.push(("", format!("from {from} to {to} {}{gradually}", later_faults.label()), None));
             findings.push(("decided by", jump.decision(), None));
         }
-        if self.jumps.is_empty() {
-            let cause = "no event makes the failure clearly more likely, so look at the failure itself";
-            findings.push(("cause", cause.into(), None));
-        }
-        findings.push(("failure", self.failure.clone(), None));
-        if run.first_bad().is_some_and(|first| first <= self.failed_at) {
-            findings.push(("", event(self.failed_at), Some(self.failed_at)));
+        if self.is_out_of_time {
+            findings.push(("trigger", "the search ran out of time; raise --for, or shrink the scenario".into(), None));
+        } else if self.jumps.is_empty() && !self.curves.is_empty() {
+            findings.push(("trigger", "no event makes the failure clearly more likely".into(), None));
         }
         findings
     }

@@ -292,6 +292,8 @@ pub const INVARIANTS: &[&str] = &[
     "a reassignment completes with its replicas in sync",
     "keys, headers and timestamps are read as written",
     "a consumer is told when its log diverges",
+    "segments roll when they are full",
+    "transactional ids expire only when idle",
     "producer state equals its rebuild",
     "transactions are what the log tells",
     "a transaction has one decision",

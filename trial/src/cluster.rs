@@ -97,8 +97,19 @@ pub(crate) fn topic_settings(cluster: &Cluster) -> BTreeMap<String, String> {
     let Some(plan) = plans(cluster).into_iter().next() else { return BTreeMap::new() };
     let of =
         |name: &str| TopicSetting::of_topic(name).map(|setting| plan.config.topic_defaults.get(setting).to_owned());
-    let asked = ["cleanup.policy", "file.delete.delay.ms", "min.compaction.lag.ms", "retention.bytes", "retention.ms"];
-    asked.into_iter().filter_map(|name| Some((name.to_owned(), of(name)?))).collect()
+    let asked = [
+        "cleanup.policy",
+        "file.delete.delay.ms",
+        "min.compaction.lag.ms",
+        "retention.bytes",
+        "retention.ms",
+        "segment.bytes",
+        "segment.index.bytes",
+        "segment.ms",
+    ];
+    // A rare path gives a log another segment size.
+    let is_known = |name: &&str| !cluster.buggify || *name != "segment.bytes";
+    asked.into_iter().filter(is_known).filter_map(|name| Some((name.to_owned(), of(name)?))).collect()
 }
 
 /// What every broker goes by, of what the trial asks about.
@@ -107,7 +118,12 @@ pub(crate) fn configuration(cluster: &Cluster) -> BTreeMap<String, String> {
     let mut asked = vec![
         ("log.retention.check.interval.ms", config.retention_check_interval.as_millis()),
         ("log.cleaner.backoff.ms", config.cleaner_backoff.as_millis()),
+        ("transactional.id.expiration.ms", config.transactions.id_expiration.as_millis()),
     ];
+    let members_max = config.groups.size_max.min(config.groups.consumer_size_max);
+    if members_max < Config::default().groups.size_max {
+        asked.push(("group.max.size", members_max as u128));
+    }
     if config.groups.replication_factor.is_none() {
         asked.push(("offsets.topic.replication.factor", 0));
     }

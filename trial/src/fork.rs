@@ -47,12 +47,14 @@ pub enum StepFault {
 #[non_exhaustive]
 pub struct Branch {
     pub forks: Vec<Fork>,
-    /// Ends the run at its first event after this time. Only a violation before that counts as a failure.
+    /// Ends the run at its first event after this time.
     pub until: Option<Time>,
     /// Lists where another fault can be placed, after the last [`Fork::Step`].
     pub list_placements: bool,
     /// Keeps the state of the coordinators at this event.
     pub inspect_at: Option<u64>,
+    /// Lists the changes in the state of coordinators and in metadata images.
+    pub list_changes: bool,
 }
 
 impl Branch {

@@ -58,10 +58,39 @@ fn why_names_the_fault_and_saves_twins() {
     let folder = tempfile::tempdir().unwrap();
     trial(folder.path(), "run one-election --plant leader-without-new-epoch --report runs", 1);
     let why = json(folder.path(), "why runs/one-election-1 --forks 6", 0);
-    let state = json(folder.path(), &format!("inspect runs/one-election-1 --at {}", why["cause"]), 0);
+    let state = json(folder.path(), &format!("inspect runs/one-election-1 --at {}", why["trigger"]), 0);
     assert!(state["description"].as_str().unwrap().ends_with("crashes"), "{why}{state}");
     let (out, _) = trial(folder.path(), "compare runs/one-election-1/why/passing runs/one-election-1/why/failing", 0);
     assert_eq!(out.matches("nothing was lost, duplicated or violated").count(), 1, "{out}");
+}
+
+#[test]
+fn why_traces_each_kind_of_failure_back_to_the_planted_check() {
+    for (scenario, bug, expected) in [
+        ("one-election", "leader-without-new-epoch", "the controller"),
+        ("new-files-lose-power", "unsynced-directory", "counts as synced"),
+        ("retry-is-written-once", "no-repeated-batches", "the leader writes offset"),
+        ("coordinator-loses-power", "commit-not-written", "and writes no record"),
+        ("nobody-stands-still", "given-before-given-up", "changes group billing: member"),
+        ("coordinator-falls-between-the-phases", "decision-not-finished", "never finishes transaction"),
+        ("move-is-cancelled", "cancel-answered-only", "no metadata record follows"),
+        ("voter-sleeps-while-snapshots-go", "snapshot-forgets-producer-ids", "next producer id is 0 here, and 1000"),
+    ] {
+        let folder = tempfile::tempdir().unwrap();
+        trial(folder.path(), &format!("run {scenario} --seed 1 --plant {bug} --report runs"), 1);
+        let why = json(folder.path(), &format!("why runs/{scenario}-1 --no-forks"), 0);
+        let is_near = |check: &Value| check.as_u64().unwrap().abs_diff(why["cause"].as_u64().unwrap()) <= 10;
+        assert!(why["planted_checks"].as_array().unwrap().iter().any(is_near), "{bug}: {why}");
+        assert!(why["chain"].to_string().contains(expected), "{bug}: {why}");
+    }
+}
+
+#[test]
+fn why_reports_the_cause_when_its_time_runs_out() {
+    let folder = tempfile::tempdir().unwrap();
+    trial(folder.path(), "run one-election --plant leader-without-new-epoch --report runs", 1);
+    let (out, _) = trial(folder.path(), "why runs/one-election-1 --for 1ms", 0);
+    assert!(out.contains("ran out of time") && out.contains("cause       event"), "{out}");
 }
 
 #[test]
@@ -72,6 +101,7 @@ fn inspect_shows_each_kind_of_subject() {
         ("'broker 1'", "running since"),
         ("invoices/0", "leader in epoch 0"),
         ("'group billing'", "offset of orders/0"),
+        ("metadata", "next producer id"),
         ("transaction", "CompleteCommit"),
     ] {
         let (out, _) = trial(folder.path(), &format!("inspect runs/one-transaction-1 {subject}"), 0);

@@ -70,6 +70,8 @@ tales! {
     offsets_rot_under_the_cleaner: "storage/offsets-rot-under-the-cleaner.toml",
     partitions_are_added: "topics/partitions-are-added.toml",
     leader_moves_away_while_producers_wait: "topics/leader-moves-away-while-producers-wait.toml",
+    replication_factor_is_lowered: "topics/replication-factor-is-lowered.toml",
+    offsets_race_with_their_abort: "transactions/offsets-race-with-their-abort.toml",
     topic_moves_under_load: "topics/topic-moves-under-load.toml",
     move_leaves_room: "topics/move-leaves-room.toml",
     batches_are_compressed_otherwise: "topics/batches-are-compressed-otherwise.toml",

@@ -459,6 +459,10 @@ bugs! {
     MoveCompletesEarly = "move-completes-early", had: "prevented by KIP-455, which removes the old replicas last", breaks: "a partition has fewer copies than it should, and the next failure loses records";
     /// A broker does not compare the epoch of a consumer's last record with its log.
     DivergenceNotReported = "divergence-not-reported", had: "Kafka before KIP-320", breaks: "after an unclean election a consumer skips records without knowing it";
+    /// The group coordinator checks a producer's transaction when TxnOffsetCommit arrives, and not again when it appends the offsets.
+    OffsetsCheckedTooEarly = "offsets-checked-too-early", had: "prevented by the verification guard of KIP-890", breaks: "offsets that lose the race with their abort marker join the next transaction, or block their group";
+    /// A reassignment that lowers the replication factor does not wait for the remaining replicas to be in sync.
+    ShrinkCompletesEarly = "shrink-completes-early", had: "prevented by the rule of KAFKA-19975", breaks: "complete replicas are removed, and one that lacks records is kept";
 }
 
 /// The bugs that are planted in one host.

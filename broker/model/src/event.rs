@@ -571,6 +571,9 @@ pub enum Event {
     RecordsCompared {
         count: u32,
         difference: Option<String>,
+        /// Its partition, as `topic/index`, and its offset.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        record: Option<Box<(String, Offset)>>,
     },
     /// The producers behind the digest of the `ProducersKnown` that follows.
     ProducersListed {
@@ -581,5 +584,10 @@ pub enum Event {
     StateDiffers {
         partition: PartitionId,
         difference: Box<StateDifference>,
+    },
+    /// A coordinator has read its log, and serves requests from now on.
+    CoordinatorLoaded {
+        partition: PartitionId,
+        epoch: LeaderEpoch,
     },
 }

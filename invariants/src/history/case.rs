@@ -1,12 +1,15 @@
 //! The case: a history with all that invariants look up in it, and what they have found so far.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::ops::Range;
 
 use evidence::Key;
 use evidence::history::{Moment, Row, Sent, Table};
+use model::Offset;
 use serde::Serialize;
 
 use super::anomaly::{Anomaly, Gravity, INVARIANTS, Invariant, Terms};
+use super::clues::Sighting;
 use super::logs::Logs;
 use crate::{Outcome, Verdict};
 
@@ -56,8 +59,10 @@ pub(crate) struct Case<'a> {
     pub(crate) logs: Logs,
     pub(crate) terms: Terms,
     pub(crate) whereabouts: Whereabouts<'a>,
-    /// Partitions that had no unclean election, according to the trace. The claim excuses nothing within them.
-    pub(crate) without_unclean_election: BTreeSet<Key>,
+    /// The offsets that unclean elections have replaced, for the partitions of which the trace tells. The claim excuses no others.
+    pub(crate) replaced: BTreeMap<Key, Vec<Range<Offset>>>,
+    /// By invariant: its earliest violation.
+    pub(super) earliest: BTreeMap<&'static str, Sighting>,
     /// By key: the offsets of acknowledged records that are gone, where they are known.
     pub(crate) lost: BTreeMap<u32, Vec<Option<i64>>>,
     /// By key: the offsets of acknowledged records that lie below the log's start, and were never read.
@@ -87,7 +92,8 @@ impl<'a> Case<'a> {
             logs: Logs::new(table, terms),
             terms,
             whereabouts,
-            without_unclean_election: BTreeSet::new(),
+            replaced: BTreeMap::new(),
+            earliest: BTreeMap::new(),
             lost: BTreeMap::new(),
             expired: BTreeMap::new(),
             duplicated: BTreeMap::new(),
@@ -107,10 +113,18 @@ impl<'a> Case<'a> {
 
     /// Notes an anomaly; `tell` gives the lines that show it and the sentence.
     pub(crate) fn find(&mut self, anomaly: Anomaly, key: u32, tell: impl FnOnce(&Self) -> (Vec<u64>, String)) {
-        let is_clean = anomaly.is_within_partition()
-            && !self.without_unclean_election.is_empty()
-            && self.without_unclean_election.contains(&self.table.keys.key(key));
-        let terms = if is_clean { self.terms.without_unclean_election() } else { self.terms };
+        self.find_at(anomaly, key, &[], tell);
+    }
+
+    /// The same for an anomaly of the records at these offsets, of which the first is the most suspect.
+    pub(crate) fn find_at(
+        &mut self,
+        anomaly: Anomaly,
+        key: u32,
+        offsets: &[i64],
+        tell: impl FnOnce(&Self) -> (Vec<u64>, String),
+    ) {
+        let terms = self.terms_at(anomaly, key, offsets);
         let (name, invariant, verdict) = (anomaly.name(), anomaly.invariant().name, terms.gravity(anomaly));
         *self.tallies.entry(invariant).or_default().found.entry(verdict).or_default() += 1;
         let count = self.counts.entry((name, verdict)).or_default();
@@ -121,8 +135,27 @@ impl<'a> Case<'a> {
         let (mut operations, why) = tell(self);
         operations.sort_unstable();
         operations.dedup();
+        if verdict == Gravity::Broken
+            && self.earliest.get(invariant).is_none_or(|first| operations.last() < first.lines.last())
+        {
+            let (offset, lines) = (offsets.first().copied().map(Offset), operations.clone());
+            self.earliest.insert(invariant, Sighting { anomaly, key: self.table.keys.key(key), offset, lines });
+        }
         let key = self.table.keys.get(key).to_owned();
         self.findings.push(Finding { anomaly: name, verdict, key, operations, why, promise: invariant });
+    }
+
+    /// The claims, without that of unclean elections if none explains an anomaly at these offsets, or at any if none is given.
+    pub(crate) fn terms_at(&self, anomaly: Anomaly, key: u32, offsets: &[i64]) -> Terms {
+        if !anomaly.is_within_partition() || self.replaced.is_empty() {
+            return self.terms;
+        }
+        let explains =
+            |range: &Range<Offset>| offsets.is_empty() || offsets.iter().any(|at| range.contains(&Offset(*at)));
+        match self.replaced.get(&self.table.keys.key(key)) {
+            Some(replaced) if !replaced.iter().any(explains) => self.terms.without_unclean_election(),
+            _ => self.terms,
+        }
     }
 
     /// Was the one line written before the other, for certain? By their times where every line has one, else by their order.

@@ -13,7 +13,7 @@ use evidence::{Outcome, Table};
 use model::Time;
 
 use super::available_after_healing::Calm;
-use crate::Verdict;
+use crate::{Clue, Clues, Verdict};
 
 const NAME: &str = "a group settles, and every partition has an owner";
 
@@ -45,7 +45,7 @@ impl Member {
     }
 }
 
-pub(crate) fn judge(calm: &Calm, table: &Table) -> Verdict {
+pub(crate) fn judge(calm: &Calm, table: &Table, clues: &mut Clues) -> Verdict {
     let members = members(table);
     let mut unrest: Vec<Time> = calm.unrest().to_vec();
     unrest.extend(members.values().flat_map(|member| member.joined.iter().copied().chain([member.last])));
@@ -69,6 +69,8 @@ pub(crate) fn judge(calm: &Calm, table: &Table) -> Verdict {
             }
         }
     }
+    let (broken, clue) = broken.unzip();
+    clues.extend(clue.map(|clue| (NAME, clue)));
     let (outcome, detail) = match broken {
         Some(why) => (crate::Outcome::Broken, why),
         None if judged == 0 => (crate::Outcome::Unknown, "no group was undisturbed for long enough".into()),
@@ -83,12 +85,16 @@ fn disturbed<'a>(
     mut members: impl Iterator<Item = (&'a u32, &'a Member)>,
     group: u32,
     (settled, end): (Time, Time),
-) -> Option<String> {
+) -> Option<(String, Clue)> {
     members.find_map(|(process, member)| {
         let (at, _) = member.had.iter().find(|(at, _)| settled < *at && *at < end)?;
         let (process, group) = (table.process(*process), table.groups.get(group));
+        let clue = Clue::Assignment { group: Some(group.into()), seen: *at };
         let at = (*at - Time::ZERO).as_secs_f64();
-        Some(format!("the assignment of process {process} in group {group} changed at {at:.3} s without a cause"))
+        Some((
+            format!("the assignment of process {process} in group {group} changed at {at:.3} s without a cause"),
+            clue,
+        ))
     })
 }
 
@@ -99,14 +105,15 @@ fn unowned<'a>(
     members: &BTreeMap<u32, Member>,
     group: u32,
     end: Time,
-) -> Option<String> {
+) -> Option<(String, Clue)> {
     let (mut wanted, mut had) = (BTreeSet::new(), BTreeSet::new());
     for (_, member) in present {
         wanted.extend(&member.wants);
         had.extend(member.had_at(end).into_iter().flatten());
     }
     let lacking = wanted.difference(&had).next()?;
-    let last = last_owner(members, group, *lacking).map_or_else(
+    let owner = last_owner(members, group, *lacking);
+    let last = owner.map_or_else(
         || "it was never assigned to a member".into(),
         |(process, until, gave_up)| {
             let (process, until) = (table.process(process), (until - Time::ZERO).as_secs_f64());
@@ -115,7 +122,11 @@ fn unowned<'a>(
         },
     );
     let (key, group, rest) = (table.keys.get(*lacking), table.groups.get(group), SETTLED.as_secs());
-    Some(format!("{key} had no owner in group {group} {rest} s after the last disturbance: {last}"))
+    let clue = match owner {
+        Some((_, since, _)) => Clue::Abandoned { group: group.into(), since, seen: end },
+        None => Clue::Assignment { group: Some(group.into()), seen: end },
+    };
+    Some((format!("{key} had no owner in group {group} {rest} s after the last disturbance: {last}"), clue))
 }
 
 /// Who had a key last, until when, and whether it gave it up or was heard no more.

@@ -229,7 +229,9 @@ fn gone(case: &mut Case<'_>, operation: u32, sent: Sent, fate: &Fate) {
     let key = case.table.records.key(sent.record);
     case.lost.entry(key).or_default().push(sent.offset());
     let anomaly = if matches!(fate, Fate::Lost { .. }) { Anomaly::LostWrite } else { Anomaly::Unseen };
-    case.find(anomaly, key, |case| {
+    // A lost marker also takes the earlier records of its transaction, and hides all later ones.
+    let offset = sent.offset().filter(|_| case.row(operation).kind != Kind::Txn && matches!(fate, Fate::Lost { .. }));
+    case.find_at(anomaly, key, offset.as_slice(), |case| {
         let (value, name) = (case.value(sent.record), case.key(key));
         let place = sent.offset().map_or("an unknown offset".into(), |offset| format!("offset {offset}"));
         let (others, what) = match *fate {
@@ -250,7 +252,8 @@ fn gone(case: &mut Case<'_>, operation: u32, sent: Sent, fate: &Fate) {
         };
         let whereabouts = sent.offset().and_then(|offset| (case.whereabouts)(&case.table.keys.key(key), offset));
         let whereabouts = whereabouts.map_or(String::new(), |text| format!("; {text}"));
-        let excuse = case.terms.excuse().map_or(String::new(), |excuse| format!(" ({excuse})"));
+        let excuse = case.terms_at(anomaly, key, offset.as_slice()).excuse();
+        let excuse = excuse.map_or(String::new(), |excuse| format!(" ({excuse})"));
         let is_in_doubt = matches!(case.row(operation), row if row.kind == Kind::Txn && row.outcome != Outcome::Ok);
         let said = if is_in_doubt { "committed" } else { "acknowledged" };
         let why = format!("{value} was {said} at {place} of {name} and {what}{whereabouts}{excuse}");

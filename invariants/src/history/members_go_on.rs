@@ -7,11 +7,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use evidence::Outcome;
 use evidence::history::{Detail, Kind};
+use evidence::{Key, Outcome};
+use model::Time;
 
 use super::case::Case;
-use crate::Verdict;
+use crate::{Clue, Clues, Verdict};
 
 const NAME: &str = "a member goes on where its group had committed";
 
@@ -42,7 +43,7 @@ struct Member {
     given: BTreeMap<u32, (u32, u64)>,
 }
 
-pub(crate) fn judge(case: &Case<'_>, remade: &BTreeSet<String>) -> Verdict {
+pub(crate) fn judge(case: &Case<'_>, remade: &BTreeSet<String>, clues: &mut Clues) -> Verdict {
     let commits = commits(case);
     let (mut judged, mut broken) = (0_u64, None);
     for beginning in beginnings(case) {
@@ -60,6 +61,10 @@ pub(crate) fn judge(case: &Case<'_>, remade: &BTreeSet<String>) -> Verdict {
         if broken.is_none() && !may_hold.any(explains) {
             let (group, key) = (case.table.groups.get(beginning.group), case.key(beginning.key));
             let (process, offset) = (case.table.process(beginning.process), beginning.offset);
+            clues.insert(
+                NAME,
+                Clue::CommittedOffset { group: group.into(), key: Key(key.into()), seen: Time(beginning.to) },
+            );
             broken = Some(format!(
                 "process {process} of group {group} was assigned {key} and started at offset {offset}, but the \
                  committed offset was {}",

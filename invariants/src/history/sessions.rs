@@ -210,7 +210,7 @@ fn polls(case: &mut Case<'_>, session: &mut Session, here: &mut [Here], operatio
 fn between(case: &mut Case<'_>, row: &Row, key: u32, last: (i64, u32), next: (i64, u32), in_group: bool) {
     if next.0 <= last.0 {
         let anomaly = Anomaly::NonmonotonicPoll { in_group };
-        case.find(anomaly, key, |case| {
+        case.find_at(anomaly, key, &[next.0, last.0], |case| {
             let process = case.table.process(row.process);
             let (last, since) = last;
             let why = format!(
@@ -226,7 +226,7 @@ fn between(case: &mut Case<'_>, row: &Row, key: u32, last: (i64, u32), next: (i6
 }
 
 fn backwards(case: &mut Case<'_>, anomaly: Anomaly, row: &Row, key: u32, last: i64, next: (i64, u32)) {
-    case.find(anomaly, key, |case| {
+    case.find_at(anomaly, key, &[next.0, last], |case| {
         let process = case.table.process(row.process);
         let why = format!("process {process} read offset {} of {} right after offset {last}", next.0, case.key(key));
         (vec![row.last_line()], why)
@@ -298,7 +298,7 @@ fn sends(case: &mut Case<'_>, session: &mut Session, here: &mut [Here], operatio
             }
             let read = place.highest.filter(|(highest, reader)| offset < *highest && *reader != operation);
             if let Some((highest, reader)) = read.filter(|_| case.certain_place(*sent).is_some()) {
-                case.find(Anomaly::RealtimeOrder, key, |case| {
+                case.find_at(Anomaly::RealtimeOrder, key, &[offset, highest], |case| {
                     let process = case.table.process(row.process);
                     let (value, key) = (case.value(sent.record), case.key(key));
                     let why = format!(
@@ -333,7 +333,7 @@ fn sent_backwards(
     offset: i64,
 ) {
     let key = case.table.records.key(sent.record);
-    case.find(anomaly, key, |case| {
+    case.find_at(anomaly, key, &[offset, last], |case| {
         let (process, value, key) = (case.table.process(row.process), case.value(sent.record), case.key(key));
         let why = format!(
             "process {process} sent {value} to {key} after the record at offset {last}, but it was written at offset \

@@ -36,7 +36,7 @@ fn one_record_an_offset(case: &mut Case<'_>) {
         contests.entry((key, offset)).or_default().entry(record).or_insert(operation);
     }
     for ((key, offset), others) in contests {
-        case.find(Anomaly::InconsistentOffset, key, |case| {
+        case.find_at(Anomaly::InconsistentOffset, key, &[offset], |case| {
             let first = case.logs.of(key).at(offset);
             let witness = first.and_then(|first| case.logs.reader(first).or(case.table.records.sender(first)));
             let names: Vec<_> =
@@ -60,7 +60,8 @@ fn one_offset_a_record(case: &mut Case<'_>) -> Moved {
     for (&record, others) in &moved {
         let key = case.table.records.key(record);
         *case.duplicated.entry(key).or_default() += 1;
-        case.find(Anomaly::Duplicate, key, |case| {
+        let offsets: Vec<i64> = others.keys().copied().chain(case.logs.place(record)).collect();
+        case.find_at(Anomaly::Duplicate, key, &offsets, |case| {
             let places: Vec<_> =
                 case.logs.place(record).into_iter().chain(others.keys().copied()).map(|at| at.to_string()).collect();
             let sent = case.table.records.sender(record).map(|sender| case.row(sender).asked.index);
@@ -87,7 +88,7 @@ fn acknowledged_offsets(case: &mut Case<'_>, moved: &Moved) {
                 continue;
             }
             let key = case.table.records.key(sent.record);
-            case.find(Anomaly::ToldElsewhere, key, |case| {
+            case.find_at(Anomaly::ToldElsewhere, key, &[place, offset], |case| {
                 let reader = case.logs.reader(sent.record).unwrap_or(operation);
                 let (value, key) = (case.value(sent.record), case.key(key));
                 let why =

@@ -15,7 +15,8 @@ use std::time::Duration;
 use evidence::{Entry, What};
 use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionEpoch, PartitionId, Time, TopicId};
 
-use super::{Frequent, Invariant, NodeId, World, cause};
+use super::{Frequent, Invariant, NodeId, World, holdup};
+use crate::Clue;
 
 /// The topic that coordinators of groups keep their decisions in.
 const DECISIONS: [&str; 2] = ["__consumer_offsets", "__transaction_state"];
@@ -42,6 +43,7 @@ pub(crate) struct ConvergesAfterHealing {
     allowed: BTreeSet<String>,
     /// External clients may have created topics that get no record during the quiet phase.
     pub(crate) has_external_clients: bool,
+    clue: Option<Clue>,
     judged: u64,
 }
 
@@ -70,6 +72,7 @@ pub(crate) struct Stall {
     pub(crate) what: String,
     /// The reason that makes it legitimate, if the trace proves one.
     pub(crate) excuse: Option<String>,
+    clue: Option<Clue>,
 }
 
 impl ConvergesAfterHealing {
@@ -80,12 +83,14 @@ impl ConvergesAfterHealing {
             quiet.core.iter().copied().filter(|node| !self.gave_up.contains_key(node)).collect();
         let mut stalls = Vec::new();
         if let Some(what) = self.metadata_stall(&whole, world) {
-            stalls.push(Stall { what, excuse: self.lost_quorum(&whole, world) });
+            let clue = self.controller.map(|(_, node)| world.stalled(PartitionId::METADATA, node));
+            stalls.push(Stall { what, excuse: self.lost_quorum(&whole, world), clue });
         }
         for (&partition, state) in self.partitions.iter().filter(|(id, _)| id.topic != TopicId::METADATA) {
             if let Some(what) = self.partition_stall(partition, state, quiet, &whole, world) {
                 let excuse = self.excuse(partition, state, &whole, world).or_else(|| self.lost_quorum(&whole, world));
-                stalls.push(Stall { what, excuse });
+                let clue = self.clue_of(partition, state, &whole, world);
+                stalls.push(Stall { what, excuse, clue });
             }
         }
         stalls
@@ -113,12 +118,12 @@ impl ConvergesAfterHealing {
         let members: BTreeSet<BrokerId> = state.replicas.iter().copied().filter(is_here).collect();
         let Some(leader) = state.leader.filter(|leader| members.contains(leader)) else {
             let controller = self.controller.map(|(_, controller)| controller);
-            let cause = cause::of_having_no_leader(&state.in_sync, &members, controller, world);
+            let cause = holdup::of_having_no_leader(&state.in_sync, &members, controller, world);
             return Some(format!("{name} has no healthy leader{}", told(cause)));
         };
         if state.in_sync != members {
             let missing = members.difference(&state.in_sync).next();
-            let cause = missing.and_then(|member| cause::of_being_out_of_sync(partition, leader, *member, world));
+            let cause = missing.and_then(|member| holdup::of_being_out_of_sync(partition, leader, *member, world));
             let (in_sync, members) = (brokers(&state.in_sync), brokers(&members));
             return Some(format!("{name} has {in_sync} in sync instead of {members}{}", told(cause)));
         }
@@ -154,6 +159,15 @@ impl ConvergesAfterHealing {
             }
         }
         None
+    }
+
+    /// Suspects first a replica that is in sync although it is gone, or the reverse.
+    fn clue_of(&self, partition: PartitionId, state: &State, whole: &BTreeSet<NodeId>, world: &World) -> Option<Clue> {
+        let is_misplaced = |id: &BrokerId| self.is_here(*id, partition, whole, world) != state.in_sync.contains(id);
+        match state.replicas.iter().copied().find(is_misplaced).or(state.leader.filter(|_| state.adding.is_empty())) {
+            Some(broker) => Some(world.stalled(partition, world.node_of(broker)?)),
+            None => Some(Clue::Unsettled(partition)),
+        }
     }
 
     /// Is this broker in the core, and not without its log of the partition?
@@ -192,6 +206,7 @@ impl ConvergesAfterHealing {
         let stalls = self.stalls(before);
         self.judged += 1 + self.partitions.len() as u64;
         self.quiet = None;
+        self.clue = stalls.iter().find(|stall| stall.excuse.is_none()).and_then(|stall| stall.clue.clone());
         let mut broken = Vec::new();
         for stall in stalls {
             match stall.excuse {
@@ -275,6 +290,10 @@ impl Invariant for ConvergesAfterHealing {
             _ => {}
         }
         Ok(())
+    }
+
+    fn clue(&self) -> Option<Clue> {
+        self.clue.clone()
     }
 
     fn judged(&self) -> u64 {

@@ -77,7 +77,7 @@ mod tests {
                 base,
                 end,
             },
-            Event::RecordsCompared { count: 1, difference: None },
+            Event::RecordsCompared { count: 1, difference: None, record: None },
         ]
     }
 

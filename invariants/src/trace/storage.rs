@@ -14,6 +14,7 @@ mod recovery_keeps_synced;
 mod resource_use_levels_off;
 mod retention_acts_in_time;
 mod retention_takes_what_it_may;
+mod segments_roll_when_full;
 
 pub(super) use batches_are_packed_as_ordered::BatchesArePackedAsOrdered;
 pub(super) use compaction_acts_in_time::CompactionActsInTime;
@@ -30,3 +31,4 @@ pub(super) use resource_use_levels_off::ResourceUseLevelsOff;
 pub(super) use retention_acts_in_time::RetentionActsInTime;
 pub(crate) use retention_takes_what_it_may::NAME as RETENTION;
 pub(super) use retention_takes_what_it_may::RetentionTakesWhatItMay;
+pub(super) use segments_roll_when_full::SegmentsRollWhenFull;

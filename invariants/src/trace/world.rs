@@ -14,6 +14,7 @@
 //! kept        what lay on the disks in the end
 //! ```
 
+mod clues;
 mod kept;
 mod orders;
 mod partition;

@@ -3,7 +3,10 @@
 use std::time::Duration;
 
 use evidence::{Order, StoredBatch, StoredSegment, What};
-use model::{BrokerId, Event, LeaderEpoch, LogStartReason, MetadataVersion, Offset, Timestamp};
+use model::{
+    BrokerId, Event, FatalError, FenceReason, LeaderEpoch, LogStartReason, MetadataVersion, Offset, ProducerId,
+    Timestamp,
+};
 
 use super::{P, TraceBuilder, brokers};
 
@@ -11,6 +14,10 @@ const NAME: &str = "orders";
 
 /// A topic of one partition, which broker 1 leads, for which these settings hold.
 fn topic(settings: &[(&str, &str)]) -> TraceBuilder {
+    unled_topic(settings).leads(1, 1, 0).appends(1, 1, 0, 10).commits(1, 1, 2)
+}
+
+fn unled_topic(settings: &[(&str, &str)]) -> TraceBuilder {
     let all =
         |settings: &[(&str, &str)]| settings.iter().map(|(name, value)| ((*name).into(), (*value).into())).collect();
     let mut builder = TraceBuilder::begin();
@@ -19,14 +26,10 @@ fn topic(settings: &[(&str, &str)]) -> TraceBuilder {
         ("log.retention.check.interval.ms", "1000"),
         ("log.cleaner.backoff.ms", "1000"),
         ("leader.imbalance.check.interval.seconds", "1"),
+        ("transactional.id.expiration.ms", "600000"),
     ]);
     let made = Order::MakeTopic { topic: NAME.into(), partitions: 1, replicas: 1, settings: all(settings) };
-    builder
-        .ordered(0, Order::Configure { settings: configured })
-        .ordered(1, made)
-        .leads(1, 1, 0)
-        .appends(1, 1, 0, 10)
-        .commits(1, 1, 2)
+    builder.ordered(0, Order::Configure { settings: configured }).ordered(1, made)
 }
 
 impl TraceBuilder {
@@ -136,4 +139,55 @@ pub(crate) fn brought_to(level: u16) -> TraceBuilder {
     let order = Order::Level { level: MetadataVersion(2) };
     let asked = topic(&[]).what(9, What::Ordered { id: 2, order });
     asked.says(1, Event::LevelFinalized { level: MetadataVersion(level) }).what(9, What::OrderDone { id: 2 })
+}
+
+/// Four segments of 1000 bytes, of which the first has two batches.
+pub(crate) fn rolled(segment_bytes: &str) -> TraceBuilder {
+    let settings = [
+        ("cleanup.policy", "delete"),
+        ("segment.bytes", segment_bytes),
+        ("segment.index.bytes", "10485760"),
+        ("segment.ms", "604800000"),
+    ];
+    unled_topic(&settings).leads(1, 0, 0).appends(1, 0, 0, 10).appends(1, 0, 2, 10).keeps_files(1, 4).what(1, {
+        let batch = |base| StoredBatch {
+            base: Offset(base),
+            end: Offset(base + 2),
+            epoch: LeaderEpoch(0),
+            crc: 10,
+            codec: None,
+        };
+        What::LogStored {
+            directory: format!("data/{NAME}-0"),
+            start: Offset(0),
+            end: Offset(4),
+            batches: vec![batch(0), batch(2)],
+        }
+    })
+}
+
+/// A transactional id with an expiration of ten minutes expires after so many.
+pub(crate) fn expired(minutes: u64) -> TraceBuilder {
+    let (producer, producer_epoch) = (ProducerId(7), 1);
+    unled_topic(&[])
+        .says(
+            1,
+            Event::TransactionDecided {
+                producer,
+                producer_epoch,
+                coordinator_epoch: 0,
+                keeps_epoch: false,
+                is_commit: true,
+            },
+        )
+        .after(Duration::from_secs(60 * minutes))
+        .says(1, Event::ProducerFenced { producer, producer_epoch, reason: FenceReason::Expiry })
+}
+
+/// A member finds its group full, under this configuration.
+pub(crate) fn group_is_full(key: &str) -> TraceBuilder {
+    let (request, error) = ("JoinGroup".into(), "GroupMaxSizeReached".into());
+    TraceBuilder::begin()
+        .ordered(0, Order::Configure { settings: [(key.into(), "2".into())].into() })
+        .says(9, Event::ClientFailed { request, error, kind: FatalError::Excluded })
 }

@@ -21,7 +21,7 @@ impl Explanation {
              <title>Why: {title}</title><style>\n{STYLE}</style></head><body><main>\
              <p class=\"scenario\">{title}</p><h1>{}</h1>{}<dl>",
             escape(&self.failure),
-            self.plot(run)
+            if self.curves.is_empty() { String::new() } else { self.plot(run) }
         );
         for (label, sentence, event) in self.findings(run) {
             let link = event.map(|event| format!(" <a href=\"{}#e={event}\">Show it</a>", escape(report)));

@@ -154,11 +154,12 @@ fn change(scenario: &Scenario, place: usize, change: &Change) -> Checked {
     if let ChangeKind::Reassign(reassign) = &change.kind {
         reassign.to.iter().try_for_each(|broker| is_broker(scenario, here(key), *broker))?;
         let distinct: BTreeSet<&u32> = reassign.to.iter().collect();
+        let least = declared.min_insync_replicas;
         // A cluster that grows may give its topics more replicas.
         let most = if scenario.late_brokers().is_empty() { declared.replicas } else { scenario.cluster.brokers };
-        if distinct.len() != reassign.to.len() || !(declared.replicas..=most).contains(&(distinct.len() as u32)) {
+        if distinct.len() != reassign.to.len() || !(least..=most).contains(&(distinct.len() as u32)) {
             let message = format!("each partition of \"{topic}\" has {} replicas", declared.replicas);
-            return wrong(here(key), message, format!("name {} brokers, each once", declared.replicas));
+            return wrong(here(key), message, format!("name at least {least} and at most {most} brokers, each once"));
         }
     }
     if let ChangeKind::AddPartitions(more) = &change.kind {

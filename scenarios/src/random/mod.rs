@@ -26,6 +26,7 @@
 //!   jobs              transactions that write to a compacted topic
 //!   programs          clients that send generated raw requests
 //!   failed_syncs      syncs of one broker fail, and then its power
+//!   fewer_replicas    a reassignment lowers the replication factor
 //!   steady            the profile of that name, which uses none of the above but `old`
 //! ```
 //! A correct cluster must survive every generated scenario: disks sync before a response, and no machine is lost
@@ -43,6 +44,7 @@ mod extremes;
 mod failed_syncs;
 mod faults;
 mod features;
+mod fewer_replicas;
 mod groups;
 mod handover;
 mod jobs;
@@ -132,9 +134,10 @@ fn short_scenarios(profile: Profile) -> impl Strategy<Value = Scenario> {
             last,
             newest,
             (old::old(profile), jobs::job(profile), programs::programs(profile), failed_syncs::failed_syncs(profile)),
-            security::security(profile, &topics),
+            (security::security(profile, &topics), fewer_replicas::fewer_replicas(profile)),
         );
-        drawn.prop_map(move |(clients, rest, features, last, newest, (old, job, programs, failed_syncs), security)| {
+        drawn.prop_map(move |(clients, rest, features, last, newest, (old, job, programs, failed_syncs), more)| {
+            let (security, fewer_replicas) = more;
             let ((single_failure, memory, operator), (extremes, slow_transaction)) = (last, newest);
             let ((producers, consumers), (faults, quiet, changes, retention)) = (clients, rest);
             let keeps_all = operator.as_ref().is_some_and(operator::Operator::rolls_disks_back);
@@ -174,6 +177,7 @@ fn short_scenarios(profile: Profile) -> impl Strategy<Value = Scenario> {
                         scenario.faults.extend(failed_syncs);
                         memory.add_to(&mut scenario);
                         security::add_to(&mut scenario, security);
+                        fewer_replicas::add_to(&mut scenario, fewer_replicas);
                     }
                 }
                 old::add_to(&mut scenario, old);

@@ -32,6 +32,7 @@ pub(crate) fn record_all(nodes: &Nodes, known: impl Fn(&str) -> Option<TopicId>)
                     continue;
                 }
                 if let Some(contents) = contents {
+                    record_stale_markers(nodes, member, &directory, &disk.list(&directory).unwrap_or_default());
                     record_contents(nodes, member, directory, contents);
                 }
             }
@@ -69,6 +70,17 @@ fn record_directory(nodes: &Nodes, member: usize, directory: &str, topic: Option
     segments.splice(..0, dead);
     let (node, directory) = (nodes.node(member), directory.to_owned());
     node.note(What::LogKept { directory, topic, clock: node.wall_clock(), segments });
+}
+
+/// A journal marker that outlives its segment would have the old entries replayed into the next segment of that name.
+fn record_stale_markers(nodes: &Nodes, member: usize, directory: &str, files: &[String]) {
+    for name in files {
+        let segment = name.strip_suffix(".journal.tmp").and_then(|rest| rest.rsplit_once('.'));
+        if segment.is_some_and(|(segment, _id)| files.iter().all(|file| file != segment)) {
+            let (file, reason) = (format!("{directory}/{name}"), "the journal marker has no segment".into());
+            nodes.node(member).note(What::LogFlawed { file, position: 0, reason, producer: None });
+        }
+    }
 }
 
 fn record_contents(nodes: &Nodes, member: usize, directory: String, contents: Stock) {

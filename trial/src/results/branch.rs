@@ -1,5 +1,6 @@
 //! What was observed in a run besides its trace and its history.
 
+use invariants::{Clue, Clues, StateChange};
 use reports::CoordinatorStates;
 use serde::{Deserialize, Serialize};
 
@@ -11,7 +12,7 @@ use crate::fork::Fork;
 pub struct BranchResults {
     /// Forks that could not take effect, a sentence each.
     pub errors: Vec<String>,
-    /// `until` ended the run, so its verdicts mean nothing.
+    /// `until` ended the run, so the checks that need a finished run may fail for that reason.
     pub was_cut_short: bool,
     pub placements: Placements,
     /// A hash of the last step fault, the node that it hit, and the kinds of events that each node had after it.
@@ -20,6 +21,12 @@ pub struct BranchResults {
     pub planted_checks: Vec<u64>,
     /// The last state that each node's coordinators had published at `inspect_at`.
     pub states: CoordinatorStates,
+    /// Empty without `list_changes`.
+    pub changes: Vec<StateChange>,
+    /// What each violation is about.
+    pub clues: Clues,
+    /// The same for a run that did not recover, or had a node stop.
+    pub missed: Option<Clue>,
 }
 
 /// Where one more fault can be placed in a run.

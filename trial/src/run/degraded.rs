@@ -197,12 +197,27 @@ fn choose(
                 let after: BTreeSet<BrokerId> = state.replicas.iter().copied().take(topic.replicas as usize).collect();
                 keep_healthy(&mut left, &members(&after), least.min(after.len()), stream);
             }
+            for target in smaller_targets(scenario, topic) {
+                keep_healthy(&mut left, &members(&target), target.len(), stream);
+            }
             if is_eligible_needed {
                 keep_healthy(&mut left, &members(&state.in_sync), 1, stream);
             }
         }
     }
     left
+}
+
+/// The reassignments that lower the topic's replication factor. One completes only when all its replicas are in sync.
+fn smaller_targets(scenario: &Scenario, topic: &Topic) -> impl Iterator<Item = BTreeSet<BrokerId>> {
+    scenario.changes.iter().filter_map(move |change| match &change.kind {
+        ChangeKind::Reassign(reassign)
+            if reassign.topic == topic.name && reassign.to.len() < topic.replicas as usize =>
+        {
+            Some(reassign.to.iter().map(|id| BrokerId(id.cast_signed())).collect())
+        }
+        _ => None,
+    })
 }
 
 /// The highest `min.insync.replicas` that the topic has during the run.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use evidence::history::Kind;
 use evidence::{History, MicroOperation, Outcome, Table};
-use invariants::{Verdict, Watch};
+use invariants::{Clue, Verdict, Watch};
 use model::{Time, TopicId, coverage};
 use reports::{Run, Stats};
 use scenarios::{Change, Reach, Scenario};
@@ -26,9 +26,9 @@ pub(super) fn judge(
     wall: Duration,
 ) -> Finished {
     let (progress, observations) = outcome.value;
-    let Progress { topics, mut missed, workload, readers, has_consumer_slept, last_reader, external, branch } =
+    let Progress { topics, mut missed, clue, workload, readers, has_consumer_slept, last_reader, external, mut branch } =
         progress;
-    let Observations { mut invariants, mut reached, violation, unexpected_stops, restores } = observations;
+    let Observations { mut invariants, mut reached, violation, unexpected_stops, first_stop, restores } = observations;
     missed.extend(unexpected_stops);
 
     let topic_names = invariants.names_of_topics();
@@ -61,13 +61,15 @@ pub(super) fn judge(
         table = tabulate(&invariants, &history, &mut missed);
     }
 
+    let (verdicts, clues) = invariants.finish_with_clues(&history, &table);
+    (branch.clues, branch.missed) = (clues, first_stop.map(Clue::Event).or(clue));
     let run = Run {
         scenario: scenario.clone(),
         source: options.source.clone(),
         seed: outcome.seed,
         digest: format!("{:016x}", outcome.digest),
         replay: replay_command(options, clients, outcome.seed),
-        verdicts: with_topic_names(invariants.finish_with(&history, &table), &topic_names),
+        verdicts: with_topic_names(verdicts, &topic_names),
         entries: outcome.entries,
         topics: topics.into_iter().map(|(name, info)| (info.id, name)).collect(),
         reached: reached.into_counts().into_keys().collect(),

@@ -24,6 +24,7 @@ use std::time::{Duration, Instant};
 
 use client::TopicInfo;
 use evidence::{Entry, History, Recorder};
+use invariants::Clue;
 use model::{Bug, Planted, Time, Timestamp};
 use scenarios::{Scenario, Setting};
 use sim::{WORLD_EPOCH, World};
@@ -100,6 +101,8 @@ struct Progress {
     topics: BTreeMap<String, TopicInfo>,
     /// Failed expectations other than invariants, a sentence each.
     missed: Vec<String>,
+    /// What the first of them is about.
+    clue: Option<Clue>,
     /// Start and end of the workload, if it started.
     workload: Option<(Time, Time)>,
     readers: Readers,
@@ -152,6 +155,14 @@ impl Simulation {
     /// Notes a failed expectation.
     pub(crate) fn miss(&mut self, sentence: String) {
         self.progress.missed.push(sentence);
+    }
+
+    /// Notes failed expectations, if there are any, and what they are about.
+    fn miss_all(&mut self, sentences: impl IntoIterator<Item = String>, clue: &Clue) {
+        for sentence in sentences {
+            self.progress.clue.get_or_insert_with(|| clue.clone());
+            self.miss(sentence);
+        }
     }
 
     /// Adds the history of external clients, which have used these topics, to what is judged.

@@ -40,6 +40,8 @@ pub(super) struct Observations {
     pub(super) violation: Option<Violation>,
     /// Processes that stopped with an error which no fault explains, a sentence each.
     pub(super) unexpected_stops: Vec<String>,
+    /// The event of the first of them.
+    pub(super) first_stop: Option<u64>,
     /// For each restored backup: when it was taken, and when it was restored.
     pub(super) restores: Vec<(Time, Time)>,
 }
@@ -57,6 +59,7 @@ impl Monitor {
             reached: Reached::default(),
             violation: None,
             unexpected_stops: Vec::new(),
+            first_stop: None,
             restores: Vec::new(),
         };
         Monitor(Arc::new(Confined::new(State {
@@ -87,6 +90,7 @@ impl Monitor {
                 // A node that is restarted may fail in the same way each time.
                 if !is_excused && !observations.unexpected_stops.contains(&stop) {
                     observations.unexpected_stops.push(stop);
+                    observations.first_stop.get_or_insert(entry.index);
                 }
             }
             _ => {}

@@ -9,6 +9,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use evidence::{NodeName, What};
+use invariants::Clue;
+use model::Time;
 use parking_lot::Mutex;
 use scenarios::{Change, ChangeKind, Scenario};
 
@@ -46,18 +48,21 @@ pub(crate) async fn recover(simulation: &mut Simulation, mut workload: Workload)
     let conditions = Conditions::of(&workload.nodes);
     heal(simulation, &mut workload);
     let is_operator_done = workload.operator.finish(&simulation.world).await;
-    simulation.progress.missed.extend(workload.operator.problems());
+    simulation.miss_all(workload.operator.problems(), &Clue::UnfinishedProcedure);
     if !is_operator_done {
         return;
     }
     converge(simulation, &mut workload, &conditions).await;
 
     let drained = drain_pipelines(&simulation.scenario, &workload).await;
-    simulation.progress.missed.extend(drained.err());
+    simulation.miss_all(drained.err(), &Clue::OpenTransaction { producer: None, since: Time::ZERO });
     let has_groups = simulation.scenario.consumers.iter().any(|consumer| consumer.group.is_some());
     simulation.world.sleep(if has_groups { IDLE_WITH_GROUPS } else { IDLE }).await;
     let read = read_everything(simulation, &workload).await;
-    simulation.progress.missed.extend(read.err());
+    match simulation.progress.last_reader {
+        Some(_) => simulation.miss_all(read.err(), &Clue::Assignment { group: None, seen: simulation.world.now() }),
+        None => simulation.progress.missed.extend(read.err()),
+    }
 
     if simulation.scenario.operator_faults().next().is_some() {
         workload.operator.inspect(&workload.nodes);
@@ -89,7 +94,7 @@ async fn converge(simulation: &mut Simulation, workload: &mut Workload, conditio
         degraded::heal(&mut workload.nodes, &simulation.monitor.view());
         unfinished = workload.changes.wait(&simulation.world, IN_FLIGHT_MAX).await;
     }
-    simulation.progress.missed.extend(unfinished);
+    simulation.miss_all(unfinished, &Clue::UnfinishedOrder);
     let converged = wait_for_convergence(simulation, workload, &BTreeSet::new()).await;
     simulation.progress.missed.extend(converged.err());
 }

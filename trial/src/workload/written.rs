@@ -55,18 +55,22 @@ impl Written {
 
     /// Traces the result, if any of these records is from a producer of the scenario.
     pub(super) fn compare(&self, host: &SimHost, batches: &[Polled]) {
-        let (mut count, mut difference) = (0, None);
+        let (mut count, mut altered) = (0, None);
         for Polled { partition, records, .. } in batches {
             for stored in records {
                 let Some(sent) = self.find(&partition.topic, &stored.record) else { continue };
                 count += 1;
-                let altered = || self.difference(sent, &stored.record);
-                difference =
-                    difference.or_else(|| Some(format!("offset {} of {partition} with {}", stored.offset, altered()?)));
+                if altered.is_none()
+                    && let Some(field) = self.difference(sent, &stored.record)
+                {
+                    let difference = format!("offset {} of {partition} with {field}", stored.offset);
+                    altered = Some((difference, Box::new((partition.to_string(), stored.offset))));
+                }
             }
         }
         if 0 < count {
-            host.witness(Event::RecordsCompared { count, difference });
+            let (difference, record) = altered.unzip();
+            host.witness(Event::RecordsCompared { count, difference, record });
         }
     }
 

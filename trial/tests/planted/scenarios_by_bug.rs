@@ -268,4 +268,6 @@ tales! {
     recompression_stamps_time: told(Bug::RecompressionStampsTime, "batches-are-compressed-otherwise", 1, &[UNALTERED]),
     move_completes_early: told(Bug::MoveCompletesEarly, "topic-moves-under-load", 1, &[MARGIN]),
     divergence_not_reported: told(Bug::DivergenceNotReported, "reader-sleeps-through-an-unclean-election", 2, &[DIVERGES]),
+    offsets_checked_too_early: told(Bug::OffsetsCheckedTooEarly, "offsets-race-with-their-abort", 40, &[OWN_RECORDS]),
+    shrink_completes_early: told(Bug::ShrinkCompletesEarly, "replication-factor-is-lowered", 1, &[MARGIN]),
 }

@@ -26,6 +26,7 @@ mod delete_topics;
 mod draft;
 mod elect_leaders;
 mod features;
+mod fields;
 mod fold;
 mod image;
 mod internal_topics;

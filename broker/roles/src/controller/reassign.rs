@@ -97,7 +97,8 @@ pub(super) fn completed(draft: &Draft, partition: &Partition) -> Option<Partitio
     }
     let replicas = without(&partition.replicas, &partition.removing);
     let in_sync = without(&partition.in_sync, &partition.removing);
-    let awaited = if partition.adding.len() < partition.removing.len() { &replicas } else { &partition.adding };
+    let shrinks = partition.adding.len() < partition.removing.len() && !draft.planted.has(Bug::ShrinkCompletesEarly);
+    let awaited = if shrinks { &replicas } else { &partition.adding };
     if awaited.iter().any(|id| !in_sync.contains(id)) && !draft.planted.has(Bug::MoveCompletesEarly) {
         return None;
     }

@@ -14,6 +14,7 @@ use std::time::Duration;
 use evidence::{Entry, Order, What};
 use model::{BrokerId, Event, LeaderEpoch, PartitionEpoch, PartitionId, Time, TopicId};
 
+use crate::Clue;
 use crate::trace::{Invariant, NodeId, World};
 
 const SLACK: Duration = Duration::from_secs(2);
@@ -118,7 +119,7 @@ impl Invariant for LeadersAreGivenBack {
         Ok(())
     }
 
-    fn at_end(&self, world: &World) -> Result<(), String> {
+    fn at_end(&self, world: &World) -> Result<(), (String, Clue)> {
         let every =
             world.orders.configured("leader.imbalance.check.interval.seconds").and_then(|every| every.parse().ok());
         let Some(every) = every.map(Duration::from_secs).filter(|_| !world.kept.is_empty()) else { return Ok(()) };
@@ -136,11 +137,12 @@ impl Invariant for LeadersAreGivenBack {
         }
         for (broker, (count, elsewhere)) in own {
             if let Some(one) = elsewhere.first().filter(|_| count < 10 * elsewhere.len()) {
-                return Err(format!(
+                let why = format!(
                     "{}: preferred leader {broker} is in sync, but another broker has been the leader for {} s",
                     world.words(*one),
                     world.now.since(self.partitions[one].since).as_secs()
-                ));
+                );
+                return Err((why, Clue::Waiting(self.partitions[one].since)));
             }
         }
         Ok(())

@@ -8,6 +8,7 @@ use std::time::Duration;
 use evidence::{Entry, Order, What};
 use model::{Event, Time};
 
+use crate::Clue;
 use crate::trace::{Invariant, NodeId, World};
 
 /// Brokers that were cut off need a moment to hear what they missed.
@@ -16,6 +17,7 @@ const SOON: Duration = Duration::from_secs(3);
 #[derive(Clone, Default)]
 pub(crate) struct LiftedThrottlesHoldNobodyBack {
     healed: Option<Time>,
+    clue: Option<Clue>,
     judged: u64,
 }
 
@@ -49,6 +51,7 @@ impl Invariant for LiftedThrottlesHoldNobodyBack {
                 if let Some(since) = lifted.zip(self.healed).map(|(lifted, healed)| lifted.max(healed))
                     && SOON < entry.time.since(since)
                 {
+                    self.clue = last.map(|(given, _)| before.ignored_order(given.asked, node));
                     return Err(format!(
                         "{words}: {} still throttles broker {replica}, {} s after the throttle was removed",
                         before.name(node),
@@ -59,6 +62,10 @@ impl Invariant for LiftedThrottlesHoldNobodyBack {
             _ => {}
         }
         Ok(())
+    }
+
+    fn clue(&self) -> Option<Clue> {
+        self.clue.clone()
     }
 
     fn judged(&self) -> u64 {

@@ -15,6 +15,7 @@ use std::time::Duration;
 use evidence::{Entry, Order, What};
 use model::{BrokerId, Event, PartitionId, Time};
 
+use crate::Clue;
 use crate::trace::world::Kept;
 use crate::trace::{Invariant, NodeId, World};
 
@@ -104,7 +105,7 @@ impl Invariant for LogsLieWhereOrdered {
         Ok(())
     }
 
-    fn at_end(&self, world: &World) -> Result<(), String> {
+    fn at_end(&self, world: &World) -> Result<(), (String, Clue)> {
         if world.kept.is_empty() {
             return Ok(());
         }
@@ -116,13 +117,14 @@ impl Invariant for LogsLieWhereOrdered {
             let delay = setting.into_iter().flat_map(|(delays, _)| delays).filter_map(|delay| delay.parse().ok()).max();
             let Some(delay) = delay.map(Duration::from_millis) else { continue };
             if delay + SLACK < world.now.since(given_up) && world.runs_since(left.node, given_up) {
-                return Err(format!(
+                let why = format!(
                     "{}/{}: {} removed its replica {} s ago, but the files still exist",
                     left.name,
                     left.partition.index,
                     world.name(left.node),
                     world.now.since(given_up).as_secs()
-                ));
+                );
+                return Err((why, world.stalled(left.partition, left.node)));
             }
         }
         for topic in world.orders.topics() {
@@ -142,16 +144,19 @@ impl Invariant for LogsLieWhereOrdered {
             let is_left = |kept: &&Kept| !is_troubled(kept) && (made.is_none() || kept.partition.is_none());
             if let Some(left) = of_topic().filter(is_left).find(|left| world.runs_since(left.node, given.asked)) {
                 let (name, index) = (world.name(left.node), left.name.1);
-                return Err(format!("{topic}/{index}: the topic was deleted, but {name} still has its log on disk"));
+                let why = format!("{topic}/{index}: the topic was deleted, but {name} still has its log on disk");
+                return Err((why, world.ignored_order(given.asked, left.node)));
             }
             let Some((partitions, replicas)) = made else { continue };
             let grown = world.orders.in_force(|order| match order {
                 Order::GrowTopic { topic: of, partitions } if of == topic => Some(*partitions),
                 _ => None,
             });
+            let grown_at = grown.last().map_or(given.asked, |(grown, _)| grown.asked);
             let grown = grown.into_iter().filter(|(grown, _)| grown.done.is_some()).map(|(_, count)| count).max();
             for index in 0..partitions.max(grown.unwrap_or(0)) {
                 let places = world.orders.in_force(|order| place(order, topic, index));
+                let asked = places.last().map_or(grown_at, |(placed, _)| placed.asked);
                 let is_done = places.iter().any(|(given, _)| given.done.is_some());
                 let mut places: BTreeSet<BTreeSet<BrokerId>> = places.into_iter().map(|(_, to)| to).collect();
                 let holders = match places.pop_first() {
@@ -160,7 +165,8 @@ impl Invariant for LogsLieWhereOrdered {
                     Some(_) => Holders::Unknown,
                 };
                 let here: Vec<&Kept> = of_topic().filter(|kept| kept.name.1 == index).collect();
-                judge((topic, index), &holders, &here, world)?;
+                judge((topic, index), &holders, &here, world)
+                    .map_err(|why| (why, Clue::Order { asked, node: None }))?;
             }
         }
         Ok(())

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use evidence::{Entry, OperatorStep, What};
 use model::{Event, LeaderEpoch, PartitionId, ProducerId};
 
+use crate::Clue;
 use crate::trace::{Frequent, Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
@@ -76,6 +77,10 @@ impl Invariant for RestoresReuseNothing {
             _ => {}
         }
         Ok(())
+    }
+
+    fn clue(&self) -> Option<Clue> {
+        Some(Clue::Restore)
     }
 
     fn judged(&self) -> u64 {

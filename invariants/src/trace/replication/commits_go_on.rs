@@ -14,6 +14,7 @@ use std::time::Duration;
 use evidence::{Entry, What};
 use model::{Event, PartitionId, Time, TopicId};
 
+use crate::Clue;
 use crate::trace::{Frequent, Invariant, NodeId, World};
 
 /// A follower fetches, syncs and fetches again, with time to spare.
@@ -31,6 +32,7 @@ pub(crate) struct CommitsGoOn {
     /// Since when each leader has something to commit, and commits nothing. What a deposed one still appends is nothing that its
     /// successor could commit.
     waits: BTreeMap<PartitionId, BTreeMap<NodeId, Time>>,
+    clue: Option<Clue>,
     judged: u64,
 }
 
@@ -60,6 +62,7 @@ impl CommitsGoOn {
         if pause <= PAUSE_MAX || fetch_wait().is_some_and(|wait| pause <= PAUSE_MAX + wait) {
             return Ok(());
         }
+        self.clue = Some(Clue::Waiting(since));
         Err(format!(
             "{}: nothing was committed for {} ms, although records were waiting, all in-sync replicas were up and no \
              fault was active",
@@ -119,6 +122,10 @@ impl Invariant for CommitsGoOn {
             _ => {}
         }
         Ok(())
+    }
+
+    fn clue(&self) -> Option<Clue> {
+        self.clue.clone()
     }
 
     fn judged(&self) -> u64 {

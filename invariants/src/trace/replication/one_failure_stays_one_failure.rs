@@ -10,6 +10,7 @@ use std::time::Duration;
 use evidence::{Entry, Order, What};
 use model::{BrokerId, Event, PartitionEpoch, PartitionId, Time};
 
+use crate::Clue;
 use crate::trace::{Invariant, NodeId, World};
 
 /// Longer than an election of the controller, a broker's session and a client's retry together.
@@ -32,11 +33,12 @@ pub(crate) struct OneFailureStaysOneFailure {
     /// The newest number of replicas of each partition; none while replicas are being added.
     replicas: BTreeMap<PartitionId, (PartitionEpoch, Option<usize>)>,
     is_over: bool,
+    clue: Option<Clue>,
     judged: u64,
 }
 
 impl OneFailureStaysOneFailure {
-    fn partitions_are_added(&self, now: Time, world: &World) -> Result<(), String> {
+    fn partitions_are_added(&mut self, now: Time, world: &World) -> Result<(), String> {
         let (Some(asked), Some((node, crashed))) = (self.growing.values().min(), self.down.first_key_value()) else {
             return Ok(());
         };
@@ -44,6 +46,7 @@ impl OneFailureStaysOneFailure {
         if !is_one_failure || now.since(*asked.max(crashed)) < LIMIT || world.voters().len() < 3 {
             return Ok(());
         }
+        self.clue = Some(Clue::Waiting(*asked.max(crashed)));
         Err(format!("only {} is down, but partitions could not be added for {} s", world.name(*node), LIMIT.as_secs()))
     }
 
@@ -58,6 +61,7 @@ impl OneFailureStaysOneFailure {
             self.judged += 1;
             let is_led = world.replicas(partition).any(|(_, replica)| replica.leading.is_some());
             if let Some(replicas) = replicas.filter(|replicas| is_led && *replicas < FACTOR.min(brokers)) {
+                self.clue = self.unfenced.values().max().copied().map(Clue::Waiting);
                 let name = world.words(partition);
                 return Err(format!("{name} still has a replication factor of {replicas}, with {brokers} brokers"));
             }
@@ -108,6 +112,10 @@ impl Invariant for OneFailureStaysOneFailure {
             _ => {}
         }
         Ok(())
+    }
+
+    fn clue(&self) -> Option<Clue> {
+        self.clue.clone()
     }
 
     fn judged(&self) -> u64 {

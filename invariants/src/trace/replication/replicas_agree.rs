@@ -13,6 +13,7 @@ use std::collections::BTreeMap;
 use evidence::{Entry, What};
 use model::{Event, LeaderEpoch, Offset, PartitionId};
 
+use crate::Clue;
 use crate::trace::shadow::{Batch, NEAR_END};
 use crate::trace::{Frequent, Invariant, NodeId, World};
 
@@ -97,16 +98,17 @@ impl Invariant for ReplicasAgree {
         }
     }
 
-    fn at_end(&self, world: &World) -> Result<(), String> {
+    fn at_end(&self, world: &World) -> Result<(), (String, Clue)> {
         for partition in world.partitions() {
             let Some(state) = world.partition(partition) else { continue };
             for (node, replica) in world.replicas(partition) {
                 let to = replica.high_watermark.min(state.high_watermark);
                 if let Some((ours, committed)) = replica.log.conflict(&state.canonical, Offset::ZERO, to) {
-                    return Err(format!(
+                    let why = format!(
                         "{partition}: at the end {} has {ours} where {committed} was committed",
                         world.name(node)
-                    ));
+                    );
+                    return Err((why, world.wrong_record(partition, ours.base)));
                 }
             }
         }

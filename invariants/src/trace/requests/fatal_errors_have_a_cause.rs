@@ -18,6 +18,7 @@ use std::collections::BTreeMap;
 use evidence::{Entry, What};
 use model::{Event, FatalError, FenceReason, LogStartReason, Offset, ProducerId};
 
+use crate::Clue;
 use crate::trace::{Invariant, NodeId, World};
 
 #[derive(Clone)]
@@ -30,8 +31,8 @@ pub(crate) struct FatalErrorsHaveACause {
     may_have_lost_data: bool,
     may_have_reset_a_log: bool,
     /// The first error that only a loss of data could explain.
-    suspect: Option<String>,
-    unexpected: Option<String>,
+    suspect: Option<(String, Clue)>,
+    unexpected: Option<(String, Clue)>,
     judged: u64,
 }
 
@@ -50,7 +51,7 @@ impl FatalErrorsHaveACause {
     }
 
     /// What should have happened before this error, if it has not.
-    fn missing_cause(&self, kind: FatalError) -> Option<String> {
+    fn missing_cause(&self, kind: FatalError, error: &str, world: &World) -> Option<String> {
         match kind {
             FatalError::Fenced { producer, epoch, is_recovering, has_lost_requests } => {
                 let has_ended = |of: &BTreeMap<_, i16>| of.get(&producer).is_some_and(|last| epoch <= *last);
@@ -62,6 +63,11 @@ impl FatalErrorsHaveACause {
             FatalError::OutOfSequence => Some("all its earlier batches were acknowledged".into()),
             FatalError::UnknownProducer if self.may_have_reset_a_log => None,
             FatalError::UnknownProducer => Some("no replica has lost its producer state".into()),
+            FatalError::Excluded
+                if error == "GroupMaxSizeReached" && world.orders.configured("group.max.size").is_none() =>
+            {
+                Some("the size of groups is not limited".into())
+            }
             FatalError::Excluded => None,
             FatalError::Unexpected => Some("Kafka does not respond to that request with this error".into()),
         }
@@ -104,22 +110,21 @@ impl Invariant for FatalErrorsHaveACause {
             Event::TransactionDecided { .. } => self.judged += 1,
             Event::ClientFailed { ref request, ref error, kind } => {
                 self.judged += 1;
-                let Some(why) = self.missing_cause(kind) else { return Ok(()) };
+                let Some(why) = self.missing_cause(kind, error, before) else { return Ok(()) };
                 if self.may_have_lost_data && kind != FatalError::Unexpected {
                     return Ok(());
                 }
                 let (name, at) = (before.name(node), entry.time.0 as f64 / 1e9);
                 let first = if kind == FatalError::Unexpected { &mut self.unexpected } else { &mut self.suspect };
-                first.get_or_insert(format!(
-                    "{request} of {name} failed at {at:.3} s with the fatal {error}, but {why}"
-                ));
+                let why = format!("{request} of {name} failed at {at:.3} s with the fatal {error}, but {why}");
+                first.get_or_insert((why, Clue::Event(entry.index)));
             }
             _ => {}
         }
         Ok(())
     }
 
-    fn at_end(&self, world: &World) -> Result<(), String> {
+    fn at_end(&self, world: &World) -> Result<(), (String, Clue)> {
         let is_lost = |id: model::PartitionId| {
             world.is_removed(id.topic) || world.partition(id).is_some_and(|state| state.has_given_up())
         };

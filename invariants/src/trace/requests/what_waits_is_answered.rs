@@ -12,6 +12,7 @@ use std::time::Duration;
 use evidence::{Entry, What};
 use model::{Event, Time};
 
+use crate::Clue;
 use crate::trace::{Frequent, Invariant, NodeId, World};
 
 /// More than all connections of a node may have under way in any scenario.
@@ -94,7 +95,7 @@ impl Invariant for WhatWaitsIsAnswered {
         Ok(())
     }
 
-    fn at_end(&self, world: &World) -> Result<(), String> {
+    fn at_end(&self, world: &World) -> Result<(), (String, Clue)> {
         if self.over_at.is_none() {
             return Ok(());
         }
@@ -109,11 +110,12 @@ impl Invariant for WhatWaitsIsAnswered {
                 !replica.is_hurt && replica.on_disk.is_some_and(|on_disk| on_disk < replica.end) && SYNCED < since
             });
             if let Some((partition, replica)) = unsafe_log {
-                return Err(format!(
+                let why = format!(
                     "{partition}: at the end of the run, the log of {} ends at {}, but its tail was never synced",
                     world.name(node),
                     replica.end
-                ));
+                );
+                return Err((why, world.stalled(partition, node)));
             }
         }
         Ok(())

@@ -9,6 +9,7 @@ use std::time::Duration;
 use evidence::{Entry, Order, StoredBatch, What};
 use model::{Event, Offset, PartitionId, Time};
 
+use crate::Clue;
 use crate::trace::{Invariant, NodeId, World};
 
 const SETTING: &str = "compression.type";
@@ -36,6 +37,7 @@ pub(crate) struct BatchesArePackedAsOrdered {
     told: Vec<Told>,
     /// Where each partition ended when all had heard the last that its topic was told, and when that was.
     from: BTreeMap<PartitionId, (Offset, Time)>,
+    clue: Option<Clue>,
     judged: u64,
 }
 
@@ -73,6 +75,7 @@ impl BatchesArePackedAsOrdered {
             self.judged += 1;
             if usize::try_from(codec) != Ok(wanted) {
                 let is = usize::try_from(codec).ok().and_then(|codec| CODECS.get(codec)).unwrap_or(&"unknown");
+                self.clue = Some(world.wrong_record(partition, batch.base));
                 return Err(format!(
                     "{}: the batch at offset {} is {is}, but {SETTING} is {}",
                     world.words(partition),
@@ -115,6 +118,10 @@ impl Invariant for BatchesArePackedAsOrdered {
             },
             _ => Ok(()),
         }
+    }
+
+    fn clue(&self) -> Option<Clue> {
+        self.clue.clone()
     }
 
     fn judged(&self) -> u64 {

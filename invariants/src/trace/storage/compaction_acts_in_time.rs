@@ -15,6 +15,7 @@ use std::time::Duration;
 use evidence::{Entry, What};
 use model::{Event, Offset, PartitionId, Time, Timestamp};
 
+use crate::Clue;
 use crate::trace::{Invariant, NodeId, World};
 
 /// The cleaner takes one log after the other, and rests after each step.
@@ -133,7 +134,7 @@ impl Invariant for CompactionActsInTime {
         Ok(())
     }
 
-    fn at_end(&self, world: &World) -> Result<(), String> {
+    fn at_end(&self, world: &World) -> Result<(), (String, Clue)> {
         let Some(backoff) = backoff(world) else { return Ok(()) };
         for kept in &world.kept {
             let Some(partition) = kept.partition else { continue };
@@ -149,7 +150,8 @@ impl Invariant for CompactionActsInTime {
             let files = kept.segments.iter().filter(|segment| FILE_BYTES_MIN <= segment.bytes).count();
             if is_due && !is_excused && FILES_MIN <= files && !self.compacted.contains(&(partition, kept.node)) {
                 let ((topic, index), name) = (&kept.name, world.name(kept.node));
-                return Err(format!("{topic}/{index}: {name} has {files} segments and has compacted none"));
+                let why = format!("{topic}/{index}: {name} has {files} segments and has compacted none");
+                return Err((why, world.ignored_settings(topic, partition, kept.node)));
             }
         }
         Ok(())

@@ -19,6 +19,7 @@ use evidence::{Entry, What};
 use model::{Event, KeySent, LeaderEpoch, Offset, PartitionId, ProducerId, Timestamp};
 
 use super::compacted_transactions::{Outcome, Transactions};
+use crate::Clue;
 use crate::trace::shadow::Shadow;
 use crate::trace::{Invariant, NodeId, World};
 
@@ -29,6 +30,7 @@ pub(crate) struct CompactionKeepsTheLast {
     logs: BTreeMap<PartitionId, Keys>,
     /// What stands in the file that a node is writing.
     pending: BTreeMap<(PartitionId, NodeId), Vec<Kept>>,
+    clue: Option<Clue>,
     judged: u64,
 }
 
@@ -302,7 +304,9 @@ impl Invariant for CompactionKeepsTheLast {
                     let known = self.logs.entry(partition).or_default();
                     known.transactions.note_marker(producer, offset, epoch, is_commit);
                 }
-                match self.missed_marker(partition, node, producer, offset, before) {
+                let missed = self.missed_marker(partition, node, producer, offset, before);
+                self.clue = missed.map(|offset| Clue::CompactedAway { partition, offset });
+                match missed {
                     Some(missed) => Err(format!(
                         "{partition}: {} has a transaction of producer {producer} without its marker at offset \
                          {missed}, and ends it with the marker at offset {offset}",
@@ -330,6 +334,10 @@ impl Invariant for CompactionKeepsTheLast {
             }
             _ => Ok(()),
         }
+    }
+
+    fn clue(&self) -> Option<Clue> {
+        self.clue.clone()
     }
 
     fn judged(&self) -> u64 {

@@ -13,6 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use evidence::{Entry, FoundLog, Harm, OperatorStep, What};
 use model::{Event, Offset, PartitionId};
 
+use crate::Clue;
 use crate::trace::shadow::Batch;
 use crate::trace::world::Partition;
 use crate::trace::{Invariant, NodeId, World};
@@ -25,6 +26,7 @@ pub(crate) struct DeletionNeedsAnOrder {
     acknowledged: BTreeMap<PartitionId, Acknowledged>,
     /// The highest log start offset that any replica has had.
     starts: BTreeMap<PartitionId, Offset>,
+    clue: Option<Clue>,
     judged: u64,
 }
 
@@ -74,6 +76,8 @@ impl DeletionNeedsAnOrder {
             };
             let mut required = acknowledged.batches.iter().filter(must_exist);
             if let Some(lost) = required.find(|batch| !now.iter().any(|log| holds(log, batch))) {
+                let key = evidence::Key(world.words(partition).into());
+                self.clue = Some(Clue::Lost { key, offset: lost.base, node: Some(earlier.node.clone()) });
                 return Err(format!(
                     "{}: the acknowledged batch {lost} was on the disk of {} and is on no disk now; no deletion was \
                      requested",
@@ -106,6 +110,10 @@ impl Invariant for DeletionNeedsAnOrder {
             _ => {}
         }
         Ok(())
+    }
+
+    fn clue(&self) -> Option<Clue> {
+        self.clue.clone()
     }
 
     fn judged(&self) -> u64 {

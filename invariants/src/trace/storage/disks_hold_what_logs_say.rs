@@ -15,6 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use evidence::{Entry, What};
 use model::{Event, Offset, PartitionId, ProducerId};
 
+use crate::Clue;
 use crate::trace::shadow::{Batch, Shadow};
 use crate::trace::world::Replica;
 use crate::trace::{Invariant, NodeId, World};
@@ -142,7 +143,7 @@ impl Invariant for DisksHoldWhatLogsSay {
         Ok(())
     }
 
-    fn at_end(&self, world: &World) -> Result<(), String> {
+    fn at_end(&self, world: &World) -> Result<(), (String, Clue)> {
         for (&partition, all) in &self.stored {
             let start = all.iter().map(|stored| stored.start).max().unwrap_or_default();
             let told = |stored: &Stored| Some(world.replica(partition, stored.node)?.high_watermark);
@@ -152,9 +153,9 @@ impl Invariant for DisksHoldWhatLogsSay {
                 if let Some((ours, theirs)) = first.log.conflict(&other.log, start, end) {
                     let (words, one, another) =
                         (world.words(partition), world.name(first.node), world.name(other.node));
-                    return Err(format!(
-                        "{words}: committed batches differ on disk: {one} has {ours}, {another} has {theirs}"
-                    ));
+                    let why =
+                        format!("{words}: committed batches differ on disk: {one} has {ours}, {another} has {theirs}");
+                    return Err((why, world.wrong_record(partition, ours.base)));
                 }
             }
         }

@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 use evidence::{Entry, What};
 use model::Event;
 
+use crate::Clue;
 use crate::trace::{Invariant, NodeId, World};
 
 /// Compaction, retention and expiration work in rounds, and the workload is random.
@@ -22,6 +23,7 @@ const SLACK_BYTES: f64 = 6_000.0;
 #[derive(Clone, Default)]
 pub(crate) struct ResourceUseLevelsOff {
     nodes: BTreeMap<NodeId, Samples>,
+    clue: Option<Clue>,
     judged: u64,
 }
 
@@ -69,10 +71,13 @@ impl Invariant for ResourceUseLevelsOff {
                 if 0 < *remaining {
                     return Ok(());
                 }
-                let disk = directories.iter().map(|(name, _)| (subject(name), &samples.directories[name]));
-                for (subject, samples) in disk.chain([("the accounted memory".into(), &samples.memory)]) {
+                let disk = directories.iter().map(|(name, _)| {
+                    (subject(name), before.partition_of(&format!("{name}/")), &samples.directories[name])
+                });
+                for (subject, log, samples) in disk.chain([("the accounted memory".into(), None, &samples.memory)]) {
                     self.judged += 1;
                     if let Some((early, late)) = growth(samples) {
+                        self.clue = log.map(|partition| Clue::Growth { partition, node: entry.node.clone() });
                         return Err(format!(
                             "{}: {subject} keeps growing, from {early:.0} bytes in the second quarter of the run to \
                              {late:.0} in the last",
@@ -84,6 +89,10 @@ impl Invariant for ResourceUseLevelsOff {
             _ => {}
         }
         Ok(())
+    }
+
+    fn clue(&self) -> Option<Clue> {
+        self.clue.clone()
     }
 
     fn judged(&self) -> u64 {

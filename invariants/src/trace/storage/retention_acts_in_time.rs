@@ -12,6 +12,7 @@ use std::time::Duration;
 use evidence::{Entry, What};
 use model::{Event, PartitionId, Time};
 
+use crate::Clue;
 use crate::trace::world::Kept;
 use crate::trace::{Invariant, NodeId, World};
 
@@ -73,7 +74,7 @@ impl Invariant for RetentionActsInTime {
         Ok(())
     }
 
-    fn at_end(&self, world: &World) -> Result<(), String> {
+    fn at_end(&self, world: &World) -> Result<(), (String, Clue)> {
         let every = world.orders.configured("log.retention.check.interval.ms").and_then(|every| every.parse().ok());
         let Some(every) = every.map(Duration::from_millis) else { return Ok(()) };
         for kept in &world.kept {
@@ -84,7 +85,12 @@ impl Invariant for RetentionActsInTime {
             }
             if let Some(why) = overdue(kept, partition, every, world) {
                 let (topic, index) = &kept.name;
-                return Err(format!("{topic}/{index}: {} {why} (checked every {every:?})", world.name(kept.node)));
+                let why = format!("{topic}/{index}: {} {why} (checked every {every:?})", world.name(kept.node));
+                let start = world.replica(partition, kept.node).map(|replica| replica.start);
+                if kept.segments.get(1).is_some_and(|second| Some(second.base) <= start) {
+                    return Err((why, Clue::Growth { partition, node: world.name(kept.node).clone() }));
+                }
+                return Err((why, world.ignored_settings(topic, partition, kept.node)));
             }
         }
         Ok(())

@@ -9,6 +9,7 @@ use std::time::Duration;
 use evidence::{Entry, What};
 use model::{Event, ProducerId, Time};
 
+use crate::Clue;
 use crate::trace::{Invariant, NodeId, World};
 
 /// Longer than the longest time-out of a trial's transactions.
@@ -16,6 +17,7 @@ const LIMIT: Duration = Duration::from_secs(20);
 
 #[derive(Clone, Default)]
 pub(crate) struct TransactionsAreDecidedInTime {
+    clue: Option<Clue>,
     judged: u64,
     /// What became of each producer's transactions: when, and who decided that.
     decided: BTreeMap<ProducerId, Vec<(Time, NodeId, bool)>>,
@@ -54,22 +56,25 @@ impl Invariant for TransactionsAreDecidedInTime {
                     };
                     let Some(told) = leader.transactions.told().filter(|_| !leader.is_hurt) else { return Ok(()) };
                     let is_late = |(_, (_, since)): &(_, &(_, Time))| LIMIT <= entry.time.since(*since);
-                    match told.open.iter().find(is_late) {
-                        None => Ok(()),
-                        Some((producer, (first, since))) => Err(format!(
-                            "{}: on {}, the transaction of producer {producer} that starts at offset {first} has been \
-                             open for {} s: {}",
-                            before.words(partition),
-                            before.name(node),
-                            entry.time.since(*since).as_secs(),
-                            self.fate(*producer, *since, before)
-                        )),
-                    }
+                    let Some((producer, (first, since))) = told.open.iter().find(is_late) else { return Ok(()) };
+                    self.clue = Some(Clue::OpenTransaction { producer: Some(*producer), since: *since });
+                    Err(format!(
+                        "{}: on {}, the transaction of producer {producer} that starts at offset {first} has been \
+                         open for {} s: {}",
+                        before.words(partition),
+                        before.name(node),
+                        entry.time.since(*since).as_secs(),
+                        self.fate(*producer, *since, before)
+                    ))
                 });
             }
             _ => {}
         }
         Ok(())
+    }
+
+    fn clue(&self) -> Option<Clue> {
+        self.clue.clone()
     }
 
     fn judged(&self) -> u64 {

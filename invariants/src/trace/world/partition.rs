@@ -1,6 +1,7 @@
 //! What all nodes together know of one partition.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use model::{BrokerId, LeaderEpoch, Offset, PartitionEpoch, Time};
 use rangemap::RangeSet;
@@ -31,6 +32,8 @@ pub(crate) struct Partition {
     pub(super) unclean_epoch: Option<LeaderEpoch>,
     /// That of the last one that gave up what was committed, before it or since.
     pub(super) loss_epoch: Option<LeaderEpoch>,
+    /// By the epoch of a leader after an allowed unclean election: the offsets that earlier epochs have committed, and it may lack.
+    pub(crate) replaced: BTreeMap<LeaderEpoch, Range<Offset>>,
     /// The newest state that anybody saw.
     pub(super) newest: Option<InSyncState>,
     /// Tails that went away, oldest first.

@@ -346,6 +346,7 @@ impl World {
             | Event::ProducersKnown { .. }
             | Event::ProducersListed { .. }
             | Event::StateDiffers { .. }
+            | Event::CoordinatorLoaded { .. }
             | Event::TransactionsKnown { .. }
             | Event::TransactionDecided { .. }
             | Event::ProducerFenced { .. }
@@ -396,12 +397,16 @@ impl World {
         if !is_unclean_allowed {
             return;
         }
+        let last_unclean = state.unclean_epoch;
         state.begins(epoch);
         let required = state.committed_before(epoch);
         let agreed =
             replica.log.conflict(&state.canonical, Offset::ZERO, required).map_or(log_end, |(ours, _)| ours.base);
-        if agreed.min(log_end) < required {
-            let end = agreed.min(log_end);
+        let end = agreed.min(log_end).min(required);
+        if end < required || last_unclean != state.unclean_epoch {
+            state.replaced.entry(epoch).or_insert(end..state.high_watermark);
+        }
+        if end < required {
             state.lose_from(end, epoch);
             for replica in known.replicas.iter_mut().flatten() {
                 replica.high_watermark = replica.high_watermark.min(end);
@@ -441,6 +446,7 @@ impl World {
                 state.high_watermark < to || replica.log.conflict(&state.canonical, Offset::ZERO, to).is_some();
             if is_lost && replica.leading == Some(epoch) {
                 state.loss_epoch = state.unclean_epoch;
+                state.replaced.range_mut(epoch.next()..).for_each(|(_, offsets)| offsets.end = to.max(offsets.end));
             }
             return;
         }

@@ -4,6 +4,7 @@ use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc;
 
+use invariants::Clue;
 use model::Bug;
 use scenarios::Scenario;
 use serde::{Deserialize, Serialize};
@@ -41,7 +42,9 @@ impl BranchJob {
         if finished.violation.is_some() {
             reasons.truncate(1);
         } else if finished.branch.was_cut_short {
-            reasons.clear();
+            // What a history has shown stays true, however the run would have continued.
+            let is_final = |name: &str| finished.branch.clues.get(name).is_some_and(Clue::is_final);
+            reasons.retain(|reason| reason.promise.as_deref().is_some_and(is_final));
         }
         Ok(BranchResult {
             reasons,

@@ -1,22 +1,24 @@
-//! `trial why`: forks a failed run at many events, to find the one that caused the failure.
+//! `trial why`: traces a failure back to its cause, and forks the run at many events to find what triggered it.
 
 mod search;
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use clap::Args;
-use evidence::What;
+use evidence::{Entry, What};
 use indicatif::{ProgressBar, ProgressStyle};
+use invariants::Clue;
 use miette::miette;
-use reports::{Explanation, LaterFaults};
+use model::Time;
+use reports::Explanation;
 use serde_json::json;
 use trial::{Branch, Finished, Fork, Reason};
 
-use self::search::Search;
+use self::search::{Search, Stop};
 use super::branches::Pool;
 use crate::commands::run::replay::{Replay, read_saved};
-use crate::commands::{Exit, cores, print, write_file, write_report};
+use crate::commands::{Exit, cores, parse_span, print, write_file, write_report};
 
 /// A fork may take a quarter longer than the original run to fail, and at least this much. It is ended after that.
 const DELAY_MIN: Duration = Duration::from_secs(5);
@@ -32,6 +34,12 @@ pub(crate) struct Arguments {
     /// The number of forks per event; more give narrower intervals
     #[arg(long, value_name = "N", default_value_t = 12, value_parser = clap::value_parser!(u64).range(6..=10_000))]
     forks: u64,
+    /// Only trace the failure back through the run, which takes a moment
+    #[arg(long, conflicts_with = "forks")]
+    no_forks: bool,
+    /// Stop forking after this time, and report what is known by then
+    #[arg(long = "for", value_name = "TIME", default_value = "150s", value_parser = parse_span)]
+    time: Duration,
     /// The number of processes [default: one per CPU]
     #[arg(long, value_name = "J", value_parser = clap::value_parser!(u64).range(1..=1024))]
     jobs: Option<u64>,
@@ -46,7 +54,9 @@ pub(crate) struct Arguments {
 pub(crate) fn why(arguments: &Arguments) -> miette::Result<Exit> {
     let (saved, folder) = read_saved(&arguments.run)?;
     let mut replay = Replay::of(&saved)?;
-    let mut original = replay.run(&replay.branch(&[]));
+    let mut branch = replay.branch(&[]);
+    branch.list_changes = true;
+    let mut original = replay.run(&branch);
     if original.run.digest != saved.digest {
         let help = format!("save it again with this build: {} --report runs", saved.replay);
         return Err(miette!(help = help, "this build of trial cannot repeat the run in {}", folder.display()));
@@ -54,46 +64,86 @@ pub(crate) fn why(arguments: &Arguments) -> miette::Result<Exit> {
     replay.options.to_the_end = false;
     // A shrunk scenario expects its violation.
     if original.is_as_expected() && !std::mem::take(&mut replay.scenario.expect.broken).is_empty() {
-        original = replay.run(&replay.branch(&[]));
+        original = replay.run(&branch);
     }
-    let Some((reason, _)) = original.reasons().into_iter().next() else {
+    // A goal that was never reached is usually a consequence of the other reasons.
+    let is_goal =
+        |(reason, details): &(Reason, String)| reason.promise.is_none() && !original.run.missed.contains(details);
+    let Some((reason, details)) = original.reasons().into_iter().min_by_key(is_goal) else {
         let help = "give a run that failed; if its settings allow a loss, claim more in the scenario's [claims]";
         return Err(miette!(help = help, "the run in {} went as expected", folder.display()));
     };
-    let violation = original.run.verdicts.iter().find(|verdict| reason.promise.as_deref() == Some(verdict.promise));
-    let violation = violation.and_then(|verdict| original.run.entry(verdict.at?));
-    let failed_at = violation.or(original.run.entries.last()).map_or(0, |entry| entry.index);
-    let until = violation.map(|entry| entry.time + (entry.time.since(original.zero()) / 4).max(DELAY_MIN));
-
-    let mut pool = Pool::new(&replay, arguments.jobs.unwrap_or_else(cores));
-    let progress = ProgressBar::no_length();
-    progress.set_style(
-        ProgressStyle::with_template("{pos} forks in {elapsed}").unwrap_or(ProgressStyle::default_spinner()),
-    );
-    let fail = |forks: &[Vec<Fork>]| {
-        let mut branches: Vec<Branch> = forks.iter().map(|forks| replay.branch(forks)).collect();
-        branches.iter_mut().for_each(|branch| branch.until = until);
-        let results = pool.run_all(&branches)?;
-        progress.inc(results.len() as u64);
-        Ok(results.iter().map(|result| result.reasons.iter().any(|other| is_same(&reason, other))).collect())
+    let (entries, results) = (&original.run.entries, &original.branch);
+    let clue = reason.promise.as_deref().map_or(results.missed.as_ref(), |name| results.clues.get(name));
+    let symptom = symptom(&original, &reason, clue);
+    let mut explanation = Explanation {
+        failure: reason.promise.as_ref().map_or(details, |name| format!("violated: {name}")),
+        failed_at: symptom.or(entries.last()).map_or(0, |entry| entry.index),
+        chain: clue.map(|clue| invariants::trace_back(clue, entries, &results.changes)).unwrap_or_default(),
+        ..Explanation::default()
     };
-    let before = || original.run.entries.iter().take_while(|entry| entry.index <= failed_at);
-    let start = before().find(|entry| original.zero() <= entry.time).map_or(0, |entry| entry.index);
-    let has_faults = before().any(|entry| matches!(entry.what, What::FaultBegan { .. }));
-    let curves = [LaterFaults::Kept].into_iter().chain(has_faults.then_some(LaterFaults::Dropped));
-    let mut search = Search::new(fail, arguments.forks);
-    let mut explanation = search.explain(curves, start, failed_at)?;
-    explanation.failure = reason.promise.as_ref().map_or(reason.shape.clone(), |name| format!("violated: {name}"));
-    let candidates = search.passing_forks(&explanation);
-    progress.finish_and_clear();
-
-    let mut twins = candidates.iter().take(TWINS_MAX).map(|forks| replay.run(&replay.branch(forks)));
-    // A fork without the fault misses what the scenario expects of that fault, but violates nothing.
-    let passes =
-        |twin: &Finished| twin.reasons().iter().all(|(other, _)| other.promise.is_none() && !is_same(&reason, other));
+    let mut passing = None;
+    if !arguments.no_forks {
+        let until = symptom.map(|entry| entry.time + (entry.time.since(original.zero()) / 4).max(DELAY_MIN));
+        passing = Forking { replay, original: &original, reason, until }.explain(&mut explanation, arguments)?;
+    }
     let out = arguments.out.clone().unwrap_or(folder.join("why"));
-    present(&explanation, &original, twins.find(passes).as_ref(), &out, arguments.json)?;
+    present(&explanation, &original, passing.as_ref(), &out, arguments.json)?;
     Ok(Exit::AsExpected)
+}
+
+/// The first event at which an invariant is known to be violated. None if only the end of the run shows the failure.
+fn symptom<'a>(failed: &'a Finished, reason: &Reason, clue: Option<&Clue>) -> Option<&'a Entry> {
+    let verdict = failed.run.verdicts.iter().find(|verdict| reason.promise.as_deref() == Some(verdict.promise))?;
+    match (verdict.at, clue) {
+        (Some(at), _) | (None, Some(&Clue::Event(at))) => failed.run.entry(at),
+        (None, _) => clue?.seen().and_then(|seen| failed.run.entries.iter().find(|entry| seen <= entry.time)),
+    }
+}
+
+struct Forking<'a> {
+    replay: Replay,
+    original: &'a Finished,
+    reason: Reason,
+    /// A fork that has not failed by then is ended.
+    until: Option<Time>,
+}
+
+impl Forking<'_> {
+    /// Adds the curves and their jumps. Returns a fork that passes.
+    fn explain(&self, explanation: &mut Explanation, arguments: &Arguments) -> miette::Result<Option<Finished>> {
+        let Forking { replay, original, reason, until } = self;
+        #[allow(clippy::disallowed_methods, reason = "--for is real time")]
+        let started = Instant::now();
+        let mut pool = Pool::new(replay, arguments.jobs.unwrap_or_else(cores));
+        let progress = ProgressBar::no_length();
+        progress.set_style(
+            ProgressStyle::with_template("{pos} forks in {elapsed}").unwrap_or(ProgressStyle::default_spinner()),
+        );
+        let fail = |forks: &[Vec<Fork>]| {
+            if arguments.time <= started.elapsed() {
+                return Err(Stop::OutOfTime);
+            }
+            let mut branches: Vec<Branch> = forks.iter().map(|forks| replay.branch(forks)).collect();
+            branches.iter_mut().for_each(|branch| branch.until = *until);
+            let results = pool.run_all(&branches).map_err(Stop::Error)?;
+            progress.inc(results.len() as u64);
+            Ok(results.iter().map(|result| result.reasons.iter().any(|other| is_same(reason, other))).collect())
+        };
+        let before = || original.run.entries.iter().take_while(|entry| entry.index <= explanation.failed_at);
+        let start = before().find(|entry| original.zero() <= entry.time).map_or(0, |entry| entry.index);
+        let faults = before().filter(|entry| matches!(entry.what, What::FaultBegan { .. }));
+        let faults: Vec<u64> = faults.map(|entry| entry.index).collect();
+        let mut search = Search::new(fail, arguments.forks);
+        search.explain(explanation, start, &faults)?;
+        progress.finish_and_clear();
+
+        let candidates = search.passing_forks(explanation);
+        let mut twins = candidates.iter().take(TWINS_MAX).map(|forks| replay.run(&replay.branch(forks)));
+        // A fork without the fault misses what the scenario expects of that fault, but violates nothing.
+        Ok(twins
+            .find(|twin| twin.reasons().iter().all(|(other, _)| other.promise.is_none() && !is_same(reason, other))))
+    }
 }
 
 /// The details of a violation depend on the run, so any violation of the same invariant counts.
@@ -113,12 +163,13 @@ fn present(
     for (twin, folder) in [passing, Some(failing)].into_iter().zip(&twins) {
         twin.map(|twin| write_report(folder, &twin.run, &twin.history)).transpose()?;
     }
-    let cause = explanation.cause().map_or(explanation.failed_at, |jump| jump.event);
+    let cause = explanation.cause();
     let checks = &failing.branch.planted_checks;
     if as_json {
         let mut object = json!(explanation);
         object["cause"] = json!(cause);
-        object["decided_by"] = json!(explanation.cause().map(reports::Jump::decided_by));
+        object["trigger"] = json!(explanation.trigger().map(|jump| jump.event));
+        object["decided_by"] = json!(explanation.trigger().map(reports::Jump::decided_by));
         object["twins"] = json!(passing.map(|_| &twins));
         object["planted_checks"] = json!(checks);
         print(&format!("{object}\n"));
@@ -132,8 +183,9 @@ fn present(
     text += &format!("state       trial inspect {failing_folder} --at {cause}\n");
     text += &match passing {
         Some(_) => format!("twins       trial compare {passing_folder} {failing_folder}\n"),
+        None if explanation.curves.is_empty() => String::new(),
         None => "twins       no fork that passes was found\n".into(),
     };
-    print(&format!("{text}plot        {}\n", page.display()));
+    print(&format!("{text}page        {}\n", page.display()));
     Ok(())
 }

@@ -2,6 +2,7 @@
 //!
 //! Nothing here sets a timer, wakes a task or draws a number before a fork is due. That keeps the run identical up to the fork.
 
+mod states;
 mod steps;
 
 use std::collections::BTreeSet;
@@ -15,6 +16,7 @@ use sim::digest::fingerprint;
 use sim::{Confined, Randomness, World};
 use tokio::sync::Notify;
 
+use self::states::StateLog;
 use self::steps::Hit;
 use super::Simulation;
 use super::drive::Workload;
@@ -48,6 +50,7 @@ struct State {
     /// What followed the last step fault, as fingerprints. Empty before the first.
     recovery: BTreeSet<u64>,
     planted_checks: u64,
+    states: StateLog,
 }
 
 impl Forks {
@@ -58,12 +61,16 @@ impl Forks {
 
     /// Call it before the servers start.
     pub(super) fn watch_states(&self, world: &World) {
-        if self.0.state.lock().branch.inspect_at.is_some() {
-            let forks = self.clone();
+        let Branch { inspect_at, list_changes, .. } = self.0.state.lock().branch;
+        if inspect_at.is_some() || list_changes {
+            let (forks, clock) = (self.clone(), world.clone());
             world.watch_states(move |node, partition, fields| {
-                let State { branch, results, .. } = &mut *forks.0.state.lock();
+                let State { branch, results, states, .. } = &mut *forks.0.state.lock();
                 if branch.inspect_at.is_some() {
                     results.states.insert((node.clone(), partition), fields());
+                }
+                if list_changes {
+                    states.publish(clock.now(), node, partition, fields());
                 }
             });
         }
@@ -148,7 +155,7 @@ impl Forks {
             };
             state.fail(&fork, what);
         }
-        BranchResults { recovery: fingerprint(&state.recovery), ..state.results }
+        BranchResults { recovery: fingerprint(&state.recovery), changes: state.states.changes, ..state.results }
     }
 }
 
@@ -157,6 +164,11 @@ impl State {
         let checks = model::planted_checks();
         if std::mem::replace(&mut self.planted_checks, checks) != checks {
             self.results.planted_checks.push(entry.index);
+        }
+        self.states.observe(entry);
+        if let (Some(_), What::Witnessed(Event::BecameLeader { partition, .. })) = (self.branch.inspect_at, &entry.what)
+        {
+            self.results.states.remove(&(entry.node.clone(), *partition));
         }
         self.branch.inspect_at.take_if(|at| *at == entry.index);
         match &entry.what {

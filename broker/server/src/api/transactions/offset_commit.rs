@@ -71,7 +71,8 @@ async fn stage<H: Host>(
     }
     // It fails if a marker came in between, or if this coordinator is deposed and lacks one. Kafka's INVALID_TXN_STATE
     // would be fatal for the producer. Here it retries, and is verified again.
-    let precondition = move || log.accepts_offsets(transaction, producer, epoch) && topics_remain();
+    let is_checked = services.host.planted().has(model::Bug::OffsetsCheckedTooEarly);
+    let precondition = move || (is_checked || log.accepts_offsets(transaction, producer, epoch)) && topics_remain();
     let commit = OffsetCommit {
         group: name(&request.group_id),
         member: name(&request.member_id),

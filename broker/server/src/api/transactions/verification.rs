@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use host::Host;
+use host::{Host, buggify};
 use protocol::{ErrorCode, NO_ERROR};
 use roles::group::Name;
 use roles::transaction::Writer;
@@ -17,6 +17,8 @@ use crate::replication::partition::Transaction;
 const RETRY_BACKOFF: Duration = Duration::from_millis(20);
 /// How long the leader retries. After that, the producer gets a retriable error.
 const RETRY_TIME_MAX: Duration = Duration::from_secs(2);
+/// In simulated runs, long enough for the transaction to be aborted in between.
+const LATE_APPEND: Duration = Duration::from_millis(100);
 
 /// How much of KIP-890 the version of a producer's request has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,6 +67,9 @@ pub(crate) async fn verify_partition<H: Host>(
     loop {
         let code = verification_queue::send(services, writer, &partition, adds).await;
         if code == NO_ERROR {
+            if buggify!(services.host, "an append came long after its verification", 0.2) {
+                services.host.sleep(LATE_APPEND).await;
+            }
             return Ok(if adds { Transaction::Begun } else { transaction });
         }
         let error = match ErrorCode::try_from_code(code).unwrap_or(ErrorCode::UnknownServerError) {

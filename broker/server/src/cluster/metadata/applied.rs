@@ -12,7 +12,7 @@ pub(super) fn apply<H: Host>(host: &H, image: &mut Image, batch: &CommittedBatch
     for record in &batch.records {
         apply_record(host, image, record);
     }
-    host.witness(Event::MetadataApplied { end: image.end, digest: image.digest() });
+    witness_image(host, image);
 }
 
 /// Puts the image of a snapshot in the place of `image`, and tells what is different.
@@ -50,6 +50,11 @@ pub(super) fn replace<H: Host>(host: &H, image: &mut Image, loaded: Image) {
         }
         witness_partition(host, image, id);
     }
+    witness_image(host, image);
+}
+
+fn witness_image<H: Host>(host: &H, image: &Image) {
+    host.publish_state(PartitionId::METADATA, &|| image.fields());
     host.witness(Event::MetadataApplied { end: image.end, digest: image.digest() });
 }
 

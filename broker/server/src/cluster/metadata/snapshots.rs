@@ -310,6 +310,7 @@ impl<H: Host> Snapshots<H> {
 
     fn witness_loaded(&self, SnapshotId { end, epoch }: SnapshotId, content: &Content, checksum: u32) {
         let digest = content.image.digest();
+        self.host.publish_state(PartitionId::METADATA, &|| content.image.fields());
         self.host.witness(Event::SnapshotLoaded { end, epoch, digest, content: checksum });
     }
 }

@@ -199,6 +199,9 @@ impl<H: Host, R: Role> Coordinator<H, R> {
             model::reached!("a coordinator skipped damaged records");
             self.skip(replay, from..next);
         }
+        if !batch.is_empty() {
+            model::reached!("a coordinator read an intact batch of a damaged segment");
+        }
         replay.end = from.max(next);
         verified(batch).ok_or(LoadError::Damaged)
     }

@@ -131,9 +131,9 @@ impl<H: Host, R: Role> Coordinator<H, R> {
     async fn run(self, mut calls: mpsc::Receiver<Call<R>>) {
         let mut damage = Damage::default();
         loop {
-            self.host.publish_state(self.partition.id, &model::StateFields::new);
             let interruption = match self.load(&mut damage).await {
                 Ok(role) => {
+                    self.host.witness(Event::CoordinatorLoaded { partition: self.partition.id, epoch: self.epoch });
                     self.is_ready.store(true, Ordering::Release);
                     let ended = ActiveCoordinator::new(&self, role, damage.was_skipped()).run(&mut calls).await;
                     self.is_ready.store(false, Ordering::Release);

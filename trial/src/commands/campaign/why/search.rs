@@ -1,6 +1,6 @@
 //! Estimates the probability of a failure at a few events, and bisects its largest rise down to one event.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use reports::{Explanation, Jump, LaterFaults, Sample};
 use sim::Randomness;
@@ -12,12 +12,21 @@ const PARTS: u64 = 6;
 /// A smaller rise is not worth bisecting, because the samples cannot tell it from noise.
 const RISE_MIN: f64 = 0.3;
 
+/// The first effects of a fault precede its own event, by fewer events than this.
+const SUSPECT_MARGIN: u64 = 4;
+
 /// Where and how a run is forked. Its forks differ only in their seed.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Point {
     later_faults: LaterFaults,
     event: u64,
     only: Option<Randomness>,
+}
+
+/// Why no more forks can run.
+pub(super) enum Stop {
+    OutOfTime,
+    Error(miette::Report),
 }
 
 pub(super) struct Search<F> {
@@ -40,40 +49,50 @@ impl Point {
     }
 }
 
-impl<F: FnMut(&[Vec<Fork>]) -> miette::Result<Vec<bool>>> Search<F> {
+impl<F: FnMut(&[Vec<Fork>]) -> Result<Vec<bool>, Stop>> Search<F> {
     pub(super) fn new(fail: F, forks: u64) -> Search<F> {
         Search { fail, forks, results: BTreeMap::new() }
     }
 
-    /// The workload starts at event `start`, and the run has failed at event `failed_at`.
-    pub(super) fn explain(
-        &mut self,
-        curves: impl Iterator<Item = LaterFaults>,
-        start: u64,
-        failed_at: u64,
-    ) -> miette::Result<Explanation> {
-        let mut explanation = Explanation { failed_at, ..Explanation::default() };
-        for later_faults in curves {
+    /// Adds curves and jumps. The workload starts at event `start`, and faults begin at the events `faults`.
+    pub(super) fn explain(&mut self, explanation: &mut Explanation, start: u64, faults: &[u64]) -> miette::Result<()> {
+        match self.add_jumps(explanation, start, faults) {
+            Ok(()) => {}
+            Err(Stop::OutOfTime) => explanation.is_out_of_time = true,
+            Err(Stop::Error(error)) => return Err(error),
+        }
+        explanation.jumps.sort_by_key(|jump| jump.event);
+        for (point, results) in
+            self.results.iter().filter(|(point, results)| point.only.is_none() && !results.is_empty())
+        {
+            explanation.curves.entry(point.later_faults).or_default().insert(point.event, sample_of(results));
+        }
+        Ok(())
+    }
+
+    fn add_jumps(&mut self, explanation: &mut Explanation, start: u64, faults: &[u64]) -> Result<(), Stop> {
+        let failed_at = explanation.failed_at;
+        let parts = (0..=PARTS).map(|part| start + (failed_at - start) * part / PARTS);
+        let events: Vec<u64> = [0].into_iter().chain(parts).collect();
+        let suspects = faults.iter().copied().chain(explanation.chain.iter().map(|link| link.event));
+        let suspects: BTreeSet<u64> =
+            suspects.flat_map(|event| [event.saturating_sub(SUSPECT_MARGIN), event]).collect();
+        let dropped = (!faults.is_empty()).then_some(LaterFaults::Dropped);
+        for later_faults in dropped.into_iter().chain([LaterFaults::Kept]) {
             // Forks cannot change the past, so these need not run.
             self.results.insert(Point::new(later_faults, failed_at), vec![true; 2 * self.forks as usize]);
-            let parts = (0..=PARTS).map(|part| start + (failed_at - start) * part / PARTS);
-            let events: Vec<u64> = [0].into_iter().chain(parts).collect();
-            let jump = self.largest_jump(later_faults, &events)?;
+            let jump = self.largest_jump(later_faults, &events, &suspects)?;
             if let Some(jump) = jump.filter(|jump| explanation.jumps.iter().all(|other| other.event != jump.event)) {
                 explanation.jumps.push(self.attribute(jump)?);
             }
         }
-        explanation.jumps.sort_by_key(|jump| jump.event);
-        for (point, results) in self.results.iter().filter(|(point, _)| point.only.is_none()) {
-            explanation.curves.entry(point.later_faults).or_default().insert(point.event, sample_of(results));
-        }
-        Ok(explanation)
+        Ok(())
     }
 
     /// Forks that did not fail, those that differ least from the original first.
     pub(super) fn passing_forks(&self, explanation: &Explanation) -> Vec<Vec<Fork>> {
-        let cause = explanation.cause();
-        let last = cause.map_or(u64::MAX, |jump| jump.after);
+        let trigger = explanation.trigger();
+        let last = trigger.map_or(u64::MAX, |jump| jump.after);
         let mut points: Vec<_> = self.results.iter().filter(|(point, _)| point.event <= last).collect();
         points.sort_by_key(|(point, results)| {
             (u64::MAX - point.event, point.only.is_none(), sample_of(results).failures)
@@ -82,12 +101,12 @@ impl<F: FnMut(&[Vec<Fork>]) -> miette::Result<Vec<bool>>> Search<F> {
             (1..).zip(results).filter(|(_, fails)| !**fails).map(|(seed, _)| point.forks(seed))
         });
         let without_fault =
-            cause.filter(|jump| jump.is_fault).map(|jump| vec![Fork::NoMoreFaults { event: jump.after }]);
+            trigger.filter(|jump| jump.is_fault).map(|jump| vec![Fork::NoMoreFaults { event: jump.after }]);
         without_fault.into_iter().chain(reseeded).collect()
     }
 
     /// The results of at least `forks` forks at this point.
-    fn sample(&mut self, point: Point, forks: u64) -> miette::Result<Sample> {
+    fn sample(&mut self, point: Point, forks: u64) -> Result<Sample, Stop> {
         let results = self.results.entry(point).or_default();
         let missing: Vec<Vec<Fork>> = (results.len() as u64 + 1..=forks).map(|seed| point.forks(seed)).collect();
         if !missing.is_empty() {
@@ -96,7 +115,13 @@ impl<F: FnMut(&[Vec<Fork>]) -> miette::Result<Vec<bool>>> Search<F> {
         Ok(sample_of(results))
     }
 
-    fn largest_jump(&mut self, later_faults: LaterFaults, events: &[u64]) -> miette::Result<Option<Jump>> {
+    /// The bisection tries the `suspects` first, because most jumps are at one of them.
+    fn largest_jump(
+        &mut self,
+        later_faults: LaterFaults,
+        events: &[u64],
+        suspects: &BTreeSet<u64>,
+    ) -> Result<Option<Jump>, Stop> {
         let forks = self.forks;
         let mut estimate = |event, forks| self.sample(Point::new(later_faults, event), forks).map(Sample::probability);
         let mut largest = (0, 0, 0.0);
@@ -112,7 +137,9 @@ impl<F: FnMut(&[Vec<Fork>]) -> miette::Result<Vec<bool>>> Search<F> {
         }
         let mut intervals = vec![(low, high)];
         while low + 1 < high {
-            let (middle, from, to) = (low.midpoint(high), estimate(low, 0)?, estimate(high, 0)?);
+            let suspect = suspects.range(low + 1..high).min_by_key(|event| event.abs_diff(low.midpoint(high)));
+            let middle = suspect.copied().unwrap_or(low.midpoint(high));
+            let (from, to) = (estimate(low, 0)?, estimate(high, 0)?);
             // Half the forks are enough if they agree with one side of a steep rise.
             let first = estimate(middle, forks / 2)?;
             let is_clear = 0.7 < to - from && (first <= from || to <= first);
@@ -142,7 +169,7 @@ impl<F: FnMut(&[Vec<Fork>]) -> miette::Result<Vec<bool>>> Search<F> {
     }
 
     /// Finds out whether a fault or which kind of randomness decides at a jump.
-    fn attribute(&mut self, mut jump: Jump) -> miette::Result<Jump> {
+    fn attribute(&mut self, mut jump: Jump) -> Result<Jump, Stop> {
         let Jump { later_faults, after: event, .. } = jump;
         if later_faults == LaterFaults::Dropped {
             let without_fault_from = |event| vec![Fork::NoMoreFaults { event }];
@@ -166,7 +193,9 @@ mod tests {
 
     fn explain(fails: impl Fn(&[Fork]) -> bool) -> Explanation {
         let mut search = Search::new(|all: &[Vec<Fork>]| Ok(all.iter().map(|forks| fails(forks)).collect()), 12);
-        search.explain([LaterFaults::Kept, LaterFaults::Dropped].into_iter(), 100, 50_000).unwrap()
+        let mut explanation = Explanation { failed_at: 50_000, ..Explanation::default() };
+        search.explain(&mut explanation, 100, &[778]).unwrap();
+        explanation
     }
 
     #[test]

@@ -1,0 +1,91 @@
+//! A log starts a new segment when the active one has `segment.bytes`, and not much earlier.
+//!
+//! Retention and compaction work on whole segments, so they do nothing in a log that never rolls. Only a log that has been its
+//! partition's leader throughout is checked: a follower appends many batches at once, and a truncation ends a segment early.
+
+use std::collections::BTreeSet;
+
+use evidence::{Entry, Order, StoredBatch, StoredSegment, What};
+use model::{Event, LeaderEpoch, Offset, PartitionId, Time};
+
+use crate::trace::{Invariant, NodeId, World};
+
+/// So many segments in a row must not fit into one.
+const SMALL_SEGMENTS: usize = 4;
+
+/// A smaller index may be full before its segment is.
+const INDEX_BYTES_MIN: u64 = 1 << 20;
+
+#[derive(Clone, Default)]
+pub(crate) struct SegmentsRollWhenFull {
+    /// A failed write ends a segment too.
+    had_no_space: BTreeSet<NodeId>,
+    has_changed_clocks: bool,
+    judged: u64,
+}
+
+/// A setting that was never changed.
+fn constant<'a>(world: &'a World, topic: &str, name: &str) -> Option<&'a str> {
+    let changes = world.orders.in_force(|order| match order {
+        Order::SetTopic { topic: of, settings } if of == topic => settings.get(name),
+        _ => None,
+    });
+    world.orders.setting(topic, name).filter(|_| changes.is_empty())?.0.pop_first()
+}
+
+impl SegmentsRollWhenFull {
+    fn flaw(&mut self, id: PartitionId, node: NodeId, batches: &[StoredBatch], world: &World) -> Option<String> {
+        let kept = world.kept.iter().find(|kept| kept.node == node && kept.partition == Some(id))?;
+        let (replica, topic) = (world.replica(id, node)?, &kept.name.0);
+        if replica.leading != Some(LeaderEpoch(0)) || constant(world, topic, "cleanup.policy")? != "delete" {
+            return None;
+        }
+        let number = |name| constant(world, topic, name)?.parse::<u64>().ok();
+        let limit = number("segment.bytes")?;
+        self.judged += 1;
+        let ends = kept.segments.iter().skip(1).map(|next| next.base).chain([Offset(i64::MAX)]);
+        for (StoredSegment { base, bytes, .. }, end) in kept.segments.iter().zip(ends) {
+            if limit < *bytes && 1 < batches.iter().filter(|batch| (*base..end).contains(&batch.base)).count() {
+                return Some(format!("has a segment of {bytes} bytes at offset {base}, but segment.bytes is {limit}"));
+            }
+        }
+        let may_roll_early = self.had_no_space.contains(&node)
+            || self.has_changed_clocks
+            || number("segment.index.bytes")? < INDEX_BYTES_MIN
+            || u128::from(number("segment.ms")?) < 2 * world.now.since(Time::ZERO).as_millis();
+        let mut rows =
+            kept.segments.windows(SMALL_SEGMENTS).filter(|row| !may_roll_early && replica.start <= row[0].base);
+        let base = rows.find(|row| row.iter().map(|segment| segment.bytes).sum::<u64>() <= limit)?[0].base;
+        Some(format!("has {SMALL_SEGMENTS} segments from offset {base} on that would fit into one of {limit} bytes"))
+    }
+}
+
+impl Invariant for SegmentsRollWhenFull {
+    fn name(&self) -> &'static str {
+        "segments roll when they are full"
+    }
+
+    fn needs_all_clients(&self) -> bool {
+        true
+    }
+
+    fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
+        match &entry.what {
+            What::FaultBegan { text, .. } => self.has_changed_clocks |= text.contains("clock"),
+            What::Witnessed(Event::NoRoom { .. }) => _ = self.had_no_space.insert(node),
+            What::LogStored { directory, batches, .. } => {
+                if let Some(id) = before.partition_of(&format!("{directory}/"))
+                    && let Some(flaw) = self.flaw(id, node, batches, before)
+                {
+                    return Err(format!("{}: {} {flaw}", before.words(id), before.name(node)));
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn judged(&self) -> u64 {
+        self.judged
+    }
+}
