@@ -69,7 +69,7 @@ fn why_traces_each_kind_of_failure_back_to_the_planted_check() {
     for (scenario, bug, expected) in [
         ("one-election", "leader-without-new-epoch", "the controller"),
         ("new-files-lose-power", "unsynced-directory", "counts as synced"),
-        ("retry-is-written-once", "no-repeated-batches", "the leader writes offset"),
+        ("batches-are-compressed-otherwise", "recompression-stamps-time", "the leader writes offset"),
         ("coordinator-loses-power", "commit-not-written", "and writes no record"),
         ("nobody-stands-still", "given-before-given-up", "changes group billing: member"),
         ("coordinator-falls-between-the-phases", "decision-not-finished", "never finishes transaction"),
