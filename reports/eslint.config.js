@@ -2,7 +2,7 @@ import js from "@eslint/js";
 import globals from "globals";
 
 // The page's scripts are one program in one scope: what one file declares, the others use.
-const shared = ["Trace", "Player", "Moment", "Timeline", "Logs", "Charts", "scaleOf", "EventList", "LEFT", "RIGHT", "make", "draw", "seconds", "counted", "colour", "lastUpTo", "batchAt", "openSince", "transactionOf"];
+const shared = ["Trace", "Player", "Moment", "Timeline", "Logs", "Charts", "showQueues", "scaleOf", "EventList", "LEFT", "RIGHT", "make", "draw", "seconds", "counted", "colour", "lastUpTo", "batchAt", "openSince", "transactionOf"];
 
 export default [
   js.configs.recommended,

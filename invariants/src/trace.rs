@@ -14,6 +14,7 @@ mod replication;
 mod requests;
 mod security;
 mod shadow;
+mod share;
 mod storage;
 mod transactions;
 mod whereabouts;
@@ -157,6 +158,11 @@ pub(crate) fn invariants(expectations: &Expectations) -> Vec<Box<dyn Invariant>>
         Box::<consumers::DivergenceIsReported>::default(),
         Box::<storage::SegmentsRollWhenFull>::default(),
         Box::<transactions::IdsExpireOnlyWhenIdle>::default(),
+        Box::<share::PerSharePartition<share::OneHolder>>::default(),
+        Box::<share::PerSharePartition<share::ConfirmedIsFinal>>::default(),
+        Box::<share::PerSharePartition<share::DeliveryCounts>>::default(),
+        Box::<share::PerSharePartition<share::OnlyCommitted>>::default(),
+        Box::<share::PerSharePartition<share::EveryRecordIsFinished>>::default(),
         Box::<replication::CommitsGoOn>::default(),
         Box::new(requests::WhatWaitsIsAnswered::new(expectations.flush_on_commit)),
     ];

@@ -20,7 +20,7 @@ fn an_ordinary_run_keeps_every_trace_invariant() {
     let verdicts = builder.applied(1, 5, 77).applied(2, 5, 77).keeps();
     let trace = verdicts.iter().take_while(|verdict| verdict.promise != "the cluster converges after healing");
     let trace: Vec<_> = trace.collect();
-    assert_eq!(trace.len(), 58);
+    assert_eq!(trace.len(), 63);
     // Of what nobody bore witness here, nothing is claimed.
     let unknown = [
         "leaders count what followers have",
@@ -61,6 +61,11 @@ fn an_ordinary_run_keeps_every_trace_invariant() {
         "a consumer is told when its log diverges",
         "segments roll when they are full",
         "transactional ids expire only when idle",
+        "a record has one holder at a time",
+        "a confirmed accept or reject is final",
+        "delivery counts never fall or pass the limit",
+        "share groups get only committed records",
+        "a share group finishes every record",
         "access follows the ACLs",
         "nothing is served without a valid login",
         "quotas hold",

@@ -1,7 +1,7 @@
 //! Describes one trace event, in the same words for the terminal and for the page.
 
 use evidence::{Entry, Harm, Probe, Seen, What};
-use model::{BrokerId, Event, LogStartReason, Offset, PartitionId};
+use model::{BrokerId, Event, LogStartReason, Offset, PartitionId, ShareStep};
 
 use crate::names::Names;
 
@@ -264,6 +264,21 @@ fn broker_event(event: &Event, names: &Names) -> Description {
         }
         Event::CoordinatorLoaded { partition, epoch } => {
             Description::new('g', Flow, format!("has loaded its coordinator in epoch {epoch}")).on(*partition)
+        }
+        Event::Share { partition, share } => {
+            let weight = if matches!(
+                share.step,
+                ShareStep::Loaded { .. } | ShareStep::LockExpired { .. } | ShareStep::SessionClosed { .. }
+            ) {
+                Transition
+            } else {
+                Flow
+            };
+            Description::new('g', weight, crate::queues::describe(share)).on(*partition).epoch(share.leader_epoch)
+        }
+        Event::ShareLagMeasured { partition, group, lag } => {
+            let lag = lag.map_or("no start offset".into(), |lag| format!("a lag of {lag}"));
+            Description::new('g', Flow, format!("finds that share group {group} has {lag}")).on(*partition)
         }
         Event::StateDiffers { partition, difference } => {
             Description::new('g', Flow, format!("finds a difference in {difference}")).on(*partition)

@@ -41,6 +41,7 @@ const SCRIPT: &str = concat!(
     include_str!("page/script/moment.js"),
     include_str!("page/script/timeline.js"),
     include_str!("page/script/logs.js"),
+    include_str!("page/script/queues.js"),
     include_str!("page/script/charts.js"),
     include_str!("page/script/events.js"),
     include_str!("page/script/page.js"),

@@ -95,6 +95,8 @@ pub enum Counted {
     OutOfOrder,
     /// The longest time without an acknowledgement.
     Silence,
+    /// Records that a share group delivered more than once.
+    Redelivered,
 }
 
 /// A setting, and what to know about it.
@@ -222,6 +224,7 @@ const LESSONS: &[(&str, &str, &str)] = lessons![
     "12-groups",
     "13-exactly-once",
     "14-debugging",
+    "15-queues",
 ];
 
 /// The lessons in order.

@@ -35,6 +35,9 @@ pub struct Expect {
     /// The maximum number of records that a consumer receives out of their producer's order.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub out_of_order_at_most: Option<u64>,
+    /// The maximum number of records that a share group delivers more than once.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub redelivered_at_most: Option<u64>,
     /// The workload is constant, so disk use, accounted memory and the logs of coordinators must stop growing within
     /// the first quarter of the run.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -294,6 +297,11 @@ pub const INVARIANTS: &[&str] = &[
     "a consumer is told when its log diverges",
     "segments roll when they are full",
     "transactional ids expire only when idle",
+    "a record has one holder at a time",
+    "a confirmed accept or reject is final",
+    "delivery counts never fall or pass the limit",
+    "share groups get only committed records",
+    "a share group finishes every record",
     "producer state equals its rebuild",
     "transactions are what the log tells",
     "a transaction has one decision",

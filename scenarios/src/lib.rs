@@ -29,6 +29,7 @@ mod security;
 mod set;
 mod shrink;
 mod words;
+mod worker;
 mod write;
 
 pub use catalogue::{ScenarioFile, Tale, catalogue};
@@ -56,6 +57,7 @@ pub use shrink::{Happened, Step, unroll};
 pub use words::{
     Chance, ClockDrift, ClockOffset, LogDir, PartitionName, Range, Rate, Selector, Span, Throughput, WordError, nearest,
 };
+pub use worker::Worker;
 
 /// The earlier name of [`INVARIANTS`].
 pub const PROMISES: &[&str] = INVARIANTS;

@@ -18,6 +18,7 @@ use crate::pipeline::Pipeline;
 use crate::quiet::Quiet;
 use crate::security::Security;
 use crate::words::{Range, Selector, WordError};
+use crate::worker::Worker;
 
 /// The world, who works in it, what goes wrong, and what must come of it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -54,6 +55,8 @@ pub struct Scenario {
     pub pipelines: Vec<Pipeline>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub jobs: Vec<Job>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub workers: Vec<Worker>,
     /// Consumer groups whose settings differ from the defaults.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub groups: Vec<Group>,
@@ -146,8 +149,9 @@ impl Scenario {
         let producers = self.producers.iter().filter_map(|one| end(&one.during, &one.starts, &one.lasts));
         let consumers = self.consumers.iter().filter_map(|one| end(&one.during, &one.starts, &one.lasts));
         let pipelines = self.pipelines.iter().filter_map(|one| end(&one.during, &one.starts, &one.lasts));
+        let workers = self.workers.iter().filter_map(|one| end(&None, &one.starts, &one.lasts));
         let phases = (!self.phases.is_empty()).then(|| self.phases.iter().map(|phase| phase.lasts.to).sum());
-        producers.chain(consumers).chain(pipelines).chain(phases).max().unwrap_or(LENGTH_DEFAULT)
+        producers.chain(consumers).chain(pipelines).chain(workers).chain(phases).max().unwrap_or(LENGTH_DEFAULT)
     }
 
     /// When the phase of this name begins and ends, if every phase takes as long as it may.

@@ -219,7 +219,27 @@ impl<H: Host> Admin<H> {
         resource: &Resource,
         settings: &BTreeMap<String, Option<String>>,
     ) -> Result<(), ClientError> {
-        let (kind, name) = wire_resource(resource);
+        self.alter_resource(wire_resource(resource), settings).await
+    }
+
+    /// The same for a group, which need not exist yet.
+    ///
+    /// # Errors
+    /// As for [`Admin::alter_settings`].
+    pub async fn alter_group_settings(
+        &self,
+        group: &str,
+        settings: &BTreeMap<String, Option<String>>,
+    ) -> Result<(), ClientError> {
+        const GROUP: i8 = 32;
+        self.alter_resource((GROUP, group), settings).await
+    }
+
+    async fn alter_resource(
+        &self,
+        (kind, name): (i8, &str),
+        settings: &BTreeMap<String, Option<String>>,
+    ) -> Result<(), ClientError> {
         let change = |(name, value): (&String, &Option<String>)| {
             let operation = if value.is_some() { 0 } else { 1 };
             AlterableConfig::default()

@@ -18,7 +18,7 @@ pub struct GroupListing {
     pub name: String,
     /// In Kafka's words, such as `Stable` or `Empty`.
     pub state: String,
-    /// `classic` or `consumer`; empty where the broker does not say.
+    /// `classic`, `consumer` or `share`; empty where the broker does not say.
     pub kind: String,
 }
 
@@ -179,7 +179,7 @@ async fn group_once<H: Host>(
     Ok(Some(GroupInfo { state, assignor, members }))
 }
 
-fn as_set(partitions: Partitions) -> BTreeSet<TopicPartition> {
+pub(crate) fn as_set(partitions: Partitions) -> BTreeSet<TopicPartition> {
     let of_topic = |(topic, partitions): (String, Vec<i32>)| {
         partitions.into_iter().map(move |partition| TopicPartition::new(&topic, partition))
     };

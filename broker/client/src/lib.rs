@@ -24,6 +24,7 @@ mod placement;
 mod producer;
 mod quorum;
 mod security;
+mod share;
 mod sizes;
 mod survey;
 mod throttle;
@@ -44,6 +45,7 @@ pub use group::{
 };
 pub use groups::{GroupInfo, GroupListing, GroupMember};
 pub use hanging::HangingTransaction;
+pub use model::AcknowledgeType;
 pub use partition::{TopicPartition, partition_of_key};
 pub use placement::{Election, Move, Target};
 pub use producer::{
@@ -53,6 +55,7 @@ pub use producer::{
 pub use protocol::records::{Compression, Record, RecordHeader, StoredRecord};
 pub use quorum::{QuorumInfo, QuorumReplica};
 pub use security::{Security, http};
+pub use share::{Delivery, ShareConfig, ShareConsumer, ShareOffset};
 pub use sizes::Sizes;
 pub use survey::{BrokerInfo, LogDirectoryInfo, NodeInfo};
 pub use transactions::{TransactionInfo, TransactionListing};

@@ -6,7 +6,7 @@
 //!  the keys of a scenario ─────────── apply ───┘
 //! ```
 //! `kafka` handles Kafka's keys that are not in the table. The table itself is in `node`, [`groups`],
-//! [`transactions`] and [`security`]: one row defines a key, its field, its default, its range and its description.
+//! [`shares`], [`transactions`] and [`security`]: one row defines a key, its field, its default, its range and its description.
 //!
 //! This crate reads no file, variable or name server itself. Its caller passes them in as [`Sources`].
 
@@ -24,6 +24,7 @@ mod problem;
 pub mod reference;
 mod rules;
 pub mod security;
+pub mod shares;
 mod sources;
 mod text;
 pub mod transactions;

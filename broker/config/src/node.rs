@@ -10,6 +10,7 @@ use roles::controller::{TopicDefaults, TopicSetting};
 use crate::groups::GroupConfig;
 use crate::listeners::{self, Listener, UNNAMED};
 use crate::security::SecurityConfig;
+use crate::shares::ShareConfig;
 use crate::table::{INT_MAX, LONG_MAX, SHORT_MAX, narrow};
 use crate::text;
 use crate::transactions::TransactionConfig;
@@ -295,6 +296,7 @@ table! {
         topic_defaults: TopicDefaults = TopicDefaults::default();
         groups: GroupConfig = GroupConfig::default();
         transactions: TransactionConfig = TransactionConfig::default();
+        shares: ShareConfig = ShareConfig::default();
         security: SecurityConfig = SecurityConfig::default();
         /// The newest `metadata.version` that the node supports. The simulator lowers it to run an earlier release.
         metadata_version_max: MetadataVersion = MetadataVersion::NEWEST;

@@ -463,6 +463,30 @@ bugs! {
     OffsetsCheckedTooEarly = "offsets-checked-too-early", had: "prevented by the verification guard of KIP-890", breaks: "offsets that lose the race with their abort marker join the next transaction, or block their group";
     /// A reassignment that lowers the replication factor does not wait for the remaining replicas to be in sync.
     ShrinkCompletesEarly = "shrink-completes-early", had: "prevented by the rule of KAFKA-19975", breaks: "complete replicas are removed, and one that lacks records is kept";
+    /// A leader confirms a share acknowledgement before the share coordinator has stored it.
+    ShareConfirmedEarly = "share-confirmed-early", had: "prevented by responding after WriteShareGroupState (KIP-932)", breaks: "the next leader delivers accepted records again";
+    /// A released record is delivered again while its delivery count is still being stored.
+    ShareRedeliveredEarly = "share-redelivered-early", had: "Kafka before 4.0 (KAFKA-18084)", breaks: "the delivery count falls when the leader changes";
+    /// A record that is delivered again gets a lock without a timer.
+    ShareLockWithoutTimer = "share-lock-without-timer", had: "a result of KAFKA-18084 and KAFKA-19476", breaks: "a worker that hangs keeps its records for ever";
+    /// A leader confirms the renewal of a lock, and does not extend it.
+    ShareRenewalIgnored = "share-renewal-ignored", had: "a bug of omission", breaks: "two workers hold the same record";
+    /// A leader does not check which member holds an acknowledged record.
+    ShareHolderUnchecked = "share-holder-unchecked", had: "prevented by INVALID_RECORD_STATE (KIP-932)", breaks: "a worker whose lock has expired takes a record from its next holder";
+    /// The delivery limit applies when a record is released, but not when its lock or session ends.
+    ShareLimitUnchecked = "share-limit-unchecked", had: "similar to KAFKA-19476", breaks: "a record that crashes its workers is delivered for ever";
+    /// A new leader takes the offsets between two stored ranges for finished.
+    ShareGapsFinished = "share-gaps-finished", had: "similar to KAFKA-18494", breaks: "records that were held when the leader changed are never processed";
+    /// The share coordinator does not store the leader epoch of a read.
+    ShareReadDoesNotFence = "share-read-does-not-fence", had: "Kafka before 4.0 (KAFKA-17796)", breaks: "a deposed leader confirms records that its successor delivers again";
+    /// A leader delivers aborted records to a share group with `read_committed`.
+    ShareAbortedDelivered = "share-aborted-delivered", had: "a risk of KIP-932, where the broker filters and not the consumer", breaks: "workers process records of aborted transactions";
+    /// The start offset of a share-partition passes every record that no member holds.
+    ShareStartPassesReleased = "share-start-passes-released", had: "prevented by moving the start offset over finished records only", breaks: "released records are lost";
+    /// A leader delivers records before it has stored the start offset that it chose.
+    ShareStartNotStored = "share-start-not-stored", had: "Kafka 4.2 stores it with the first acknowledgement", breaks: "with `latest`, the next leader skips records";
+    /// The share coordinator replaces its state with each write, instead of merging the two.
+    ShareLateWriteWins = "share-late-write-wins", had: "a risk of any request that is retried after a timeout", breaks: "a delayed write makes accepted records available again";
 }
 
 /// The bugs that are planted in one host.

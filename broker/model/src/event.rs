@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     BrokerEpoch, BrokerId, LeaderEpoch, MetadataVersion, MetadataVersions, Offset, PartitionEpoch, PartitionId,
-    ProducerId, Producers, SecurityChange, StateDifference, Timestamp, TopicId,
+    ProducerId, Producers, SecurityChange, ShareEvent, StateDifference, Timestamp, TopicId,
 };
 
 /// Why a transaction coordinator takes an epoch away from a producer.
@@ -589,5 +589,16 @@ pub enum Event {
     CoordinatorLoaded {
         partition: PartitionId,
         epoch: LeaderEpoch,
+    },
+    /// The leader of a partition did something for a share group.
+    Share {
+        partition: PartitionId,
+        share: Box<ShareEvent>,
+    },
+    /// The lag of a share group after its workers have had time to finish; `None` if it has no start offset.
+    ShareLagMeasured {
+        partition: PartitionId,
+        group: String,
+        lag: Option<i64>,
     },
 }

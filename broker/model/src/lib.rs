@@ -17,6 +17,7 @@ mod metadata_version;
 mod producers;
 mod quota;
 mod security_change;
+mod share;
 mod state;
 mod time;
 mod transactions;
@@ -44,6 +45,7 @@ pub use producers::{
 };
 pub use quota::{EntityName, QuotaEntity, QuotaKey, Rate};
 pub use security_change::SecurityChange;
+pub use share::{AcknowledgeType, DeliveryState, ShareEvent, ShareProgress, ShareStep, StateBatch};
 pub use state::{StateDifference, StateField, StateFields};
 pub use time::{Time, Timestamp};
 pub use transactions::{Ended, LastMarker, Open, Transactions};

@@ -21,7 +21,8 @@ macro_rules! for_each_api {
             Metadata(MetadataRequest) 0..=13, All, Query, [Describe Topic, Create Topic, Create Cluster, Describe Cluster];
             OffsetCommit(OffsetCommitRequest) 2..=10, Broker, Overlapping, [Read Group, Read Topic];
             OffsetFetch(OffsetFetchRequest) 1..=10, Broker, Query, [Describe Group, Describe Topic];
-            FindCoordinator(FindCoordinatorRequest) 0..=6, All, Exclusive, [Describe Group, Describe TransactionalId];
+            FindCoordinator(FindCoordinatorRequest) 0..=6, All, Exclusive,
+                [Describe Group, Describe TransactionalId, ClusterAction Cluster];
             JoinGroup(JoinGroupRequest) 0..=9, Broker, Exclusive, [Read Group];
             Heartbeat(HeartbeatRequest) 0..=4, Broker, Exclusive, [Read Group];
             LeaveGroup(LeaveGroupRequest) 0..=5, Broker, Exclusive, [Read Group];
@@ -89,9 +90,23 @@ macro_rules! for_each_api {
             AssignReplicasToDirs(AssignReplicasToDirsRequest) 0..=0, Controller, Exclusive, [ClusterAction Cluster];
             ListConfigResources(ListConfigResourcesRequest) 0..=1, All, Query, [DescribeConfigs Cluster];
             DescribeTopicPartitions(DescribeTopicPartitionsRequest) 0..=0, All, Query, [Describe Topic];
+            ShareGroupHeartbeat(ShareGroupHeartbeatRequest) 1..=1, Broker, Exclusive, [Read Group, Describe Topic];
+            ShareGroupDescribe(ShareGroupDescribeRequest) 1..=1, Broker, Query, [Describe Group, Describe Topic];
+            ShareFetch(ShareFetchRequest) 1..=2, Broker, Exclusive, [Read Group, Read Topic];
+            ShareAcknowledge(ShareAcknowledgeRequest) 1..=2, Broker, Exclusive, [Read Group, Read Topic];
             AddRaftVoter(AddRaftVoterRequest) 0..=1, All, Exclusive, [Alter Cluster];
             RemoveRaftVoter(RemoveRaftVoterRequest) 0..=0, All, Exclusive, [Alter Cluster];
             UpdateRaftVoter(UpdateRaftVoterRequest) 0..=0, Controller, Exclusive, [ClusterAction Cluster];
+            // Only brokers send the next five. Version 1 of two of them has a count that our coordinator computes itself.
+            InitializeShareGroupState(InitializeShareGroupStateRequest) 0..=0, Broker, Exclusive, [ClusterAction Cluster];
+            ReadShareGroupState(ReadShareGroupStateRequest) 0..=0, Broker, Exclusive, [ClusterAction Cluster];
+            WriteShareGroupState(WriteShareGroupStateRequest) 0..=0, Broker, Exclusive, [ClusterAction Cluster];
+            DeleteShareGroupState(DeleteShareGroupStateRequest) 0..=0, Broker, Exclusive, [ClusterAction Cluster];
+            ReadShareGroupStateSummary(ReadShareGroupStateSummaryRequest) 0..=0, Broker, Query, [ClusterAction Cluster];
+            DescribeShareGroupOffsets(DescribeShareGroupOffsetsRequest) 0..=1, Broker, Query,
+                [Describe Group, Describe Topic];
+            AlterShareGroupOffsets(AlterShareGroupOffsetsRequest) 0..=0, Broker, Exclusive, [Read Group, Read Topic];
+            DeleteShareGroupOffsets(DeleteShareGroupOffsetsRequest) 0..=0, Broker, Exclusive, [Delete Group, Read Topic];
         }
     };
 }

@@ -73,8 +73,11 @@ pub fn decode_response<R: RequestMessage>(version: i16, frame: Bytes) -> Result<
         return Ok(plain);
     }
     let is_other_version = R::KEY == ApiKey::ApiVersions as i16 && body.bytes().starts_with(&UNSUPPORTED_VERSION);
-    let version = if is_other_version { 0 } else { newer_versions::response_layout(R::KEY, version) };
-    let response = R::Response::decode(&mut body, version)?;
+    let layout = if is_other_version { 0 } else { newer_versions::response_layout(R::KEY, version) };
+    let response = match newer_versions::decode_response(R::KEY, version, &mut body) {
+        Some(response) => response.ok().and_then(R::from_response).ok_or(CallFormatError::Short)?,
+        None => R::Response::decode(&mut body, layout)?,
+    };
     if !body.is_empty() {
         return Err(CallFormatError::Trailing);
     }

@@ -28,6 +28,7 @@ pub mod records;
 mod request;
 mod request_message;
 mod response;
+pub mod share;
 mod throttle_time;
 pub mod txn_markers;
 

@@ -6,6 +6,7 @@
 //! | AddRaftVoter 1 | the request has `AckWhenCommitted` | written as true; ignored, so a response follows the commit |
 //! | OffsetCommit 10, OffsetFetch 10 | requests name topics by id | [`offsets_by_id`] |
 //! | WriteTxnMarkers 2 | each marker has a transaction version | [`txn_markers`] |
+//! | ShareFetch 2, ShareAcknowledge 2, DescribeShareGroupOffsets 1 | renewals, acquire modes, lag | [`share`] |
 
 use std::any::Any;
 
@@ -15,17 +16,20 @@ use proto_kafka::protocol::{Decodable, Encodable};
 
 use crate::bounded::Bounded;
 use crate::messages::add_raft_voter_request::Listener;
-use crate::messages::{AddRaftVoterRequest, ApiKey, ListOffsetsRequest, RequestMessage};
+use crate::messages::{
+    AddRaftVoterRequest, ApiKey, DescribeShareGroupOffsetsRequest, ListOffsetsRequest, RequestMessage,
+};
 use crate::offsets_by_id::{self, id, list, short, skip_tags, text_or_null};
 use crate::request::Request;
-use crate::txn_markers;
+use crate::response::Response;
+use crate::{share, txn_markers};
 
 /// The version in which `proto-kafka` reads and writes the response to `version`.
 pub(crate) fn response_layout(key: i16, version: i16) -> i16 {
     match (ApiKey::try_from(key), version) {
         (Ok(ApiKey::ListOffsets), 11) => 10,
-        (Ok(ApiKey::AddRaftVoter), 1) => 0,
-        (Ok(ApiKey::WriteTxnMarkers), 2) => 1,
+        (Ok(ApiKey::AddRaftVoter | ApiKey::DescribeShareGroupOffsets), 1) => 0,
+        (Ok(ApiKey::WriteTxnMarkers | ApiKey::ShareFetch | ApiKey::ShareAcknowledge), 2) => 1,
         _ => version,
     }
 }
@@ -40,6 +44,11 @@ pub(crate) fn decode_request(key: ApiKey, version: i16, body: &mut Bounded) -> O
         (ApiKey::OffsetCommit, 10) => offsets_by_id::commit(body).map(Request::OffsetCommit),
         (ApiKey::OffsetFetch, 10) => offsets_by_id::fetch(body).map(Request::OffsetFetch),
         (ApiKey::WriteTxnMarkers, 2) => txn_markers::decode(body).map(Request::WriteTxnMarkers),
+        (ApiKey::ShareFetch, 2) => share::fetch(body).map(Request::ShareFetch),
+        (ApiKey::ShareAcknowledge, 2) => share::acknowledge(body).map(Request::ShareAcknowledge),
+        (ApiKey::DescribeShareGroupOffsets, 1) => DescribeShareGroupOffsetsRequest::decode(body, 0)
+            .map(Request::DescribeShareGroupOffsets)
+            .map_err(|error| error.to_string()),
         _ => return None,
     })
 }
@@ -60,8 +69,32 @@ pub(crate) fn encode_request<R: RequestMessage>(
             Ok(())
         }
         1 | 2 if let Some(request) = any.downcast_ref() => txn_markers::encode(request, version, out),
+        1 | 2 if let Some(request) = any.downcast_ref() => share::put_fetch(request, version, out),
+        1 | 2 if let Some(request) = any.downcast_ref() => share::put_acknowledge(request, version, out),
+        1 if any.is::<DescribeShareGroupOffsetsRequest>() => request.encode(out, 0),
         _ => request.encode(out, version),
     }
+}
+
+/// Reads a response's body; `None` if `proto-kafka` has its layout.
+pub(crate) fn decode_response(key: i16, version: i16, body: &mut Bounded) -> Option<Result<Response, String>> {
+    Some(match (ApiKey::try_from(key).ok()?, version) {
+        (ApiKey::ShareAcknowledge, 2) => share::acknowledge_response(body).map(Response::ShareAcknowledge),
+        (ApiKey::DescribeShareGroupOffsets, 1) => {
+            share::offsets_response(body).map(Response::DescribeShareGroupOffsets)
+        }
+        _ => return None,
+    })
+}
+
+/// Writes a response's body. False if that is left to `proto-kafka`.
+pub(crate) fn encode_response(response: &Response, version: i16, out: &mut Vec<u8>) -> Result<bool, ProtoError> {
+    match response {
+        Response::ShareAcknowledge(response) => share::put_acknowledge_response(response, version, out)?,
+        Response::DescribeShareGroupOffsets(response) => share::put_offsets_response(response, version, out),
+        _ => return Ok(false),
+    }
+    Ok(true)
 }
 
 fn add_voter(body: &mut Bounded) -> Result<AddRaftVoterRequest, String> {

@@ -92,12 +92,12 @@ pub(crate) fn put_fetch(request: &OffsetFetchRequest, out: &mut Vec<u8>) {
     out.put_slice(&[u8::from(request.require_stable), NO_TAGS]);
 }
 
-fn put_text(out: &mut Vec<u8>, text: Option<&StrBytes>) {
+pub(crate) fn put_text(out: &mut Vec<u8>, text: Option<&StrBytes>) {
     put_length(out, text.map(|text| text.len()));
     out.put_slice(text.map_or(&[], |text| text.as_bytes()));
 }
 
-fn put_length(out: &mut Vec<u8>, length: Option<usize>) {
+pub(crate) fn put_length(out: &mut Vec<u8>, length: Option<usize>) {
     match length {
         Some(length) => crate::fetch_plain::put_length(out, length),
         None => out.put_u8(0),
@@ -122,7 +122,7 @@ fn number(body: &mut Bounded) -> Result<u32, String> {
     Err("a number has no end".into())
 }
 
-fn text(body: &mut Bounded) -> Result<StrBytes, String> {
+pub(crate) fn text(body: &mut Bounded) -> Result<StrBytes, String> {
     text_or_null(body)?.ok_or_else(|| "a text is missing".into())
 }
 

@@ -15,6 +15,9 @@ pub trait RequestMessage: Request + Clone + Send + Sync + 'static {
     /// The reverse; none for the response to another API.
     fn unwrap(response: &mut Response) -> Option<&mut Self::Response>;
 
+    /// The same by value.
+    fn from_response(response: Response) -> Option<Self::Response>;
+
     /// Encodes the request with a faster, hand-written codec. False if there is none for it.
     #[doc(hidden)]
     fn encode_plainly(&self, _version: i16, _out: &mut Vec<u8>) -> bool {
@@ -49,6 +52,10 @@ macro_rules! request_messages {
             }
 
             fn unwrap(response: &mut Response) -> Option<&mut Self::Response> {
+                if let Response::$name(response) = response { Some(response) } else { None }
+            }
+
+            fn from_response(response: Response) -> Option<Self::Response> {
                 if let Response::$name(response) = response { Some(response) } else { None }
             }
 

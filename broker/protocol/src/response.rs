@@ -96,8 +96,10 @@ pub fn encode_response_around(
             fetch_parts::encode(fetch, apart, version, out).map_err(failed)
         }
         _ => {
-            let is_written =
-                matches!(response, Response::Fetch(fetch) if fetch_plain::encode_response(fetch, version, &mut out));
+            let is_written = match response {
+                Response::Fetch(fetch) => fetch_plain::encode_response(fetch, version, &mut out),
+                _ => newer_versions::encode_response(response, header.version, &mut out).map_err(failed)?,
+            };
             if !is_written {
                 encode_body(response, version, &mut out).map_err(failed)?;
             }

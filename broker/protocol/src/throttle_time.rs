@@ -26,7 +26,11 @@ throttle_time! {
         AlterClientQuotas DescribeUserScramCredentials AlterUserScramCredentials AlterPartition UpdateFeatures
         FetchSnapshot DescribeCluster DescribeProducers BrokerRegistration BrokerHeartbeat UnregisterBroker
         DescribeTransactions ListTransactions AllocateProducerIds ConsumerGroupHeartbeat ConsumerGroupDescribe
-        AssignReplicasToDirs ListConfigResources DescribeTopicPartitions AddRaftVoter RemoveRaftVoter UpdateRaftVoter;
+        AssignReplicasToDirs ListConfigResources DescribeTopicPartitions AddRaftVoter RemoveRaftVoter UpdateRaftVoter
+        ShareGroupHeartbeat ShareGroupDescribe ShareFetch ShareAcknowledge DescribeShareGroupOffsets
+        AlterShareGroupOffsets DeleteShareGroupOffsets;
     without:
-        WriteTxnMarkers Vote BeginQuorumEpoch EndQuorumEpoch DescribeQuorum SaslHandshake SaslAuthenticate Envelope;
+        WriteTxnMarkers Vote BeginQuorumEpoch EndQuorumEpoch DescribeQuorum SaslHandshake SaslAuthenticate Envelope
+        InitializeShareGroupState ReadShareGroupState WriteShareGroupState DeleteShareGroupState
+        ReadShareGroupStateSummary;
 }

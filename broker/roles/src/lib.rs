@@ -7,4 +7,5 @@ pub mod group;
 pub mod limits;
 pub mod quorum;
 pub mod replica;
+pub mod share;
 pub mod transaction;

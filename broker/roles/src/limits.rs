@@ -72,3 +72,9 @@ pub const SECURITY_BYTES_AT_ONCE_MAX: usize = 4 << 20;
 
 /// ACLs of a cluster, and likewise credentials and quotas of each kind. Every node has them in memory.
 pub const SECURITY_ENTRIES_MAX: usize = 1_000_000;
+
+/// The largest `group.share.partition.max.record.locks`, as in Kafka.
+pub const SHARE_LOCKS_MAX: i64 = 10_000;
+
+/// Ranges in the stored state of one share-partition: twice what a leader can have. It keeps a record below 1 MB.
+pub const SHARE_STATE_BATCHES_MAX: usize = 4 * SHARE_LOCKS_MAX as usize;

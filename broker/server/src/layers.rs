@@ -19,6 +19,7 @@ const LAYERS: &[&str] = &[
     "cluster",
     "replication",
     "coordinator",
+    "share",
     "api",
     "network",
     "metrics",

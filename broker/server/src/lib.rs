@@ -32,6 +32,7 @@ mod node;
 pub mod offline;
 mod quotas;
 mod replication;
+mod share;
 mod topic_settings;
 mod warning;
 
@@ -40,13 +41,14 @@ use std::time::Duration;
 pub use config::groups::GroupConfig;
 pub use config::listeners::{Listener, ListenerKeys, ListenerProblem};
 pub use config::security::SecurityConfig;
+pub use config::shares::ShareConfig;
 pub use config::transactions::TransactionConfig;
 pub use config::{Config, FlushPolicy, LogFormat, LogLevel, ReplicaSelector, Voter};
 
 /// The table of keys, and what their values may be.
 pub mod keys {
     pub use roles::controller::{
-        BROKER_SETTINGS, BrokerSetting, Kind, TOPIC_SETTINGS, TopicSetting, Unit, dynamic_kind,
+        BROKER_SETTINGS, BrokerSetting, GROUP_SETTINGS, Kind, TOPIC_SETTINGS, TopicSetting, Unit, dynamic_kind,
     };
 
     pub use config::keys::{Draft, Key, Roles, Shape, keys};
@@ -57,7 +59,7 @@ pub mod acls {
     pub use roles::controller::{Acls, Action, Authorizer, Verdict};
 }
 
-pub use coordinator::{GROUPS_TOPIC, TRANSACTIONS_TOPIC, partition_of_group};
+pub use coordinator::{GROUPS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC, partition_of_group};
 pub use disks::data_directory::DataDirectoryError;
 pub use node::{StartError, run};
 pub use security::{Mechanism, Protocol};

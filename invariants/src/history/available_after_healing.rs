@@ -71,6 +71,7 @@ impl Calm {
                 | Event::CompactedRead { .. }
                 | Event::ConsumerCrossedEpochs { .. }
                 | Event::RecordsCompared { .. }
+                | Event::ShareLagMeasured { .. }
                 | Event::DeletionSent { .. },
             ) => {
                 return;

@@ -19,7 +19,7 @@ use super::{Frequent, Invariant, NodeId, World, holdup};
 use crate::Clue;
 
 /// The topic that coordinators of groups keep their decisions in.
-const DECISIONS: [&str; 2] = ["__consumer_offsets", "__transaction_state"];
+const DECISIONS: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__share_group_state"];
 
 pub(crate) const NAME: &str = "the cluster converges after healing";
 

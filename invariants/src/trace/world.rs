@@ -33,6 +33,7 @@ pub(crate) use self::kept::{Doomed, Kept};
 pub(crate) use self::orders::Orders;
 pub(crate) use self::partition::{Cut, CutWhy, InSyncState, Partition};
 pub(crate) use self::replica::Replica;
+pub(crate) use self::transactions::Visibility;
 use super::shadow::Batch;
 
 /// A node of the trace, numbered in order of appearance.

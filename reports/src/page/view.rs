@@ -16,6 +16,7 @@ use super::readers::{Positions, positions};
 use crate::describe::{Description, Importance};
 use crate::findings::{Finding, FindingKind, Loss, losses};
 use crate::names::Names;
+use crate::queues::{Queue, queues};
 use crate::run::Run;
 use crate::world::World;
 
@@ -43,6 +44,8 @@ pub(super) struct View {
     partitions: Vec<Partition>,
     marks: Vec<Mark>,
     rates: Option<Rates>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    queues: Vec<Queue>,
     events: Events,
     /// The event at which the page opens.
     pub(super) opens_at: Option<u64>,
@@ -117,6 +120,7 @@ impl View {
             lives: lives(&run.entries, &names, end),
             marks: marks(run, &names, &ids, findings),
             rates: table.and_then(|table| Rates::of(&table, micros(end) / 1_000, healed)),
+            queues: queues(&run.entries, &names, &mut omitted),
             opens_at,
             nodes: names.nodes,
             partitions,

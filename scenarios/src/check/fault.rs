@@ -208,6 +208,7 @@ fn one_selector(scenario: &Scenario, path: Vec<Step>, selector: &Selector) -> Ch
         }
         Selector::Producer(number) => there("producer", *number, producers),
         Selector::Consumer(number) => there("consumer", *number, consumers),
+        Selector::Worker(number) => there("worker", *number, scenario.workers.len() as u32),
         Selector::Pipeline(number) => there("pipeline", *number, scenario.pipelines.len() as u32),
         Selector::TransactionCoordinatorOf(name) if !scenario.pipelines.iter().any(|one| one.name == *name) => {
             let names = || scenario.pipelines.iter().map(|one| one.name.as_str());

@@ -47,6 +47,7 @@ mod old;
 mod operator;
 mod pipeline;
 mod security;
+mod worker;
 
 fn wrong(path: Vec<Step>, message: impl Into<String>, help: impl Into<String>) -> Checked {
     Err((path, Mistake::new(message, help)))
@@ -84,6 +85,9 @@ fn check(scenario: &Scenario, needs_work: bool) -> Checked {
     for (place, one) in scenario.jobs.iter().enumerate() {
         job::check(scenario, place, one)?;
     }
+    for (place, one) in scenario.workers.iter().enumerate() {
+        worker::check(scenario, place, one)?;
+    }
     let names: BTreeSet<&str> = scenario.consumers.iter().filter_map(|one| one.group.as_deref()).collect();
     for (place, group) in scenario.groups.iter().enumerate() {
         if !names.contains(group.name.as_str()) {
@@ -106,8 +110,8 @@ fn work(scenario: &Scenario) -> Checked {
     if scenario.topics.is_empty() {
         return wrong(path![], "the scenario has no topic", "add a [[topics]] with a name");
     }
-    let Scenario { producers, consumers, pipelines, jobs, .. } = scenario;
-    if producers.is_empty() && consumers.is_empty() && pipelines.is_empty() && jobs.is_empty() {
+    let Scenario { producers, consumers, pipelines, jobs, workers, .. } = scenario;
+    if producers.is_empty() && consumers.is_empty() && pipelines.is_empty() && jobs.is_empty() && workers.is_empty() {
         return wrong(path![], "the scenario has no client", "add a [[producers]] or a [[consumers]]");
     }
     Ok(())

@@ -95,7 +95,10 @@ fn enough_brokers(scenario: &Scenario, path: Vec<Step>, brokers: u32, when: &str
 
 /// The history checks know how a restore affects records, but not deletions, committed offsets, transactions or partitions.
 fn restore(scenario: &Scenario, path: Vec<Step>) -> Checked {
-    if !scenario.pipelines.is_empty() || scenario.consumers.iter().any(|consumer| consumer.group.is_some()) {
+    if !scenario.pipelines.is_empty()
+        || !scenario.workers.is_empty()
+        || scenario.consumers.iter().any(|consumer| consumer.group.is_some())
+    {
         return wrong(path, "groups and pipelines cannot be checked across a restore", "use consumers without a group");
     }
     let is_undone = |change: &Change| {

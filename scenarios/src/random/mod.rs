@@ -24,6 +24,7 @@
 //!   slow_transaction  also instead of those: retention overtakes an open transaction
 //!   old               large offsets, epochs and sequence numbers; aborted transactions; ids about to expire
 //!   jobs              transactions that write to a compacted topic
+//!   workers           a share group
 //!   programs          clients that send generated raw requests
 //!   failed_syncs      syncs of one broker fail, and then its power
 //!   fewer_replicas    a reassignment lowers the replication factor
@@ -71,6 +72,7 @@ mod topic_recreation;
 mod unclean_election;
 mod unregistration;
 mod voters;
+mod workers;
 
 use std::collections::BTreeMap;
 
@@ -134,10 +136,10 @@ fn short_scenarios(profile: Profile) -> impl Strategy<Value = Scenario> {
             last,
             newest,
             (old::old(profile), jobs::job(profile), programs::programs(profile), failed_syncs::failed_syncs(profile)),
-            (security::security(profile, &topics), fewer_replicas::fewer_replicas(profile)),
+            (security::security(profile, &topics), fewer_replicas::fewer_replicas(profile), workers::workers(profile)),
         );
         drawn.prop_map(move |(clients, rest, features, last, newest, (old, job, programs, failed_syncs), more)| {
-            let (security, fewer_replicas) = more;
+            let (security, fewer_replicas, workers) = more;
             let ((single_failure, memory, operator), (extremes, slow_transaction)) = (last, newest);
             let ((producers, consumers), (faults, quiet, changes, retention)) = (clients, rest);
             let keeps_all = operator.as_ref().is_some_and(operator::Operator::rolls_disks_back);
@@ -146,6 +148,7 @@ fn short_scenarios(profile: Profile) -> impl Strategy<Value = Scenario> {
                 groups: Vec::new(),
                 pipelines: Vec::new(),
                 jobs: Vec::new(),
+                workers: Vec::new(),
                 security: None,
                 old: Old::default(),
                 title: format!("A random scenario of the {profile} profile"),
@@ -170,6 +173,7 @@ fn short_scenarios(profile: Profile) -> impl Strategy<Value = Scenario> {
             } else {
                 features.add_to(&mut scenario);
                 changes::add_to(&mut scenario, changes.into_iter().chain(extremes).collect());
+                let workers = workers.filter(|_| single_failure.is_none());
                 match single_failure {
                     Some(single_failure) => single_failure.add_to(&mut scenario),
                     None => {
@@ -182,6 +186,7 @@ fn short_scenarios(profile: Profile) -> impl Strategy<Value = Scenario> {
                 }
                 old::add_to(&mut scenario, old);
                 jobs::add_to(&mut scenario, job);
+                workers::add_to(&mut scenario, workers);
             }
             if profile == Profile::Long {
                 pace::stretch(&mut scenario);

@@ -85,6 +85,7 @@ pub(super) fn scenarios() -> impl Strategy<Value = Scenario> {
             producers: vec![lasting_producer()],
             consumers: Vec::new(),
             pipelines: Vec::new(),
+            workers: Vec::new(),
             jobs,
             groups: Vec::new(),
             security: None,

@@ -28,14 +28,21 @@ const HABITS: &[&str] = &[
     "compression",
     "reads",
     "new_names",
+    "takes",
+    "renews",
+    "oversleeps",
+    "releases",
+    "rejects",
+    "poison_every",
+    "rewinds",
 ];
 
 pub(super) fn fewer(table: &Table) -> Vec<Table> {
     let mut tables = Vec::new();
-    for list in ["jobs", "pipelines", "consumers", "producers"] {
+    for list in ["workers", "jobs", "pipelines", "consumers", "producers"] {
         tables.extend(without_parts(table, list));
     }
-    for list in ["producers", "consumers", "pipelines", "jobs"] {
+    for list in ["producers", "consumers", "pipelines", "jobs", "workers"] {
         tables.extend(with_items_changed(table, list, simpler));
     }
     tables

@@ -49,7 +49,7 @@ fn fewer_topics(table: &Table) -> Vec<Table> {
 /// Without the clients and faults of a topic.
 fn without_mentions(table: &Table, gone: &str) -> Table {
     let mut table = table.clone();
-    for list in ["producers", "consumers", "jobs", "faults"] {
+    for list in ["producers", "consumers", "jobs", "workers", "faults"] {
         let mentions = |item: &Value| any_text(item, &|text| text == gone || text.contains(&format!(" {gone}/")));
         let left = items(&table, list).iter().filter_map(|item| {
             let mut item = item.clone();
@@ -66,7 +66,7 @@ fn without_mentions(table: &Table, gone: &str) -> Table {
 /// Whatever speaks of a topic speaks of another one, of whose partitions the first is always there.
 fn turned(table: &Table, from: &str, to: &str) -> Table {
     let mut table = table.clone();
-    for list in ["producers", "consumers", "jobs", "faults"] {
+    for list in ["producers", "consumers", "jobs", "workers", "faults"] {
         let turned = items(&table, list).iter().map(|item| {
             let mut item = map_text(item, &|text| if text == from { to.to_owned() } else { first_of(text, from, to) });
             if let Some(topics) = item.get_mut("topics").and_then(Value::as_array_mut) {

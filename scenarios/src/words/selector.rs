@@ -49,6 +49,7 @@ pub enum Selector {
     Producer(u32),
     Consumer(u32),
     Pipeline(u32),
+    Worker(u32),
     RandomClient,
     AllClients,
     /// All of these, none of them such a list itself.
@@ -102,6 +103,7 @@ impl Selector {
                 Selector::Producer(_)
                     | Selector::Consumer(_)
                     | Selector::Pipeline(_)
+                    | Selector::Worker(_)
                     | Selector::RandomClient
                     | Selector::AllClients
             )
@@ -152,6 +154,7 @@ impl fmt::Display for Selector {
             Selector::Producer(number) => write!(f, "producer {number}"),
             Selector::Consumer(number) => write!(f, "consumer {number}"),
             Selector::Pipeline(number) => write!(f, "pipeline {number}"),
+            Selector::Worker(number) => write!(f, "worker {number}"),
             fixed => {
                 let word = FIXED.iter().find(|(_, selector)| selector == fixed).map_or("", |(word, _)| word);
                 f.write_str(word)
@@ -189,13 +192,14 @@ impl FromStr for Selector {
         }
         let numbered = text.split_once(' ').and_then(|(noun, number)| Some((noun, number.parse::<u32>().ok()?)));
         match numbered {
-            Some(("broker" | "producer" | "consumer" | "pipeline", 0)) => {
+            Some(("broker" | "producer" | "consumer" | "pipeline" | "worker", 0)) => {
                 Err(WordError::new(format!("\"{text}\" does not exist"), "numbers start at 1"))
             }
             Some(("broker", number)) => Ok(Selector::Broker(number)),
             Some(("producer", number)) => Ok(Selector::Producer(number)),
             Some(("consumer", number)) => Ok(Selector::Consumer(number)),
             Some(("pipeline", number)) => Ok(Selector::Pipeline(number)),
+            Some(("worker", number)) => Ok(Selector::Worker(number)),
             _ => Err(unknown(text)),
         }
     }
@@ -209,14 +213,14 @@ fn unknown(text: &str) -> WordError {
     let mut candidates: Vec<String> = FIXED.iter().map(|(word, _)| (*word).to_string()).collect();
     candidates.extend(["leader", "follower", "followers", "replicas"].map(|role| format!("{role} of {partition}")));
     candidates.extend(["follower", "followers"].map(|role| format!("{role} in sync of {partition}")));
-    candidates.extend(["broker", "producer", "consumer", "pipeline"].map(|noun| format!("{noun} {number}")));
+    candidates.extend(["broker", "producer", "consumer", "pipeline", "worker"].map(|noun| format!("{noun} {number}")));
     candidates.push(format!("any {number} brokers"));
     let help = match nearest(text, candidates.iter().map(String::as_str)) {
         Some(word) => format!("did you mean \"{word}\"?"),
         None => "write one of: \"leader of orders/0\", \"follower of orders/0\", \"followers of orders/0\", \
                  \"replicas of orders/0\", \"follower in sync of orders/0\", \"followers in sync of orders/0\", \"coordinator of billing\", \"transaction coordinator of copier\", \"controller\", \"broker 2\", \
                  \"any 2 brokers\", \"random broker\", \"random minority\", \"random majority\", \"all brokers\", \"all nodes\", \
-                 \"producer 1\", \"consumer 1\", \"pipeline 1\", \"random client\", \"all clients\"; \
+                 \"producer 1\", \"consumer 1\", \"pipeline 1\", \"worker 1\", \"random client\", \"all clients\"; \
                  or join several with \" and \""
             .into(),
     };
@@ -241,6 +245,7 @@ mod tests {
             "coordinator of billing",
             "transaction coordinator of copier",
             "pipeline 2",
+            "worker 1",
             "any 2 brokers",
             "broker 2",
             "producer 1",

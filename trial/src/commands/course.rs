@@ -70,6 +70,7 @@ impl LessonRun {
     pub(crate) fn number(&self, counted: Counted) -> String {
         match self.which(counted) {
             Some(records) => records.len().to_string(),
+            None if counted == Counted::Redelivered => reports::redelivered(&self.run().entries).to_string(),
             None => format!("{:.1} s", self.records.silence.as_secs_f64()),
         }
     }
@@ -83,7 +84,7 @@ impl LessonRun {
             Counted::ResultsTwice => Some(&self.records.results_twice),
             Counted::ReadAgain => Some(&self.records.read_again),
             Counted::OutOfOrder => Some(&self.records.out_of_order),
-            Counted::Silence => None,
+            Counted::Silence | Counted::Redelivered => None,
         }
     }
 

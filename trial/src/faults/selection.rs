@@ -79,6 +79,7 @@ pub(crate) fn select(
         Selector::AllNodes => having(&|role| !role.is_client()),
         Selector::Producer(number) => having(&|role| role == Role::Producer(*number)),
         Selector::Consumer(number) => having(&|role| role == Role::Consumer(*number)),
+        Selector::Worker(number) => having(&|role| role == Role::Worker(*number)),
         Selector::Pipeline(number) => having(&|role| role == Role::Pipeline(*number)),
         Selector::RandomClient => some(having(&Role::is_client), 1, stream),
         Selector::AllClients => having(&Role::is_client),

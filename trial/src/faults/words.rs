@@ -27,7 +27,7 @@ pub(crate) fn parse(
     let mut base = Scenario { faults: Vec::new(), changes: Vec::new(), ..scenario.clone() };
     base.topics = topics(view);
     // Nobody here reads what is not there any more.
-    (base.producers, base.consumers) = (Vec::new(), Vec::new());
+    (base.producers, base.consumers, base.workers) = Default::default();
     (base.pipelines, base.groups, base.phases) = (Vec::new(), Vec::new(), Vec::new());
     let base = base.to_toml();
     let lasts = lasts.map_or(String::new(), |lasts| format!("for = \"{lasts}\"\n"));

@@ -64,13 +64,14 @@ pub(crate) enum Role {
     Producer(u32),
     Consumer(u32),
     Pipeline(u32),
+    Worker(u32),
     /// The node through which external clients connect.
     Gateway,
 }
 
 impl Role {
     pub(crate) fn is_client(self) -> bool {
-        matches!(self, Role::Producer(_) | Role::Consumer(_) | Role::Pipeline(_) | Role::Gateway)
+        matches!(self, Role::Producer(_) | Role::Consumer(_) | Role::Pipeline(_) | Role::Worker(_) | Role::Gateway)
     }
 
     pub(crate) fn is_broker(self) -> bool {
@@ -193,7 +194,12 @@ impl Nodes {
     pub(crate) fn broker(&self, member: usize) -> Option<BrokerId> {
         match self.roles[member] {
             Role::Broker(id) => Some(id),
-            Role::Controller(_) | Role::Producer(_) | Role::Consumer(_) | Role::Pipeline(_) | Role::Gateway => None,
+            Role::Controller(_)
+            | Role::Producer(_)
+            | Role::Consumer(_)
+            | Role::Pipeline(_)
+            | Role::Worker(_)
+            | Role::Gateway => None,
         }
     }
 

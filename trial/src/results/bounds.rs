@@ -26,7 +26,7 @@ struct Measured {
 
 /// True if some bound is measured from the trace.
 pub(crate) fn need_trace(expect: &Expect) -> bool {
-    expect.elections_at_most.is_some() || expect.failover_at_most.is_some()
+    expect.elections_at_most.is_some() || expect.failover_at_most.is_some() || expect.redelivered_at_most.is_some()
 }
 
 /// Bounds that were not kept, in sentences. `from` and `to` are the workload's begin and end.
@@ -49,6 +49,12 @@ pub(crate) fn missed(expect: &Expect, entries: &[Entry], from: Time, to: Time, a
     }
     if let Some(least) = expect.acknowledged_at_least.filter(|least| acknowledged < *least) {
         missed.push(format!("{acknowledged} records were acknowledged (expected: at least {least})"));
+    }
+    if let Some(most) = expect.redelivered_at_most
+        && let count = reports::redelivered(entries)
+        && most < count
+    {
+        missed.push(format!("{count} records were delivered more than once (expected: at most {most})"));
     }
     missed
 }

@@ -127,7 +127,7 @@ impl Reached {
 }
 
 fn is_client(node: &NodeName) -> bool {
-    ["producer ", "consumer ", "pipeline "].iter().any(|noun| node.0.starts_with(noun))
+    ["producer ", "consumer ", "pipeline ", "worker "].iter().any(|noun| node.0.starts_with(noun))
 }
 
 fn rows_of<'a>(history: &'a Table, processes: &BTreeSet<u64>) -> impl Iterator<Item = &'a Row> {

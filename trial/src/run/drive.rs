@@ -76,6 +76,7 @@ impl Workload {
         starter.producers();
         let (readers, sleepers) = starter.consumers(&consumer_ends);
         let pipeline_ends = starter.pipelines();
+        starter.workers();
         let mut jobs = job::start_all(world, scenario, &context, end);
         jobs.extend(security::start_all(world, scenario, &context, end));
         if scenario.expect.levels_off {

@@ -20,7 +20,7 @@ use super::drive::Workload;
 use crate::faults::{operator, restart_if_failed};
 use crate::nodes::{Role, stored_logs};
 use crate::workload::tasks::{self, Probed, ReadAll, end_offsets, probe, read_all};
-use crate::workload::{clients, job};
+use crate::workload::{clients, job, worker};
 
 /// How long the cluster may take to converge, unless the scenario sets `quiet.within`.
 const CONVERGENCE_DEFAULT: Duration = Duration::from_secs(60);
@@ -40,7 +40,8 @@ const IDLE_WITH_GROUPS: Duration = Duration::from_secs(18);
 
 /// The share of a run's time limit that is set aside for this step.
 pub(super) fn duration_max(scenario: &Scenario) -> Duration {
-    operator::FINISHING_MAX + 2 * IN_FLIGHT_MAX + 2 * convergence_max(scenario) + 2 * READING_MAX
+    let readings = 2 + scenario.workers.len() as u32;
+    operator::FINISHING_MAX + 2 * IN_FLIGHT_MAX + 2 * convergence_max(scenario) + readings * READING_MAX
 }
 
 /// Runs the whole step. A failed check is recorded and the next one follows, unless it depends on the first.
@@ -56,6 +57,7 @@ pub(crate) async fn recover(simulation: &mut Simulation, mut workload: Workload)
 
     let drained = drain_pipelines(&simulation.scenario, &workload).await;
     simulation.miss_all(drained.err(), &Clue::OpenTransaction { producer: None, since: Time::ZERO });
+    drain_workers(simulation, &workload).await;
     let has_groups = simulation.scenario.consumers.iter().any(|consumer| consumer.group.is_some());
     simulation.world.sleep(if has_groups { IDLE_WITH_GROUPS } else { IDLE }).await;
     let read = read_everything(simulation, &workload).await;
@@ -161,6 +163,16 @@ async fn drain_pipelines(scenario: &Scenario, workload: &Workload) -> Result<(),
         }
     }
     Ok(())
+}
+
+/// Lets the share groups finish their records, and then stops their workers. An invariant judges the remaining lag.
+async fn drain_workers(simulation: &Simulation, workload: &Workload) {
+    for plan in simulation.scenario.workers.iter().filter(|plan| plan.lasts.is_none()) {
+        let (context, plan) = (workload.context.clone(), plan.clone());
+        let measure = move |host| worker::measure_lag(host, context.clone(), plan.clone(), READING_MAX);
+        tasks::run(&simulation.world, tasks::PROBE, 2 * READING_MAX, measure).await;
+    }
+    clients::end(&workload.nodes, |role| matches!(role, Role::Worker(_)), &simulation.recorder);
 }
 
 /// Reads every partition with a new consumer, then waits until the scenario's consumers have reached the same offsets.

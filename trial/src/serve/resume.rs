@@ -18,7 +18,7 @@ const METADATA_VERSION: i16 = 12;
 /// The scenario without what has happened in the first session. Repeating its changes could delete a topic again.
 pub(super) fn cluster_only(scenario: &Scenario) -> Scenario {
     let mut scenario = scenario.clone();
-    (scenario.old, scenario.jobs) = Default::default();
+    (scenario.old, scenario.jobs, scenario.workers) = Default::default();
     (scenario.topics, scenario.producers, scenario.consumers, scenario.pipelines) = Default::default();
     (scenario.groups, scenario.phases, scenario.faults, scenario.changes, scenario.expect) = Default::default();
     scenario

@@ -139,6 +139,7 @@ async fn judge(
     let has_clients = !(scenario.producers.is_empty()
         && scenario.consumers.is_empty()
         && scenario.pipelines.is_empty()
+        && scenario.workers.is_empty()
         && scenario.jobs.is_empty());
     let declared =
         plan.expectations.iter().flat_map(|one| [&one.input, &one.output]).map(|topic| topic.as_str().into());

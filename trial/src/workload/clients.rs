@@ -18,6 +18,7 @@ use crate::workload::consumer::{ConsumerTask, EndOffsets};
 use crate::workload::phases::{Windows, draw};
 use crate::workload::pipeline::{PipelineTask, transactional_id};
 use crate::workload::producer::ProducerTask;
+use crate::workload::worker::WorkerTask;
 
 /// Every process of the history that a consumer was, or a group of them.
 pub(crate) type Processes = Arc<Mutex<BTreeSet<u64>>>;
@@ -155,6 +156,28 @@ impl ClientStarter<'_> {
             senders.push(ends);
         }
         senders
+    }
+
+    pub(crate) fn workers(&mut self) {
+        for (place, plan) in (1..).zip(&self.scenario.workers) {
+            let is_configured = Arc::default();
+            for copy in 1..=plan.count {
+                let name = name("worker", place, copy, plan.count);
+                let ActivePeriod { from, to, mut stream } = self.active_period(&name, &None, plan.starts, plan.lasts);
+                let task = WorkerTask {
+                    context: self.context.clone(),
+                    plan: plan.clone(),
+                    from,
+                    to,
+                    rewinds_at: plan.rewinds.map(|after| from + draw(after, &mut stream)),
+                    workload_ends: self.windows.of(None).end,
+                    is_configured: Arc::clone(&is_configured),
+                };
+                self.nodes.start_client(Role::Worker(place), &name, ClientStatus::default(), move |host| {
+                    task.clone().run(host)
+                });
+            }
+        }
     }
 
     fn active_period(

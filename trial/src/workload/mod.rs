@@ -15,6 +15,7 @@ pub(crate) mod pipeline;
 pub(crate) mod producer;
 pub(crate) mod security;
 pub(crate) mod tasks;
+pub(crate) mod worker;
 pub(crate) mod written;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,5 +1,7 @@
 //! `broker consume`: records come out as lines.
 
+mod share;
+
 use std::collections::BTreeMap;
 use std::io::{BufWriter, ErrorKind, Write, stdout};
 use std::pin::pin;
@@ -9,7 +11,7 @@ use std::time::Duration;
 use clap::Args;
 use client::{
     Admin, ChangeKind, ClientConfig, ConsumeError, Consumer, ConsumerConfig, GroupConfig, GroupConsumer, OutOfRange,
-    Position, StoredRecord, TopicPartition,
+    Position, ShareConfig, StoredRecord, TopicPartition,
 };
 use host::Host;
 use host::real::RealHost;
@@ -58,6 +60,13 @@ pub(crate) struct Consume {
     /// (earliest or latest) applies only to partitions without one. Exits after --count records, or on ctrl-c.
     #[arg(long, value_name = "NAME", conflicts_with_all = ["partitions", "follow"])]
     group: Option<String>,
+    /// Read as a member of this share group: each record goes to one member. A new group starts at the end of the topic;
+    /// `broker group alter` and `broker group reset --share` change that. Exits after --count records, or on ctrl-c.
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["partitions", "follow", "group", "from"])]
+    share_group: Option<String>,
+    /// What to tell the share group about each record once it is printed. Default: accept.
+    #[arg(long, value_name = "TYPE", requires = "share_group", conflicts_with_all = ["partitions", "follow", "group", "from"])]
+    acknowledge: Option<share::Acknowledge>,
     #[command(flatten)]
     cluster: ClusterAccess,
 }
@@ -106,12 +115,29 @@ fn timestamp(text: &str) -> Option<Timestamp> {
 
 impl Consume {
     pub(crate) fn run(self) -> Result<(), Failure> {
-        let Consume { topic, from, count, follow, partitions, key_separator, places, rack, group, cluster } = self;
+        let Consume {
+            topic,
+            from,
+            count,
+            follow,
+            partitions,
+            key_separator,
+            places,
+            rack,
+            group,
+            share_group,
+            acknowledge,
+            cluster,
+        } = self;
         cluster.run(async move |host: RealHost, config: ClientConfig| {
             let info = find_served_topic(&Admin::new(host.clone(), config.clone()), &topic).await?;
+            let lines = Lines { output: BufWriter::new(stdout()), key_separator, places };
+            if let Some(group) = share_group {
+                let config = ShareConfig::new(ClientConfig { rack, ..config }, &group);
+                return share::consume(host, config, topic, count, acknowledge.unwrap_or_default(), lines).await;
+            }
             if let Some(group) = group {
                 let config = ConsumerConfig::new(ClientConfig { rack, ..config });
-                let lines = Lines { output: BufWriter::new(stdout()), key_separator, places };
                 return in_group(host, config, &group, topic, from, count, lines).await;
             }
             let all = info.partitions.len() as i32;
@@ -132,7 +158,7 @@ impl Consume {
                 ends,
                 left: count.unwrap_or(u64::MAX),
                 read: 0,
-                lines: Lines { output: BufWriter::new(stdout()), key_separator, places },
+                lines,
             };
             reading.consumer.assign(chosen.into_iter().map(|partition| (partition, from.0)));
             let result = reading.run().await;

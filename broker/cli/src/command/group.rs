@@ -1,5 +1,8 @@
 //! `broker group`: who reads, how far, and from where a group goes on.
 
+mod alter;
+mod share;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
@@ -13,7 +16,7 @@ use super::cluster_access::{ClusterAccess, find_topic, refused};
 use super::consume::{Begin, ends};
 use crate::failure::Failure;
 
-/// List, describe and delete consumer groups, and change their committed offsets.
+/// List, describe and delete consumer groups and share groups, and change their offsets and settings.
 #[derive(Args)]
 pub(crate) struct Group {
     #[command(subcommand)]
@@ -27,7 +30,7 @@ enum What {
         #[command(flatten)]
         cluster: ClusterAccess,
     },
-    /// Show a group's committed offset, lag and assigned member for each partition.
+    /// Show a group's offset, lag and assigned members for each partition.
     Describe {
         /// The group.
         name: String,
@@ -35,6 +38,8 @@ enum What {
         cluster: ClusterAccess,
     },
     Reset(Reset),
+    Alter(alter::Alter),
+    DeleteOffsets(share::DeleteOffsets),
     /// Delete groups that have no members, with their committed offsets. This cannot be undone.
     Delete {
         /// The groups to delete.
@@ -45,7 +50,7 @@ enum What {
     },
 }
 
-/// Change a group's committed offsets.
+/// Change a group's committed offsets, or the start offsets of a share group.
 ///
 /// Only prints the changes, unless --execute is given. The group must have no members: stop its consumers first, and restart them
 /// afterwards.
@@ -62,6 +67,9 @@ struct Reset {
     /// Add this number to each committed offset, or to the log start offset if there is none. A negative number moves back.
     #[arg(long, value_name = "NUMBER", conflicts_with = "to", allow_hyphen_values = true)]
     by: Option<i64>,
+    /// Create the group as a share group if it does not exist.
+    #[arg(long)]
+    share: bool,
     /// Apply the changes.
     #[arg(long)]
     execute: bool,
@@ -75,6 +83,8 @@ impl Group {
             What::List { cluster } => cluster.run(list),
             What::Describe { name, cluster } => cluster.run(|host, config| describe(host, config, name)),
             What::Reset(command) => command.run(),
+            What::Alter(command) => command.run(),
+            What::DeleteOffsets(command) => command.run(),
             What::Delete { names, cluster } => cluster.run(|host, config| delete(host, config, names)),
         }
     }
@@ -101,8 +111,7 @@ async fn delete(host: RealHost, config: ClientConfig, names: Vec<String>) -> Res
 
 async fn describe(host: RealHost, config: ClientConfig, name: String) -> Result<(), Failure> {
     let admin = Admin::new(host.clone(), config.clone());
-    let group = admin.group(&name).await.map_err(refused)?;
-    let group = group.ok_or_else(|| Failure::failed(format!("group \"{name}\" does not exist")))?;
+    let Some(group) = admin.group(&name).await.map_err(refused)? else { return share::describe(&admin, &name).await };
     let offsets = admin.group_offsets(&name).await.map_err(refused)?;
     let mut partitions: BTreeSet<TopicPartition> = offsets.keys().cloned().collect();
     partitions.extend(group.members.iter().flat_map(|member| member.partitions.iter().cloned()));
@@ -143,10 +152,16 @@ fn table<const COLUMNS: usize>(rows: &[[String; COLUMNS]]) -> String {
 
 impl Reset {
     fn run(self) -> Result<(), Failure> {
-        let Reset { name, topics, to, by, execute, cluster } = self;
+        let Reset { name, topics, to, by, share, execute, cluster } = self;
         cluster.run(async move |host, config| {
             let admin = Admin::new(host.clone(), config.clone());
-            let before = admin.group_offsets(&name).await.map_err(refused)?;
+            if share {
+                share::check_not_consumer_group(&admin, &name).await?;
+            }
+            let is_share = share || admin.share_group(&name).await.map_err(refused)?.is_some();
+            let before =
+                if is_share { share::start_offsets(&admin, &name).await } else { admin.group_offsets(&name).await };
+            let before = before.map_err(refused)?;
             let mut partitions: Vec<TopicPartition> = Vec::new();
             for topic in &topics {
                 let count = find_topic(&admin, topic).await?.partitions.len();
@@ -181,6 +196,9 @@ impl Reset {
             super::print(&table(&rows))?;
             if !execute {
                 return super::print("nothing was changed: add --execute to apply this\n");
+            }
+            if is_share {
+                return share::reset(&admin, &name, after).await;
             }
             admin.set_group_offsets(&name, &after).await.map_err(|error| in_words(error, &name))?;
             super::print(&format!("changed the committed offsets of {name}\n"))

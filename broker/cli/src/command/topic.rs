@@ -196,7 +196,7 @@ async fn delete(host: RealHost, config: ClientConfig, names: Vec<String>) -> Res
     Ok(())
 }
 
-fn setting(text: &str) -> Result<(String, String), String> {
+pub(super) fn setting(text: &str) -> Result<(String, String), String> {
     let (key, value) = text.split_once('=').ok_or("expected KEY=VALUE")?;
     Ok((key.into(), value.into()))
 }

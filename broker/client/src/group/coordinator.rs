@@ -89,7 +89,11 @@ impl<H: Host> Coordinator<H> {
 
     /// The refusal that a code of an answer means, if it means one. Somebody else may coordinate the group by now.
     pub(crate) fn check(&mut self, code: i16) -> Result<(), ClientError> {
-        let Some(error) = ClientError::from_code(code, None) else { return Ok(()) };
+        self.check_with_message(code, None)
+    }
+
+    pub(crate) fn check_with_message(&mut self, code: i16, message: Option<&str>) -> Result<(), ClientError> {
+        let Some(error) = ClientError::from_code(code, message) else { return Ok(()) };
         if let (Some(api), ClientError::Refused { code, .. }) = (self.api, &error)
             && let Some(kind) = fatal::of_member(api, *code)
         {

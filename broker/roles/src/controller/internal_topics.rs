@@ -1,4 +1,4 @@
-//! Replication of `__consumer_offsets` and `__transaction_state`, which no operator creates and so none remembers.
+//! Replication of the coordinators' topics, which no operator creates and so none remembers.
 //!
 //! Without configuration they have Kafka's three replicas, or one on each broker of a smaller cluster. When more brokers become active, the
 //! controller adds replicas with ordinary reassignments. It leaves a partition alone while that moves, and does not add back what an
@@ -18,6 +18,9 @@ use crate::limits::PARTITIONS_CREATED_AT_ONCE_MAX;
 pub const GROUPS_TOPIC: &str = "__consumer_offsets";
 /// The state of transactions.
 pub const TRANSACTIONS_TOPIC: &str = "__transaction_state";
+/// The state of share-partitions.
+pub const SHARE_STATE_TOPIC: &str = "__share_group_state";
+const TOPICS: [&str; 3] = [GROUPS_TOPIC, TRANSACTIONS_TOPIC, SHARE_STATE_TOPIC];
 
 /// Kafka's default of `offsets.topic.replication.factor` and `transaction.state.log.replication.factor`.
 const FACTOR: usize = 3;
@@ -39,10 +42,14 @@ pub struct InternalTopics {
     pub transactions_factor: Option<i16>,
     /// `transaction.state.log.min.isr`
     pub transactions_in_sync_min: Option<i16>,
+    /// `share.coordinator.state.topic.replication.factor`
+    pub shares_factor: Option<i16>,
+    /// `share.coordinator.state.topic.min.isr`
+    pub shares_in_sync_min: Option<i16>,
 }
 
 pub(super) fn is_internal(topic: &str) -> bool {
-    [GROUPS_TOPIC, TRANSACTIONS_TOPIC].contains(&topic)
+    TOPICS.contains(&topic)
 }
 
 impl Controller {
@@ -86,7 +93,7 @@ impl Controller {
         let image = &self.image;
         let active: Vec<BrokerId> = image.brokers.keys().copied().filter(|&broker| image.is_active(broker)).collect();
         let mut draft = None;
-        for topic in [GROUPS_TOPIC, TRANSACTIONS_TOPIC].into_iter().filter_map(|name| image.topic_by_name(name)) {
+        for topic in TOPICS.into_iter().filter_map(|name| image.topic_by_name(name)) {
             let declined = noted(topic, DECLINED).unwrap_or(0);
             if image.brokers.len() < declined {
                 // The cluster has shrunk, which is why the operator took replicas away. It may grow again.
@@ -116,15 +123,19 @@ impl Controller {
         self.raise_in_sync_min(draft, topic.id, factor);
     }
 
-    /// Gives `__transaction_state` its minimum of in-sync replicas, unless it has its own. The automatic one begins with three replicas:
+    /// Gives a topic other than `__consumer_offsets` its minimum of in-sync replicas, unless it has its own. The automatic one begins with three replicas:
     /// with two, it would let one failure stop all transactions. A leader does not count replicas that are still being added.
     fn raise_in_sync_min(&self, draft: &mut Draft, id: TopicId, factor: usize) {
         let Some(topic) = draft.image.topics.get(&id) else { return };
-        if topic.name != TRANSACTIONS_TOPIC || topic.configs.contains_key(IN_SYNC_MIN_SETTING) {
+        let configured = match topic.name.as_str() {
+            TRANSACTIONS_TOPIC => self.settings.internal_topics.transactions_in_sync_min,
+            SHARE_STATE_TOPIC => self.settings.internal_topics.shares_in_sync_min,
+            _ => return,
+        };
+        if topic.configs.contains_key(IN_SYNC_MIN_SETTING) {
             return;
         }
         let is_too_low = FACTOR <= factor && self.inherited_in_sync_min(&draft.image) < Some(IN_SYNC_MIN);
-        let configured = self.settings.internal_topics.transactions_in_sync_min;
         let in_sync_min = configured.and_then(|min| usize::try_from(min).ok()).or(is_too_low.then_some(IN_SYNC_MIN));
         if let Some(in_sync_min) = in_sync_min {
             set(draft, id, IN_SYNC_MIN_SETTING, in_sync_min);
@@ -143,8 +154,12 @@ impl Controller {
     }
 
     fn configured_factor(&self, name: &str) -> Option<i16> {
-        let InternalTopics { groups_factor, transactions_factor, .. } = self.settings.internal_topics;
-        if name == GROUPS_TOPIC { groups_factor } else { transactions_factor }
+        let InternalTopics { groups_factor, transactions_factor, shares_factor, .. } = self.settings.internal_topics;
+        match name {
+            GROUPS_TOPIC => groups_factor,
+            TRANSACTIONS_TOPIC => transactions_factor,
+            _ => shares_factor,
+        }
     }
 
     fn automatic_factor(&self) -> usize {

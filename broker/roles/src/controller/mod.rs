@@ -67,10 +67,11 @@ pub use self::command::{
 pub use self::create_topics::check_topic_name;
 use self::draft::Draft;
 pub use self::image::{Image, Partition, Registration, Topic};
-pub use self::internal_topics::{GROUPS_TOPIC, InternalTopics, TRANSACTIONS_TOPIC};
+pub use self::internal_topics::{GROUPS_TOPIC, InternalTopics, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC};
 pub use self::named_settings::{
     CLIENT_METRICS_SETTINGS, CONSUMER_HEARTBEAT_INTERVAL, CONSUMER_SESSION_TIMEOUT, ConsumerTimers, GROUP_SETTINGS,
-    NamedSettings,
+    NamedSettings, SHARE_HEARTBEAT_INTERVAL, SHARE_ISOLATION_LEVEL, SHARE_LOCK_DURATION, SHARE_OFFSET_RESET,
+    SHARE_SESSION_TIMEOUT, ShareTimers,
 };
 pub use self::record::{
     BrokerChange, BrokerConfig, FeatureLevel, NamedEndpoint, PartitionChange, PartitionRecord, ProducerIds, Record,
@@ -103,6 +104,7 @@ pub struct Settings {
     /// What this node's configuration says for topics that say nothing themselves.
     pub topic_defaults: TopicDefaults,
     pub consumer_timers: ConsumerTimers,
+    pub share_timers: ShareTimers,
     /// `auto.leader.rebalance.enable`; none: leaders stay where they are.
     pub leader_imbalance: Option<LeaderImbalance>,
     /// The newest level of the metadata that this program knows.

@@ -23,8 +23,12 @@ pub struct NamedSettings {
 
 pub const CONSUMER_HEARTBEAT_INTERVAL: &str = "consumer.heartbeat.interval.ms";
 pub const CONSUMER_SESSION_TIMEOUT: &str = "consumer.session.timeout.ms";
+pub const SHARE_OFFSET_RESET: &str = "share.auto.offset.reset";
+pub const SHARE_HEARTBEAT_INTERVAL: &str = "share.heartbeat.interval.ms";
+pub const SHARE_ISOLATION_LEVEL: &str = "share.isolation.level";
+pub const SHARE_LOCK_DURATION: &str = "share.record.lock.duration.ms";
+pub const SHARE_SESSION_TIMEOUT: &str = "share.session.timeout.ms";
 
-const NO_SHARE: &str = "Accepted for compatibility, without effect: there are no share groups.";
 const NO_STREAMS: &str = "Accepted for compatibility, without effect: there are no streams groups.";
 const NO_TELEMETRY: &str = "Accepted for compatibility, without effect: clients are not asked for their metrics.";
 
@@ -48,16 +52,36 @@ pub static GROUP_SETTINGS: NamedSettings = NamedSettings {
             "45000",
             "Overrides `group.consumer.session.timeout.ms`, from each member's next heartbeat.",
         ),
-        setting("share.auto.offset.reset", Kind::Text(Syntax::OffsetReset), "latest", NO_SHARE),
-        setting("share.heartbeat.interval.ms", milliseconds(5_000, 15_000), "5000", NO_SHARE),
         setting(
-            "share.isolation.level",
+            SHARE_OFFSET_RESET,
+            Kind::Text(Syntax::OffsetReset),
+            "latest",
+            "Where a share group starts in a partition for which it has no start offset.",
+        ),
+        setting(
+            SHARE_HEARTBEAT_INTERVAL,
+            milliseconds(1, INT_MAX),
+            "5000",
+            "Overrides `group.share.heartbeat.interval.ms`, from each member's next heartbeat.",
+        ),
+        setting(
+            SHARE_ISOLATION_LEVEL,
             Kind::OneOf(&["read_uncommitted", "read_committed"]),
             "read_uncommitted",
-            NO_SHARE,
+            "With `read_committed`, a share group gets no records of open or aborted transactions.",
         ),
-        setting("share.record.lock.duration.ms", milliseconds(15_000, 60_000), "30000", NO_SHARE),
-        setting("share.session.timeout.ms", milliseconds(45_000, 60_000), "45000", NO_SHARE),
+        setting(
+            SHARE_LOCK_DURATION,
+            milliseconds(1, INT_MAX),
+            "30000",
+            "Overrides `group.share.record.lock.duration.ms`, for new and renewed locks.",
+        ),
+        setting(
+            SHARE_SESSION_TIMEOUT,
+            milliseconds(1, INT_MAX),
+            "45000",
+            "Overrides `group.share.session.timeout.ms`, from each member's next heartbeat.",
+        ),
         setting("streams.heartbeat.interval.ms", milliseconds(5_000, 15_000), "5000", NO_STREAMS),
         setting("streams.initial.rebalance.delay.ms", milliseconds(0, INT_MAX), "3000", NO_STREAMS),
         setting("streams.num.standby.replicas", count(0, 2), "0", NO_STREAMS),
@@ -116,26 +140,48 @@ pub struct ConsumerTimers {
     pub heartbeat_intervals: RangeInclusive<Duration>,
 }
 
+/// The same for share groups.
+#[derive(Clone, Debug)]
+pub struct ShareTimers {
+    pub members: ConsumerTimers,
+    pub lock_durations: RangeInclusive<Duration>,
+}
+
 impl ConsumerTimers {
     /// Checks a group's own settings.
     pub(super) fn check(&self, own: &BTreeMap<String, String>) -> Result<(), Refusal> {
-        let value = |name: &str, allowed: &RangeInclusive<Duration>| {
-            let value = own.get(name).and_then(|value| value.parse().ok()).map(Duration::from_millis);
-            if value.is_none_or(|value| allowed.contains(&value)) {
-                return Ok(value);
-            }
-            let (min, max) = (allowed.start().as_millis(), allowed.end().as_millis());
-            let key = name.trim_start_matches("consumer.");
-            Err(Refusal::InvalidConfig(format!(
-                "{name} must be from {min} to {max}: see group.consumer.min.{key} and group.consumer.max.{key}"
-            )))
-        };
-        let timeout = value(CONSUMER_SESSION_TIMEOUT, &self.session_timeouts)?.unwrap_or(self.session_timeout);
-        let interval = value(CONSUMER_HEARTBEAT_INTERVAL, &self.heartbeat_intervals)?;
-        if timeout <= interval.unwrap_or(self.heartbeat_interval) {
-            let message = format!("{CONSUMER_SESSION_TIMEOUT} must be larger than {CONSUMER_HEARTBEAT_INTERVAL}");
-            return Err(Refusal::InvalidConfig(message));
+        self.check_named(own, CONSUMER_SESSION_TIMEOUT, CONSUMER_HEARTBEAT_INTERVAL)
+    }
+
+    fn check_named(&self, own: &BTreeMap<String, String>, timeout: &str, interval: &str) -> Result<(), Refusal> {
+        let session_timeout = bounded(own, timeout, &self.session_timeouts)?.unwrap_or(self.session_timeout);
+        if session_timeout <= bounded(own, interval, &self.heartbeat_intervals)?.unwrap_or(self.heartbeat_interval) {
+            return Err(Refusal::InvalidConfig(format!("{timeout} must be larger than {interval}")));
         }
         Ok(())
     }
+}
+
+impl ShareTimers {
+    pub(super) fn check(&self, own: &BTreeMap<String, String>) -> Result<(), Refusal> {
+        bounded(own, SHARE_LOCK_DURATION, &self.lock_durations)?;
+        self.members.check_named(own, SHARE_SESSION_TIMEOUT, SHARE_HEARTBEAT_INTERVAL)
+    }
+}
+
+/// A group's own value of a duration, which must be within the broker's bounds.
+fn bounded(
+    own: &BTreeMap<String, String>,
+    name: &str,
+    allowed: &RangeInclusive<Duration>,
+) -> Result<Option<Duration>, Refusal> {
+    let value = own.get(name).and_then(|value| value.parse().ok()).map(Duration::from_millis);
+    if value.is_none_or(|value| allowed.contains(&value)) {
+        return Ok(value);
+    }
+    let (min, max) = (allowed.start().as_millis(), allowed.end().as_millis());
+    let (kind, key) = name.split_once('.').unwrap_or_default();
+    Err(Refusal::InvalidConfig(format!(
+        "{name} must be from {min} to {max}: see group.{kind}.min.{key} and group.{kind}.max.{key}"
+    )))
 }

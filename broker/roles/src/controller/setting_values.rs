@@ -108,10 +108,7 @@ impl Kind {
             Kind::Text(Syntax::AddressLimits) => {
                 items(value).all(|item| address_limit(item).is_some()).then(|| value.into())
             }
-            Kind::Text(Syntax::OffsetReset) => {
-                let is_duration = value.strip_prefix("by_duration:").is_some_and(|rest| rest.starts_with(['P', 'p']));
-                (is_duration || ["earliest", "latest"].contains(&value)).then(|| value.into())
-            }
+            Kind::Text(Syntax::OffsetReset) => crate::share::OffsetReset::parse(value).map(|_| value.into()),
         }
     }
 

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use thiserror::Error;
 
+use super::share::ShareResponse;
 use super::{Committed, ConsumerMember, Name, Partitions};
 
 #[derive(Clone, Debug, PartialEq)]
@@ -24,6 +25,7 @@ pub enum Answer {
     Guided(Guided),
     DescribedConsumers(DescribedConsumers),
     Readers(Vec<Reader>),
+    Share(ShareResponse),
 }
 
 /// How far a group has read.
@@ -67,6 +69,7 @@ pub struct Synced {
 pub enum Kind {
     Classic,
     Consumer,
+    Share,
 }
 
 /// What a group is at, in Kafka's words.
@@ -182,4 +185,10 @@ pub enum Refusal {
     UnsupportedAssignor,
     #[error("{0}")]
     InvalidRequest(&'static str),
+    #[error("the group is not a share group: use another group id")]
+    NotShareGroup,
+    #[error("the group has reached group.share.max.size")]
+    ShareGroupFull,
+    #[error("the group's offsets are being created, reset or deleted: retry")]
+    ShareStateChanging,
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use model::{LeaderEpoch, Marker, ProducerId};
 
+use super::share::ShareRequest;
 use super::{Name, NamedPartitions, Partitions};
 
 #[derive(Clone, Debug)]
@@ -44,6 +45,10 @@ pub enum Ask {
     },
     /// Of every group: how many are in it, and how far it has read.
     Readers,
+    Share {
+        group: Name,
+        request: ShareRequest,
+    },
 }
 
 impl Ask {
@@ -59,6 +64,7 @@ impl Ask {
             | Ask::DeleteOffsets { .. }
             | Ask::Delete { .. }
             | Ask::Guide(_) => true,
+            Ask::Share { request, .. } => !matches!(request, ShareRequest::Describe),
             Ask::Heartbeat(_)
             | Ask::Fetch(_)
             | Ask::List
@@ -79,6 +85,7 @@ impl Ask {
             | Ask::Leave { group, .. }
             | Ask::DeleteOffsets { group, .. }
             | Ask::Delete { group }
+            | Ask::Share { group, .. }
             | Ask::Describe { group }
             | Ask::Guide(ConsumerHeartbeat { group, .. })
             | Ask::DescribeConsumers { group } => Some(group),

@@ -89,7 +89,7 @@ impl Consumers {
                 }
                 self.is_at(member, current.clone().unwrap_or_default());
             }
-            Record::Offset { .. } | Record::Classic { .. } => {}
+            Record::Offset { .. } | Record::Classic { .. } | Record::Share { .. } => {}
         }
     }
 

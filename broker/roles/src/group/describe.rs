@@ -18,7 +18,7 @@ impl Groups {
                 },
             }
         };
-        self.groups.iter().map(listed).collect()
+        self.groups.iter().map(listed).chain(self.shares.list()).collect()
     }
 
     pub(super) fn readers(&self) -> Vec<Reader> {

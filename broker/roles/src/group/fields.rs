@@ -30,6 +30,7 @@ impl Groups {
             }
             group.staged.fields(&mut add);
         }
+        self.shares.add_fields(&mut fields);
         fields
     }
 

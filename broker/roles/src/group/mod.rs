@@ -8,6 +8,7 @@
 //! A group is of one of two kinds. In a classic one (`classic.rs`) members meet at a barrier for each generation, and one of them assigns
 //! partitions; in a consumer group (`consumer.rs`, KIP-848) the coordinator assigns, and each member is led there by its heartbeats.
 //! Offsets (`offsets.rs`) are kept for groups of both kinds, and for readers who only commit.
+//! Share groups (`share`) have only their names in common with the others.
 //!
 //! What makes it safe: whatever a member is told that outlives its session is in the log before; a member that was replaced, or comes late,
 //! is known by its generation, or by its epoch, and changes nothing.
@@ -23,6 +24,7 @@ mod describe;
 mod fields;
 mod offsets;
 mod record;
+pub mod share;
 mod sizes;
 mod staged;
 #[cfg(test)]
@@ -50,6 +52,7 @@ use self::offsets::Offsets;
 pub use self::record::{
     ClassicMember, ClassicProtocols, ClassicState, Committed, ConsumerMember, Current, GroupEpoch, Progress, Record,
 };
+use self::share::{ShareGroups, ShareSettings, StateChange};
 use self::staged::Staged;
 use crate::controller::{CONSUMER_SESSION_TIMEOUT, GROUP_SETTINGS, Image};
 use crate::replica::Ticket;
@@ -126,6 +129,8 @@ pub enum Input {
     Asked { ticket: Ticket, ask: Box<Ask> },
     /// These topics are no more: whatever has their names next is read from its beginning.
     TopicsDeleted { topics: Vec<Name> },
+    /// The last [`Output::ChangeShareState`] of this group is complete.
+    ShareStateChanged { group: Name },
     /// Time passes: due at [`Groups::deadline`].
     Tick,
 }
@@ -144,6 +149,11 @@ pub enum Output {
         marker: Marker,
         groups: Vec<Name>,
     },
+    /// To be performed once the group's records are committed, and retried until it succeeds.
+    ChangeShareState {
+        group: Name,
+        change: StateChange,
+    },
     Reply {
         ticket: Ticket,
         answer: Result<Answer, Refusal>,
@@ -157,6 +167,7 @@ pub enum Output {
 pub struct Groups {
     settings: Settings,
     groups: BTreeMap<Name, Group>,
+    shares: ShareGroups,
     /// The groups to be looked at, and when at the latest.
     due: BTreeSet<(Time, Name)>,
     check_offsets_at: Time,
@@ -199,7 +210,18 @@ impl Step<'_> {
 impl Groups {
     pub fn new(settings: Settings, now: Time) -> Groups {
         let check_offsets_at = now + settings.offsets_check_interval;
-        Groups { settings, groups: BTreeMap::new(), due: BTreeSet::new(), check_offsets_at }
+        Groups {
+            settings,
+            groups: BTreeMap::new(),
+            shares: ShareGroups::default(),
+            due: BTreeSet::new(),
+            check_offsets_at,
+        }
+    }
+
+    pub fn with_share_settings(mut self, settings: ShareSettings) -> Groups {
+        self.shares.settings = settings;
+        self
     }
 
     /// Takes in a record of the log, in the log's order, before the first step.
@@ -214,6 +236,7 @@ impl Groups {
             Record::Classic { group, state: None } => {
                 self.groups.entry(group).or_default().classic = Classic::default();
             }
+            Record::Share { group, record } => self.shares.apply(&group, record),
             Record::Epoch { .. }
             | Record::Member { .. }
             | Record::TargetEpoch { .. }
@@ -252,28 +275,40 @@ impl Groups {
         }
     }
 
+    /// The same for share groups, which may have work to resume.
+    pub fn begin_share_groups(&mut self, moment: Moment<'_>, out: &mut Vec<Output>) {
+        self.shares.begin(moment, out);
+    }
+
     /// Does it know what `told` does, which knows the log alone? Members of a classic group that meet are not in the log until they are done.
     pub fn is_as_told(&self, told: &Groups) -> bool {
         let nothing = Group::default();
         let names: BTreeSet<&Name> = self.groups.keys().chain(told.groups.keys()).collect();
-        names.into_iter().all(|name| {
-            let [here, there] = [self, told].map(|groups| groups.groups.get(name).unwrap_or(&nothing));
-            here.offsets == there.offsets
-                && here.staged == there.staged
-                && here.consumers.is_as_told(&there.consumers)
-                && (here.classic.meets() || here.classic.saved() == there.classic.saved())
-        })
+        self.shares.matches(&told.shares)
+            && names.into_iter().all(|name| {
+                let [here, there] = [self, told].map(|groups| groups.groups.get(name).unwrap_or(&nothing));
+                here.offsets == there.offsets
+                    && here.staged == there.staged
+                    && here.consumers.is_as_told(&there.consumers)
+                    && (here.classic.meets() || here.classic.saved() == there.classic.saved())
+            })
     }
 
     /// When a `Tick` is due.
     pub fn deadline(&self) -> Time {
-        self.due.first().map_or(self.check_offsets_at, |(at, _)| (*at).min(self.check_offsets_at))
+        self.due
+            .first()
+            .map(|(at, _)| *at)
+            .into_iter()
+            .chain(self.shares.deadline())
+            .fold(self.check_offsets_at, Time::min)
     }
 
     pub fn step(&mut self, moment: Moment<'_>, input: Input, out: &mut Vec<Output>) {
         match input {
             Input::Asked { ticket, ask } => self.asked(moment, ticket, *ask, out),
             Input::TopicsDeleted { topics } => self.forget_topics(&topics, out),
+            Input::ShareStateChanged { group } => self.shares.on_state_changed(moment, &group, out),
             Input::Tick => self.tick(moment, out),
         }
     }
@@ -286,6 +321,10 @@ impl Groups {
         let is_heartbeat = matches!(ask, Ask::Heartbeat(_));
         let group = ask.group().cloned();
         let answer = match ask {
+            ask if let Some(name) = group.as_ref().filter(|name| self.is_for_share_group(name, &ask)) => {
+                self.shares.on_request(moment, (ticket, name, ask), out)
+            }
+            Ask::Share { .. } => Err(Refusal::NotShareGroup),
             Ask::Join(join) => self.join(moment, ticket, join, out),
             Ask::Sync(sync) => self.with(moment, &sync.group.clone(), out, |group, step| {
                 if group.consumers.is_empty() {
@@ -330,6 +369,15 @@ impl Groups {
                 out.push(Output::Reply { ticket, answer: Ok(answer), of });
             }
             Err(refusal) => out.push(Output::Reply { ticket, answer: Err(refusal), of: group }),
+        }
+    }
+
+    fn is_for_share_group(&self, name: &Name, ask: &Ask) -> bool {
+        match ask {
+            Ask::Share { .. } => self.shares.contains(name) || !self.groups.contains_key(name),
+            // These get the same response as for a group that does not exist.
+            Ask::Fetch(_) | Ask::Leave { .. } => false,
+            _ => self.shares.contains(name),
         }
     }
 
@@ -477,9 +525,11 @@ impl Groups {
             });
             assert!(ticked.is_some(), "a group with a due timer must exist");
         }
+        self.shares.tick(moment, out);
         if self.check_offsets_at <= moment.now {
             self.check_offsets_at = moment.now + self.settings.offsets_check_interval;
             self.expire_offsets(moment, out);
+            self.shares.drop_deleted_topics(moment, out);
         }
     }
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use model::{LeaderEpoch, Timestamp};
 
+use super::share::ShareRecord;
 use super::{Name, Partitions};
 
 #[derive(Clone, Debug, PartialEq)]
@@ -48,6 +49,10 @@ pub enum Record {
         member: Name,
         current: Option<Current>,
     },
+    Share {
+        group: Name,
+        record: ShareRecord,
+    },
 }
 
 impl Record {
@@ -59,6 +64,7 @@ impl Record {
             | Record::Member { group, .. }
             | Record::TargetEpoch { group, .. }
             | Record::Target { group, .. }
+            | Record::Share { group, .. }
             | Record::Current { group, .. } => group,
         }
     }

@@ -1,13 +1,17 @@
 //! Refuses requests that would make records too large for the log, before they change anything.
 
-use super::{Ask, Groups, JoinGroup, OffsetCommit, Refusal};
+use super::share::{ShareHeartbeat, ShareRequest};
+use super::{Ask, ConsumerHeartbeat, Groups, JoinGroup, OffsetCommit, Refusal};
 use crate::limits::GROUP_BYTES_MAX;
 
 impl Groups {
     pub(super) fn check_sizes(&self, ask: &Ask) -> Result<(), Refusal> {
         match ask {
             Ask::Join(join) => self.check_join(join),
-            Ask::Guide(heartbeat) => check_bytes(heartbeat.topics.iter().flatten().map(|topic| topic.len()).sum()),
+            Ask::Guide(ConsumerHeartbeat { topics, .. })
+            | Ask::Share { request: ShareRequest::Heartbeat(ShareHeartbeat { topics, .. }), .. } => {
+                check_bytes(topics.iter().flatten().map(|topic| topic.len()).sum())
+            }
             Ask::Sync(sync) => check_bytes(sync.assignments.iter().map(|(_, assignment)| assignment.len()).sum()),
             // Each record repeats the group id.
             Ask::Commit(OffsetCommit { group, partitions, .. })
@@ -21,6 +25,7 @@ impl Groups {
             | Ask::DeleteOffsets { .. }
             | Ask::Delete { .. }
             | Ask::List
+            | Ask::Share { .. }
             | Ask::Describe { .. }
             | Ask::DescribeConsumers { .. }
             | Ask::Readers => Ok(()),

@@ -142,7 +142,7 @@ impl<H: Host> Dispatcher<H> {
             access: Access::new(services, session, api, version),
             fetch_bytes_max: meter
                 .as_ref()
-                .filter(|_| api.key == ApiKey::Fetch)
+                .filter(|_| matches!(api.key, ApiKey::Fetch | ApiKey::ShareFetch))
                 .and_then(|(meter, _)| meter.fetch_bytes_max()),
             // Taken, or the header would keep the frame in memory until the response is sent.
             client_id: header.client_id.take(),
@@ -196,7 +196,12 @@ protocol::for_each_api!(call_handler);
 fn is_between_brokers(request: &Request) -> bool {
     match request {
         Request::Fetch(fetch) => 0 <= fetch.replica_id.0.max(fetch.replica_state.replica_id.0),
-        Request::WriteTxnMarkers(_) => true,
+        Request::WriteTxnMarkers(_)
+        | Request::InitializeShareGroupState(_)
+        | Request::ReadShareGroupState(_)
+        | Request::WriteShareGroupState(_)
+        | Request::DeleteShareGroupState(_)
+        | Request::ReadShareGroupStateSummary(_) => true,
         _ => false,
     }
 }

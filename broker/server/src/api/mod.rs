@@ -13,6 +13,7 @@ mod older_codes;
 pub(crate) mod records;
 mod security;
 mod session;
+mod share;
 mod throttling;
 mod transactions;
 
@@ -43,6 +44,7 @@ use crate::counters::Counters;
 use crate::memory::Memory;
 use crate::quotas::Quotas;
 use crate::replication::ReplicaManager;
+use crate::share::Shares;
 
 /// The parts of a node that handlers use, and the state that handlers share.
 pub(crate) struct Services<H: Host> {
@@ -51,6 +53,7 @@ pub(crate) struct Services<H: Host> {
     pub(crate) cluster: Arc<Cluster<H>>,
     pub(crate) replicas: Arc<ReplicaManager<H>>,
     pub(crate) coordinators: Arc<Coordinators<H>>,
+    pub(crate) shares: Arc<Shares<H>>,
     pub(crate) authentication: Arc<Authentication>,
     pub(crate) audit: Arc<Audit>,
     pub(crate) quotas: Quotas,
@@ -78,6 +81,7 @@ impl<H: Host> Services<H> {
                 config.replica_lag_time_max,
                 host.planted(),
             ),
+            shares: Arc::new(Shares::new(replicas.clone(), coordinators.clone())),
             append_order: AppendOrder::default(),
             verifications: Verifications::default(),
             auto_create: AutoCreate::default(),

@@ -24,6 +24,8 @@ pub(crate) struct Session {
     pub(crate) identity: OnceLock<Identity>,
     /// Another node has the client's connection, and has sent this one request.
     pub(crate) is_forwarded: bool,
+    /// Set once it has opened a share session, which ends with the connection.
+    pub(crate) share_connection: OnceLock<u64>,
     has_served_a_node: AtomicBool,
     /// No request starts before this time; 0 if the client has never been throttled.
     muted_until: AtomicU64,
@@ -58,6 +60,7 @@ impl Session {
             account,
             identity: OnceLock::new(),
             is_forwarded: false,
+            share_connection: OnceLock::new(),
             has_served_a_node: AtomicBool::new(false),
             muted_until: AtomicU64::new(0),
         }

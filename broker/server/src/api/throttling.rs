@@ -185,6 +185,10 @@ impl<H: Host> Meter<H> {
             let bytes: usize = in_memory.chain(reply.in_files.iter().flatten().map(FileRange::length)).sum();
             throttle = self.charge(QuotaKey::ConsumerByteRate, bytes as f64);
         }
+        if let Response::ShareFetch(fetch) = &reply.response {
+            let records = fetch.responses.iter().flat_map(|topic| &topic.partitions).flat_map(|one| &one.records);
+            throttle = self.charge(QuotaKey::ConsumerByteRate, records.map(|bytes| bytes.len() as f64).sum());
+        }
         // The node that forwards a request charges its time.
         if !self.is_from_node && !self.session.is_forwarded && !self.session.has_served_a_node() {
             let for_time = self.charge(QuotaKey::RequestPercentage, (spent + REQUEST_OVERHEAD).as_secs_f64());

@@ -1,4 +1,4 @@
-//! Requests to other brokers about transactions. Each request in flight has its own connection.
+//! Requests to other brokers about transactions and share groups. Each request in flight has its own connection.
 
 use client::{CallError, Channel};
 use host::Host;

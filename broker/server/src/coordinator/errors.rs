@@ -1,6 +1,8 @@
 //! The errors of coordinators, and Kafka's codes for them.
 
 use protocol::ErrorCode;
+use protocol::messages::{StrBytes, error_message};
+use roles::share::StateError;
 use roles::{group, transaction};
 
 /// Why a request to a coordinator failed. `E` is the error of its role.
@@ -29,6 +31,21 @@ impl CoordinatorError {
     pub(crate) fn code(&self) -> i16 {
         self.code_by(group_code)
     }
+
+    /// The error message for a response, if there is more to say than the code.
+    pub(crate) fn message(&self) -> Option<StrBytes> {
+        if let CoordinatorError::Refused(refusal) = self { Some(error_message(&refusal.to_string())) } else { None }
+    }
+}
+
+impl CoordinatorError<StateError> {
+    pub(crate) fn share_code(&self) -> i16 {
+        self.code_by(|error| match error {
+            StateError::NotInitialized | StateError::Malformed => ErrorCode::InvalidRequest.code(),
+            StateError::FencedLeaderEpoch => ErrorCode::FencedLeaderEpoch.code(),
+            StateError::FencedStateEpoch => ErrorCode::FencedStateEpoch.code(),
+        })
+    }
 }
 
 impl CoordinatorError<transaction::Refusal> {
@@ -49,13 +66,14 @@ pub(crate) fn group_code(refusal: &group::Refusal) -> i16 {
         Refusal::MemberIdRequired(_) => ErrorCode::MemberIdRequired,
         Refusal::FencedInstanceId => ErrorCode::FencedInstanceId,
         Refusal::InconsistentGroupProtocol => ErrorCode::InconsistentGroupProtocol,
-        Refusal::GroupMaxSizeReached => ErrorCode::GroupMaxSizeReached,
+        Refusal::GroupMaxSizeReached | Refusal::ShareGroupFull => ErrorCode::GroupMaxSizeReached,
         Refusal::IllegalGeneration => ErrorCode::IllegalGeneration,
         Refusal::RebalanceInProgress => ErrorCode::RebalanceInProgress,
         Refusal::OffsetMetadataTooLarge => ErrorCode::OffsetMetadataTooLarge,
         Refusal::UnsupportedVersion => ErrorCode::UnsupportedVersion,
         Refusal::UnstableOffset => ErrorCode::UnstableOffsetCommit,
-        Refusal::GroupIdNotFound => ErrorCode::GroupIdNotFound,
+        Refusal::ShareStateChanging => ErrorCode::CoordinatorLoadInProgress,
+        Refusal::GroupIdNotFound | Refusal::NotShareGroup => ErrorCode::GroupIdNotFound,
         Refusal::NonEmptyGroup => ErrorCode::NonEmptyGroup,
         Refusal::GroupSubscribedToTopic => ErrorCode::GroupSubscribedToTopic,
         Refusal::FencedMemberEpoch => ErrorCode::FencedMemberEpoch,

@@ -4,14 +4,16 @@
 //!   handler ── request ──▶ shard of the partition ── step ──▶ records ──▶ partition ── committed ──▶ response
 //!                            ▲ starts by replaying the log when this broker becomes leader, stops when it no longer is
 //! ```
-//! As in Kafka, the hash of a group id or transactional id decides its partition.
+//! As in Kafka, the hash of a group id, transactional id or share-partition decides its partition.
 //!
 //! To add a kind of coordinator, implement [`Role`] and name it in `register!` below.
 
 pub(crate) mod errors;
+mod flexible;
 pub(crate) mod group;
 mod role;
 mod shard;
+pub(crate) mod share;
 pub(crate) mod transaction;
 
 use std::any::Any;
@@ -23,8 +25,9 @@ use host::Host;
 use model::PartitionId;
 use parking_lot::Mutex;
 use roles::controller::Image;
-pub use roles::controller::{GROUPS_TOPIC, TRANSACTIONS_TOPIC};
+pub use roles::controller::{GROUPS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC};
 use roles::group::{Groups, Name};
+use roles::share::ShareCoordinator;
 use roles::transaction::Transactions;
 use tokio::sync::oneshot;
 
@@ -46,7 +49,7 @@ macro_rules! register {
     };
 }
 
-register!(Groups, Transactions);
+register!(Groups, Transactions, ShareCoordinator);
 
 /// The kind of coordinator that writes `topic`, if it is an internal topic.
 pub(crate) fn kind_of(topic: &str) -> Option<&'static Kind> {
@@ -64,12 +67,13 @@ pub(crate) struct Coordinators<H: Host> {
     cluster: Arc<Cluster<H>>,
     replicas: Arc<ReplicaManager<H>>,
     by_topic: BTreeMap<&'static str, Box<dyn AnyShards<H>>>,
+    share_calls: share::CallLimits,
 }
 
 impl<H: Host> Coordinators<H> {
     pub(crate) fn new(replicas: Arc<ReplicaManager<H>>) -> Coordinators<H> {
         let (config, host, cluster) = (replicas.config.clone(), replicas.host.clone(), replicas.cluster.clone());
-        Coordinators { config, host, cluster, replicas, by_topic: shards_by_topic() }
+        Coordinators { config, host, cluster, replicas, by_topic: shards_by_topic(), share_calls: Default::default() }
     }
 
     /// Starts or stops the shard of a partition, according to whether this broker leads it.

@@ -79,7 +79,9 @@ pub(crate) trait Role: Send + Sized + 'static {
     fn may_write(request: &Self::Request) -> bool;
 
     /// The event for deleted topics, if this role keeps state about topics.
-    fn topics_deleted(topics: &[Name]) -> Option<Self::Event>;
+    fn topics_deleted(_topics: &[Name]) -> Option<Self::Event> {
+        None
+    }
 
     /// Applies a record of the log.
     ///
@@ -87,7 +89,7 @@ pub(crate) trait Role: Send + Sized + 'static {
     /// Why the record cannot be decoded.
     fn replay(&mut self, batch: &BatchHeader, record: &Record, state: &mut Self::ReplayState) -> Result<(), String>;
 
-    fn replay_marker(&mut self, marker: &Marker);
+    fn replay_marker(&mut self, _marker: &Marker) {}
 
     /// Records are lost at this point of the log.
     fn replay_gap(&mut self);
@@ -107,10 +109,12 @@ pub(crate) trait Role: Send + Sized + 'static {
     }
 
     /// The replay is complete.
-    fn begin(&mut self, moment: Moment<'_>, out: &mut Vec<Decision<Self>>);
+    fn begin(&mut self, _moment: Moment<'_>, _out: &mut Vec<Decision<Self>>) {}
 
-    /// When [`Role::tick`] is due.
-    fn deadline(&self) -> Time;
+    /// When [`Role::tick`] is due, if the role has timers.
+    fn deadline(&self) -> Option<Time> {
+        None
+    }
 
     fn on_request(
         &mut self,
@@ -122,7 +126,7 @@ pub(crate) trait Role: Send + Sized + 'static {
 
     fn on_event(&mut self, moment: Moment<'_>, event: Self::Event, out: &mut Vec<Decision<Self>>);
 
-    fn tick(&mut self, moment: Moment<'_>, out: &mut Vec<Decision<Self>>);
+    fn tick(&mut self, _moment: Moment<'_>, _out: &mut Vec<Decision<Self>>) {}
 
     /// Performs an effect as the leader of `epoch`, retrying until it succeeds.
     fn perform<H: Host>(

@@ -20,6 +20,7 @@ use crate::memory::Usage;
 use crate::network::limits::Connections;
 use crate::replication::partition::LogStatus;
 use crate::replication::throttle::Throttle;
+use crate::share::offsets::ShareOffset;
 use crate::topic_settings::TopicSettings;
 
 pub(super) fn text<H: Host>(sources: &Arc<Sources<H>>, offsets: GroupOffsets) -> Result<String, fmt::Error> {
@@ -66,6 +67,7 @@ impl<H: Host> Collector for Scrape<H> {
         if services.config.is_broker {
             replicas(&mut page, services, &image)?;
             groups(&mut page, &self.offsets)?;
+            share_groups(&mut page, &self.offsets, &image)?;
         }
         cluster(&mut page, services, &image)
     }
@@ -224,8 +226,28 @@ fn groups(page: &mut Page<'_>, offsets: &GroupOffsets) -> fmt::Result {
         Ok(())
     };
     gauges("kafka_consumergroup_current_offset", "the group's committed offset", &|_, _, offset| Some(offset))?;
-    let lag = |topic: &str, partition: i32, offset: i64| Some((offsets.end(topic, partition)? - offset).max(0));
+    let lag = |topic: &str, partition: i32, offset: i64| Some((offsets.ends.get(topic, partition)? - offset).max(0));
     gauges("kafka_consumergroup_lag", "records from the group's offset to the high watermark", &lag)
+}
+
+fn share_groups(page: &mut Page<'_>, offsets: &GroupOffsets, image: &Image) -> fmt::Result {
+    let help = "members of the share group";
+    let mut family = page.0.encode_descriptor("kafka_sharegroup_members", help, None, MetricType::Gauge)?;
+    for group in &offsets.share_groups {
+        family.encode_family(&[("sharegroup", &*group.group)])?.encode_gauge(&(group.members.len() as i64))?;
+    }
+    let mut gauges = |name, help, get: fn(&ShareOffset) -> Option<i64>| {
+        let mut family = page.0.encode_descriptor(name, help, None, MetricType::Gauge)?;
+        for (key, offset) in &offsets.share_offsets {
+            let Some((value, topic)) = get(offset).zip(image.topics.get(&key.partition.topic)) else { continue };
+            let partition = key.partition.index.to_string();
+            let labels = [("sharegroup", &*key.group), ("topic", &*topic.name), ("partition", &*partition)];
+            family.encode_family(&labels)?.encode_gauge(&value)?;
+        }
+        Ok(())
+    };
+    gauges("kafka_sharegroup_start_offset", "the share group's oldest unfinished offset", |one| Some(one.start?.0))?;
+    gauges("kafka_sharegroup_lag", "offsets below the high watermark that are not finished", |one| one.lag)
 }
 
 /// What the metadata says of the partitions that this broker holds.

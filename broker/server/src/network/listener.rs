@@ -67,6 +67,9 @@ pub(crate) async fn accept<H: Host>(
                 Err(close_reason) = connection::serve(&dispatcher, &gate, connection, &activity) => close_reason,
             };
             let Dispatcher { services, session } = &dispatcher;
+            if let Some(&connection) = session.share_connection.get() {
+                services.shares.on_disconnect(connection);
+            }
             match close_reason {
                 CloseReason::Unauthenticated(why) => {
                     services.audit.login_failed(services.host.now(), &session.listener.name, &session.address, why);

@@ -5,6 +5,7 @@ pub(crate) mod background;
 pub(crate) mod cleaner;
 pub(crate) mod directory_assignments;
 mod disk_errors;
+pub(crate) mod end_offsets;
 pub(crate) mod errors;
 pub(crate) mod failed_replicas;
 pub(crate) mod fetcher;

@@ -44,7 +44,10 @@ fn growth(samples: &[u64]) -> Option<(f64, f64)> {
 }
 
 fn subject(directory: &str) -> String {
-    if ["/__consumer_offsets-", "/__transaction_state-"].iter().any(|name| directory.contains(name)) {
+    if ["/__consumer_offsets-", "/__transaction_state-", "/__share_group_state-"]
+        .iter()
+        .any(|name| directory.contains(name))
+    {
         format!("the log that a coordinator must load from {directory}")
     } else {
         format!("the disk use of {directory}")

@@ -41,7 +41,7 @@ pub(crate) struct Partition {
     /// Checksums of batches of which compaction took a part.
     pub(super) compacted: BTreeSet<u32>,
     /// Offsets of records that compaction took from some replica.
-    pub(super) gone: RangeSet<Offset>,
+    pub(crate) gone: RangeSet<Offset>,
 }
 
 /// The in-sync set that metadata names.

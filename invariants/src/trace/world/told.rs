@@ -347,6 +347,8 @@ impl World {
             | Event::ProducersListed { .. }
             | Event::StateDiffers { .. }
             | Event::CoordinatorLoaded { .. }
+            | Event::Share { .. }
+            | Event::ShareLagMeasured { .. }
             | Event::TransactionsKnown { .. }
             | Event::TransactionDecided { .. }
             | Event::ProducerFenced { .. }

@@ -31,6 +31,14 @@ pub(crate) struct Told {
     pub(crate) aborted: Vec<(ProducerId, Offset, Offset)>,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Visibility {
+    Visible,
+    Open,
+    Aborted,
+    Marker,
+}
+
 impl TransactionLog {
     pub(super) fn append(&mut self, written: Written) {
         self.cut(written.offset);
@@ -68,6 +76,25 @@ impl TransactionLog {
             }
         }
         Some(told)
+    }
+
+    /// What the batch at `base` is to a `read_committed` consumer that may read below `end`; `None` if that is unknown.
+    pub(crate) fn visibility(&self, base: Offset, end: Offset) -> Option<Visibility> {
+        if self.is_in_doubt {
+            return None;
+        }
+        let Ok(index) = self.written.binary_search_by_key(&base, |written| written.offset) else {
+            return Some(Visibility::Visible);
+        };
+        let (own, later) = (self.written[index], &self.written[index + 1..]);
+        let marker =
+            later.iter().filter(|one| one.producer == own.producer && one.offset < end).find_map(|one| one.marker);
+        Some(match marker {
+            _ if own.is_marker() => Visibility::Marker,
+            Some(true) => Visibility::Visible,
+            Some(false) => Visibility::Aborted,
+            None => Visibility::Open,
+        })
     }
 
     /// What a producer has last below `end`.

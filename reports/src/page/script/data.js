@@ -6,8 +6,9 @@
  * @typedef {{time: number, kind: string, label: string, event: number, partition: number | null}} Mark
  * @typedef {{step: number, acknowledged: number[], read: (number | null)[], median: (number | null)[], slowest: (number | null)[]}} Rates
  * @typedef {{index: number[], time: number[], node: number[], partition: number[], weight: string, cause: number[], what: string[]}} Events
+ * @typedef {{name: string, changes: [number, number, number, string, number, string][]}} Queue
  * @typedef {{name: string, end: number, focus: number[], nodes: string[], faults: Stretch[], lives: Record<string, Stretch[]>,
- *   partitions: Partition[], marks: Mark[], rates: Rates | null, events: Events, opens_at: number | null}} Run
+ *   partitions: Partition[], marks: Mark[], rates: Rates | null, queues?: Queue[], events: Events, opens_at: number | null}} Run
  */
 
 /** Room for names on the left of everything that has the time on its horizontal axis. */

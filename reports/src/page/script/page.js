@@ -11,6 +11,7 @@ function show(home, run, moment, scale, link) {
   part("controls").append(choice, back, on);
   const timeline = new Timeline(part("timeline"), run, trace, moment, link);
   const logs = new Logs(part("replicas"), run, moment);
+  if (run.queues) part("charts").before(showQueues(run.queues, moment));
   if (run.rates) new Charts(part("charts"), run, run.rates, moment, scale);
   new EventList(part("events"), run, trace, moment, link);
   choice.addEventListener("change", () => {

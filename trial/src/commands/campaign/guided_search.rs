@@ -9,8 +9,9 @@
 //! ```
 //! New is a point in the code that no run had passed, or not so often; and two rare ones in the same run.
 //!
-//! Every other run is a scenario of the catalogue until all have run, because they reach situations that the generator does not. Such a
-//! scenario is changed only by its seed: it may use settings under which the faults of a random one could legally lose records.
+//! Every other run is a scenario of the catalogue, because they reach situations that the generator does not. Most show a bug with only
+//! some seeds, so the catalogue is repeated. Such a scenario
+//! is changed only by its seed: it may use settings under which the faults of a random one could legally lose records.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -37,7 +38,7 @@ pub(crate) struct GuidedSearch {
     stream: Stream,
     /// Seeds that an earlier fuzz commends.
     first: Vec<u64>,
-    /// The scenarios of the catalogue, and how many of them have been started.
+    /// The scenarios of the catalogue, and how many runs of them have been started.
     catalogue: Vec<Scenario>,
     catalogue_started: usize,
     is_catalogues_turn: bool,
@@ -89,9 +90,12 @@ impl GuidedSearch {
             return (random(seed, self.profile), seed);
         }
         self.is_catalogues_turn = !self.is_catalogues_turn;
-        if let Some(scenario) = self.catalogue.get(self.catalogue_started).filter(|_| self.is_catalogues_turn) {
+        if self.is_catalogues_turn {
+            let (round, index) =
+                (self.catalogue_started / self.catalogue.len(), self.catalogue_started % self.catalogue.len());
             self.catalogue_started += 1;
-            return (scenario.clone(), scenario.seed.unwrap_or(1));
+            let scenario = &self.catalogue[index];
+            return (scenario.clone(), scenario.seed.unwrap_or(1) + round as u64);
         }
         if self.kept.is_empty() || self.stream.chance(1.0 / 3.0) {
             let fresh = self.generate();

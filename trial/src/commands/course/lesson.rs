@@ -237,7 +237,7 @@ fn side_by_side(before: &LessonRun, after: &LessonRun, lesson: &Lesson) -> Strin
     let slot = before.run().scenario.length() / SLOTS as u32;
     let _ = writeln!(text, "\n  before  {}\n  after   {}", strip(before, lesson), strip(after, lesson));
     let counted = match lesson.number.count {
-        Counted::Silence => String::new(),
+        Counted::Silence | Counted::Redelivered => String::new(),
         _ => format!(", x {}", lesson.number.what),
     };
     let _ = writeln!(text, "  each character is {} ms: = acknowledged{counted}, . no writes", slot.as_millis());

@@ -144,6 +144,7 @@ fn a_new_controller_gives_every_broker_a_whole_session() {
         answers_after_sync: true,
         topic_defaults: TopicDefaults::default(),
         consumer_timers: cluster.controller.settings.consumer_timers.clone(),
+        share_timers: cluster.controller.settings.share_timers.clone(),
         leader_imbalance: None,
         metadata_version_max: MetadataVersion::NEWEST,
         initial_users: Vec::new(),

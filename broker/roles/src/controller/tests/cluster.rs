@@ -50,11 +50,10 @@ impl Cluster {
             session_timeout: Duration::from_secs(9),
             answers_after_sync,
             topic_defaults: TopicDefaults::default(),
-            consumer_timers: ConsumerTimers {
-                session_timeout: Duration::from_secs(45),
-                session_timeouts: Duration::from_secs(45)..=Duration::from_secs(60),
-                heartbeat_interval: Duration::from_secs(5),
-                heartbeat_intervals: Duration::from_secs(5)..=Duration::from_secs(15),
+            consumer_timers: timers(),
+            share_timers: ShareTimers {
+                members: timers(),
+                lock_durations: Duration::from_secs(15)..=Duration::from_secs(60),
             },
             leader_imbalance: None,
             metadata_version_max: MetadataVersion::NEWEST,
@@ -249,5 +248,14 @@ impl Cluster {
 
     pub(super) fn end(&self) -> Offset {
         self.controller.image().end
+    }
+}
+
+fn timers() -> ConsumerTimers {
+    ConsumerTimers {
+        session_timeout: Duration::from_secs(45),
+        session_timeouts: Duration::from_secs(45)..=Duration::from_secs(60),
+        heartbeat_interval: Duration::from_secs(5),
+        heartbeat_intervals: Duration::from_secs(5)..=Duration::from_secs(15),
     }
 }

@@ -74,8 +74,12 @@ fn a_configured_factor_is_neither_capped_nor_exceeded() {
     let groups = create(&mut cluster, GROUPS_TOPIC, -1).unwrap();
     join(&mut cluster, 3);
     assert_eq!([groups, transactions].map(|one| cluster.partition(one).replicas.len()), [2, 1]);
-    let raised =
-        InternalTopics { groups_factor: Some(2), transactions_factor: Some(3), transactions_in_sync_min: Some(3) };
+    let raised = InternalTopics {
+        groups_factor: Some(2),
+        transactions_factor: Some(3),
+        transactions_in_sync_min: Some(3),
+        ..InternalTopics::default()
+    };
     cluster.configure(raised);
     cluster.beat(1);
     assert_eq!([groups, transactions].map(|one| cluster.partition(one).replicas.len()), [2, 3]);

@@ -9,8 +9,8 @@ use config::{Config, VOID, canonical_name, derived_keys};
 use model::Secret;
 use roles::controller::{
     BROKER_SETTINGS, BrokerSetting, CLEANER_RATE, CLIENT_METRICS_SETTINGS, CONSUMER_HEARTBEAT_INTERVAL,
-    CONSUMER_SESSION_TIMEOUT, GROUP_SETTINGS, Image, Kind, Source, Syntax, TOPIC_SETTINGS, Topic, TopicSetting,
-    dynamic_kind, is_tls_setting,
+    CONSUMER_SESSION_TIMEOUT, GROUP_SETTINGS, Image, Kind, SHARE_HEARTBEAT_INTERVAL, SHARE_LOCK_DURATION,
+    SHARE_SESSION_TIMEOUT, Source, Syntax, TOPIC_SETTINGS, Topic, TopicSetting, dynamic_kind, is_tls_setting,
 };
 
 /// Sources of values (KIP-226).
@@ -192,6 +192,9 @@ impl Describer<'_> {
             let default = match setting.name {
                 CONSUMER_SESSION_TIMEOUT => self.config.groups.consumer_session_timeout.as_millis().to_string(),
                 CONSUMER_HEARTBEAT_INTERVAL => self.config.groups.consumer_heartbeat_interval.as_millis().to_string(),
+                SHARE_SESSION_TIMEOUT => self.config.shares.session_timeout.as_millis().to_string(),
+                SHARE_HEARTBEAT_INTERVAL => self.config.shares.heartbeat_interval.as_millis().to_string(),
+                SHARE_LOCK_DURATION => self.config.shares.lock_duration.as_millis().to_string(),
                 _ => setting.default.into(),
             };
             let own = GROUP_SETTINGS.get(self.image, group, setting.name);

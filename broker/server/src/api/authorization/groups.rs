@@ -18,10 +18,10 @@ use protocol::messages::*;
 use protocol::{NO_ERROR, Resource};
 
 use super::{Access, Guard, Guarded, code_of, remove};
-use crate::api::groups::join_group;
-use crate::api::groups::{offset_commit, offset_fetch};
+use crate::api::groups::{find_coordinator, join_group, offset_commit, offset_fetch};
+use crate::coordinator::share;
 
-/// The key type of FindCoordinator for a transactional id. The others are groups.
+/// The key type of FindCoordinator for a transactional id.
 const TRANSACTION: i8 = 1;
 /// First version of FindCoordinator with several keys.
 const KEYS_SINCE: i16 = 4;
@@ -48,18 +48,19 @@ impl Guarded for JoinGroupRequest {
 
 impl Guarded for FindCoordinatorRequest {
     fn guard(&mut self, access: &Access) -> Guard<Self::Response> {
-        let resource = if self.key_type == TRANSACTION { TransactionalId } else { Group };
+        let denial = |key: &StrBytes| match self.key_type {
+            TRANSACTION => access.denial(TransactionalId, key),
+            share::KEY_TYPE if access.version() < find_coordinator::SHARE_SINCE => None,
+            share::KEY_TYPE => access.cluster_denial(),
+            _ => access.denial(Group, key),
+        };
         if access.version() < KEYS_SINCE {
             let failed = FindCoordinatorResponse::default().with_node_id(BrokerId(-1)).with_port(-1);
-            return Guard::unless(access.denial(resource, &self.key), |code| failed.with_error_code(code));
+            return Guard::unless(denial(&self.key), |code| failed.with_error_code(code));
         }
-        let denied = remove(
-            &mut self.coordinator_keys,
-            |key| access.denial(resource, key),
-            |key, code| {
-                Coordinator::default().with_key(key).with_node_id(BrokerId(-1)).with_port(-1).with_error_code(code)
-            },
-        );
+        let denied = remove(&mut self.coordinator_keys, denial, |key, code| {
+            Coordinator::default().with_key(key).with_node_id(BrokerId(-1)).with_port(-1).with_error_code(code)
+        });
         Guard::adding(denied, |response| &mut response.coordinators)
     }
 }

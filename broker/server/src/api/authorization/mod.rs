@@ -9,6 +9,7 @@ mod admin;
 mod cluster;
 mod groups;
 mod records;
+mod share;
 mod transactions;
 
 use protocol::messages::RequestMessage;

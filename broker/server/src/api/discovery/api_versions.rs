@@ -18,9 +18,10 @@ const FEATURES_VERSION: i16 = 3;
 /// First version in which a supported feature can start at level 0. Clients before Kafka 3.9 fail on such a range.
 const LEVEL_ZERO_VERSION: i16 = 4;
 
-/// The features that are always at their highest level: consumer groups (KIP-848), and a new producer epoch for each
-/// transaction (KIP-890).
-pub(crate) const FIXED_FEATURES: [(&str, i16); 2] = [("group.version", 1), ("transaction.version", 2)];
+/// The features that are always at their highest level: consumer groups (KIP-848), share groups (KIP-932), and a new
+/// producer epoch for each transaction (KIP-890).
+pub(crate) const FIXED_FEATURES: [(&str, i16); 3] =
+    [("group.version", 1), ("share.version", 1), ("transaction.version", 2)];
 
 impl Handler for ApiVersionsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> ApiVersionsResponse {

@@ -14,7 +14,6 @@ use super::list_groups::state;
 use super::{name, send_to_named_group, wire};
 use crate::api::authorization::OMITTED;
 use crate::api::{Handler, RequestContext};
-use crate::coordinator::CoordinatorError;
 
 /// First version whose response says which protocol a member uses.
 const MEMBER_TYPE_SINCE: i16 = 1;
@@ -44,15 +43,7 @@ impl Handler for ConsumerGroupDescribeRequest {
                         .with_assignor_name(string(group.assignor))
                         .with_members(group.members.into_iter().map(|one| member(image, version, one)).collect()),
                     Ok(_) => response.with_error_code(ErrorCode::UnknownServerError.code()),
-                    Err(error) => {
-                        let message = match &error {
-                            CoordinatorError::Refused(refusal) => Some(string(&refusal.to_string())),
-                            CoordinatorError::NotCoordinator
-                            | CoordinatorError::Loading
-                            | CoordinatorError::Unavailable => None,
-                        };
-                        response.with_error_code(error.code()).with_error_message(message)
-                    }
+                    Err(error) => response.with_error_code(error.code()).with_error_message(error.message()),
                 }
             }
         };

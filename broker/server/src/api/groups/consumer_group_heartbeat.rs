@@ -4,9 +4,7 @@ use std::time::Duration;
 
 use host::Host;
 use protocol::messages::consumer_group_heartbeat_response::{Assignment, TopicPartitions};
-use protocol::messages::{
-    ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, StrBytes, string, topic_id, uuid,
-};
+use protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, StrBytes, topic_id, uuid};
 use roles::controller::{CONSUMER_HEARTBEAT_INTERVAL, GROUP_SETTINGS};
 use roles::group::{Answer, Ask, ConsumerHeartbeat, Groups, Name, Partitions, Refusal};
 
@@ -75,11 +73,7 @@ fn assignment(assigned: Partitions) -> Assignment {
 }
 
 fn refused(error: &CoordinatorError) -> ConsumerGroupHeartbeatResponse {
-    let message = match error {
-        CoordinatorError::Refused(refusal) => Some(string(&refusal.to_string())),
-        CoordinatorError::NotCoordinator | CoordinatorError::Loading | CoordinatorError::Unavailable => None,
-    };
-    ConsumerGroupHeartbeatResponse::default().with_error_code(error.code()).with_error_message(message)
+    ConsumerGroupHeartbeatResponse::default().with_error_code(error.code()).with_error_message(error.message())
 }
 
 /// The checks that Kafka makes before it looks up the group.

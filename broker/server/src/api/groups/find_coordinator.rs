@@ -1,4 +1,4 @@
-//! FindCoordinator: the coordinator of a group or transactional id. The first request creates the internal topic.
+//! FindCoordinator: the coordinator of a key. The first request creates the internal topic.
 
 use host::Host;
 use model::BrokerId;
@@ -11,11 +11,10 @@ use roles::controller::Image;
 
 use crate::api::admin::auto_create;
 use crate::api::{Handler, RequestContext};
-use crate::coordinator::{KINDS, partition_of};
+use crate::coordinator::{KINDS, partition_of, share};
 
-/// The key type of share groups (KIP-932), and the first version that has it.
-const SHARE: i8 = 2;
-const SHARE_SINCE: i16 = 6;
+/// First version with the key type of share coordinators (KIP-932).
+pub(in crate::api) const SHARE_SINCE: i16 = 6;
 /// First version with several keys in one request.
 const BATCHED_SINCE: i16 = 4;
 
@@ -41,13 +40,10 @@ fn find_coordinator<H: Host>(context: &RequestContext<H>, image: &Image, key_typ
     let refused = |code: ErrorCode, error: &str| {
         response.clone().with_error_code(code.code()).with_error_message(Some(string(error)))
     };
-    let topic = match KINDS.iter().find(|kind| kind.key_type == key_type).map(|kind| kind.topic) {
-        Some(topic) => topic,
-        // Its key is `group:topic id:partition`.
-        None if key_type == SHARE && SHARE_SINCE <= context.version && 2 <= key.matches(':').count() => {
-            return refused(ErrorCode::CoordinatorNotAvailable, "share groups are not supported");
-        }
-        None => return refused(ErrorCode::InvalidRequest, "unknown coordinator key type, or malformed key"),
+    let is_valid =
+        key_type != share::KEY_TYPE || SHARE_SINCE <= context.version && share::parse_coordinator_key(&key).is_some();
+    let Some(topic) = KINDS.iter().find(|kind| is_valid && kind.key_type == key_type).map(|kind| kind.topic) else {
+        return refused(ErrorCode::InvalidRequest, "unknown coordinator key type, or malformed key");
     };
     let Some(partition) = partition_of(image, topic, &key) else {
         if services.cluster.is_caught_up(image) {

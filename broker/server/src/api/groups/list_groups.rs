@@ -46,7 +46,7 @@ impl Handler for ListGroupsRequest {
 }
 
 /// Kafka's name for a group state.
-pub(super) fn state(state: State) -> &'static str {
+pub(in crate::api) fn state(state: State) -> &'static str {
     match state {
         State::Empty => "Empty",
         State::PreparingRebalance => "PreparingRebalance",
@@ -62,5 +62,6 @@ fn kind(kind: Kind) -> &'static str {
     match kind {
         Kind::Classic => "classic",
         Kind::Consumer => "consumer",
+        Kind::Share => "share",
     }
 }

@@ -4,11 +4,11 @@ mod consumer_group_describe;
 mod consumer_group_heartbeat;
 mod delete_groups;
 mod describe_groups;
-mod find_coordinator;
+pub(super) mod find_coordinator;
 mod heartbeat;
 pub(super) mod join_group;
 mod leave_group;
-mod list_groups;
+pub(super) mod list_groups;
 pub(super) mod offset_commit;
 mod offset_delete;
 pub(super) mod offset_fetch;
@@ -29,7 +29,7 @@ use crate::cluster::Cluster;
 use crate::coordinator::CoordinatorError;
 
 /// Sends a request that needs a group id. Every broker refuses an empty one, not only its coordinator.
-async fn send_to_named_group<H: Host>(services: &Services<H>, ask: Ask) -> Result<Answer, CoordinatorError> {
+pub(super) async fn send_to_named_group<H: Host>(services: &Services<H>, ask: Ask) -> Result<Answer, CoordinatorError> {
     if ask.group().is_some_and(|group| group.is_empty()) {
         return Err(CoordinatorError::Refused(Refusal::InvalidGroupId));
     }

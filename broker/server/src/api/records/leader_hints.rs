@@ -1,16 +1,18 @@
-//! Names the current leader in a Produce or Fetch error, so that the client need not refresh its metadata (KIP-951).
+//! Names the current leader in the error of a partition, so that the client need not refresh its metadata (KIP-951).
 
 use std::collections::BTreeMap;
 
 use model::{BrokerId, LeaderEpoch, PartitionId};
-use protocol::messages::{StrBytes, fetch_response, produce_response, string};
+use protocol::messages::{
+    StrBytes, fetch_response, produce_response, share_acknowledge_response, share_fetch_response, string,
+};
 use roles::controller::Image;
 
 use crate::api::wire_id;
 
 /// The leaders that one response names.
 #[derive(Default)]
-pub(super) struct LeaderHints(BTreeMap<BrokerId, Address>);
+pub(in crate::api) struct LeaderHints(BTreeMap<BrokerId, Address>);
 
 struct Address {
     host: StrBytes,
@@ -20,7 +22,7 @@ struct Address {
 
 impl LeaderHints {
     /// The leader of a partition, if it has an address on `listener`, which is then added to the response.
-    pub(super) fn leader_of(
+    pub(in crate::api) fn leader_of(
         &mut self,
         image: &Image,
         listener: &str,
@@ -37,20 +39,26 @@ impl LeaderHints {
         });
         Some((leader, partition.leader_epoch))
     }
+}
 
-    pub(super) fn for_produce(self) -> Vec<produce_response::NodeEndpoint> {
-        let endpoint = |(id, Address { host, port, rack })| {
-            let endpoint = produce_response::NodeEndpoint::default().with_node_id(wire_id(Some(id)));
-            endpoint.with_host(host).with_port(port).with_rack(rack)
-        };
-        self.0.into_iter().map(endpoint).collect()
-    }
+/// Each response has its own type for an endpoint.
+macro_rules! endpoints {
+    ($($method:ident: $response:ident),+) => {
+        impl LeaderHints {
+            $(pub(in crate::api) fn $method(self) -> Vec<$response::NodeEndpoint> {
+                let endpoint = |(id, Address { host, port, rack })| {
+                    let endpoint = $response::NodeEndpoint::default().with_node_id(wire_id(Some(id)));
+                    endpoint.with_host(host).with_port(port).with_rack(rack)
+                };
+                self.0.into_iter().map(endpoint).collect()
+            })+
+        }
+    };
+}
 
-    pub(super) fn for_fetch(self) -> Vec<fetch_response::NodeEndpoint> {
-        let endpoint = |(id, Address { host, port, rack })| {
-            let endpoint = fetch_response::NodeEndpoint::default().with_node_id(wire_id(Some(id)));
-            endpoint.with_host(host).with_port(port).with_rack(rack)
-        };
-        self.0.into_iter().map(endpoint).collect()
-    }
+endpoints! {
+    for_produce: produce_response,
+    for_fetch: fetch_response,
+    for_share_fetch: share_fetch_response,
+    for_share_acknowledge: share_acknowledge_response
 }

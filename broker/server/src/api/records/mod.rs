@@ -5,7 +5,7 @@ mod delete_records;
 mod describe_producers;
 pub(crate) mod fetch;
 pub(super) mod fetch_sessions;
-mod leader_hints;
+pub(super) mod leader_hints;
 mod list_offsets;
 mod offset_for_leader_epoch;
 pub(super) mod produce;

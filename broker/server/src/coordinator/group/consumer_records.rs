@@ -1,16 +1,16 @@
 //! The values of a consumer group's records (KIP-848), in Kafka's formats.
-//!
-//! They use the flexible encoding: a length is a varint of the length plus one, so that zero means null, and each
-//! structure ends with tagged fields.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use bytes::{Buf, BufMut, Bytes, TryGetError};
-use model::TopicId;
-use roles::group::{ClassicProtocols, ConsumerMember, Current, GroupEpoch, Name, Partitions, Progress};
+use bytes::{Buf, BufMut, Bytes};
+use roles::group::{ClassicProtocols, ConsumerMember, Current, GroupEpoch, Partitions, Progress};
 
-const VERSION: i16 = 0;
+use crate::coordinator::flexible::{
+    VERSION, check_version, count, partitions, put_count, put_partitions, put_text, put_varint, skip_tags, take, text,
+    truncated, varint,
+};
+
 /// The tag of the metadata hash in a group epoch record.
 const TOPICS_HASH: u32 = 0;
 /// The tag of the metadata of a member that uses the classic protocol.
@@ -155,96 +155,6 @@ pub(super) fn current(mut value: Bytes) -> Result<Current, String> {
     };
     let (assigned, revoking) = (partitions(&mut value)?, partitions(&mut value)?);
     Ok(Current { epoch, previous_epoch, progress, assigned, revoking })
-}
-
-fn check_version(value: &mut Bytes) -> Result<(), String> {
-    match value.try_get_i16().map_err(truncated)? {
-        VERSION => Ok(()),
-        other => Err(format!("unsupported record version {other}")),
-    }
-}
-
-fn put_partitions(out: &mut Vec<u8>, partitions: &Partitions) {
-    put_count(out, partitions.len());
-    for (topic, partitions) in partitions {
-        out.put_u128(topic.0);
-        put_count(out, partitions.len());
-        partitions.iter().for_each(|partition| out.put_i32(*partition));
-        put_varint(out, 0);
-    }
-}
-
-fn partitions(value: &mut Bytes) -> Result<Partitions, String> {
-    let mut partitions = Partitions::new();
-    for _ in 0..count(value)? {
-        let topic = TopicId(value.try_get_u128().map_err(truncated)?);
-        let own = partitions.entry(topic).or_default();
-        for _ in 0..count(value)? {
-            own.insert(value.try_get_i32().map_err(truncated)?);
-        }
-        skip_tags(value)?;
-    }
-    Ok(partitions)
-}
-
-fn put_varint(out: &mut Vec<u8>, mut number: u32) {
-    while 0x80 <= number {
-        out.put_u8(number as u8 | 0x80);
-        number >>= 7;
-    }
-    out.put_u8(number as u8);
-}
-
-fn varint(value: &mut Bytes) -> Result<u32, String> {
-    let mut number = 0;
-    for shift in (0..35).step_by(7) {
-        let byte = value.try_get_u8().map_err(truncated)?;
-        number |= u32::from(byte & 0x7f).wrapping_shl(shift);
-        if byte & 0x80 == 0 {
-            return Ok(number);
-        }
-    }
-    Err("a varint is longer than 5 bytes".into())
-}
-
-fn put_count(out: &mut Vec<u8>, count: usize) {
-    put_varint(
-        out,
-        u32::try_from(count + 1)
-            .unwrap_or_else(|_| panic!("the items come from one request, so their count fits in 32 bits")),
-    );
-}
-
-fn count(value: &mut Bytes) -> Result<u32, String> {
-    Ok(varint(value)?.saturating_sub(1))
-}
-
-fn put_text(out: &mut Vec<u8>, text: Option<&str>) {
-    let Some(text) = text else { return put_varint(out, 0) };
-    put_count(out, text.len());
-    out.put_slice(text.as_bytes());
-}
-
-fn text(value: &mut Bytes) -> Result<Option<Name>, String> {
-    let Some(length) = varint(value)?.checked_sub(1) else { return Ok(None) };
-    let text = take(value, length as usize)?;
-    std::str::from_utf8(&text).map(|text| Some(text.into())).map_err(|error| error.to_string())
-}
-
-fn skip_tags(value: &mut Bytes) -> Result<(), String> {
-    for _ in 0..varint(value)? {
-        let (_tag, size) = (varint(value)?, varint(value)? as usize);
-        take(value, size)?;
-    }
-    Ok(())
-}
-
-fn take(value: &mut Bytes, size: usize) -> Result<Bytes, String> {
-    if value.len() < size { Err("a field extends past the end of the record".into()) } else { Ok(value.split_to(size)) }
-}
-
-fn truncated(error: TryGetError) -> String {
-    error.to_string()
 }
 
 #[cfg(test)]

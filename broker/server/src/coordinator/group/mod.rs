@@ -2,8 +2,8 @@
 
 mod consumer_records;
 pub(crate) mod records;
+mod share_records;
 
-use std::convert::Infallible;
 use std::pin::Pin;
 use std::sync::Arc;
 
@@ -12,6 +12,7 @@ use config::groups::GroupConfig;
 use host::Host;
 use model::{BatchHeader, LeaderEpoch, Marker, Planted, ProducerId, StateField, StateFields, Time};
 use protocol::records::Record;
+use roles::group::share::{ShareSettings, StateChange};
 use roles::group::{self, Answer, Ask, Groups, Input, Name, Output, Refusal};
 use roles::replica::Ticket;
 
@@ -31,21 +32,22 @@ impl Role for Groups {
     type Request = Ask;
     type Response = Answer;
     type Error = Refusal;
-    /// The names of deleted topics.
-    type Event = Vec<Name>;
-    type Effect = Infallible;
+    type Event = Input;
+    /// A share group, and the change to its state.
+    type Effect = (Name, StateChange);
     type ReplayState = records::Names;
 
     fn new(config: &Config, planted: Planted, now: Time) -> Groups {
-        Groups::new(config.groups.settings(planted), now)
+        let shares = ShareSettings { session_timeout: config.shares.session_timeout, size_max: config.shares.size_max };
+        Groups::new(config.groups.settings(planted), now).with_share_settings(shares)
     }
 
     fn key(request: &Ask) -> Option<&str> {
         request.group().map(|group| &**group)
     }
 
-    fn topics_deleted(topics: &[Name]) -> Option<Vec<Name>> {
-        Some(topics.to_vec())
+    fn topics_deleted(topics: &[Name]) -> Option<Input> {
+        Some(Input::TopicsDeleted { topics: topics.to_vec() })
     }
 
     fn replay(&mut self, batch: &BatchHeader, record: &Record, names: &mut records::Names) -> Result<(), String> {
@@ -71,12 +73,13 @@ impl Role for Groups {
         vec![risk.into()]
     }
 
-    fn begin(&mut self, moment: Moment<'_>, _out: &mut Vec<Decision<Groups>>) {
+    fn begin(&mut self, moment: Moment<'_>, out: &mut Vec<Decision<Groups>>) {
         self.begin(moment.now, moment.cluster);
+        decide(moment, out, |moment, outputs| self.begin_share_groups(moment, outputs));
     }
 
-    fn deadline(&self) -> Time {
-        self.deadline()
+    fn deadline(&self) -> Option<Time> {
+        Some(self.deadline())
     }
 
     fn may_write(request: &Ask) -> bool {
@@ -87,8 +90,8 @@ impl Role for Groups {
         step(self, moment, Input::Asked { ticket, ask: request }, out);
     }
 
-    fn on_event(&mut self, moment: Moment<'_>, topics: Vec<Name>, out: &mut Vec<Decision<Groups>>) {
-        step(self, moment, Input::TopicsDeleted { topics }, out);
+    fn on_event(&mut self, moment: Moment<'_>, event: Input, out: &mut Vec<Decision<Groups>>) {
+        step(self, moment, event, out);
     }
 
     fn tick(&mut self, moment: Moment<'_>, out: &mut Vec<Decision<Groups>>) {
@@ -108,18 +111,25 @@ impl Role for Groups {
     }
 
     fn perform<H: Host>(
-        _: Arc<Coordinators<H>>,
+        coordinators: Arc<Coordinators<H>>,
         _: LeaderEpoch,
-        effect: Infallible,
-    ) -> Pin<Box<dyn Future<Output = Vec<Name>> + Send>> {
-        match effect {}
+        (group, change): (Name, StateChange),
+    ) -> Pin<Box<dyn Future<Output = Input> + Send>> {
+        Box::pin(async move {
+            coordinators.change_share_state(&group, change).await;
+            Input::ShareStateChanged { group }
+        })
     }
 }
 
 fn step(groups: &mut Groups, moment: Moment<'_>, input: Input, out: &mut Vec<Decision<Groups>>) {
+    decide(moment, out, |moment, outputs| groups.step(moment, input, outputs));
+}
+
+fn decide(moment: Moment<'_>, out: &mut Vec<Decision<Groups>>, act: impl FnOnce(group::Moment<'_>, &mut Vec<Output>)) {
     let Moment { now, clock, chance, cluster } = moment;
     let mut outputs = Vec::new();
-    groups.step(group::Moment { now, clock, chance, cluster }, input, &mut outputs);
+    act(group::Moment { now, clock, chance, cluster }, &mut outputs);
     out.extend(outputs.into_iter().map(|output| match output {
         Output::Append(record) => {
             Decision::Append { of: record.group().clone(), record: records::encode(&record, clock), writer: None }
@@ -129,6 +139,7 @@ fn step(groups: &mut Groups, moment: Moment<'_>, input: Input, out: &mut Vec<Dec
             Decision::Append { of, record: records::encode(&record, clock), writer: Some((producer, epoch)) }
         }
         Output::End { marker, groups } => Decision::End { of: groups, marker },
+        Output::ChangeShareState { group, change } => Decision::Perform { of: group.clone(), effect: (group, change) },
         Output::Reply { ticket, answer, of } => Decision::Reply { ticket, response: answer, of },
     }));
 }

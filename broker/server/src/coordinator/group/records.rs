@@ -12,6 +12,7 @@
 //!   6 target assignment epoch    group                     0
 //!   7 target assignment          group, member             0
 //!   8 current assignment         group, member             0
+//!   10 and above                 see `share_records.rs`
 //! ```
 
 use std::time::Duration;
@@ -23,7 +24,7 @@ use protocol::records::Record;
 use roles::group::{self, ClassicMember, ClassicState, Committed, Name};
 use roles::limits::NAME_BYTES_MAX;
 
-use super::consumer_records;
+use super::{consumer_records, share_records};
 
 const OFFSET: i16 = 1;
 const CLASSIC: i16 = 2;
@@ -70,6 +71,7 @@ pub(crate) fn encode(record: &group::Record, clock: Timestamp) -> Record {
             put_key(&mut key, CURRENT, &[group, member]);
             current.as_ref().map(|current| consumer_records::put_current(&mut value, current))
         }
+        group::Record::Share { group, record } => share_records::encode(group, record, &mut key, &mut value),
     };
     Record { timestamp: clock, key: Some(key.into()), value: has_value.map(|()| value.into()), headers: Vec::new() }
 }
@@ -134,11 +136,11 @@ pub(crate) fn decode(record: &Record, names: &mut Names) -> Result<Option<group:
                 }
             }))
         }
-        _ => Ok(None),
+        kind => share_records::decode(kind, key, value),
     }
 }
 
-fn put_key(out: &mut Vec<u8>, kind: i16, fields: &[&Name]) {
+pub(in crate::coordinator) fn put_key(out: &mut Vec<u8>, kind: i16, fields: &[&Name]) {
     out.put_i16(kind);
     fields.iter().for_each(|name| put_text(out, name));
 }
@@ -263,7 +265,7 @@ fn put_bytes(out: &mut Vec<u8>, bytes: &Bytes) {
     out.put_slice(bytes);
 }
 
-fn text(from: &mut Bytes) -> Result<Name, String> {
+pub(in crate::coordinator) fn text(from: &mut Bytes) -> Result<Name, String> {
     text_or_null(from)?.ok_or_else(|| "a required string is null".into())
 }
 

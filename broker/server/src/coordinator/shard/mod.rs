@@ -234,7 +234,7 @@ impl<'a, H: Host, R: Role> ActiveCoordinator<'a, H, R> {
             return interruption;
         }
         loop {
-            let deadline = self.role.deadline().max(not_before);
+            let deadline = self.role.deadline().map(|deadline| deadline.max(not_before));
             let result = tokio::select! {
                 biased;
                 committed = next_commit(&mut self.appended) => self.committed(committed),
@@ -243,7 +243,7 @@ impl<'a, H: Host, R: Role> ActiveCoordinator<'a, H, R> {
                     Some(call) => self.on_calls(call, calls),
                     None => return Interruption::NotLeader,
                 },
-                () = self.coordinator.host.sleep_until(deadline) => {
+                () = self.coordinator.host.sleep_until(deadline.unwrap_or_default()), if deadline.is_some() => {
                     match self.coordinator.partition.check_can_append(self.coordinator.epoch) {
                         Ok(()) => {
                             self.step(|role, moment, out| role.tick(moment, out));

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use config::Config;
 use config::transactions::TransactionConfig;
 use host::Host;
-use model::{BatchHeader, Event, LeaderEpoch, Marker, Planted, Time};
+use model::{BatchHeader, Event, LeaderEpoch, Planted, Time};
 use protocol::records::Record;
 use roles::group::Name;
 use roles::replica::Ticket;
@@ -47,18 +47,12 @@ impl Role for Transactions {
         request.id().map(|id| &**id)
     }
 
-    fn topics_deleted(_: &[Name]) -> Option<Markers> {
-        None
-    }
-
     fn replay(&mut self, _: &BatchHeader, record: &Record, (): &mut ()) -> Result<(), String> {
         if let Some(record) = records::decode(record)? {
             self.replay(record);
         }
         Ok(())
     }
-
-    fn replay_marker(&mut self, _: &Marker) {}
 
     fn replay_gap(&mut self) {
         self.replay_gap();
@@ -98,8 +92,8 @@ impl Role for Transactions {
         decide(moment, outputs, out);
     }
 
-    fn deadline(&self) -> Time {
-        self.deadline()
+    fn deadline(&self) -> Option<Time> {
+        Some(self.deadline())
     }
 
     fn may_write(request: &Ask) -> bool {

@@ -161,7 +161,7 @@ fn run(html: &mut String, lesson: &Lesson, run: &Page, top: usize, line: &str, s
 
 fn legend(lesson: &Lesson) -> String {
     let counted = match lesson.number.count {
-        scenarios::Counted::Silence => String::new(),
+        scenarios::Counted::Silence | scenarios::Counted::Redelivered => String::new(),
         _ => format!("<i class=\"counted\"></i>{} ", escape(&lesson.number.what)),
     };
     format!(

@@ -1,0 +1,21 @@
+//! The records of share groups (KIP-932). Their members are in [`crate::group`].
+//!
+//! ```text
+//!   members ── fetch, acknowledge ──▶ SharePartition ── read, write ──▶ ShareCoordinator ──▶ __share_group_state
+//!                                     (partition leader)                  ▲
+//!                                                 group coordinator ──────┘ initialize, delete
+//! ```
+
+mod coordinator;
+mod offset_reset;
+mod partition;
+mod progress;
+#[cfg(test)]
+mod tests;
+mod window;
+
+pub use self::coordinator::{Operation, ShareCoordinator, ShareKey, StateError, StateRecord, StoredState};
+pub use self::offset_reset::OffsetReset;
+pub use self::partition::{
+    AcknowledgeError, Acknowledgement, Acquired, Demand, Limits, LogBatch, SharePartition, Version,
+};

@@ -1,0 +1,197 @@
+//! The records of share groups in `__consumer_offsets`. Earlier releases and Kafka's tools skip what they do not know.
+//!
+//! ```text
+//!   type                         key fields      value, version 0
+//!   10 member                    group, member   Kafka's
+//!   11 group epoch               group           Kafka's
+//!   14 current assignment        group, member   Kafka's
+//!   15 initialized partitions    group           Kafka's, with every topic in its list of initialized ones, and
+//!                                                tag 10000: metadata offset i64; then, if a change is pending, its kind
+//!                                                i8, state epoch i32 and a list of topic id, partition, start offset
+//!   10000 last state epoch       none            i32
+//! ```
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::{Buf, BufMut, Bytes};
+use model::{Offset, PartitionId, TopicId};
+use roles::group::share::{ChangeKind, ShareAssignment, ShareMember, ShareRecord, ShareTopics, StateChange};
+use roles::group::{Name, Record};
+
+use super::records::{put_key, text as key_text};
+use crate::coordinator::flexible::{
+    VERSION, check_version, count, partitions, put_count, put_partitions, put_tagged, put_text, put_varint, skip_tags,
+    tagged, text, truncated,
+};
+
+const MEMBER: i16 = 10;
+const EPOCH: i16 = 11;
+const ASSIGNMENT: i16 = 14;
+const TOPICS: i16 = 15;
+const STATE_EPOCH: i16 = 10_000;
+const OWN_TAG: u32 = 10_000;
+const STABLE: i8 = 0;
+
+/// Returns `None` for a tombstone.
+pub(super) fn encode(group: &Name, record: &ShareRecord, key: &mut Vec<u8>, out: &mut Vec<u8>) -> Option<()> {
+    out.put_i16(VERSION);
+    match record {
+        ShareRecord::Epoch(epoch) => {
+            put_key(key, EPOCH, &[group]);
+            out.put_i32((*epoch)?);
+            // The metadata hash, which this coordinator does not need.
+            out.put_i64(0);
+        }
+        ShareRecord::Member(id, member) => {
+            put_key(key, MEMBER, &[group, id]);
+            let ShareMember { rack, client_id, client_host, topics } = member.as_ref()?;
+            [rack.as_deref(), Some(client_id), Some(client_host)].into_iter().for_each(|text| put_text(out, text));
+            put_count(out, topics.len());
+            topics.iter().for_each(|topic| put_text(out, Some(topic)));
+        }
+        ShareRecord::Assignment(id, assignment) => {
+            put_key(key, ASSIGNMENT, &[group, id]);
+            let ShareAssignment { epoch, previous_epoch, partitions } = assignment.as_ref()?;
+            out.put_i32(*epoch);
+            out.put_i32(*previous_epoch);
+            out.put_i8(STABLE);
+            put_partitions(out, partitions);
+        }
+        ShareRecord::Topics(topics) => {
+            put_key(key, TOPICS, &[group]);
+            return topics.as_ref().map(|topics| put_topics(out, topics));
+        }
+        ShareRecord::StateEpoch(epoch) => {
+            put_key(key, STATE_EPOCH, &[]);
+            out.put_i32(*epoch);
+        }
+    }
+    put_varint(out, 0);
+    Some(())
+}
+
+/// Returns `None` for another record type.
+pub(super) fn decode(kind: i16, mut key: Bytes, mut value: Option<Bytes>) -> Result<Option<Record>, String> {
+    let group = match kind {
+        MEMBER | EPOCH | ASSIGNMENT | TOPICS => key_text(&mut key)?,
+        STATE_EPOCH => Name::default(),
+        _ => return Ok(None),
+    };
+    value.as_mut().map(check_version).transpose()?;
+    let value = value.as_mut();
+    let record = match kind {
+        MEMBER => ShareRecord::Member(key_text(&mut key)?, value.map(member).transpose()?),
+        EPOCH => ShareRecord::Epoch(value.map(int).transpose()?),
+        ASSIGNMENT => ShareRecord::Assignment(key_text(&mut key)?, value.map(assignment).transpose()?),
+        TOPICS => ShareRecord::Topics(value.map(topics).transpose()?),
+        _ => ShareRecord::StateEpoch(value.map_or(Ok(0), int)?),
+    };
+    Ok(Some(Record::Share { group, record }))
+}
+
+fn int(value: &mut Bytes) -> Result<i32, String> {
+    value.try_get_i32().map_err(truncated)
+}
+
+fn name(value: &mut Bytes) -> Result<Name, String> {
+    text(value).map(Option::unwrap_or_default)
+}
+
+fn member(value: &mut Bytes) -> Result<ShareMember, String> {
+    let (rack, client_id, client_host) = (text(value)?, name(value)?, name(value)?);
+    let topics = (0..count(value)?).map(|_| name(value)).collect::<Result<_, _>>()?;
+    Ok(ShareMember { rack, client_id, client_host, topics })
+}
+
+fn assignment(value: &mut Bytes) -> Result<ShareAssignment, String> {
+    let (epoch, previous_epoch, _state) = (int(value)?, int(value)?, value.try_get_i8().map_err(truncated)?);
+    Ok(ShareAssignment { epoch, previous_epoch, partitions: partitions(value)? })
+}
+
+fn put_topics(out: &mut Vec<u8>, topics: &ShareTopics) {
+    put_count(out, 0);
+    put_count(out, topics.names.len());
+    for (topic, name) in &topics.names {
+        out.put_u128(topic.0);
+        put_text(out, Some(name));
+        let partitions = topics.initialized.get(topic);
+        put_count(out, partitions.map_or(0, BTreeSet::len));
+        partitions.into_iter().flatten().for_each(|index| out.put_i32(*index));
+        put_varint(out, 0);
+    }
+    put_count(out, 0);
+    let mut own = topics.metadata_end.0.to_be_bytes().to_vec();
+    if let Some(StateChange { kind, state_epoch, partitions }) = &topics.pending {
+        own.put_i8(*kind as i8);
+        own.put_i32(*state_epoch);
+        put_count(&mut own, partitions.len());
+        for (partition, start) in partitions {
+            own.put_u128(partition.topic.0);
+            own.put_i32(partition.index);
+            own.put_i64(start.map_or(-1, |start| start.0));
+        }
+    }
+    put_tagged(out, OWN_TAG, &own);
+}
+
+fn topics(value: &mut Bytes) -> Result<ShareTopics, String> {
+    let mut topics = ShareTopics::default();
+    empty_list(value)?;
+    for _ in 0..count(value)? {
+        let topic = TopicId(value.try_get_u128().map_err(truncated)?);
+        topics.names.insert(topic, name(value)?);
+        for _ in 0..count(value)? {
+            topics.initialized.entry(topic).or_default().insert(int(value)?);
+        }
+        skip_tags(value)?;
+    }
+    empty_list(value)?;
+    let mut own = tagged(value, OWN_TAG)?.ok_or("the record has no metadata offset")?;
+    topics.metadata_end = Offset(own.try_get_i64().map_err(truncated)?);
+    topics.pending = own.has_remaining().then(|| change(&mut own)).transpose()?;
+    Ok(topics)
+}
+
+fn empty_list(value: &mut Bytes) -> Result<(), String> {
+    if count(value)? == 0 { Ok(()) } else { Err("the record lists initializing or deleting topics".into()) }
+}
+
+fn change(value: &mut Bytes) -> Result<StateChange, String> {
+    let code = value.try_get_i8().map_err(truncated)?;
+    let kinds = [ChangeKind::Initialize, ChangeKind::Delete, ChangeKind::DeleteGroup];
+    let kind = kinds.into_iter().find(|kind| *kind as i8 == code).ok_or_else(|| format!("unknown change {code}"))?;
+    let (state_epoch, mut partitions) = (int(value)?, BTreeMap::new());
+    for _ in 0..count(value)? {
+        let partition = PartitionId { topic: TopicId(value.try_get_u128().map_err(truncated)?), index: int(value)? };
+        let start = value.try_get_i64().map_err(truncated)?;
+        partitions.insert(partition, (0 <= start).then_some(Offset(start)));
+    }
+    Ok(StateChange { kind, state_epoch, partitions })
+}
+
+#[cfg(test)]
+mod tests {
+    use model::Timestamp;
+
+    use super::super::records;
+    use super::*;
+
+    #[test]
+    fn a_pending_reset_is_read_back_and_a_truncated_one_is_refused() {
+        let (topic, kind) = (TopicId(7), ChangeKind::Initialize);
+        let partitions = [(PartitionId { topic, index: 1 }, Some(Offset(5)))].into();
+        let topics = ShareTopics {
+            initialized: [(topic, [0, 2].into())].into(),
+            pending: Some(StateChange { kind, state_epoch: 3, partitions }),
+            names: [(topic, "jobs".into())].into(),
+            metadata_end: Offset(40),
+        };
+        let record = Record::Share { group: "workers".into(), record: ShareRecord::Topics(Some(topics)) };
+        let mut encoded = records::encode(&record, Timestamp(0));
+        assert_eq!(records::decode(&encoded, &mut Default::default()), Ok(Some(record)));
+        while let Some(value) = encoded.value.as_mut().filter(|value| !value.is_empty()) {
+            value.truncate(value.len() - 1);
+            assert!(records::decode(&encoded, &mut Default::default()).is_err());
+        }
+    }
+}

@@ -1,0 +1,133 @@
+//! The share coordinator as a [`Role`], with its state in `__share_group_state`.
+
+mod calls;
+mod records;
+pub(crate) mod wire;
+
+use std::convert::Infallible;
+use std::pin::Pin;
+use std::sync::Arc;
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use config::Config;
+use config::shares::ShareConfig;
+use host::Host;
+use model::{BatchHeader, LeaderEpoch, PartitionId, Planted, StateFields, Time, TopicId};
+use protocol::records::Record;
+use roles::group::Name;
+use roles::replica::Ticket;
+use roles::share::{Operation, ShareCoordinator, ShareKey, StateError, StoredState};
+
+pub(super) use self::calls::CallLimits;
+use super::role::{Decision, InternalTopic, Kind, Moment, Role};
+use super::{Coordinators, SHARE_STATE_TOPIC};
+
+/// The key type of FindCoordinator.
+pub(crate) const KEY_TYPE: i8 = 2;
+
+pub(crate) struct StateRequest {
+    coordinator_key: Name,
+    key: ShareKey,
+    operation: Operation,
+}
+
+/// `group:topic id:partition`, as in Kafka.
+fn coordinator_key(ShareKey { group, partition }: &ShareKey) -> Name {
+    format!("{group}:{}:{}", URL_SAFE_NO_PAD.encode(partition.topic.0.to_be_bytes()), partition.index).into()
+}
+
+/// The reverse. A group id may contain colons.
+pub(crate) fn parse_coordinator_key(text: &str) -> Option<ShareKey> {
+    let (rest, index) = text.rsplit_once(':')?;
+    let (group, topic) = rest.rsplit_once(':').filter(|(group, _)| !group.trim().is_empty())?;
+    let topic = TopicId(u128::from_be_bytes(URL_SAFE_NO_PAD.decode(topic).ok()?.try_into().ok()?));
+    Some(ShareKey { group: group.into(), partition: PartitionId { topic, index: index.parse().ok()? } })
+}
+
+impl Role for ShareCoordinator {
+    const KIND: Kind = Kind {
+        topic: SHARE_STATE_TOPIC,
+        key_type: KEY_TYPE,
+        new_topic: |config| {
+            let ShareConfig { partitions, replication_factor, segment_bytes, in_sync_min, .. } = config.shares;
+            InternalTopic { partitions, replication_factor, segment_bytes, in_sync_min }
+        },
+    };
+
+    type Request = StateRequest;
+    /// The state after the operation.
+    type Response = StoredState;
+    type Error = StateError;
+    type Event = Infallible;
+    type Effect = Infallible;
+    type ReplayState = ();
+
+    fn new(_: &Config, planted: Planted, _: Time) -> ShareCoordinator {
+        ShareCoordinator::new(planted)
+    }
+
+    fn key(request: &StateRequest) -> Option<&str> {
+        Some(&request.coordinator_key)
+    }
+
+    fn may_write(request: &StateRequest) -> bool {
+        request.operation != Operation::Summarize
+    }
+
+    fn replay(&mut self, _: &BatchHeader, record: &Record, (): &mut ()) -> Result<(), String> {
+        records::decode(record).map(|record| self.apply(record))
+    }
+
+    fn replay_gap(&mut self) {
+        self.apply_gap();
+    }
+
+    fn risks(&self) -> Vec<String> {
+        let risk = "share groups may deliver finished records again, or lose a reset of their offsets; \
+                    check them with `broker group describe`";
+        vec![risk.into()]
+    }
+
+    fn matches_replay(&self, replayed: &ShareCoordinator) -> bool {
+        self.states() == replayed.states()
+    }
+
+    fn fields(&self) -> StateFields {
+        self.fields()
+    }
+
+    fn on_request(
+        &mut self,
+        moment: Moment<'_>,
+        ticket: Ticket,
+        request: Box<StateRequest>,
+        out: &mut Vec<Decision<Self>>,
+    ) {
+        let StateRequest { coordinator_key: of, key, operation } = *request;
+        let response = self.decide(&key, &operation).map(|record| {
+            if let Some(record) = record {
+                out.push(Decision::Append {
+                    of: of.clone(),
+                    record: records::encode(&record, moment.clock),
+                    writer: None,
+                });
+                self.apply(record);
+            }
+            self.states().get(&key).cloned().unwrap_or(StoredState::starting_at(0, None))
+        });
+        out.push(Decision::Reply { ticket, response, of: Some(of) });
+    }
+
+    fn on_event(&mut self, _: Moment<'_>, event: Infallible, _: &mut Vec<Decision<Self>>) {
+        match event {}
+    }
+
+    fn perform<H: Host>(
+        _: Arc<Coordinators<H>>,
+        _: LeaderEpoch,
+        effect: Infallible,
+    ) -> Pin<Box<dyn Future<Output = Infallible> + Send>> {
+        match effect {}
+    }
+}

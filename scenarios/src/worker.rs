@@ -1,0 +1,62 @@
+//! Workers: the members of share groups.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::client::{ReadFrom, is_false, is_one};
+use crate::cluster::one;
+use crate::expect::Isolation;
+use crate::words::{Chance, Range};
+
+/// A member of a share group. It acquires records, processes them one by one, and acknowledges them. After the run it
+/// works without delay until its group has finished every record.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Worker {
+    /// Its share group.
+    pub group: String,
+    pub topic: String,
+    /// Where the group starts: "earliest" or "latest". Default: "earliest".
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub from: Option<ReadFrom>,
+    /// The group's `share.isolation.level`. Default: "read_uncommitted".
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub isolation: Option<Isolation>,
+    /// The most records that it acquires at a time. Default: whole batches, until it has 500.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 10_000))]
+    pub takes: Option<u32>,
+    /// The processing time of each record.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub works: Option<Range>,
+    /// It renews its locks while it processes records.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub renews: bool,
+    /// The share of polls after which it sleeps past its locks, and then acknowledges the records anyway.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub oversleeps: Option<Chance>,
+    /// The share of deliveries that it releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub releases: Option<Chance>,
+    /// The share of deliveries that it rejects.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rejects: Option<Chance>,
+    /// One record in this many always fails, and is released until it reaches the delivery limit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 1_000_000))]
+    pub poison_every: Option<u32>,
+    /// This long after its start it leaves, tries to reset or delete the group's offsets, and joins again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rewinds: Option<Range>,
+    /// How long after the run begins.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub starts: Option<Range>,
+    /// After this time it leaves the group.
+    #[serde(default, rename = "for", skip_serializing_if = "Option::is_none")]
+    pub lasts: Option<Range>,
+    /// The number of workers like this one.
+    #[serde(default = "one", skip_serializing_if = "is_one")]
+    #[schemars(range(min = 1, max = 100))]
+    pub count: u32,
+}

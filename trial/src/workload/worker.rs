@@ -1,0 +1,182 @@
+//! A member of a share group. The invariants judge it by the trace events of partition leaders, not by the history.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use client::{AcknowledgeType, Admin, Delivery, Polled, ShareConfig, ShareConsumer};
+use host::Host;
+use model::{Event, Offset, PartitionId, Time};
+use scenarios::{Chance, Isolation, ReadFrom, Worker};
+use sim::{SimHost, Stream, Streams};
+
+use super::WorkloadContext;
+use super::phases::draw;
+
+const POLL: Duration = Duration::from_millis(500);
+/// Records per poll once the workload has ended.
+const CATCH_UP_RECORDS: i32 = 500;
+/// How long a worker that rewinds waits for the others to leave.
+const REWIND_DELAY: Duration = Duration::from_secs(1);
+
+#[derive(Clone)]
+pub(crate) struct WorkerTask {
+    pub(crate) context: WorkloadContext,
+    pub(crate) plan: Worker,
+    pub(crate) from: Time,
+    pub(crate) to: Option<Time>,
+    pub(crate) rewinds_at: Option<Time>,
+    pub(crate) workload_ends: Time,
+    /// The group's settings have been written, so a restart needs no controller.
+    pub(crate) is_configured: Arc<AtomicBool>,
+}
+
+/// One membership of a worker.
+struct Shift<'a> {
+    task: &'a WorkerTask,
+    host: &'a SimHost,
+    stream: Stream,
+    consumer: ShareConsumer<SimHost>,
+    ends_at: Option<Time>,
+}
+
+impl WorkerTask {
+    pub(crate) async fn run(self, host: SimHost) -> Result<(), String> {
+        host.sleep(self.from.since(host.world_time())).await;
+        let admin = Admin::new(host.clone(), self.context.client(&host));
+        self.configure(&host, &admin).await;
+        let last_rewind = self.to.unwrap_or(self.workload_ends);
+        if let Some(at) = self.rewinds_at.filter(|at| (host.world_time()..last_rewind).contains(at)) {
+            Shift::new(&self, &host, Some(at)).run().await?;
+            host.sleep(REWIND_DELAY).await;
+            self.rewind(&host, &admin).await;
+        }
+        Shift::new(&self, &host, self.to).run().await
+    }
+
+    async fn configure(&self, host: &SimHost, admin: &Admin<SimHost>) {
+        let from = if self.plan.from == Some(ReadFrom::Latest) { "latest" } else { "earliest" };
+        let level = (self.plan.isolation == Some(Isolation::ReadCommitted)).then(|| "read_committed".into());
+        let settings =
+            [("share.auto.offset.reset".into(), Some(from.into())), ("share.isolation.level".into(), level)].into();
+        while !self.is_configured.load(Ordering::Relaxed) {
+            match admin.alter_group_settings(&self.plan.group, &settings).await {
+                Ok(()) => self.is_configured.store(true, Ordering::Relaxed),
+                Err(_) => host.sleep(POLL).await,
+            }
+        }
+    }
+
+    async fn rewind(&self, host: &SimHost, admin: &Admin<SimHost>) {
+        let Worker { group, topic, .. } = &self.plan;
+        let partitions = self.context.all_of(std::slice::from_ref(topic));
+        let starts = partitions.into_iter().map(|partition| (partition, Offset::ZERO)).collect();
+        let _unless_it_has_members = match host.entropy() % 3 {
+            0 => admin.set_share_group_offsets(group, &starts).await,
+            1 => admin.delete_share_group_offsets(group, topic).await,
+            _ => admin.delete_group(group).await,
+        };
+    }
+}
+
+impl<'a> Shift<'a> {
+    fn new(task: &'a WorkerTask, host: &'a SimHost, ends_at: Option<Time>) -> Shift<'a> {
+        let mut config = ShareConfig::new(task.context.client(host), &task.plan.group);
+        if let Some(takes) = task.plan.takes {
+            (config.records_max, config.takes_whole_batches) = (takes as i32, false);
+        }
+        let consumer = ShareConsumer::new(host.clone(), config, std::slice::from_ref(&task.plan.topic));
+        Shift { task, host, stream: Streams::new(host.entropy()).stream("worker"), consumer, ends_at }
+    }
+
+    async fn run(mut self) -> Result<(), String> {
+        while self.ends_at.is_none_or(|end| self.host.world_time() < end) {
+            if self.time_left().is_zero() {
+                self.consumer.set_records_max(CATCH_UP_RECORDS);
+            }
+            let deliveries = self.consumer.poll(POLL).await.map_err(|error| error.to_string())?;
+            self.compare(&deliveries);
+            self.process(&deliveries).await;
+            // Otherwise the next fetch takes the acknowledgements along.
+            if self.stream.chance(0.5) {
+                self.consumer.commit().await;
+            }
+        }
+        self.consumer.close().await;
+        Ok(())
+    }
+
+    fn compare(&self, deliveries: &[Delivery]) {
+        let polled = deliveries.chunk_by(|one, next| one.partition == next.partition).map(|some| Polled {
+            partition: some[0].partition.clone(),
+            records: some.iter().map(|delivery| delivery.record.clone()).collect(),
+            high_watermark: Offset::ZERO,
+        });
+        self.task.context.written.compare(self.host, &polled.collect::<Vec<_>>());
+    }
+
+    async fn process(&mut self, deliveries: &[Delivery]) {
+        let (plan, host) = (&self.task.plan, self.host);
+        let Some(lock) = deliveries.first().map(|first| first.lock_duration) else { return };
+        let mut renew_at = host.now() + lock / 2;
+        if self.happens(plan.oversleeps) {
+            host.sleep((lock * 3 / 2).min(self.time_left())).await;
+        }
+        for (index, delivery) in deliveries.iter().enumerate() {
+            let work = plan.works.map_or(Duration::ZERO, |works| draw(works, &mut self.stream)).min(self.time_left());
+            let done_at = host.now() + work;
+            while plan.renews && renew_at < done_at {
+                host.sleep_until(renew_at).await;
+                deliveries[index..].iter().for_each(|held| self.consumer.acknowledge(held, AcknowledgeType::Renew));
+                self.consumer.commit().await;
+                renew_at = host.now() + lock / 2;
+            }
+            if !work.is_zero() {
+                host.sleep_until(done_at).await;
+            }
+            let outcome = self.outcome(delivery.record.offset);
+            self.consumer.acknowledge(delivery, outcome);
+        }
+    }
+
+    fn outcome(&mut self, offset: Offset) -> AcknowledgeType {
+        let plan = &self.task.plan;
+        let is_poison = plan.poison_every.is_some_and(|every| (offset.0 + 1) % i64::from(every) == 0);
+        if is_poison || self.happens(plan.releases) {
+            AcknowledgeType::Release
+        } else if self.happens(plan.rejects) {
+            AcknowledgeType::Reject
+        } else {
+            AcknowledgeType::Accept
+        }
+    }
+
+    fn happens(&mut self, chance: Option<Chance>) -> bool {
+        !self.time_left().is_zero() && chance.is_some_and(|chance| self.stream.chance(chance.as_f64()))
+    }
+
+    /// Until it stops being slow and unreliable.
+    fn time_left(&self) -> Duration {
+        self.ends_at.unwrap_or(self.task.workload_ends).min(self.task.workload_ends).since(self.host.world_time())
+    }
+}
+
+/// Waits up to `wait_max` until the group of `plan` has no lag in its topic, and traces the lag.
+pub(crate) async fn measure_lag(host: SimHost, context: WorkloadContext, plan: Worker, wait_max: Duration) {
+    let (admin, deadline) = (Admin::new(host.clone(), context.client(&host)), host.now() + wait_max);
+    let partitions = context.all_of(std::slice::from_ref(&plan.topic));
+    let lags = loop {
+        let offsets = admin.share_group_offsets(&plan.group).await.unwrap_or_default();
+        let lags: BTreeMap<i32, _> =
+            partitions.iter().map(|one| (one.partition, offsets.get(one).and_then(|offset| offset.lag))).collect();
+        if deadline <= host.now() || lags.values().all(|lag| *lag == Some(0)) {
+            break lags;
+        }
+        host.sleep(POLL).await;
+    };
+    for (index, lag) in lags {
+        let partition = PartitionId { topic: context.topics[&plan.topic].id, index };
+        host.witness(Event::ShareLagMeasured { partition, group: plan.group.clone(), lag });
+    }
+}
