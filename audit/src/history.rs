@@ -26,7 +26,7 @@ pub fn history(traffic: &Traffic, logs: Option<&Logs>, is_shared: &dyn Fn(&str) 
     builder.commits();
     builder.polls(is_shared);
     if let Some(logs) = logs {
-        builder.final_read(logs, is_shared);
+        builder.final_read(traffic, logs, is_shared);
     }
     let acks = if traffic.sends.iter().any(|send| send.acks == 1) { Acks::Leader } else { Acks::All };
     let mut history = History::new(Claims { acks, ..Claims::default() });
@@ -156,7 +156,7 @@ impl<'a> Builder<'a> {
         }
     }
 
-    fn final_read(&mut self, logs: &'a Logs, is_shared: &dyn Fn(&str) -> bool) {
+    fn final_read(&mut self, traffic: &Traffic, logs: &'a Logs, is_shared: &dyn Fn(&str) -> bool) {
         let mut polled = BTreeMap::new();
         for (partition, log) in &logs.partitions {
             let records = log.records.iter().map(|(offset, record)| (*offset, record.hash));
@@ -165,10 +165,12 @@ impl<'a> Builder<'a> {
         let shared: Vec<String> = polled.keys().filter(|key| is_shared(key.parts().0)).map(Key::to_string).collect();
         let ends =
             logs.partitions.iter().map(|(partition, log)| (key(partition), (log.offsets.start, log.offsets.end)));
-        let committed = logs.committed.iter().map(|(group, offsets)| {
-            let offsets = offsets.iter().map(|(partition, offset)| (key(partition), *offset)).collect();
-            Action::Committed(Offsets { group: group.clone(), offsets })
-        });
+        let share_groups = traffic.share_groups();
+        let committed =
+            logs.committed.iter().filter(|(group, _)| !share_groups.contains(*group)).map(|(group, offsets)| {
+                let offsets = offsets.iter().map(|(partition, offset)| (key(partition), *offset)).collect();
+                Action::Committed(Offsets { group: group.clone(), offsets })
+            });
         let process = Process::Name(AUDITOR.into());
         for action in committed.chain([Action::End(ends.collect()), Action::Assign(polled.keys().cloned().collect())]) {
             self.push(&process, logs.at, Outcome::Invoke, action.clone());

@@ -16,6 +16,7 @@ mod names;
 mod progress;
 mod refusal;
 pub mod report;
+mod shares;
 mod tap;
 mod traffic;
 mod trigger;

@@ -11,7 +11,7 @@ use crate::traffic::{Hashed, Partition};
 #[derive(Debug, Default)]
 pub struct Logs {
     pub partitions: BTreeMap<Partition, Log>,
-    /// The committed offsets of each group.
+    /// The committed offsets of each group, and the start offsets of each share group.
     pub committed: BTreeMap<Arc<str>, BTreeMap<Partition, i64>>,
     /// When they were read.
     pub at: Time,

@@ -7,6 +7,7 @@ use model::Time;
 
 use crate::expectation::Expectation;
 use crate::findings::sends::unresolved;
+use crate::shares::SharedRecord;
 use crate::traffic::{Exchange, Outcome, Partition, Send, Traffic};
 
 /// How long a pipeline must write nothing before it counts as idle. It may still be about to write a duplicate.
@@ -20,14 +21,21 @@ pub fn last_progress(traffic: &Traffic) -> Option<Time> {
     let mut own = traffic.sends.iter().rev().filter(|send| !traffic.clients[send.client].is_feed);
     let written = own.find(|send| send.outcome.is_success() || send.acks == 0).map(|send| send.sent);
     // A pipeline that only fetches ahead is not working yet.
-    written.or_else(|| traffic.reads.iter().rfind(|read| !read.offsets.is_empty()).map(|read| read.received))
+    written.or_else(|| {
+        let read = traffic.reads.iter().rfind(|read| !read.offsets.is_empty());
+        read.map(|read| read.received).max(traffic.last_share_delivery)
+    })
 }
 
-/// True if the application has made no progress for long after `since`, and waits for no response either.
+/// True if the application has made no progress for long after `since`, and waits for no response or acquisition lock.
 pub fn is_idle(traffic: &Traffic, since: Time, now: Time) -> bool {
     let is_held = |exchange: &Exchange| exchange.outcome == Outcome::Waiting && exchange.sent + IDLE < now;
+    let is_locked = |record: &SharedRecord| {
+        !record.is_settled() && record.deliveries.last().is_some_and(|last| now < last.locked + last.lock + IDLE)
+    };
     last_progress(traffic).map_or(since, |last| last.max(since)) + STUCK <= now
         && !traffic.exchanges.iter().any(is_held)
+        && !traffic.shares.values().flat_map(BTreeMap::values).any(is_locked)
 }
 
 /// True if no send awaits its retry, all input has been fetched, and each pipeline has processed its input.
@@ -44,6 +52,10 @@ pub(crate) fn unfetched(traffic: &Traffic) -> BTreeMap<&Partition, i64> {
     for read in &traffic.reads {
         let end: &mut i64 = fetched.entry(&read.partition).or_default();
         *end = read.offsets.end.max(*end);
+    }
+    for ((_, partition), records) in &traffic.shares {
+        let end: &mut i64 = fetched.entry(partition).or_default();
+        *end = records.last_key_value().map_or(0, |(last, _)| last + 1).max(*end);
     }
     lacking.iter_mut().for_each(|(partition, end)| *end -= fetched.get(partition).unwrap_or(&0));
     lacking.retain(|_, lacking| *lacking > 0);
@@ -69,6 +81,13 @@ fn is_processed(traffic: &Traffic, expectation: &Expectation, now: Time) -> bool
                 last_change = commit.sent;
             }
         }
+    }
+    for ((_, partition), records) in &traffic.shares {
+        let Some(&first) = records.keys().next() else { continue };
+        let settled =
+            (first..).zip(records).take_while(|(next, (offset, record))| next == *offset && record.is_settled());
+        committed.insert(partition, first + settled.count() as i64);
+        last_change = records.values().filter_map(|record| Some(record.ending()?.1)).fold(last_change, Time::max);
     }
     let ids = |sends: &[&Send]| -> BTreeSet<_> {
         sends.iter().flat_map(|send| &send.records).filter_map(|one| expectation.matching.id(&one.record)).collect()

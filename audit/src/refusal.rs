@@ -12,7 +12,8 @@ use protocol::messages::txn_offset_commit_response::{TxnOffsetCommitResponsePart
 use protocol::messages::{
     AddOffsetsToTxnResponse, AddPartitionsToTxnResponse, ApiKey, ConsumerGroupHeartbeatResponse, EndTxnResponse,
     FetchResponse, HeartbeatResponse, InitProducerIdResponse, JoinGroupResponse, OffsetCommitResponse,
-    OffsetFetchResponse, ProduceResponse, SyncGroupResponse, TxnOffsetCommitResponse,
+    OffsetFetchResponse, ProduceResponse, ShareAcknowledgeResponse, ShareFetchResponse, ShareGroupHeartbeatResponse,
+    SyncGroupResponse, TxnOffsetCommitResponse,
 };
 use protocol::{Request, Response, decode_request, encode_response};
 
@@ -31,6 +32,9 @@ pub const REFUSABLE: &[ApiKey] = &[
     ApiKey::AddOffsetsToTxn,
     ApiKey::TxnOffsetCommit,
     ApiKey::EndTxn,
+    ApiKey::ShareGroupHeartbeat,
+    ApiKey::ShareFetch,
+    ApiKey::ShareAcknowledge,
 ];
 
 /// The frame, with its length, of a response in which everything that the request names has failed with `code`. None if
@@ -108,6 +112,13 @@ fn response(request: Request, version: i16, code: i16) -> Option<Response> {
         Request::Heartbeat(_) => Response::Heartbeat(HeartbeatResponse::default().with_error_code(code)),
         Request::ConsumerGroupHeartbeat(_) => {
             Response::ConsumerGroupHeartbeat(ConsumerGroupHeartbeatResponse::default().with_error_code(code))
+        }
+        Request::ShareGroupHeartbeat(_) => {
+            Response::ShareGroupHeartbeat(ShareGroupHeartbeatResponse::default().with_error_code(code))
+        }
+        Request::ShareFetch(_) => Response::ShareFetch(ShareFetchResponse::default().with_error_code(code)),
+        Request::ShareAcknowledge(_) => {
+            Response::ShareAcknowledge(ShareAcknowledgeResponse::default().with_error_code(code))
         }
         Request::InitProducerId(_) => Response::InitProducerId(InitProducerIdResponse::default().with_error_code(code)),
         Request::AddOffsetsToTxn(_) => {

@@ -11,6 +11,7 @@ use protocol::records::Record;
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::names::shown;
+use crate::shares::Shares;
 
 /// How long a process that is told to stop may go on sending requests.
 const STOPPING_MAX: Duration = Duration::from_secs(12);
@@ -31,6 +32,8 @@ pub struct Traffic {
     pub(crate) commits: Vec<Commit>,
     pub(crate) assignments: Vec<Assignment>,
     pub(crate) transactions: Vec<Transaction>,
+    pub(crate) shares: Shares,
+    pub(crate) last_share_delivery: Option<Time>,
     /// Topics and groups that a client has deleted. They are not judged.
     pub(crate) deleted_topics: BTreeSet<Arc<str>>,
     pub(crate) deleted_groups: BTreeSet<Arc<str>>,
@@ -193,7 +196,11 @@ impl Traffic {
 
     /// The partitions that the application has fetched from.
     pub fn fetched(&self) -> BTreeSet<&Partition> {
-        self.reads.iter().map(|read| &read.partition).collect()
+        self.reads
+            .iter()
+            .map(|read| &read.partition)
+            .chain(self.shares.keys().map(|(_, partition)| partition))
+            .collect()
     }
 
     /// The topics that were written or read, and that no client has deleted.
@@ -207,6 +214,11 @@ impl Traffic {
     pub fn groups(&self) -> BTreeSet<Arc<str>> {
         let groups = self.commits.iter().map(|commit| &commit.group);
         groups.filter(|group| !self.deleted_groups.contains(*group)).cloned().collect()
+    }
+
+    /// The share groups that clients have fetched for.
+    pub fn share_groups(&self) -> BTreeSet<Arc<str>> {
+        self.shares.keys().map(|(group, _)| group.clone()).collect()
     }
 
     /// The longest timeout of a transaction that may still be open.

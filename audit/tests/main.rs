@@ -5,3 +5,4 @@ mod consumers;
 mod producers;
 mod reports;
 mod session;
+mod share_consumers;

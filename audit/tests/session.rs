@@ -37,7 +37,7 @@ pub(crate) struct Session {
     pub(crate) is_transactional: bool,
     pub(crate) timestamp: i64,
     logs: BTreeMap<&'static str, Vec<Record>>,
-    committed: Option<i64>,
+    pub(crate) committed: Option<i64>,
 }
 
 impl Session {

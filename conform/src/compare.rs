@@ -116,7 +116,7 @@ impl Difference {
                 .into_iter()
                 .any(|code| MAY_CHANGE_STATE.iter().any(|known| code == known)),
             _ if self.path.contains("configs") || self.beside_error.is_some() => false,
-            field => !["error_message", "protocol_type", "protocol_name"].contains(&field),
+            field => !["error_message", "heartbeat_interval_ms", "protocol_type", "protocol_name"].contains(&field),
         }
     }
 }

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
+use crate::trace_builder::shared::holding;
 use crate::trace_builder::{P, TraceBuilder, brokers, expectations, ordered, secured};
 use evidence::{
     Action, Claims, FoundLog, Harm, History, Key, Membership, MicroOperation, NodeName, Offsets, OperatorStep,
@@ -138,6 +139,20 @@ const PAIRS: &[Pair] = &[
         || ordered::group_is_full("group.max.size"),
     ),
     ("a consumer is told when its log diverges", || crosses_into_epoch_2(5), || crosses_into_epoch_2(4)),
+    ("a record has one holder at a time", || holding().accepts("b"), || holding().accepts("a")),
+    (
+        "a confirmed accept or reject is final",
+        || holding().accepts("a").confirms(),
+        || holding().accepts("a").stores_start(1).confirms(),
+    ),
+    (
+        "delivery counts never fall or pass the limit",
+        || holding().delivers("b", 1, 6),
+        || holding().delivers("b", 1, 1),
+    ),
+    ("share groups get only committed records", || holding().delivers("b", 2, 1), || holding().delivers("b", 1, 1)),
+    ("a share group finishes every record", || holding().stores_start(1), || holding().accepts("a").stores_start(1)),
+    ("a share group finishes every record", || holding().has_lag(1), || holding().has_lag(0)),
     (
         "retention takes only what it may",
         || TraceBuilder::replicated().says(1, deleted(4)),

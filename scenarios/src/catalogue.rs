@@ -213,6 +213,8 @@ const FILES: &[ScenarioFile] = files![
     "queues/a-record-always-fails.toml",
     "queues/queue-leaders-fail.toml",
     "queues/queue-leader-is-paused.toml",
+    "queues/queue-leader-loses-the-controller.toml",
+    "queues/share-state-arrives-late.toml",
     "queues/workers-read-transactions.toml",
     "queues/share-group-is-rewound.toml",
     "transactions/pipeline-dies-in-the-middle.toml",

@@ -122,7 +122,6 @@ impl Cluster {
                 replication_factor,
                 in_sync_min: Some(1),
                 segment_bytes: 1 << 20,
-                lock_duration: Duration::from_secs(2),
                 session_timeout: Duration::from_secs(3),
                 heartbeat_interval: Duration::from_millis(500),
                 write_timeout: Duration::from_secs(2),

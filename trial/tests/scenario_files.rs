@@ -239,6 +239,8 @@ tales! {
     a_record_always_fails: "queues/a-record-always-fails.toml",
     queue_leaders_fail: "queues/queue-leaders-fail.toml",
     queue_leader_is_paused: "queues/queue-leader-is-paused.toml",
+    queue_leader_loses_the_controller: "queues/queue-leader-loses-the-controller.toml",
+    share_state_arrives_late: "queues/share-state-arrives-late.toml",
     workers_read_transactions: "queues/workers-read-transactions.toml",
     share_group_is_rewound: "queues/share-group-is-rewound.toml",
     names_are_empty_or_very_long: "clients/names-are-empty-or-very-long.toml",

@@ -3,6 +3,7 @@
 mod pipelines;
 mod reads;
 pub(crate) mod sends;
+mod shares;
 mod stalls;
 mod transactions;
 
@@ -31,6 +32,8 @@ pub enum Kind {
     ReadAfterRevocation,
     OpenTransaction,
     Stall,
+    UnprocessedJob,
+    ExpiredLock,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -92,6 +95,7 @@ impl Audit {
             findings.extend(reads::skipped(&traffic, logs));
         }
         findings.extend(reads::after_revocation(&traffic));
+        findings.extend(shares::expired_locks(&traffic));
         findings.extend(transactions::left_open(&traffic));
         findings.extend(stalls::judge(&traffic, unprocessed));
         Audit { notes: stalls::long_waits(&traffic), traffic, findings, missed }
@@ -116,6 +120,8 @@ impl Kind {
             Kind::ReadAfterRevocation => "read-after-revocation",
             Kind::OpenTransaction => "open-transaction",
             Kind::Stall => "stall",
+            Kind::UnprocessedJob => "unprocessed-job",
+            Kind::ExpiredLock => "expired-lock",
         }
     }
 
@@ -148,6 +154,15 @@ impl Kind {
             Kind::OpenTransaction => {
                 "commit or abort every transaction soon, also when no more input arrives and before exiting; keep the \
                  same transactional.id across restarts, so that the next process ends what the last one left open"
+            }
+            Kind::UnprocessedJob => {
+                "accept a record only after its output is acknowledged: set share.acknowledgement.mode=explicit, flush \
+                 the producer, and release what failed; if it was never delivered, set share.auto.offset.reset=earliest \
+                 on the group"
+            }
+            Kind::ExpiredLock => {
+                "take fewer records with share.acquire.mode=record_limit and max.poll.records, renew their locks, or \
+                 raise share.record.lock.duration.ms on the group"
             }
             Kind::Stall => {
                 "check that the application survives errors and keeps polling, and lower the timeout that it waits for"

@@ -10,6 +10,7 @@ use super::{Finding, Instance, Kind, finding};
 use crate::expectation::{Expectation, Guarantee};
 use crate::logs::Logs;
 use crate::names::{counted, shown};
+use crate::shares::SharedRecord;
 use crate::traffic::{Partition, Traffic};
 
 /// A process that is killed this soon after it fetched a record may have lost it by that.
@@ -41,7 +42,7 @@ pub(super) fn judge(traffic: &Traffic, logs: &Logs, expectation: &Expectation) -
         ));
     }
     let fetched = first_fetches(traffic, input);
-    let (mut missing, mut repeated, mut unprocessed) = (Vec::new(), Vec::new(), 0);
+    let (mut missing, mut dropped, mut repeated, mut unprocessed) = (Vec::new(), Vec::new(), Vec::new(), 0);
     for (id, places) in &inputs {
         let made = outputs.get(id).map_or(&[][..], Vec::as_slice);
         let label = |(partition, offset): (&Partition, i64)| {
@@ -54,6 +55,14 @@ pub(super) fn judge(traffic: &Traffic, logs: &Logs, expectation: &Expectation) -
                 unprocessed += 1;
                 continue;
             };
+            if let Some(records) = traffic.shares.get(&(group.clone(), partition.clone())) {
+                let ending = records.get(&offset).and_then(SharedRecord::ending);
+                let how =
+                    ending.map_or("never delivered".into(), |(how, at)| format!("{how} at {}", traffic.clock(at)));
+                let text = format!("{}: {how} in share group {}", label((partition, offset)), shown(group.as_bytes()));
+                dropped.push(Instance { at: ending.map_or(traffic.began, |(_, at)| at), text });
+                continue;
+            }
             let at = fetched.get(&(partition, offset)).copied();
             let when = at.map_or("never fetched".into(), |at| format!("fetched at {}", traffic.clock(at)));
             let text = format!(
@@ -76,7 +85,10 @@ pub(super) fn judge(traffic: &Traffic, logs: &Logs, expectation: &Expectation) -
     let mut missing = finding(traffic, Kind::MissingOutput, missing, |count| {
         format!("offsets were committed past {} of {input} without an output in {output}", counted(count, "record"))
     });
-    if let Some(missing) = &mut missing {
+    let mut dropped = finding(traffic, Kind::UnprocessedJob, dropped, |count| {
+        format!("a share group finished {} of {input} without an output in {output}", counted(count, "record"))
+    });
+    for missing in missing.iter_mut().chain(&mut dropped) {
         let soon = missing.at..missing.at + PROCESSING_MAX;
         missing.fault =
             traffic.faults.iter().position(|fault| fault.ends_process && soon.contains(&fault.began)).or(missing.fault);
@@ -87,7 +99,7 @@ pub(super) fn judge(traffic: &Traffic, logs: &Logs, expectation: &Expectation) -
     let all: usize = inputs.values().map(Vec::len).sum();
     let unprocessed =
         (unprocessed > 0).then(|| format!("{unprocessed} of the {all} records of {input} were not processed"));
-    Ok(Judged { findings: missing.into_iter().chain(repeated).collect(), unprocessed })
+    Ok(Judged { findings: missing.into_iter().chain(dropped).chain(repeated).collect(), unprocessed })
 }
 
 fn by_id<'a>(logs: &'a Logs, topic: &'a str, expectation: &Expectation) -> Result<ById<'a>, String> {

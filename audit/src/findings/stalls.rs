@@ -70,7 +70,7 @@ fn describe(traffic: &Traffic, exchange: &Exchange, wait: Duration) -> String {
              until max.poll.interval.ms ({rebalance})"
         ),
         (ApiKey::SyncGroup, _) => "it waits for the group's leader until that member's session.timeout.ms".into(),
-        (ApiKey::Fetch, _) => {
+        (ApiKey::Fetch | ApiKey::ShareFetch, _) => {
             "the timeout is fetch.max.wait.ms plus request.timeout.ms (socket.timeout.ms in librdkafka)".into()
         }
         _ => "the timeout is request.timeout.ms (socket.timeout.ms in librdkafka)".into(),
@@ -112,7 +112,7 @@ fn state(traffic: &Traffic, exchanges: &[&Exchange], end: Time) -> Option<String
             traffic.clock(at)
         )
     });
-    let apis = [ApiKey::Fetch, ApiKey::Produce, ApiKey::OffsetCommit, ApiKey::EndTxn];
+    let apis = [ApiKey::Fetch, ApiKey::ShareFetch, ApiKey::Produce, ApiKey::OffsetCommit, ApiKey::EndTxn];
     let latest =
         apis.into_iter().filter_map(|api| Some(format!("{api:?} at {}", traffic.clock(last_of(api).next()?.sent))));
     let latest = latest.collect::<Vec<_>>().join(", ");

@@ -43,7 +43,8 @@ pub fn summary(audit: &Audit) -> String {
     let traffic = &audit.traffic;
     let confirmed = traffic.own_sends().filter(|send| traffic.is_confirmed(send.outcome, send.transaction));
     let acknowledged: usize = confirmed.map(|send| send.records.len()).sum();
-    let fetched: usize = traffic.reads.iter().map(|read| read.records.len()).sum();
+    let delivered = traffic.shares.values().flat_map(|records| records.values()).map(|one| one.deliveries.len());
+    let fetched: usize = traffic.reads.iter().map(|read| read.records.len()).chain(delivered).sum();
     let clients = traffic.clients.iter().filter(|client| !client.is_feed).count();
     let (clients, faults) = (counted(clients, "client"), counted(traffic.faults.len(), "fault"));
     format!("{clients}, {} acknowledged, {fetched} fetched, {faults}", counted(acknowledged, "record"))

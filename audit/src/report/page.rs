@@ -134,9 +134,9 @@ fn row_of(api: ApiKey) -> Option<usize> {
     use ApiKey::*;
     match api {
         Produce => Some(0),
-        Fetch | ListOffsets => Some(1),
-        OffsetCommit | TxnOffsetCommit | OffsetFetch => Some(2),
-        JoinGroup | SyncGroup | Heartbeat | LeaveGroup | ConsumerGroupHeartbeat => Some(3),
+        Fetch | ShareFetch | ListOffsets => Some(1),
+        OffsetCommit | TxnOffsetCommit | OffsetFetch | ShareAcknowledge => Some(2),
+        JoinGroup | SyncGroup | Heartbeat | LeaveGroup | ConsumerGroupHeartbeat | ShareGroupHeartbeat => Some(3),
         InitProducerId | AddPartitionsToTxn | AddOffsetsToTxn | EndTxn => Some(4),
         _ => None,
     }

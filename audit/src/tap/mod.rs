@@ -3,6 +3,7 @@
 mod fetch;
 mod groups;
 mod produce;
+mod share;
 mod transactions;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -12,7 +13,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use model::Time;
 use protocol::messages::{
-    ApiKey, DeleteTopicsRequest, FindCoordinatorRequest, MetadataRequest, RequestMessage, TopicName, Uuid,
+    ApiKey, DeleteTopicsRequest, FindCoordinatorRequest, MetadataRequest, RequestMessage, ShareGroupHeartbeatRequest,
+    TopicName, Uuid,
 };
 use protocol::{Request, correlation_id, decode_request, decode_response};
 
@@ -142,6 +144,7 @@ impl Tap {
             ApiKey::Produce => self.produce(&mut pending),
             ApiKey::Fetch => self.fetch(origin.connection, &mut pending),
             ApiKey::OffsetCommit | ApiKey::TxnOffsetCommit => self.commit(&mut pending),
+            ApiKey::ShareFetch | ApiKey::ShareAcknowledge => self.acknowledge(&mut pending),
             ApiKey::EndTxn => self.end_transaction(&pending),
             ApiKey::LeaveGroup | ApiKey::DeleteGroups | ApiKey::OffsetDelete => self.leave_or_delete(&pending),
             ApiKey::DeleteTopics => self.delete_topics(&pending),
@@ -160,6 +163,7 @@ impl Tap {
         let pending = waiting.front().filter(|pending| pending.correlation_id == id)?;
         Some(match pending.observed.api {
             ApiKey::Fetch => self.peek_fetch(pending, frame),
+            ApiKey::ShareFetch => self.peek_share_fetch(pending, frame),
             _ => pending.observed.clone(),
         })
     }
@@ -177,6 +181,11 @@ impl Tap {
             Request::Produce(_) => self.produced(&response),
             Request::Fetch(request) => self.fetched(connection, request, &response),
             Request::OffsetCommit(_) | Request::TxnOffsetCommit(_) => self.committed(&response),
+            Request::ShareFetch(request) => self.share_fetched(request, &response),
+            Request::ShareAcknowledge(_) => share::acknowledge_error(&response),
+            Request::ShareGroupHeartbeat(_) => {
+                response.decode::<ShareGroupHeartbeatRequest>().map(|all| all.error_code)
+            }
             Request::InitProducerId(request) => self.initialized(request, &response),
             Request::EndTxn(request) => self.transaction_ended(request, &response),
             Request::Metadata(_) => self.learn_topics(&response),

@@ -18,6 +18,7 @@ mod operating;
 mod records;
 mod requests;
 mod security;
+mod share_groups;
 mod single;
 mod start_and_stop;
 mod support;

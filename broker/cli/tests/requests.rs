@@ -82,7 +82,7 @@ async fn pipelined_requests_take_effect_in_the_order_in_which_they_were_sent() {
 #[tokio::test]
 async fn a_client_cannot_produce_to_an_internal_topic() {
     let (_home, _node, mut channel) = connect_to_new_broker().await;
-    for topic in [server::GROUPS_TOPIC, server::TRANSACTIONS_TOPIC] {
+    for topic in [server::GROUPS_TOPIC, server::TRANSACTIONS_TOPIC, server::SHARE_STATE_TOPIC] {
         channel.send(9, &produce(topic)).await.unwrap();
         assert_eq!(produced(&mut channel).await, (ErrorCode::InvalidTopicException.code(), -1));
     }

@@ -4,7 +4,7 @@
 //! draft      the program so far, what it has probably created, and random choices
 //! mutate     one field stale, empty, oversized or duplicated
 //! users      ACLs, and a user who sends some of the requests
-//! topics, records, producers, offsets, classic_groups, consumer_groups, configs, cluster      the episodes
+//! topics, records, producers, offsets, classic_groups, consumer_groups, share_groups, configs, cluster   the episodes
 //! ```
 //! No timeout in a request expires while a program runs, except a fetch's short wait.
 
@@ -17,6 +17,7 @@ mod mutate;
 mod offsets;
 mod producers;
 mod records;
+mod share_groups;
 mod topics;
 mod users;
 
@@ -57,6 +58,7 @@ pub enum Theme {
     Topics,
     Configs,
     Cluster,
+    ShareGroups,
 }
 
 /// A few related requests, and how often they are chosen.
@@ -100,6 +102,9 @@ pub fn programs(options: Options) -> impl Strategy<Value = Program> {
         let mut episodes = theme.episodes().to_vec();
         episodes.iter_mut().skip(1).for_each(|(weight, _)| *weight *= draft.pick(&[0, 1, 1, 1, 3]));
         topics::prepare(&mut draft, theme);
+        if theme == Theme::ShareGroups {
+            share_groups::prepare(&mut draft);
+        }
         for seed in episode_seeds {
             draft.reseed(seed);
             draft.weighted(&episodes)(&mut draft);
@@ -112,7 +117,7 @@ pub fn programs(options: Options) -> impl Strategy<Value = Program> {
 }
 
 impl Theme {
-    const NAMES: [(Theme, &str); 10] = [
+    const NAMES: [(Theme, &str); 11] = [
         (Theme::Records, "records"),
         (Theme::Idempotence, "idempotence"),
         (Theme::Transactions, "transactions"),
@@ -123,6 +128,7 @@ impl Theme {
         (Theme::Topics, "topics"),
         (Theme::Configs, "configs"),
         (Theme::Cluster, "cluster"),
+        (Theme::ShareGroups, "share-groups"),
     ];
 
     fn episodes(self) -> &'static [Episode] {
@@ -236,6 +242,26 @@ impl Theme {
                 (2, classic_groups::list),
                 (4, offsets::commit),
             ],
+            Theme::ShareGroups => &[
+                (16, share_groups::work),
+                (12, share_groups::produce),
+                (5, share_groups::fetch),
+                (1, share_groups::keep_releasing),
+                (3, share_groups::close_session),
+                (4, share_groups::heartbeat),
+                (1, share_groups::join),
+                (1, share_groups::leave),
+                (3, share_groups::describe),
+                (4, share_groups::describe_offsets),
+                (4, share_groups::change_offsets),
+                (1, share_groups::use_share_coordinator),
+                (1, classic_groups::list),
+                (1, classic_groups::describe),
+                (1, consumer_groups::describe),
+                (1, offsets::commit),
+                (1, offsets::fetch),
+                (1, offsets::delete),
+            ],
             Theme::Topics => &[
                 (14, topics::create_variously),
                 (10, topics::metadata),
@@ -288,6 +314,7 @@ impl Theme {
             Theme::Topics => &[topics::metadata],
             Theme::Configs => &[configs::describe],
             Theme::Cluster => &[],
+            Theme::ShareGroups => &[share_groups::fetch, share_groups::describe_offsets],
         }
     }
 }

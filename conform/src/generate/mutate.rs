@@ -67,6 +67,10 @@ fn is_comparable(original: &Step, step: &Step) -> bool {
             let is_same = |field: &str| step.request[field] == original.request[field];
             is_same("instance_id") && (is_same("member_id") || step.request["instance_id"].is_null())
         }
+        // Brokers count epochs differently, and assign partitions to a second member as they like.
+        "ShareGroupHeartbeat" => {
+            ["member_epoch", "member_id"].iter().all(|field| step.request[field] == original.request[field])
+        }
         _ => true,
     }
 }

@@ -6,6 +6,7 @@
 //! @topic0.id  @member1.id  @member1.epoch  @member1.assignment  @producer0.id  @producer0.epoch  @session0.id
 //!                             the value from the latest successful response that had one
 //! @topic0.old_id  @member1.old_id  @producer0.old_id      the id before that
+//! @session0.first  @session0.last      the first range of offsets that its latest ShareFetch with records acquired
 //! @broker                     the broker's id
 //! @time                       ten minutes before the run started
 //! @sequence                   in a batch: the next sequence number of its producer and epoch in its partition
@@ -18,7 +19,7 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 
 use super::Step;
-use crate::wire::{NO_ERROR, ZERO_UUID, items};
+use crate::wire::{NO_ERROR, ZERO_UUID, acquired_ranges, items};
 
 /// The id of a topic that has never existed.
 pub(crate) const UNKNOWN_UUID: &str = "7e570000-0000-4000-8000-000000000000";
@@ -103,7 +104,7 @@ impl Symbols {
             ("member", "id") => json!(""),
             ("member", "old_id") => json!("unknown-member"),
             ("member", "assignment") => json!([]),
-            ("member" | "session" | "producer", "epoch") | ("session", "id" | "old_id") => json!(0),
+            ("member" | "session" | "producer", "epoch") | ("session", "id" | "old_id" | "first" | "last") => json!(0),
             ("producer", "id" | "old_id") => json!(UNKNOWN_PRODUCER_ID),
             _ => return Err(format!("unknown symbol {text}")),
         };
@@ -121,11 +122,17 @@ impl Symbols {
         let (id, epoch) = match (step.api.name, response["error_code"].as_str()) {
             ("JoinGroup", Some("MEMBER_ID_REQUIRED")) => (&response["member_id"], &Value::Null),
             ("JoinGroup", Some(NO_ERROR)) => (&response["member_id"], &response["generation_id"]),
-            ("ConsumerGroupHeartbeat", Some(NO_ERROR)) => (&response["member_id"], &response["member_epoch"]),
+            ("ConsumerGroupHeartbeat" | "ShareGroupHeartbeat", Some(NO_ERROR)) => {
+                (&response["member_id"], &response["member_epoch"])
+            }
             ("InitProducerId" | "EndTxn", Some(NO_ERROR)) => (&response["producer_id"], &response["producer_epoch"]),
             ("Fetch", Some(NO_ERROR)) if response["session_id"] != 0 => {
                 (&response["session_id"], &json!(request["session_epoch"].as_i64().unwrap_or(0) + 1))
             }
+            ("ShareFetch" | "ShareAcknowledge", Some(NO_ERROR)) => {
+                (&Value::Null, &json!(request["share_session_epoch"].as_i64().unwrap_or(0) + 1))
+            }
+            ("ShareFetch" | "ShareAcknowledge", Some("SHARE_SESSION_NOT_FOUND")) => (&Value::Null, &json!(0)),
             _ => return,
         };
         if !id.is_null() && id != -1 && id != "" {
@@ -134,6 +141,10 @@ impl Symbols {
         // A member that has left keeps its last epoch, which is now stale.
         if epoch.as_i64().is_some_and(|epoch| epoch >= 0) {
             self.values.insert(format!("@{actor}.epoch"), epoch.clone());
+        }
+        if let Some(range) = acquired_ranges(&response["responses"][0]["partitions"][0]["acquired_records"]).first() {
+            self.values.insert(format!("@{actor}.first"), range["first_offset"].clone());
+            self.values.insert(format!("@{actor}.last"), range["last_offset"].clone());
         }
         if let Some(assignment) = response["assignment"].get("topic_partitions") {
             self.values.insert(format!("@{actor}.assignment"), assignment.clone());

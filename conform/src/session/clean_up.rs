@@ -22,6 +22,8 @@ const ANY: i8 = 1;
 pub(super) struct Leftovers {
     names: BTreeSet<(Entity, String)>,
     fetch_sessions: Vec<Value>,
+    /// The request that closes each share session. Kafka closes only the last one of a connection by itself.
+    share_sessions: Vec<Value>,
     member_ids: Vec<Value>,
     /// The program's own users that have ACLs.
     principals: BTreeSet<String>,
@@ -35,6 +37,10 @@ impl Leftovers {
             return;
         }
         self.names.extend(scope::names(step, request).into_iter().filter(|(_, name)| name.starts_with(prefix)));
+        if step.api.name == "ShareFetch" && request["share_session_epoch"].as_i64().unwrap_or(0) == 0 {
+            let (group, member) = (&request["group_id"], request["member_id"].as_str().unwrap_or_default());
+            self.share_sessions.push(json!({ "group_id": group, "member_id": member, "share_session_epoch": -1 }));
+        }
         let principals = items(&request["creations"]).iter().filter_map(|acl| acl["principal"].as_str());
         self.principals.extend(principals.filter(|principal| principal.contains(prefix)).map(str::to_owned));
         for resource in items(&request["resources"]).iter().filter(|of| of["resource_type"] != TOPIC_RESOURCE) {
@@ -62,7 +68,8 @@ impl<H: Host> Session<H> {
     /// # Errors
     /// If the broker cannot be reached.
     pub async fn clean_up(&mut self) -> Result<(), Error> {
-        let Leftovers { names, fetch_sessions, member_ids, principals, settings } = std::mem::take(&mut self.leftovers);
+        let Leftovers { names, fetch_sessions, share_sessions, member_ids, principals, settings } =
+            std::mem::take(&mut self.leftovers);
         let named = |wanted: Entity| -> Vec<String> {
             names.iter().filter(|(entity, _)| *entity == wanted).map(|(_, name)| name.clone()).collect()
         };
@@ -76,6 +83,9 @@ impl<H: Host> Session<H> {
         }
         for id in fetch_sessions {
             self.call("Fetch", json!({ "session_id": id, "session_epoch": -1 })).await?;
+        }
+        for request in share_sessions {
+            self.call("ShareAcknowledge", request).await?;
         }
         for group in named(Entity::Group) {
             self.delete_group(&group, &member_ids).await?;
@@ -114,6 +124,11 @@ impl<H: Host> Session<H> {
             let instance = member.get("instance_id").unwrap_or(&member["group_instance_id"]);
             let members = json!([{ "member_id": id, "group_instance_id": instance }]);
             self.call("LeaveGroup", json!({ "group_id": group, "member_id": id, "members": members })).await?;
+        }
+        let share = self.call("ShareGroupDescribe", json!({ "group_ids": [group] })).await?;
+        for member in items(&share["groups"][0]["members"]) {
+            let leave = json!({ "group_id": group, "member_id": member["member_id"], "member_epoch": -1 });
+            self.call("ShareGroupHeartbeat", leave).await?;
         }
         self.call("DeleteGroups", deletion).await.map(drop)
     }

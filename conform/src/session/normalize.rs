@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::program::symbols::{Symbols, kind_of};
 use crate::program::{Program, Step, scope};
 use crate::wire::schema::{self, Entity, Field, Kind};
-use crate::wire::{NO_ERROR, ZERO_UUID, find, items};
+use crate::wire::{NO_ERROR, ZERO_UUID, acquired_ranges, find, items};
 
 /// Describe the machine or its past, or are written for people.
 const IGNORED: &[&str] = &[
@@ -26,6 +26,8 @@ const SET_OR_NOT: &[&str] = &["host", "port", "cluster_id", "partition_size", "t
 /// The same, for the state of the metadata log.
 const QUORUM: &[&str] =
     &["leader_epoch", "high_watermark", "log_end_offset", "last_fetch_timestamp", "last_caught_up_timestamp"];
+/// The same for share groups, whose epochs also count when partitions were initialized.
+const SHARE_EPOCHS: &[&str] = &["member_epoch", "group_epoch", "assignment_epoch"];
 /// Arrays whose order has a meaning.
 const ORDERED: &[&str] = &["replica_nodes", "replicas", "synonyms"];
 /// The fields that identify an element of an array, best first.
@@ -129,6 +131,7 @@ impl<'a> Normalizer<'a> {
     fn field(&self, step: &Step, field: &Field, value: &mut Value) {
         let is_masked = SET_OR_NOT.contains(&field.name)
             || field.name == "coordinator_epoch"
+            || step.api.name.starts_with("ShareGroup") && SHARE_EPOCHS.contains(&field.name)
             || step.api.name == "DescribeQuorum" && QUORUM.contains(&field.name);
         match (field.name, &mut *value) {
             (_, Value::Null) => {}
@@ -140,6 +143,7 @@ impl<'a> Normalizer<'a> {
                 let api = key.as_i64().and_then(|key| schema::api_by_key(key as i16));
                 *value = api.map_or(value.clone(), |api| json!(api.name));
             }
+            ("acquired_records", _) => *value = acquired_ranges(value).into(),
             ("topic_partitions", _) if self.has_several_members => *value = partition_count(value),
             ("assignment" | "member_assignment", Value::Object(_)) if field.kind == Kind::Bytes => {
                 self.untyped("", value);

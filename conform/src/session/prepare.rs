@@ -46,11 +46,19 @@ impl<H: Host> Session<H> {
             return Err(self.unsuitable(format!("the cluster has {count} brokers; compare clusters of one broker")));
         };
         self.broker_id = broker["node_id"].as_i64().unwrap_or_default();
-        let key = "auto.create.topics.enable";
+        self.auto_creates_topics = self.broker_setting("auto.create.topics.enable").await? == "true";
+        let replicas = self.broker_setting("share.coordinator.state.topic.replication.factor").await?;
+        if replicas.parse().is_ok_and(|replicas: i16| 1 < replicas) {
+            // One broker cannot create that topic.
+            self.versions.remove_share_groups();
+        }
+        Ok(())
+    }
+
+    async fn broker_setting(&mut self, key: &str) -> Result<String, Error> {
         let resource = json!({ "resource_type": 4, "resource_name": self.broker_id, "configuration_keys": [key] });
         let response = self.call("DescribeConfigs", json!({ "resources": [resource] })).await?;
-        self.auto_creates_topics = response["results"][0]["configs"][0]["value"] == "true";
-        Ok(())
+        Ok(response["results"][0]["configs"][0]["value"].as_str().unwrap_or_default().to_owned())
     }
 
     async fn create_barrier_topic(&mut self) -> Result<(), Error> {

@@ -51,6 +51,11 @@ impl<H: Host> Session<H> {
             "ConsumerGroupHeartbeat" if request["subscribed_topic_regex"].is_string() => {
                 self.host.sleep(pace.patience()).await;
             }
+            "ShareGroupHeartbeat" if may_have_changed => self.await_share_state(request).await?,
+            // The records of a closed session are released after the response.
+            "ShareFetch" | "ShareAcknowledge" if request["share_session_epoch"] == -1 => {
+                self.host.sleep(pace.patience()).await
+            }
             _ => {}
         }
         self.host.sleep(pace.pause()).await;
@@ -115,6 +120,24 @@ impl<H: Host> Session<H> {
         self.poll("Metadata", json!({ "topics": topics, "allow_auto_topic_creation": false }), is_done).await?;
         self.barrier().await?;
         self.await_leaders(names, symbols).await
+    }
+
+    /// Waits until a share group has state for the topics that a heartbeat has subscribed to.
+    async fn await_share_state(&mut self, heartbeat: &Value) -> Result<(), Error> {
+        let topics: Vec<Value> =
+            items(&heartbeat["subscribed_topic_names"]).iter().map(|name| json!({ "name": name })).collect();
+        if topics.is_empty() || heartbeat["member_epoch"] == -1 {
+            return Ok(());
+        }
+        let metadata = self.call("Metadata", json!({ "topics": topics, "allow_auto_topic_creation": false })).await?;
+        let is_done = |response: &Value| {
+            items(&metadata["topics"]).iter().all(|topic| {
+                let known = items(&response["groups"][0]["topics"]).iter().find(|of| of["topic_name"] == topic["name"]);
+                items(&topic["partitions"]).len() <= known.map_or(0, |known| items(&known["partitions"]).len())
+            })
+        };
+        let request = json!({ "groups": [{ "group_id": heartbeat["group_id"], "topics": null }] });
+        self.poll("DescribeShareGroupOffsets", request, is_done).await.map(drop)
     }
 
     /// Waits until the coordinator has written the markers of a transaction that has been decided.

@@ -133,7 +133,7 @@ impl<H: Host> ProgramClient<H> {
         let names = scope::names(step, request);
         let entity = match step.api.name {
             "AddOffsetsToTxn" => Entity::TransactionalId,
-            "Produce" => Entity::Topic,
+            "Produce" | "ShareFetch" | "ShareAcknowledge" => Entity::Topic,
             _ => [Entity::Group, Entity::TransactionalId]
                 .into_iter()
                 .find(|wanted| names.iter().any(|(entity, _)| entity == wanted))

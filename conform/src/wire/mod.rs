@@ -46,6 +46,10 @@ impl Versions {
         Versions(shared.collect())
     }
 
+    pub(crate) fn remove_share_groups(&mut self) {
+        self.0.retain(|name, _| !name.contains("Share"));
+    }
+
     pub fn of(&self, api: &str) -> Option<RangeInclusive<i16>> {
         self.0.get(api).cloned()
     }
@@ -82,4 +86,21 @@ pub(crate) fn error_codes(response: &Value) -> Vec<&str> {
 
 pub(crate) fn has_no_error(response: &Value) -> bool {
     error_codes(response).iter().all(|code| *code == NO_ERROR)
+}
+
+/// The acquired records of a ShareFetch response, with adjacent ranges joined. A broker may split them anywhere.
+pub(crate) fn acquired_ranges(ranges: &Value) -> Vec<Value> {
+    let number = |range: &Value, field: &str| range[field].as_i64().unwrap_or(0);
+    let continues = |one: &Value, next: &Value| {
+        number(one, "last_offset").checked_add(1) == Some(number(next, "first_offset"))
+            && one["delivery_count"] == next["delivery_count"]
+    };
+    let joined = items(ranges).chunk_by(continues).map(|run| {
+        let mut range = run[0].clone();
+        if let [_, .., last] = run {
+            range["last_offset"] = last["last_offset"].clone();
+        }
+        range
+    });
+    joined.collect()
 }

@@ -2,6 +2,7 @@
 
 pub(crate) mod ordered;
 pub(crate) mod secured;
+pub(crate) mod shared;
 
 use std::time::Duration;
 

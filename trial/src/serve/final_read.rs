@@ -24,7 +24,7 @@ pub(super) async fn read(
     traffic: &Traffic,
     topics: BTreeSet<Arc<str>>,
 ) -> Option<Logs> {
-    let (context, groups) = (context.clone(), traffic.groups());
+    let (context, groups) = (context.clone(), [traffic.groups(), traffic.share_groups()]);
     let read = move |host: SimHost| {
         let (config, topics, groups) = (context.client(&host), topics.clone(), groups.clone());
         async move {
@@ -43,7 +43,7 @@ async fn read_all(
     host: &SimHost,
     config: &ClientConfig,
     topics: &BTreeSet<Arc<str>>,
-    groups: &BTreeSet<Arc<str>>,
+    [groups, share_groups]: &[BTreeSet<Arc<str>>; 2],
 ) -> Result<Logs, ClientError> {
     let (admin, mut logs) = (Admin::new(host.clone(), config.clone()), Logs::default());
     for (topic, info) in admin.topics().await?.into_iter().filter(|(topic, _)| topics.contains(topic)) {
@@ -63,6 +63,11 @@ async fn read_all(
             admin.group_offsets(group).await?.into_iter().filter(|(partition, _)| topics.contains(&partition.topic));
         let offsets = offsets.map(|(one, committed)| (Partition::new(one.topic, one.partition), committed.offset.0));
         logs.committed.insert(group.clone(), offsets.collect());
+    }
+    for group in share_groups {
+        let offsets = admin.share_group_offsets(group).await?.into_iter();
+        let starts = offsets.map(|(one, offset)| (Partition::new(one.topic, one.partition), offset.start.0));
+        logs.committed.insert(group.clone(), starts.collect());
     }
     logs.at = host.world_time();
     Ok(logs)

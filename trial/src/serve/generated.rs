@@ -58,7 +58,7 @@ pub(super) fn draw(
 }
 
 fn words(kind: Kind, traffic: &Traffic, copies: u32, stream: &mut Stream) -> Option<(String, Duration)> {
-    let (written, commits) = (traffic.written(), !traffic.groups().is_empty());
+    let (written, commits) = (traffic.written(), !(traffic.groups().is_empty() && traffic.share_groups().is_empty()));
     let mut partitions: Vec<_> = written.iter().copied().collect();
     if partitions.is_empty() || !matches!(kind, Kind::IsolateLeader) {
         partitions.extend(traffic.fetched());

@@ -75,6 +75,11 @@ const UNALTERED: &str = "keys, headers and timestamps are read as written";
 const MARGIN: &str = "a reassignment completes with its replicas in sync";
 const DIVERGES: &str = "a consumer is told when its log diverges";
 const FATAL: &str = "a fatal error has a cause";
+const HOLDER: &str = "a record has one holder at a time";
+const FINAL: &str = "a confirmed accept or reject is final";
+const DELIVERIES: &str = "delivery counts never fall or pass the limit";
+const ISOLATED: &str = "share groups get only committed records";
+const FINISHED: &str = "a share group finishes every record";
 const PANICKED: &str = "panicked";
 const NOT_REFUSED: &str = "and was not refused";
 const LIFTED: &str = "a lifted throttle holds nobody back";
@@ -270,4 +275,16 @@ tales! {
     divergence_not_reported: told(Bug::DivergenceNotReported, "reader-sleeps-through-an-unclean-election", 2, &[DIVERGES]),
     offsets_checked_too_early: told(Bug::OffsetsCheckedTooEarly, "offsets-race-with-their-abort", 40, &[OWN_RECORDS]),
     shrink_completes_early: told(Bug::ShrinkCompletesEarly, "replication-factor-is-lowered", 1, &[MARGIN]),
+    share_confirmed_early: told(Bug::ShareConfirmedEarly, "queue-leaders-fail", 2, &[FINAL]),
+    share_redelivered_early: told(Bug::ShareRedeliveredEarly, "queue-leaders-fail", 2, &[DELIVERIES]),
+    share_lock_without_timer: told(Bug::ShareLockWithoutTimer, "worker-sleeps-past-its-lock", 2, &[HOLDER]),
+    share_renewal_ignored: told(Bug::ShareRenewalIgnored, "worker-sleeps-past-its-lock", 2, &[HOLDER]),
+    share_holder_unchecked: told(Bug::ShareHolderUnchecked, "worker-sleeps-past-its-lock", 2, &[HOLDER]),
+    share_limit_unchecked: told(Bug::ShareLimitUnchecked, "workers-crash-holding-records", 10, &[DELIVERIES]),
+    share_gaps_finished: told(Bug::ShareGapsFinished, "queue-leader-is-paused", 20, &[FINISHED]),
+    share_read_does_not_fence: told(Bug::ShareReadDoesNotFence, "queue-leader-loses-the-controller", 10, &[FINAL]),
+    share_aborted_delivered: told(Bug::ShareAbortedDelivered, "workers-read-transactions", 2, &[ISOLATED]),
+    share_start_passes_released: told(Bug::ShareStartPassesReleased, "a-record-always-fails", 2, &[FINISHED]),
+    share_start_not_stored: told(Bug::ShareStartNotStored, "queue-leaders-fail", 2, &[FINISHED]),
+    share_late_write_wins: told(Bug::ShareLateWriteWins, "share-state-arrives-late", 80, &[FINAL]),
 }

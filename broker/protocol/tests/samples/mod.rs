@@ -1,5 +1,7 @@
 //! One request of every API with something in every list, as frames without their length, in every version we serve.
 
+mod share;
+
 use bytes::{Buf, Bytes};
 use protocol::messages::*;
 use protocol::records::{Compression, ProducerFields, Record, encode_batch};
@@ -201,6 +203,7 @@ fn sample(key: ApiKey, version: i16) -> Bytes {
             let request = AddRaftVoterRequest::default().with_cluster_id(Some(string("c"))).with_voter_id(4);
             frame(version, &request.with_listeners(vec![listener]))
         }
+        _ if let Some(frame) = share::sample(key, version) => frame,
         ApiKey::UpdateRaftVoter => {
             let listener = update_raft_voter_request::Listener::default()
                 .with_name(string("PLAINTEXT"))

@@ -1,6 +1,7 @@
 mod extremes;
 mod membership;
 mod migration;
+mod share_groups;
 mod staged;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,6 +11,7 @@ use std::time::Duration;
 use model::{LeaderEpoch, Planted, Time, Timestamp, TopicId};
 use proptest::prelude::*;
 
+use super::share::ShareRecord;
 use super::*;
 use crate::controller::{Image, Partition, Topic};
 
@@ -69,12 +71,21 @@ struct World {
     now: Time,
     next: u64,
     replies: BTreeMap<Ticket, Result<Answer, Refusal>>,
+    share_changes: Vec<StateChange>,
 }
 
 impl World {
     fn new() -> World {
         let groups = Groups::new(settings(), Time::ZERO);
-        World { groups, log: Vec::new(), cluster: Arc::default(), now: Time::ZERO, next: 0, replies: BTreeMap::new() }
+        World {
+            groups,
+            log: Vec::new(),
+            cluster: Arc::default(),
+            now: Time::ZERO,
+            next: 0,
+            replies: BTreeMap::new(),
+            share_changes: Vec::new(),
+        }
     }
 
     fn step(&mut self, input: Input) {
@@ -88,6 +99,7 @@ impl World {
                 Output::Append(record) => self.log.push(Entry::Record(record)),
                 Output::Stage { producer, record, .. } => self.log.push(Entry::Staged(producer, record)),
                 Output::End { marker, .. } => self.log.push(Entry::Marker(marker)),
+                Output::ChangeShareState { change, .. } => self.share_changes.push(change),
                 Output::Reply { ticket, answer, .. } => {
                     assert!(self.replies.insert(ticket, answer).is_none(), "a ticket is answered once");
                 }
@@ -183,6 +195,13 @@ fn without_value(record: &Record) -> Record {
         Record::TargetEpoch { epoch, .. } => *epoch = None,
         Record::Target { partitions, .. } => *partitions = None,
         Record::Current { current, .. } => *current = None,
+        Record::Share { record, .. } => match record {
+            ShareRecord::Epoch(epoch) => *epoch = None,
+            ShareRecord::Member(_, member) => *member = None,
+            ShareRecord::Assignment(_, assignment) => *assignment = None,
+            ShareRecord::Topics(topics) => *topics = None,
+            ShareRecord::StateEpoch(epoch) => *epoch = 0,
+        },
     }
     record
 }

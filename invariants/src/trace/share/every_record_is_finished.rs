@@ -6,7 +6,7 @@
 
 use std::ops::Range;
 
-use model::{AcknowledgeType, Offset, ShareEvent, ShareProgress, ShareStep};
+use model::{Offset, ShareEvent, ShareProgress, ShareStep};
 use rangemap::RangeSet;
 
 use super::{Leader, Rule, finished};
@@ -30,9 +30,7 @@ impl Rule for EveryRecordIsFinished {
             }
             ShareStep::Stored { progress } => return self.check(progress, leader),
             ShareStep::Acquired { offsets, delivery_count, .. } => (offsets, self.delivery_limit <= *delivery_count),
-            ShareStep::Acknowledged { offsets, kind: AcknowledgeType::Accept | AcknowledgeType::Reject, .. } => {
-                (offsets, true)
-            }
+            ShareStep::Acknowledged { offsets, kind, .. } => (offsets, kind.is_final()),
             _ => return Ok(false),
         };
         let explained = self
