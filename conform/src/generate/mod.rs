@@ -253,7 +253,6 @@ impl Theme {
                 (1, share_groups::leave),
                 (3, share_groups::describe),
                 (4, share_groups::describe_offsets),
-                (4, share_groups::change_offsets),
                 (1, share_groups::use_share_coordinator),
                 (1, classic_groups::list),
                 (1, classic_groups::describe),
@@ -314,7 +313,7 @@ impl Theme {
             Theme::Topics => &[topics::metadata],
             Theme::Configs => &[configs::describe],
             Theme::Cluster => &[],
-            Theme::ShareGroups => &[share_groups::fetch, share_groups::describe_offsets],
+            Theme::ShareGroups => &[share_groups::fetch, share_groups::describe_offsets, share_groups::change_offsets],
         }
     }
 }

@@ -54,6 +54,8 @@ pub(super) fn mutated(draft: &mut Draft, original: &Step) -> Option<Step> {
 }
 
 fn is_comparable(original: &Step, step: &Step) -> bool {
+    let keeps =
+        |field: &str| find(&step.request, &|name| name == field) == find(&original.request, &|name| name == field);
     match step.api.name {
         // Without topics it pages through those of all programs.
         "DescribeTopicPartitions" => step.request.get("topics").is_some(),
@@ -64,13 +66,18 @@ fn is_comparable(original: &Step, step: &Step) -> bool {
         }
         // If a member rejoins with another instance id, Kafka keeps it under both.
         "ConsumerGroupHeartbeat" if step.request.get("member_epoch").is_none() => {
-            let is_same = |field: &str| step.request[field] == original.request[field];
-            is_same("instance_id") && (is_same("member_id") || step.request["instance_id"].is_null())
+            keeps("instance_id") && (keeps("member_id") || step.request["instance_id"].is_null())
         }
         // Brokers count epochs differently, and assign partitions to a second member as they like.
         "ShareGroupHeartbeat" => {
-            ["member_epoch", "member_id"].iter().all(|field| step.request[field] == original.request[field])
+            keeps("member_epoch")
+                && keeps("member_id")
+                && (keeps("group_id") || step.request.get("member_epoch").is_some())
         }
+        // A broker may serve several partitions in any order.
+        "ShareFetch" => keeps("topic_id") && keeps("partition_index"),
+        // Kafka never responds about a partition that does not exist.
+        "DescribeShareGroupOffsets" => keeps("partitions"),
         _ => true,
     }
 }

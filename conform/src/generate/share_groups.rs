@@ -24,6 +24,10 @@ pub(super) fn prepare(draft: &mut Draft) {
     draft.request("IncrementalAlterConfigs", json!({ "resources": [resource] }));
     join(draft);
     produce(draft);
+    if draft.chance(30) {
+        change_offsets(draft);
+        join(draft);
+    }
     draft.mutation_percent = mutation_percent;
 }
 
@@ -117,14 +121,10 @@ pub(super) fn keep_releasing(draft: &mut Draft) {
     }
 }
 
-fn close_session_of(draft: &mut Draft, worker: usize) {
-    let api = draft.pick(&["ShareAcknowledge", "ShareFetch"]);
-    send_in_session(draft, worker, api, json!([]), json!({ "share_session_epoch": -1 }));
-}
-
 pub(super) fn close_session(draft: &mut Draft) {
     let worker = draft.below(MEMBERS);
-    close_session_of(draft, worker);
+    let api = draft.pick(&["ShareAcknowledge", "ShareFetch"]);
+    send_in_session(draft, worker, api, json!([]), json!({ "share_session_epoch": -1 }));
 }
 
 pub(super) fn describe(draft: &mut Draft) {
@@ -135,16 +135,14 @@ pub(super) fn describe(draft: &mut Draft) {
 
 pub(super) fn describe_offsets(draft: &mut Draft) {
     let topic = draft.topic();
-    let named = json!([{ "topic_name": topic_name(topic), "partitions": [draft.partition(topic)] }]);
+    let named = json!([{ "topic_name": topic_name(topic), "partitions": [0] }]);
     let group = json!({ "group_id": draft.group(), "topics": draft.pick(&[Value::Null, named]) });
     draft.request("DescribeShareGroupOffsets", json!({ "groups": [group] }));
 }
 
-/// Mostly after the workers have stopped, as an operator would do it.
+/// Mostly after the member has left. It must not come between two fetches: Kafka serves the old offsets from its cache
+/// until the workers' connections close.
 pub(super) fn change_offsets(draft: &mut Draft) {
-    let mutation_percent = std::mem::take(&mut draft.mutation_percent);
-    (0..MEMBERS).for_each(|worker| close_session_of(draft, worker));
-    draft.mutation_percent = mutation_percent;
     if draft.chance(85) {
         leave(draft);
     }
@@ -160,9 +158,6 @@ pub(super) fn change_offsets(draft: &mut Draft) {
         }
     }
     describe_offsets(draft);
-    if draft.chance(80) {
-        join(draft);
-    }
 }
 
 /// What brokers send to the share coordinator, for a group of its own.

@@ -16,6 +16,7 @@ const IGNORED: &[&str] = &[
     "client_host",
     "log_dir",
     "documentation",
+    "acknowledge_error_message",
     "batch_index_error_message",
     "finalized_features_epoch",
     "replica_directory_id",

@@ -98,7 +98,7 @@ pub(crate) fn acquired_ranges(ranges: &Value) -> Vec<Value> {
     let joined = items(ranges).chunk_by(continues).map(|run| {
         let mut range = run[0].clone();
         if let [_, .., last] = run {
-            range["last_offset"] = last["last_offset"].clone();
+            range["last_offset"] = number(last, "last_offset").into();
         }
         range
     });

@@ -185,8 +185,8 @@ pub enum Refusal {
     UnsupportedAssignor,
     #[error("{0}")]
     InvalidRequest(&'static str),
-    #[error("the group is not a share group: use another group id")]
-    NotShareGroup,
+    #[error("the group is not a share group, or the request is not for one: use another group id")]
+    WrongGroupType,
     #[error("the group has reached group.share.max.size")]
     ShareGroupFull,
     #[error("the group's offsets are being created, reset or deleted: retry")]

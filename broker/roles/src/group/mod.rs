@@ -324,7 +324,7 @@ impl Groups {
             ask if let Some(name) = group.as_ref().filter(|name| self.is_for_share_group(name, &ask)) => {
                 self.shares.on_request(moment, (ticket, name, ask), out)
             }
-            Ask::Share { .. } => Err(Refusal::NotShareGroup),
+            Ask::Share { .. } => Err(Refusal::WrongGroupType),
             Ask::Join(join) => self.join(moment, ticket, join, out),
             Ask::Sync(sync) => self.with(moment, &sync.group.clone(), out, |group, step| {
                 if group.consumers.is_empty() {

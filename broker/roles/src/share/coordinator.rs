@@ -115,8 +115,9 @@ impl ShareCoordinator {
                 Some(if fences { StoredState { leader_epoch, ..stored } } else { stored })
             }
             Operation::Write(ref written) => {
+                let current = self.state_for_leader(key, written.leader_epoch)?;
                 check_state_epoch(written.state_epoch)?;
-                let merged = self.merge(&self.state_for_leader(key, written.leader_epoch)?, written)?;
+                let merged = self.merge(&current, written)?;
                 if stored == Some(&merged) {
                     return Ok(None);
                 }

@@ -222,12 +222,14 @@ impl SharePartition {
             matches!(&record.state, State::Acquired { member: holder, .. }
                 if **holder == *member || self.planted.has(Bug::ShareHolderUnchecked))
         };
+        if let Some(past) = all.iter().find(|one| !window.is_empty() && window.end < one.offsets.end) {
+            return Err(AcknowledgeError::NotDelivered(window.end.max(past.offsets.start)));
+        }
         for Acknowledgement { offsets, kind } in all.iter().filter(|one| window.start < one.offsets.end) {
             let offsets = offsets.start.max(window.start)..offsets.end;
-            if !window.is_empty() && window.end < offsets.end {
-                return Err(AcknowledgeError::NotDelivered(window.end.max(offsets.start)));
-            }
-            if window.is_empty() || effective.last().is_some_and(|last| offsets.start < last.offsets.end) {
+            let has_ended_lock =
+                |last: &Acknowledgement| offsets.start < last.offsets.end && last.kind != AcknowledgeType::Renew;
+            if window.is_empty() || effective.last().is_some_and(has_ended_lock) {
                 return Err(AcknowledgeError::NotHeld(offsets.start));
             }
             if let Some((others, _)) = self.window.within(offsets.clone()).find(|(_, record)| !holds(record)) {

@@ -73,7 +73,7 @@ pub(crate) fn group_code(refusal: &group::Refusal) -> i16 {
         Refusal::UnsupportedVersion => ErrorCode::UnsupportedVersion,
         Refusal::UnstableOffset => ErrorCode::UnstableOffsetCommit,
         Refusal::ShareStateChanging => ErrorCode::CoordinatorLoadInProgress,
-        Refusal::GroupIdNotFound | Refusal::NotShareGroup => ErrorCode::GroupIdNotFound,
+        Refusal::GroupIdNotFound | Refusal::WrongGroupType => ErrorCode::GroupIdNotFound,
         Refusal::NonEmptyGroup => ErrorCode::NonEmptyGroup,
         Refusal::GroupSubscribedToTopic => ErrorCode::GroupSubscribedToTopic,
         Refusal::FencedMemberEpoch => ErrorCode::FencedMemberEpoch,

@@ -43,7 +43,7 @@ struct Session<H: Host> {
 pub(crate) struct SessionPartition<H: Host> {
     pub(crate) id: PartitionId,
     pub(crate) lease: Mutex<Option<Lease<H>>>,
-    /// The next response includes it even without records, because it is new or had an error.
+    /// The next response includes it even without records, because it was added or had an error.
     pub(crate) must_respond: AtomicBool,
 }
 
@@ -104,7 +104,9 @@ impl<H: Host> Sessions<H> {
         session.epoch = next_session_epoch(epoch);
         *total -= session.partitions.len();
         for &id in added {
-            let new = || SessionPartition { id, lease: Mutex::new(None), must_respond: AtomicBool::new(true) }.into();
+            let new = || {
+                SessionPartition { id, lease: Mutex::new(None), must_respond: (epoch != OPENING_EPOCH).into() }.into()
+            };
             session.partitions.entry(id).or_insert_with(new);
         }
         forgotten.iter().for_each(|id| _ = session.partitions.remove(id));

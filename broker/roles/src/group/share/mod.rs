@@ -126,6 +126,7 @@ impl ShareGroups {
             Ask::Delete { .. } => return step.delete_group(ticket),
             Ask::Join(_) => return Err(Refusal::InconsistentGroupProtocol),
             Ask::Sync(_) | Ask::Heartbeat(_) => return Err(Refusal::UnknownMemberId),
+            Ask::Commit(_) => return Err(Refusal::WrongGroupType),
             Ask::Stage { .. } => return Err(Refusal::IllegalGeneration),
             _ => return Err(Refusal::GroupIdNotFound),
         };

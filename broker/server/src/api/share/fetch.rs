@@ -69,7 +69,7 @@ async fn share_fetch<H: Host>(
     } else if !is_renewal {
         fetch.run().await;
     }
-    Ok(fetch.respond(acknowledged))
+    Ok(fetch.respond(acknowledged, request.share_session_epoch == OPENING_EPOCH))
 }
 
 fn advance_session<H: Host>(
@@ -224,13 +224,17 @@ impl<'a, H: Host> ShareFetch<'a, H> {
         }
     }
 
-    fn respond(self, acknowledged: BTreeMap<PartitionId, Option<Failure>>) -> Reply<ShareFetchResponse> {
+    fn respond(
+        self,
+        acknowledged: BTreeMap<PartitionId, Option<Failure>>,
+        is_opening: bool,
+    ) -> Reply<ShareFetchResponse> {
         let empty =
             |id: PartitionId| PartitionData::default().with_partition_index(id.index).with_records(Some(Bytes::new()));
         let (mut partitions, mut hints) = (BTreeMap::new(), LeaderHints::default());
         for (number, result) in self.results {
             let SessionPartition { id, ref must_respond, .. } = *self.view.partitions[number];
-            let must_respond = must_respond.swap(result.is_err(), Ordering::Relaxed);
+            let must_respond = must_respond.swap(result.is_err(), Ordering::Relaxed) || is_opening;
             let mut data = match result {
                 Ok(delivery) if delivery.acquired.is_empty() && !must_respond => continue,
                 Ok(Delivery { acquired, records }) => empty(id)
