@@ -76,7 +76,7 @@ def main() -> None:
     parser.add_argument("--nodes", type=int, choices=[1, 3], default=1)
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=int, default=5, help="of each measurement")
-    parser.add_argument("--warm-up", type=int, default=150, help="the least seconds of load before Kafka is measured")
+    parser.add_argument("--warm-up", type=int, default=330, help="the least seconds of load before Kafka is measured")
     arguments = parser.parse_args()
     if min(arguments.rounds, arguments.seconds) < 1:
         parser.error("--rounds and --seconds must be at least 1")

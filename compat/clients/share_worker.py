@@ -1,8 +1,8 @@
 """A share consumer with librdkafka, in the group `workers` of the topic `jobs`.
 
-  print     prints each job, and then accepts it
-  copy      writes each job to `results`, and accepts it once that is acknowledged
-  hasty     accepts first and writes later, which loses jobs in a crash
+print     prints each job, and then accepts it
+copy      writes each job to `results`, and accepts it once that is acknowledged
+hasty     accepts first and writes later, which loses jobs in a crash
 """
 
 import os

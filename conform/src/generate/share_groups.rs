@@ -162,6 +162,8 @@ pub(super) fn change_offsets(draft: &mut Draft) {
 
 /// What brokers send to the share coordinator, for a group of its own.
 pub(super) fn use_share_coordinator(draft: &mut Draft) {
+    // The first member makes a broker create the coordinator's topic.
+    join(draft);
     let (state_epoch, leader_epoch) = (draft.pick(&[5, 5, 4]), draft.pick(&[3, 3, 2]));
     let batches =
         json!([{ "first_offset": 4, "last_offset": 6, "delivery_state": draft.pick(&[0, 2, 4]), "delivery_count": 1 }]);
