@@ -96,6 +96,7 @@ impl<'a> Normalizer<'a> {
         // Before any name is replaced, and to save the work for a long list.
         schema::visit(&step.api.response, response, &mut |fields, object| self.drop_foreign(fields, object));
         schema::visit(&step.api.response, response, &mut |fields, object| {
+            drop_unacquired_batches(object);
             for field in fields {
                 let is_ignored = is_ignored(field, object);
                 let Some(value) = object.get_mut(field.name) else { continue };
@@ -258,4 +259,17 @@ fn sort_assignment(topics: &mut Value) {
         partitions.sort_by_key(Value::as_i64);
     }
     topics.sort_by_cached_key(Value::to_string);
+}
+
+/// A ShareFetch response may have batches between the acquired ones. Consumers skip them.
+fn drop_unacquired_batches(partition: &mut Value) {
+    let acquired = acquired_ranges(&partition["acquired_records"]);
+    let offset = |of: &Value, field: &str| of[field].as_i64().unwrap_or(0);
+    let overlaps = |batch: &Value, range: &Value| {
+        offset(batch, "base_offset") <= offset(range, "last_offset")
+            && offset(range, "first_offset") <= offset(batch, "last_offset")
+    };
+    if let Some(Value::Array(batches)) = partition.get_mut("records").filter(|_| !acquired.is_empty()) {
+        batches.retain(|batch| acquired.iter().any(|range| overlaps(batch, range)));
+    }
 }

@@ -573,7 +573,9 @@ impl Group {
     fn goes_back(&mut self, step: &mut Step<'_>) {
         if self.consumers.is_due_for_downgrade(step.settings) {
             model::reached!("a consumer group became a classic one while it read");
+            let protocols = self.consumers.classic_protocols();
             self.classic = Classic::recovered(self.consumers.give_back(step));
+            self.classic.restore_protocols(protocols);
             self.classic.begin_again(step);
         }
     }

@@ -10,8 +10,8 @@
 //! New is a point in the code that no run had passed, or not so often; and two rare ones in the same run.
 //!
 //! Every other run is a scenario of the catalogue, because they reach situations that the generator does not. Most show a bug with only
-//! some seeds, so the catalogue is repeated. Such a scenario
-//! is changed only by its seed: it may use settings under which the faults of a random one could legally lose records.
+//! some seeds, so the catalogue is repeated. Such a scenario is changed only by its seed: it may use settings under which the faults of a
+//! random one could legally lose records.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,8 +1,12 @@
 //! A classic group that becomes a consumer group while it reads, and one that was such a group.
 
+use std::collections::BTreeMap;
+
 use super::{Classic, Member, Phase};
 use crate::group::consumer::classic_members::Adopted;
-use crate::group::{AssignmentFormat, ClassicProtocols, ConsumerMember, Name, NamedPartitions, Record, Refusal, Step};
+use crate::group::{
+    AssignmentFormat, ClassicProtocols, ConsumerMember, Name, NamedPartitions, Protocol, Record, Refusal, Step,
+};
 
 impl Classic {
     /// Its members with what they have, if all are consumers and what they say can be read.
@@ -49,6 +53,13 @@ impl Classic {
     pub(in crate::group) fn go_on_from(&mut self, step: &mut Step<'_>, epoch: i32) {
         (self.generation, self.since) = (epoch, step.moment.clock);
         self.save(step);
+    }
+
+    /// After a downgrade. The group's record has only the selected protocol, and a new member may need another one.
+    pub(in crate::group) fn restore_protocols(&mut self, protocols: BTreeMap<Name, Vec<Protocol>>) {
+        for (id, protocols) in protocols {
+            self.members.entry(id).and_modify(|member| member.protocols = protocols);
+        }
     }
 
     /// The group was a consumer group until now: its members are to meet.

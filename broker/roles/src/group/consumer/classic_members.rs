@@ -62,6 +62,17 @@ impl Consumers {
         self.members.iter().filter(|(id, _)| *id != member).filter_map(bytes).sum()
     }
 
+    /// The protocols that each classic member supports.
+    pub(in crate::group) fn classic_protocols(&self) -> BTreeMap<Name, Vec<Protocol>> {
+        let of_member = |(id, member): (&Name, &Member)| {
+            let topics = || Some(member.said.topics.iter().cloned().collect());
+            let protocol =
+                |(name, metadata)| Protocol { name, metadata, topics: topics(), owned: NamedPartitions::new() };
+            Some((id.clone(), member.said.classic.clone()?.protocols.into_iter().map(protocol).collect()))
+        };
+        self.members.iter().filter_map(of_member).collect()
+    }
+
     /// Ends the group. What is left is a classic one with the same members, and without a leader until it rebalances.
     pub(in crate::group) fn give_back(&mut self, step: &mut Step<'_>) -> ClassicState {
         let protocols = |member: &Member| member.said.classic.clone().map_or(Vec::new(), |classic| classic.protocols);

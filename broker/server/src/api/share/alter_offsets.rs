@@ -27,8 +27,11 @@ const UNKNOWN: i16 = ErrorCode::UnknownTopicOrPartition.code();
 impl Handler for AlterShareGroupOffsetsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> AlterShareGroupOffsetsResponse {
         let (image, mut offsets, mut results) = (context.services.cluster.image(), BTreeMap::new(), Vec::new());
-        for topic in request.topics.into_iter().filter(|topic| !topic.partitions.is_empty()) {
+        for topic in request.topics {
             let id = find_topic(context, &image, &topic.topic_name);
+            if id.is_err() && topic.partitions.is_empty() {
+                continue;
+            }
             let partitions = topic.partitions.iter().map(|one| {
                 let result = AlteredPartition::default().with_partition_index(one.partition_index);
                 match id.map(|topic| PartitionId { topic, index: one.partition_index }) {

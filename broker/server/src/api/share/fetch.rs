@@ -51,7 +51,7 @@ async fn share_fetch<H: Host>(
     if is_renewal && [request.max_bytes, request.min_bytes, request.max_records, request.max_wait_ms] != [0; 4] {
         return Err(invalid("with IsRenewAck, MaxBytes, MinBytes, MaxRecords and MaxWaitMs must be 0"));
     }
-    if ![BATCH_OPTIMIZED, RECORD_LIMIT].contains(&ACQUIRE_MODE.get(&request.unknown_tagged_fields)) {
+    if !is_renewal && ![BATCH_OPTIMIZED, RECORD_LIMIT].contains(&ACQUIRE_MODE.get(&request.unknown_tagged_fields)) {
         return Err(invalid("unknown ShareAcquireMode"));
     }
     if acknowledges && request.share_session_epoch == OPENING_EPOCH {
