@@ -162,6 +162,10 @@ pub(super) fn change_offsets(draft: &mut Draft) {
 
 /// What brokers send to the share coordinator, for a group of its own.
 pub(super) fn use_share_coordinator(draft: &mut Draft) {
+    // Each request relies on those before it, which a user might be denied.
+    if draft.options.has_users {
+        return;
+    }
     // The first member makes a broker create the coordinator's topic.
     join(draft);
     let (state_epoch, leader_epoch) = (draft.pick(&[5, 5, 4]), draft.pick(&[3, 3, 2]));

@@ -22,6 +22,8 @@ struct Execution<'a, H: Host> {
     replies: Vec<Reply>,
     /// The steps whose response the coordinator holds back, each on a connection of its own.
     waiting: Vec<(usize, Connection<H>)>,
+    /// Those of earlier users. They stay open, because a share session ends with its connection.
+    idle_connections: Vec<Connection<H>>,
 }
 
 impl<H: Host> Session<H> {
@@ -42,6 +44,7 @@ impl<H: Host> Session<H> {
             requests: Vec::new(),
             replies: vec![Reply::new(Reply::NO_RESPONSE); program.steps.len()],
             waiting: Vec::new(),
+            idle_connections: Vec::new(),
         };
         if program.is_cluster_wide() {
             self.create_nameless_group().await?;
@@ -90,7 +93,8 @@ impl<H: Host> Execution<'_, H> {
 
         let user =
             steps.first().and_then(|step| step.user.as_ref()).map(|user| user.replacen('$', &self.symbols.prefix, 1));
-        let mut connection = match self.connection.take().filter(|connection| connection.user == user) {
+        self.idle_connections.extend(self.connection.take_if(|connection| connection.user != user));
+        let mut connection = match self.connection.take() {
             Some(connection) => connection,
             None => session.connect_as(user).await?,
         };

@@ -32,8 +32,7 @@ pub(super) fn workers(profile: Profile) -> BoxedStrategy<Option<Workers>> {
         weighted(0.6, select(&[17, 101][..])),
         weighted(0.3, (3..15_u64).prop_map(|seconds| Range::exactly(Duration::from_secs(seconds)))),
     );
-    let kinds = [NodeFault::Crash, NodeFault::PowerLoss, NodeFault::Pause]
-        .map(|kind| FaultKind::Node(kind(Selector::Worker(1))));
+    let kinds = [NodeFault::Crash, NodeFault::Pause].map(|kind| FaultKind::Node(kind(Selector::Worker(1))));
     let fault = weighted(0.7, repeated(select(kinds.to_vec()), (5_000, (200, 4_000))));
     let setting = |key, values: &'static [i64]| (Just(key), select(values));
     let settings = [

@@ -59,7 +59,7 @@ pub enum Selector {
 word!(
     Selector,
     "a selector such as \"leader of orders/0\", \"broker 2\", \"controller\" or \"random minority\"",
-    r"^((leader|followers?|followers? in sync|replicas) of [A-Za-z0-9._-]+/[0-9]+|(transaction )?coordinator of [A-Za-z0-9._-]+|(broker|producer|consumer|pipeline) [0-9]+|any [0-9]+ brokers|controller|random (broker|minority|majority|client)|all (brokers|nodes|clients))( and ((leader|followers?|followers? in sync|replicas) of [A-Za-z0-9._-]+/[0-9]+|(transaction )?coordinator of [A-Za-z0-9._-]+|(broker|producer|consumer|pipeline) [0-9]+|any [0-9]+ brokers|controller|random (broker|minority|majority|client)|all (brokers|nodes|clients)))*$"
+    r"^((leader|followers?|followers? in sync|replicas) of [A-Za-z0-9._-]+/[0-9]+|(transaction )?coordinator of [A-Za-z0-9._-]+|(broker|producer|consumer|pipeline|worker) [0-9]+|any [0-9]+ brokers|controller|random (broker|minority|majority|client)|all (brokers|nodes|clients))( and ((leader|followers?|followers? in sync|replicas) of [A-Za-z0-9._-]+/[0-9]+|(transaction )?coordinator of [A-Za-z0-9._-]+|(broker|producer|consumer|pipeline|worker) [0-9]+|any [0-9]+ brokers|controller|random (broker|minority|majority|client)|all (brokers|nodes|clients)))*$"
 );
 
 const FIXED: [(&str, Selector); 8] = [
