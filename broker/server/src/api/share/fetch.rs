@@ -234,7 +234,7 @@ impl<'a, H: Host> ShareFetch<'a, H> {
         let (mut partitions, mut hints) = (BTreeMap::new(), LeaderHints::default());
         for (number, result) in self.results {
             let SessionPartition { id, ref must_respond, .. } = *self.view.partitions[number];
-            let must_respond = must_respond.swap(result.is_err(), Ordering::Relaxed) || is_opening;
+            let must_respond = must_respond.swap(result.is_err() && !is_opening, Ordering::Relaxed) || is_opening;
             let mut data = match result {
                 Ok(delivery) if delivery.acquired.is_empty() && !must_respond => continue,
                 Ok(Delivery { acquired, records }) => empty(id)
