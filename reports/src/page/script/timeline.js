@@ -14,7 +14,8 @@ class Timeline {
     this.moment = moment;
     this.link = link;
     this.partition = 0;
-    [this.from, this.to] = run.focus;
+    this.from = run.focus[0];
+    this.to = run.focus[1];
     this.zoom = make("button", { type: "button", class: "zoom" });
     this.zoom.hidden = this.isWhole();
     this.zoom.addEventListener("click", () => this.showInterval(this.isWhole() ? run.focus : [0, run.end]));
