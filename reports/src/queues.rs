@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use evidence::{Entry, What};
-use model::{AcknowledgeType, DeliveryState, Event, LeaderEpoch, Offset, PartitionId, ShareEvent, ShareStep};
+use model::{AcknowledgeType, DeliveryState, Event, LeaderEpoch, Offset, PartitionId, ShareEvent, ShareStep, Time};
 use serde::Serialize;
 
 use crate::names::Names;
@@ -25,6 +25,14 @@ pub(crate) struct Queue {
 fn events(entries: &[Entry]) -> impl Iterator<Item = (&Entry, PartitionId, &ShareEvent)> {
     entries.iter().filter_map(|entry| match &entry.what {
         What::Witnessed(Event::Share { partition, share }) => Some((entry, *partition, &**share)),
+        _ => None,
+    })
+}
+
+/// When workers acquired records, and how many.
+pub(crate) fn deliveries(entries: &[Entry]) -> impl Iterator<Item = (Time, u64)> {
+    events(entries).filter_map(|(entry, _, event)| match &event.step {
+        ShareStep::Acquired { offsets, .. } => Some((entry.time, offsets.end.0.abs_diff(offsets.start.0))),
         _ => None,
     })
 }

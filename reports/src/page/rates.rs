@@ -1,7 +1,7 @@
 //! How fast clients were served: records acknowledged and read in each second, and how long acknowledgements took.
 
 use evidence::history::{Kind, Row};
-use evidence::{Outcome, Table};
+use evidence::{Entry, Outcome, Table};
 use serde::Serialize;
 
 /// Points of a curve; more would not be seen.
@@ -33,7 +33,7 @@ struct Bin {
 
 impl Rates {
     /// None for a run without length. `until` is when the faults are over, in microseconds.
-    pub(super) fn of(table: &Table, end_ms: u64, until: u64) -> Option<Rates> {
+    pub(super) fn of(table: &Table, entries: &[Entry], end_ms: u64, until: u64) -> Option<Rates> {
         let step = STEPS_MS.into_iter().find(|step| end_ms / step <= POINTS).unwrap_or(end_ms / POINTS + 1);
         let mut bins = vec![Bin::default(); usize::try_from(end_ms / step).ok()? + 1];
         for row in table.rows().iter().filter(|row| row.outcome == Outcome::Ok) {
@@ -46,6 +46,12 @@ impl Rates {
                 }
                 Kind::Poll => bin.read += table.lists(row).map(|(_, reads)| reads.len() as u64).sum::<u64>(),
                 _ => {}
+            }
+        }
+        // The history has no polls of share consumers.
+        for (time, records) in crate::queues::deliveries(entries) {
+            if let Some(bin) = bins.get_mut(usize::try_from(super::micros(time) / 1_000 / step).ok()?) {
+                bin.read += records;
             }
         }
         bins.iter_mut().for_each(|bin| bin.waits.sort_unstable());
@@ -67,4 +73,24 @@ impl Rates {
 /// When an operation was asked and told, in microseconds.
 fn times(row: &Row) -> Option<(u64, u64)> {
     Some((super::micros(row.asked.time?), super::micros(row.told?.time?)))
+}
+
+#[cfg(test)]
+mod tests {
+    use evidence::{NodeName, What};
+    use model::{Event, LeaderEpoch, Offset, PartitionId, ShareEvent, ShareStep, Time, TopicId};
+
+    use super::*;
+
+    #[test]
+    fn records_that_workers_acquire_count_as_read() {
+        let (now, offsets) = (Time(60_000_000), Offset(4)..Offset(7));
+        let step =
+            ShareStep::Acquired { member: "a".into(), offsets, delivery_count: 1, until: now, read_committed: false };
+        let share = ShareEvent { group: "workers".into(), leader_epoch: LeaderEpoch(0), state_epoch: 0, now, step };
+        let event = Event::Share { partition: PartitionId { topic: TopicId(1), index: 0 }, share: share.into() };
+        let entry = Entry { index: 0, time: now, node: NodeName("broker 1".into()), what: What::Witnessed(event) };
+        let rates = Rates::of(&Table::default(), &[entry], 100, u64::MAX).unwrap();
+        assert_eq!(rates.read, [Some(0.0), Some(60.0), Some(0.0)]);
+    }
 }

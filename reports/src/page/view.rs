@@ -119,7 +119,7 @@ impl View {
             faults: faults(&run.entries, end),
             lives: lives(&run.entries, &names, end),
             marks: marks(run, &names, &ids, findings),
-            rates: table.and_then(|table| Rates::of(&table, micros(end) / 1_000, healed)),
+            rates: table.and_then(|table| Rates::of(&table, &run.entries, micros(end) / 1_000, healed)),
             queues: queues(&run.entries, &names, &mut omitted),
             opens_at,
             nodes: names.nodes,
