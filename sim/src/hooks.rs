@@ -1,4 +1,4 @@
-//! What a scenario can watch besides the trace: each step of I/O, and the state that processes publish.
+//! What a scenario can watch besides the trace: each step of I/O, each truncated log, and the state that processes publish.
 //!
 //! A hook draws no randomness and takes no time, so a run that is only watched keeps its digest.
 
@@ -32,6 +32,7 @@ pub enum StepResult {
 
 pub(crate) type StepHook = Box<dyn FnMut(NodeIndex, Step<'_>) -> StepResult + Send>;
 pub(crate) type StateHook = Box<dyn FnMut(&NodeName, PartitionId, &dyn Fn() -> StateFields) + Send>;
+pub(crate) type TruncationHook = Box<dyn FnMut(NodeIndex, PartitionId) + Send>;
 
 /// Cheap to clone.
 #[derive(Clone, Default)]
@@ -41,6 +42,7 @@ pub(crate) struct Hooks(Arc<Shared>);
 struct Shared {
     step: Confined<Option<StepHook>>,
     state: Confined<Option<StateHook>>,
+    truncation: Confined<Option<TruncationHook>>,
 }
 
 impl Hooks {
@@ -50,6 +52,10 @@ impl Hooks {
 
     pub(crate) fn set_state(&self, hook: StateHook) {
         *self.0.state.lock() = Some(hook);
+    }
+
+    pub(crate) fn set_truncation(&self, hook: TruncationHook) {
+        *self.0.truncation.lock() = Some(hook);
     }
 
     #[inline]
@@ -69,9 +75,15 @@ impl Hooks {
         }
     }
 
+    pub(crate) fn truncation(&self, node: NodeIndex, partition: PartitionId) {
+        if let Some(hook) = &mut *self.0.truncation.lock() {
+            hook(node, partition);
+        }
+    }
+
     /// A hook may hold the world that holds it.
     pub(crate) fn clear(&self) {
-        let hooks = (self.0.step.lock().take(), self.0.state.lock().take());
+        let hooks = (self.0.step.lock().take(), self.0.state.lock().take(), self.0.truncation.lock().take());
         drop(hooks);
     }
 }

@@ -111,7 +111,15 @@ impl host::Host for SimHost {
     }
 
     fn witness(&self, event: Event) {
+        let truncated = match event {
+            Event::Truncated { partition, from, to } if to < from => Some(partition),
+            Event::Recovered { partition, cut_bytes: 1.., .. } => Some(partition),
+            _ => None,
+        };
         self.note(What::Witnessed(event));
+        if let Some(partition) = truncated.filter(|_| self.0.life.is_on()) {
+            self.0.core.hooks.truncation(self.0.node, partition);
+        }
     }
 
     fn buggify(&self, site: &'static str, chance: f64) -> bool {

@@ -16,6 +16,7 @@ use crate::streams::Stream;
 use crate::trace::Trace;
 
 /// The world of one disk.
+#[derive(Clone)]
 pub struct DiskSeam {
     pub node: NodeIndex,
     pub name: NodeName,

@@ -154,6 +154,11 @@ impl World {
         self.core.hooks.set_state(Box::new(hook));
     }
 
+    /// From now on `hook` is called when a process has reported a truncation, before it can append again.
+    pub fn watch_truncations(&self, hook: impl FnMut(NodeIndex, PartitionId) + Send + 'static) {
+        self.core.hooks.set_truncation(Box::new(hook));
+    }
+
     /// Forgets which points of the code were passed: what was preparation does not count.
     pub fn count_points_anew(&self) {
         coverage::begin();

@@ -68,6 +68,26 @@ fn rot_flips_one_bit_of_what_was_safe_and_can_be_undone() {
 }
 
 #[test]
+fn reading_a_detached_copy_does_not_affect_the_run() {
+    let digest = |reads_copy: bool| {
+        let outcome = in_a_world(move |world| async move {
+            let node = world.node("node");
+            make_file(&world, &node, "data/file").await;
+            node.disk().fail_next(Operation::Read, 1);
+            if reads_copy {
+                let bytes = numbered().len() as u64;
+                assert!(node.disk().detached_copy("data", bytes - 1).is_none());
+                let copy = node.disk().detached_copy("data", bytes).unwrap();
+                assert_eq!(content(&copy.open("data/file").unwrap()), numbered());
+            }
+            look(&world, &node, "data/file", |file| assert!(file.read_at(0, &mut [0]).is_err())).await;
+        });
+        outcome.digest
+    };
+    assert_eq!(digest(true), digest(false));
+}
+
+#[test]
 fn harm_keeps_to_its_scope() {
     let outcome = in_a_world(|world| async move {
         let node = world.node("node");

@@ -304,6 +304,11 @@ impl ClusterView {
         Some(PartitionId { topic, index: i32::try_from(name.index).ok()? })
     }
 
+    pub(crate) fn name(&self, partition: PartitionId) -> Option<PartitionName> {
+        let (topic, _) = self.topics.iter().find(|(_, id)| **id == partition.topic)?;
+        Some(PartitionName { topic: topic.clone(), index: u32::try_from(partition.index).ok()? })
+    }
+
     /// Every partition, by its name.
     pub(crate) fn partitions(&self) -> impl Iterator<Item = (PartitionName, &PartitionState)> {
         self.topics.iter().flat_map(|(topic, id)| {

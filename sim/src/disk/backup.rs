@@ -3,8 +3,10 @@
 //! The file system is frozen for the snapshot, so the copy has everything that was written, synced or not. Neither operation is
 //! recorded in the trace: the caller knows what it means.
 
-use super::{DiskState, Scope};
-use crate::digest::{Kind, fingerprint};
+use super::{DiskState, Scope, SimDisk};
+use crate::digest::{Digest, Kind, fingerprint};
+use crate::hooks::Hooks;
+use crate::seam::DiskSeam;
 
 /// The contents of one directory at one moment. The default is an empty directory.
 #[derive(Clone, Debug, Default)]
@@ -38,6 +40,19 @@ impl DiskState {
             copy.files.push((file, bytes));
         }
         copy
+    }
+
+    /// A separate disk with a copy of a directory, or none if its files have more than `bytes_max` bytes. Unlike with
+    /// [`DiskState::look`], reads use up no injected error and leave the digest unchanged.
+    pub fn detached_copy(&self, path: &str, bytes_max: u64) -> Option<SimDisk> {
+        if bytes_max < self.0.state.lock().names.files_within(path).map(|inode| inode.lock().length()).sum() {
+            return None;
+        }
+        let seam = self.0.seam.lock().clone();
+        let digest = Digest::new(seam.clock.clone(), false);
+        let detached = DiskState::new(DiskSeam { digest, hooks: Hooks::default(), ..seam });
+        detached.replace_directory(path, &self.copy_directory(path));
+        Some(detached.look())
     }
 
     /// Replaces a directory with a copy that was taken of it, durably. No process may be running.

@@ -3,13 +3,31 @@
 use evidence::{StoredBatch, StoredSegment, What};
 use host::Disk;
 use model::{Timestamp, TopicId};
+use scenarios::PartitionName;
+use sim::NodeIndex;
 use storage::checkpoint::read_file;
-use storage::stocktaking::{Stock, take_stock};
+use storage::stocktaking::{Flaw, Stock, take_stock};
 
 use crate::nodes::Nodes;
 
 /// The suffix of a log's directory once it is marked for deletion.
 pub(crate) const DELETE_SUFFIX: &str = "-delete";
+
+/// A larger log is checked only at the end of the run, because each check reads all of it.
+const TRUNCATED_LOG_BYTES_MAX: u64 = 4 << 20;
+
+/// Records the inconsistencies in a log that was just truncated. A stale snapshot, index entry or checkpoint is a
+/// danger only until it is replaced, which it usually is before the run ends.
+pub(crate) fn record_truncated(nodes: &Nodes, node: NodeIndex, partition: &PartitionName) {
+    let Some(member) = nodes.servers().find(|&member| nodes.node(member).index() == node) else { return };
+    let directory = nodes.log_directory(member, partition);
+    if let Some(disk) = nodes.node(member).disk().detached_copy(&directory, TRUNCATED_LOG_BYTES_MAX)
+        && let Ok(Some(contents)) = take_stock(&disk, &directory)
+    {
+        record_stale_markers(nodes, member, &directory, &disk.list(&directory).unwrap_or_default());
+        record_flaws(nodes, member, contents.flaws);
+    }
+}
 
 /// Records every log. `known` gives the current id of a topic; the contents of an earlier topic with the same name are
 /// skipped.
@@ -83,12 +101,15 @@ fn record_stale_markers(nodes: &Nodes, member: usize, directory: &str, files: &[
     }
 }
 
+fn record_flaws(nodes: &Nodes, member: usize, flaws: Vec<Flaw>) {
+    for Flaw { file, position, reason, producer } in flaws {
+        nodes.node(member).note(What::LogFlawed { file, position, reason, producer });
+    }
+}
+
 fn record_contents(nodes: &Nodes, member: usize, directory: String, contents: Stock) {
     let node = nodes.node(member);
-    for flaw in contents.flaws {
-        let (file, position, reason, producer) = (flaw.file, flaw.position, flaw.reason, flaw.producer);
-        node.note(What::LogFlawed { file, position, reason, producer });
-    }
+    record_flaws(nodes, member, contents.flaws);
     let batches = contents.batches.iter().map(|header| StoredBatch {
         base: header.base_offset,
         end: header.end_offset(),

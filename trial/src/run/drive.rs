@@ -49,6 +49,7 @@ impl Workload {
         let (start, end) = (world.now(), world.now() + scenario.length());
         world.count_points_anew();
         world.note(What::Note { text: WORKLOAD_BEGINS.into() });
+        monitor.watch_truncations(&nodes);
 
         let log = AdminLog::new(world, recorder);
         log.completed(log.requested(Order::Configure { settings: cluster::configuration(&scenario.cluster) }));

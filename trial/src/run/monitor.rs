@@ -11,6 +11,7 @@ use scenarios::{ChangeKind, Fault, FaultKind, Scenario};
 use sim::Confined;
 
 use super::{Clients, Options, claims};
+use crate::nodes::{Nodes, stored_logs};
 use crate::results::WORKLOAD_BEGINS;
 use crate::results::reach::Reached;
 use crate::view::ClusterView;
@@ -102,6 +103,18 @@ impl Monitor {
             }
             Some(_) | None => ControlFlow::Continue(()),
         }
+    }
+
+    /// From now on, the files of a partition are checked after each truncation.
+    pub(super) fn watch_truncations(&self, nodes: &Nodes) {
+        let (monitor, servers) = (self.clone(), nodes.clone());
+        nodes.world.watch_truncations(move |node, partition| {
+            // The lock is released first: what is recorded comes back to the monitor.
+            let name = monitor.0.lock().view.name(partition);
+            if let Some(name) = name {
+                stored_logs::record_truncated(&servers, node, &name);
+            }
+        });
     }
 
     /// A copy of the cluster view, since acting on it produces trace events that update the original.

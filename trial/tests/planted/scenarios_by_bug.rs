@@ -4,8 +4,8 @@ use model::Bug;
 use scenarios::Scenario;
 
 use super::{
-    AGREE, COMPLETE, CONVERGES, DUPLICATE, EPOCHS, HONEST, IN_SYNC, MAJORITY, METADATA, OFFSET_ORDER, ORDER, READ,
-    RECOVERY, SPARES, SURVIVE, find,
+    AGREE, COMPLETE, CONVERGES, DISKS, DUPLICATE, EPOCHS, HONEST, IN_SYNC, MAJORITY, METADATA, OFFSET_ORDER, ORDER,
+    READ, RECOVERY, SPARES, SURVIVE, find,
 };
 
 pub(super) struct Told {
@@ -137,6 +137,7 @@ tales! {
     forget_producers_on_restart: told(Bug::ForgetProducersOnRestart, "numbers-outlive-the-power", 3, &[REBUILD]),
     followers_ignore_producers: told(Bug::FollowersIgnoreProducers, "retry-is-written-once", 3, &[REBUILD]),
     producers_survive_truncation: told(Bug::ProducersSurviveTruncation, "cut-batch-comes-again", 3, &[REBUILD]),
+    snapshots_survive_truncation: told(Bug::ProducersSurviveTruncation, "truncation-spans-segments", 1, &[DISKS]),
     repeated_batch_acked_at_once: told(Bug::RepeatedBatchAckedAtOnce, "cut-batch-comes-again", 3, &[HONEST]),
     gap_told_by_zombie: told(Bug::GapToldByZombie, "deposed-leader-keeps-quiet", 40, &[REBUILD]),
     marker_restarts_sequence: told(Bug::MarkerRestartsSequence, "reset-follower-gets-only-the-marker", 3, &[REBUILD]),

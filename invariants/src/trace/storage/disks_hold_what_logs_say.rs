@@ -4,7 +4,7 @@
 //! Broken if (a) a log's files begin before the start that its broker told of, or end elsewhere than its log; (b) they hold another batch
 //! than was witnessed there; (c) a checksum, an index, a checkpoint or a snapshot of producers contradicts the batches; (d) the files of two
 //! replicas differ from where both begin up to the high watermark of both. Of what compaction made the epoch counts between replicas, and
-//! after a loss of power, which may undo the exchange of files; else the borders too.
+//! after a loss of power, which may undo the exchange of files; else the borders too. (c) is also checked after a truncation.
 //!
 //! Not asked of a log that the world hurt, that its node has not opened since it lost its power, or gave up; and of what a snapshot tells
 //! of a producer, not after the log had forgotten it, nor once the world hurt the log, be it whole again: what batches tell of
