@@ -172,9 +172,9 @@ fn no_such_scenario(text: &str) -> miette::Report {
 pub(crate) fn parse_bug(text: &str) -> Result<Bug, String> {
     Bug::named(text).ok_or_else(|| {
         let likeness = |bug: &&Bug| strsim::normalized_damerau_levenshtein(text, bug.name());
-        let nearest = Bug::ALL.iter().max_by(|one, other| likeness(one).total_cmp(&likeness(other)));
+        let nearest = Bug::catalogue().iter().max_by(|one, other| likeness(one).total_cmp(&likeness(other)));
         let meant = nearest.map_or(String::new(), |bug| format!("; did you mean {}?", bug.name()));
-        let names: Vec<&str> = Bug::ALL.iter().map(|bug| bug.name()).collect();
+        let names: Vec<&str> = Bug::catalogue().iter().map(|bug| bug.name()).collect();
         format!("unknown bug{meant} The bugs are: {}", names.join(", "))
     })
 }

@@ -440,8 +440,9 @@ fn every_hunting_ground_is_sound_without_its_bug() {
 #[test]
 fn every_bug_has_a_hunting_ground_or_a_tale() {
     let planted: BTreeSet<Bug> =
-        HUNTED.iter().map(|hunt| hunt.bug).chain(scenarios_by_bug::TOLD.iter().map(|told| told.bug)).collect();
-    let forgotten: Vec<&str> = Bug::ALL.iter().filter(|bug| !planted.contains(bug)).map(|bug| bug.name()).collect();
+        HUNTED.iter().map(|hunt| hunt.bug).chain(scenarios_by_bug::all().iter().map(|told| told.bug)).collect();
+    let forgotten: Vec<&str> =
+        Bug::catalogue().iter().filter(|bug| !planted.contains(bug)).map(|bug| bug.name()).collect();
     assert!(forgotten.is_empty(), "nobody plants {forgotten:?}");
 }
 
@@ -461,7 +462,7 @@ fn docs_bugs_is_in_step_with_the_catalogue() {
 
 fn catalogue() -> String {
     let mut page = String::from(include_str!("planted/head.md"));
-    for bug in Bug::ALL {
+    for bug in Bug::catalogue() {
         let (name, story, had, breaks) = (bug.name(), bug.story(), bug.had_by(), bug.breaks());
         page += &format!("| `{name}` | {story} | {had} | {breaks} |\n");
     }
@@ -477,7 +478,7 @@ fn may_plant(code: &str) -> bool {
         let has = |word: &str| words.iter().any(|other| other == word);
         (statement.contains(".with") || statement.contains("::with")) && has("with") && (has("bug") || has("planted"))
     });
-    let looks_up = ["Bug::ALL", "Bug::named", "<Bug>"].iter().any(|lookup| code.contains(lookup));
+    let looks_up = ["Bug::ALL", "Bug::catalogue", "Bug::named", "<Bug>"].iter().any(|lookup| code.contains(lookup));
     calls_with || looks_up || Bug::ALL.iter().any(|bug| code.contains(&format!("{:?}", bug.name())))
 }
 

@@ -7,6 +7,8 @@
 //! wrong, builds the trial, and says `--plant forgets-the-tail`. No catalogue needs to know.
 
 use std::cell::Cell;
+use std::collections::BTreeSet;
+use std::sync::LazyLock;
 
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -16,9 +18,22 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 #[linkme::distributed_slice]
 pub static OWN_BUGS: [&'static str];
 
-/// True if the bug of this name is planted. It is one of your own: writing this line is all that it needs.
+/// The catalogue entries that [`planted!`](crate::planted) declares: name, missing check, origin and effect.
+#[doc(hidden)]
+#[linkme::distributed_slice]
+pub static DECLARED_BUGS: [[&'static str; 4]];
+
+/// True if the bug of this name is planted. The call declares the bug. With `missing`, `had` and `breaks` it also joins
+/// the [catalogue](Bug::catalogue); give them at one call only.
 #[macro_export]
 macro_rules! planted {
+    ($planted:expr, $name:literal, missing: $missing:literal, had: $had:literal, breaks: $breaks:literal $(,)?) => {{
+        #[$crate::coverage::linkme::distributed_slice($crate::DECLARED_BUGS)]
+        #[linkme(crate = $crate::coverage::linkme)]
+        #[allow(unsafe_code, reason = "the linker collects this section into a slice")]
+        static ENTRY: [&'static str; 4] = [$name, $missing, $had, $breaks];
+        $crate::planted!($planted, $name)
+    }};
     ($planted:expr, $name:literal) => {{
         #[$crate::coverage::linkme::distributed_slice($crate::OWN_BUGS)]
         #[linkme(crate = $crate::coverage::linkme)]
@@ -28,9 +43,16 @@ macro_rules! planted {
     }};
 }
 
-/// A bug that is in no catalogue: its name.
+/// A bug that [`planted!`](crate::planted) declares: its name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct OwnBug(&'static str);
+
+impl OwnBug {
+    fn entry(self) -> [&'static str; 4] {
+        let declared = DECLARED_BUGS.iter().find(|[name, ..]| *name == self.0);
+        declared.copied().unwrap_or([self.0, "A bug of your own.", "you", "unknown"])
+    }
+}
 
 macro_rules! bugs {
     ($(#[doc = $missing:literal] $name:ident = $word:literal, had: $had:literal, breaks: $breaks:literal;)+) => {
@@ -46,6 +68,7 @@ macro_rules! bugs {
         enum Place { $($name,)+ }
 
         impl Bug {
+            /// The bugs that have a variant. [`Bug::catalogue`] has all.
             pub const ALL: &'static [Bug] = &[$(Bug::$name,)+];
 
             /// The word for it on command lines and in catalogues.
@@ -68,22 +91,23 @@ macro_rules! bugs {
 
             /// What is missing, a sentence.
             pub fn story(self) -> &'static str {
-                match self { $(Bug::$name => $missing.trim_ascii(),)+ Bug::Own(_) => "A bug of your own.", }
+                match self { $(Bug::$name => $missing.trim_ascii(),)+ Bug::Own(own) => own.entry()[1], }
             }
 
             /// Who had it.
             pub fn had_by(self) -> &'static str {
-                match self { $(Bug::$name => $had,)+ Bug::Own(_) => "you", }
+                match self { $(Bug::$name => $had,)+ Bug::Own(own) => own.entry()[2], }
             }
 
             /// What comes of it.
             pub fn breaks(self) -> &'static str {
-                match self { $(Bug::$name => $breaks,)+ Bug::Own(_) => "unknown", }
+                match self { $(Bug::$name => $breaks,)+ Bug::Own(own) => own.entry()[3], }
             }
         }
     };
 }
 
+// A new variant would break exhaustive matches in released programs. Declare a new bug with `planted!`.
 bugs! {
     /// A leader acknowledges an acks=all request as soon as the batch is in its own log.
     AckBeforeReplication = "ack-before-replication", had: "Kafka 0.8, in effect, when the in-sync set had shrunk to the leader (Jepsen, 2013)", breaks: "an acknowledged record is lost if its leader fails";
@@ -540,6 +564,15 @@ pub fn planted_checks() -> u64 {
 }
 
 impl Bug {
+    /// Every documented bug in this program: [`Bug::ALL`], then those that [`planted!`](crate::planted) declares, by name.
+    pub fn catalogue() -> &'static [Bug] {
+        static CATALOGUE: LazyLock<Vec<Bug>> = LazyLock::new(|| {
+            let declared: BTreeSet<Bug> = DECLARED_BUGS.iter().map(|[name, ..]| Bug::Own(OwnBug(name))).collect();
+            Bug::ALL.iter().copied().chain(declared).collect()
+        });
+        &CATALOGUE
+    }
+
     /// The bug of this name, in the catalogue or out of it.
     pub fn named(name: &str) -> Option<Bug> {
         let own = || OWN_BUGS.iter().find(|own| **own == name).map(|own| Bug::Own(OwnBug(own)));
@@ -577,6 +610,16 @@ mod tests {
             assert!(!bug.story().starts_with(' ') && bug.story().ends_with('.'));
             assert_eq!(Bug::named(bug.name()), Some(bug));
         }
+    }
+
+    #[test]
+    fn only_a_documented_bug_joins_the_catalogue() {
+        let bug = Bug::named("skips-a-sync").expect("declared below");
+        assert!(
+            crate::planted!(Planted::NONE.with(bug), "skips-a-sync", missing: "No sync.", had: "many", breaks: "data")
+        );
+        assert_eq!(Bug::catalogue()[Bug::ALL.len()..], [bug]);
+        assert_eq!((bug.story(), bug.had_by(), bug.breaks()), ("No sync.", "many", "data"));
     }
 
     #[test]

@@ -27,9 +27,9 @@ pub use batch::{
     BATCH_CHECKSUM_FROM, BATCH_HEADER_LENGTH, BatchError, BatchHeader, batch_checksum, batches, mark_control,
     mark_transactional, patch_append_time, patch_batch, patch_max_timestamp, stamp_batch,
 };
-#[doc(hidden)]
-pub use bug::OWN_BUGS;
 pub use bug::{Bug, OwnBug, Planted, planted_checks};
+#[doc(hidden)]
+pub use bug::{DECLARED_BUGS, OWN_BUGS};
 pub use credentials::{ClientAuth, ScramCredential, ScramMechanism, Secret, Store, TlsSettings};
 pub use endpoint::Endpoint;
 pub use epochs::{EpochStart, Epochs};

@@ -19,6 +19,11 @@ const fn told(bug: Bug, tale: &'static str, seeds: u64, promises: &'static [&'st
     Told { bug, tale, seeds, promises }
 }
 
+/// A bug that `model::planted!` declares.
+fn named(name: &str) -> Bug {
+    Bug::named(name).unwrap_or_else(|| panic!("no bug is named {name}"))
+}
+
 impl Told {
     fn scenario(&self) -> Scenario {
         let tale = scenarios::catalogue().iter().find(|tale| tale.name() == self.tale);
@@ -40,7 +45,9 @@ macro_rules! tales {
             }
         )*
 
-        pub(super) const TOLD: &[Told] = &[$($told,)*];
+        pub(super) fn all() -> Vec<Told> {
+            vec![$($told,)*]
+        }
     };
 }
 

@@ -80,7 +80,7 @@ struct PinnedSeeds {
 }
 
 pub(crate) fn hunt(arguments: &Arguments) -> miette::Result<Exit> {
-    let bugs = if arguments.bugs.is_empty() { Bug::ALL } else { &arguments.bugs };
+    let bugs = if arguments.bugs.is_empty() { Bug::catalogue() } else { &arguments.bugs };
     let known = arguments.known.as_deref().map(read_pinned).transpose()?;
     let corpus = arguments.corpus.as_deref().map(fuzz::corpus).transpose()?.unwrap_or_default();
     let mut hunted = Vec::new();
