@@ -106,15 +106,11 @@ async fn connection_limits_take_effect_at_once() {
     }
     assert!(Duration::from_secs(1) <= start.elapsed());
 
+    let mut second = connect(&home, &address).await;
+    assert!(is_served(&mut second).await);
     assert_eq!(set(&mut channel, BROKER, "max.connections", "1").await, NO_ERROR);
-    // On a busy machine the old connection can serve one more request.
-    for attempt in 1.. {
-        assert!(is_served(&mut connect(&home, &address).await).await);
-        if !is_served(&mut channel).await {
-            break;
-        }
-        assert!(attempt < 5, "a new connection evicts the old one");
-    }
+    assert!(is_served(&mut connect(&home, &address).await).await);
+    assert!(!is_served(&mut channel).await && !is_served(&mut second).await, "a new connection evicts the old ones");
 }
 
 #[tokio::test]

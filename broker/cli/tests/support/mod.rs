@@ -58,7 +58,12 @@ pub(crate) struct Running {
 
 impl Running {
     pub(crate) fn start(arguments: &[&str]) -> Running {
-        let mut child = broker(arguments).stdout(Stdio::piped()).stderr(Stdio::inherit()).spawn().unwrap();
+        let mut command = broker(arguments);
+        let mut child = command.env("RUST_LOG", "info").stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        let (process, log) = (child.id(), BufReader::new(child.stderr.take().unwrap()));
+        eprintln!("[{process}] broker {}", arguments.join(" "));
+        // The test harness captures what a test's threads print, and shows it if the test fails.
+        std::thread::spawn(move || log.lines().map_while(Result::ok).for_each(|line| eprintln!("[{process}] {line}")));
         let output = BufReader::new(child.stdout.take().unwrap());
         let (sender, lines) = mpsc::channel();
         std::thread::spawn(move || {

@@ -49,6 +49,7 @@ pub(super) struct Activity {
     /// A request is waiting for its response or for memory.
     is_waiting: AtomicBool,
     has_sent_request: AtomicBool,
+    is_evicted: AtomicBool,
     /// It has sent a request that only nodes of the cluster send.
     is_node: AtomicBool,
     /// Its share of the memory budget.
@@ -56,6 +57,11 @@ pub(super) struct Activity {
 }
 
 impl Activity {
+    /// A connection that always has a request ready does not wait, and so would not notice [`Slot::evicted`].
+    pub(super) fn is_evicted(&self) -> bool {
+        self.is_evicted.load(Ordering::Relaxed)
+    }
+
     pub(super) fn touch(&self, now: Time) -> Time {
         self.last.store(now.0, Ordering::Relaxed);
         now
@@ -128,12 +134,13 @@ impl Connections {
     /// reached.
     pub(super) fn admit(self: &Arc<Connections>, now: Time) -> (Option<Slot>, bool) {
         let mut open = self.open.lock();
-        let is_full = self.max.load(Ordering::Relaxed) <= open.slots.len();
-        if is_full {
-            match open.eviction_candidate() {
-                Some(number) => drop(open.slots.remove(&number)),
-                None => return (None, true),
-            }
+        let max = self.max.load(Ordering::Relaxed);
+        let is_full = max <= open.slots.len();
+        // More than one has to go if the limit was lowered.
+        while max <= open.slots.len() {
+            let evicted = open.eviction_candidate().and_then(|number| open.slots.remove(&number));
+            let Some((activity, _wakes_its_task)) = evicted else { return (None, true) };
+            activity.is_evicted.store(true, Ordering::Relaxed);
         }
         let activity = Arc::new(Activity { last: AtomicU64::new(now.0), ..Activity::default() });
         let (evict, eviction) = oneshot::channel();
