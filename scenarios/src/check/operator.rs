@@ -97,9 +97,14 @@ fn enough_brokers(scenario: &Scenario, path: Vec<Step>, brokers: u32, when: &str
 fn restore(scenario: &Scenario, path: Vec<Step>) -> Checked {
     if !scenario.pipelines.is_empty()
         || !scenario.workers.is_empty()
+        || scenario.jobs.iter().any(|job| job.transactions.is_some() || job.reads.is_some())
         || scenario.consumers.iter().any(|consumer| consumer.group.is_some())
     {
-        return wrong(path, "groups and pipelines cannot be checked across a restore", "use consumers without a group");
+        return wrong(
+            path,
+            "groups and transactions cannot be checked across a restore",
+            "use plain producers, and consumers without a group",
+        );
     }
     let is_undone = |change: &Change| {
         let removes_records = change.loses_topic() || change.deletes_records() || change.compacts_topic();
