@@ -6,6 +6,7 @@
 //!    a partition that nobody leads remembers who led it last (KIP-966)
 //! 3  a log directory may have a journal, which earlier releases would not replay
 //! 4  ACLs, SCRAM credentials, quotas and dynamic TLS settings; forwarded requests carry their principal
+//! 5  a replica that leaves the in-sync set may still be elected until the leader releases it
 //! ```
 //! A cluster is at one level: the finalized one, a record of its own. Nothing newer is written, or asked of a node, before an operator has
 //! raised it; and it is raised only when every node knows the next one. So nodes may be replaced one at a time by those of the next
@@ -30,8 +31,10 @@ impl MetadataVersion {
     pub const VOTERS: MetadataVersion = MetadataVersion(2);
     /// The first with ACLs, users and quotas.
     pub const SECURITY: MetadataVersion = MetadataVersion(4);
+    /// The first with eligible leader replicas.
+    pub const ELIGIBLE_REPLICAS: MetadataVersion = MetadataVersion(5);
     /// What this program knows.
-    pub const NEWEST: MetadataVersion = MetadataVersion(4);
+    pub const NEWEST: MetadataVersion = MetadataVersion(5);
 
     /// Records may say who votes, and requests of the quorum which disk speaks (KIP-853).
     pub fn has_voters(self) -> bool {

@@ -4,6 +4,8 @@
 //! waited for. Kafka refuses that. The leader epoch rises with it, so that no fetch which was sent before brings the replica back: it may
 //! give up its log.
 //!
+//! A leader that proposes the unchanged set releases the [eligible replicas](super::eligible).
+//!
 //! An empty set with a leader epoch that the partition has not reached comes from a replica whose log has that epoch: the metadata is older
 //! than the replica's disk. The partition continues in a higher epoch.
 
@@ -12,8 +14,8 @@ use model::{BrokerId, Bug, LeaderEpoch, Planted};
 use super::draft::{Draft, changed};
 use super::reassign::{completed, difference};
 use super::{
-    AlterPartition, Controller, Decision, Image, InSyncChange, Partition, PartitionChange, PartitionState, Record,
-    Refusal, Reply,
+    AlterPartition, Controller, Decision, Image, InSyncChange, Partition, PartitionChange, PartitionState, Refusal,
+    Reply,
 };
 use crate::limits::{LEADER_EPOCH_RAISE_MARGIN, LEADER_EPOCH_RAISED_MAX};
 
@@ -41,7 +43,16 @@ fn alter(draft: &mut Draft, broker: BrokerId, change: &InSyncChange) -> Result<P
         in_sync: change_made.in_sync.clone(),
         partition_epoch: change_made.partition_epoch,
     };
-    draft.push(Record::PartitionChange(change_made));
+    let is_unchanged = draft.image.partition(change.partition).is_some_and(|before| {
+        before.in_sync.len() == change.in_sync.len()
+            && change.in_sync.iter().all(|(one, _)| before.in_sync.contains(one))
+    });
+    let released = match leaves {
+        true => vec![broker],
+        false if is_unchanged => draft.image.eligible_replicas(change.partition).to_vec(),
+        false => Vec::new(),
+    };
+    draft.push_change(change_made, &released);
     Ok(state)
 }
 

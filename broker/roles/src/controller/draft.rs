@@ -30,7 +30,15 @@ impl Draft {
         }
     }
 
-    pub(super) fn push(&mut self, mut record: Record) {
+    pub(super) fn push(&mut self, record: Record) {
+        match record {
+            Record::PartitionChange(change) => self.push_change(change, &[]),
+            record => self.append(record),
+        }
+    }
+
+    /// Like [`Draft::push`], but a partition that changes is left without eligible replicas.
+    pub(super) fn append(&mut self, mut record: Record) {
         if let Record::PartitionChange(change) = &mut record {
             change.last_leader = self.last_leader(change);
             self.place_newcomers(change);
@@ -102,14 +110,17 @@ impl Draft {
     /// A new process of `broker` may lack what the one before had not synced and had answered for all the same: where others of an
     /// in-sync set are waited for, it is not.
     pub(super) fn distrust(&mut self, broker: BrokerId) {
-        self.change_partitions_of(&[broker], |_, id, partition| {
-            let others: Vec<BrokerId> = partition.in_sync.iter().copied().filter(|&member| member != broker).collect();
-            if others.is_empty() || others.len() == partition.in_sync.len() {
-                return None;
+        let changes = self.changes_of(&[broker], |draft, id, partition| {
+            let eligible = draft.image.eligible_replicas(id);
+            let mut others: Vec<BrokerId> = partition.in_sync.iter().copied().filter(|&one| one != broker).collect();
+            if others.is_empty() {
+                others = eligible.to_vec();
             }
+            let is_trusted = partition.in_sync.contains(&broker) || eligible.contains(&broker);
             let leader = partition.leader.filter(|leader| *leader != broker);
-            Some(changed(id, partition, leader, others, false))
+            (is_trusted && !others.is_empty()).then(|| changed(id, partition, leader, others, false))
         });
+        changes.into_iter().for_each(|change| self.push_change(change, &[broker]));
     }
 
     pub(super) fn change_partitions_of(
@@ -117,6 +128,14 @@ impl Draft {
         brokers: &[BrokerId],
         change: impl Fn(&Draft, PartitionId, &Partition) -> Option<PartitionChange>,
     ) {
+        self.changes_of(brokers, change).into_iter().for_each(|change| self.push_change(change, &[]));
+    }
+
+    fn changes_of(
+        &self,
+        brokers: &[BrokerId],
+        change: impl Fn(&Draft, PartitionId, &Partition) -> Option<PartitionChange>,
+    ) -> Vec<PartitionChange> {
         let mut changes = Vec::new();
         for topic in self.image.topics.values() {
             for (index, partition) in (0..).zip(&topic.partitions) {
@@ -126,7 +145,7 @@ impl Draft {
                 }
             }
         }
-        changes.into_iter().for_each(|change| self.push(Record::PartitionChange(change)));
+        changes
     }
 
     /// Does its topic rather lose records than be without a leader (`unclean.leader.election.enable`)?
@@ -169,6 +188,7 @@ impl Draft {
             }
         }
         if leader.is_none()
+            && self.image.eligible_replicas(id).is_empty()
             && self.elects_unclean(id)
             && let Some(any) = self.any_live(partition)
         {

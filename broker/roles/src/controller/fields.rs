@@ -12,6 +12,7 @@ impl Image {
             topics,
             topic_ids: _,
             broker_configs,
+            eligible,
             voters,
             next_producer_id,
             security,
@@ -29,6 +30,9 @@ impl Image {
         for ((broker, name), value) in broker_configs.iter() {
             let owner = broker.map_or("all brokers".into(), |id| format!("broker {id}"));
             add(format!("{name} of {owner}"), if Secret::is_key(name) { Secret::HIDDEN.into() } else { value.clone() });
+        }
+        for (id, replicas) in eligible.iter() {
+            add(format!("eligible replicas of {id}"), format!("{replicas:?}"));
         }
         for topic in topics.values() {
             add(format!("id of {}", topic.name), topic.id.0.to_string());

@@ -11,12 +11,12 @@ use model::{
     PartitionEpoch, PartitionId, ProducerId, TopicId,
 };
 
-use super::Security;
 use super::fold::Fold;
 use super::record::{
     BrokerChange, BrokerConfig, FeatureLevel, NamedEndpoint, PartitionChange, PartitionRecord, Record, RegisterBroker,
     RemoveTopic, TopicConfig, TopicRecord, UnregisterBroker,
 };
+use super::{Security, eligible};
 use crate::quorum::VoterSet;
 
 /// The cluster as the metadata log describes it. Cheap to clone: topics are shared.
@@ -29,6 +29,8 @@ pub struct Image {
     pub topic_ids: BTreeMap<String, TopicId>,
     /// What was set for a broker, or for all of them (none), while they run.
     pub(super) broker_configs: Arc<BTreeMap<(Option<BrokerId>, String), String>>,
+    /// Only partitions that have some. A change of a partition removes its entry.
+    pub(super) eligible: Arc<BTreeMap<PartitionId, Vec<BrokerId>>>,
     /// Who votes in the metadata quorum, if that was ever changed; else those that are configured to.
     pub voters: Option<Arc<VoterSet>>,
     /// The first producer id that no broker has.
@@ -122,6 +124,7 @@ impl Image {
             Record::Partition(partition) => self.add_partition(partition),
             Record::PartitionChange(change) => self.change_partition(change),
             Record::TopicConfig(config) => self.set_config(config),
+            Record::BrokerConfig(config) if config.broker == eligible::OWNER => self.set_eligible(config),
             Record::BrokerConfig(config) => self.set_broker_config(config),
             Record::RemoveTopic(remove) => self.remove_topic(*remove),
             Record::UnregisterBroker(broker) => self.unregister_broker(*broker),
@@ -261,6 +264,7 @@ impl Image {
     }
 
     fn change_partition(&mut self, change: &PartitionChange) {
+        self.clear_eligible(PartitionId { topic: change.topic, index: change.index });
         let Some(topic) = self.topics.get_mut(&change.topic) else { return };
         let index = usize::try_from(change.index).unwrap_or(usize::MAX);
         if topic.partitions.len() <= index {
@@ -291,6 +295,21 @@ impl Image {
         self.replaces(before, after);
     }
 
+    fn set_eligible(&mut self, record: &BrokerConfig) {
+        let Some((id, replicas)) = eligible::parse(record).filter(|_| self.has_eligible_replicas()) else { return };
+        self.clear_eligible(id);
+        self.enters(&("eligible", id, &replicas));
+        Arc::make_mut(&mut self.eligible).insert(id, replicas);
+    }
+
+    fn clear_eligible(&mut self, id: PartitionId) {
+        if self.eligible.contains_key(&id)
+            && let Some(replicas) = Arc::make_mut(&mut self.eligible).remove(&id)
+        {
+            self.leaves(&("eligible", id, &replicas));
+        }
+    }
+
     fn take_voters(&mut self, voters: &VoterSet) {
         if let Some(before) = self.voters.replace(Arc::new(voters.clone())) {
             self.leaves(&("voters", before));
@@ -304,6 +323,9 @@ impl Image {
             self.leaves(&("level", before));
         }
         self.enters(&("level", level));
+        if !self.has_eligible_replicas() {
+            self.eligible.clone().keys().for_each(|&id| self.clear_eligible(id));
+        }
         if level.has_last_leaders() {
             return;
         }
@@ -357,6 +379,7 @@ impl Image {
         self.leaves(&(topic.id, &topic.name));
         for (index, partition) in (0_i32..).zip(&topic.partitions) {
             self.leaves(&(topic.id, index, partition));
+            self.clear_eligible(PartitionId { topic: topic.id, index });
         }
         for (name, value) in &topic.configs {
             self.leaves(&(topic.id, name, value));

@@ -25,6 +25,7 @@ mod create_topics;
 mod delete_topics;
 mod draft;
 mod elect_leaders;
+mod eligible;
 mod features;
 mod fields;
 mod fold;

@@ -308,6 +308,9 @@ impl Record {
                 MetadataVersion(2)
             }
             Record::Security(_) => MetadataVersion::SECURITY,
+            Record::BrokerConfig(config) if config.broker == super::eligible::OWNER => {
+                MetadataVersion::ELIGIBLE_REPLICAS
+            }
             Record::NoOp
             | Record::RegisterBroker(_)
             | Record::BrokerChange(_)

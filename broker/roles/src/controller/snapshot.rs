@@ -19,6 +19,7 @@ impl Image {
             topics,
             topic_ids: _,
             broker_configs,
+            eligible,
             voters,
             next_producer_id,
             security,
@@ -33,6 +34,7 @@ impl Image {
         for topic in topics.values() {
             tell_topic(topic, &mut records);
         }
+        records.extend(eligible.iter().map(|(id, replicas)| super::eligible::record(*id, replicas)));
         for ((broker, name), value) in broker_configs.iter() {
             let (name, value) = (name.clone(), Some(value.clone()));
             records.push(Record::BrokerConfig(BrokerConfig { broker: *broker, name, value }));

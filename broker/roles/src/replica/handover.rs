@@ -73,6 +73,8 @@ impl Replica {
         let Some(successor) = leader.successor else { return };
         leader.change = Change::Proposed;
         let in_sync = vec![(successor.id, None)];
+        let (partition, members) = (self.partition, in_sync.clone());
+        out.push(Output::Witness(Event::InSyncProposed { partition, epoch: leader_epoch, partition_epoch, members }));
         out.push(Output::AlterInSync(InSyncProposal { leader_epoch, partition_epoch, in_sync }));
     }
 

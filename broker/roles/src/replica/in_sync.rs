@@ -46,7 +46,7 @@ impl Replica {
                     if let Some(successor) = leader.successor {
                         id == successor.id
                     } else if leader.in_sync.contains(id) {
-                        now.since(progress.caught_up_at) <= lag_max
+                        progress.lag.at(now) <= lag_max
                     } else {
                         // Having reached the high watermark is not enough: it may be stale at a leader's start (KAFKA-7128).
                         let has_reached_start = leader.epoch_start <= progress.end;
@@ -69,8 +69,12 @@ impl Replica {
             is_wanted &= leader.in_sync.contains(id);
         }
         is_wanted &= count == leader.in_sync.len();
-        if is_wanted && leader.change == Change::None {
+        if is_wanted && leader.change == Change::None && !leader.may_release_eligible() {
             return self.leave_to_successor(out);
+        }
+        // The unchanged set would release the eligible replicas for nothing. A doubt can wait, since nothing commits.
+        if is_wanted && !leader.eligible.is_empty() && count < leader.in_sync_min {
+            return;
         }
         let wanted: Vec<BrokerId> = wanted().collect();
         if leader.change == Change::InDoubt {
@@ -123,8 +127,7 @@ impl Replica {
                 leader.change = Change::InDoubt;
             }
             Some(leader) => {
-                leader.change = Change::None;
-                leader.in_sync_at_most = leader.in_sync.clone();
+                leader.forget_proposals();
                 self.witness_in_sync(out);
             }
             None => {}

@@ -7,6 +7,7 @@ use model::{BrokerEpoch, BrokerId, Bug, Event, LeaderEpoch, Offset, Time};
 
 use super::handover::Successor;
 use super::in_sync::Change;
+use super::lag::Lag;
 use super::members::Members;
 use super::withheld::Refusals;
 use super::{Acks, Assignment, FollowerFetch, LogView, Output, Refusal, Replica, Role, Ticket};
@@ -22,6 +23,8 @@ pub(crate) struct Leader {
     /// The in-sync set as the controller may see it: ours and everything that was asked for since the metadata last moved. The
     /// high watermark waits for all of them (the maximal in-sync set, KIP-497).
     pub(crate) in_sync_at_most: Members,
+    /// Outside the in-sync set, but the controller may elect them. They are part of `in_sync_at_most`.
+    pub(crate) eligible: Vec<BrokerId>,
     pub(crate) in_sync_min: usize,
     pub(crate) change: Change,
     /// Since the metadata last moved, a proposal was made that may yet get through.
@@ -38,10 +41,7 @@ pub(crate) struct Leader {
 pub(crate) struct Progress {
     /// It has everything below, safely.
     pub(crate) end: Offset,
-    /// When it last had everything that the leader had.
-    pub(crate) caught_up_at: Time,
-    /// When it last fetched, and where our log ended then.
-    last_fetch: (Time, Offset),
+    pub(crate) lag: Lag,
     pub(crate) broker_epoch: Option<BrokerEpoch>,
     /// Where its log begins.
     pub(crate) log_start: Offset,
@@ -50,13 +50,7 @@ pub(crate) struct Progress {
 impl Progress {
     /// Nothing was heard of it yet.
     fn unknown(now: Time, log_end: Offset) -> Progress {
-        Progress {
-            end: Offset(-1),
-            caught_up_at: now,
-            last_fetch: (now, log_end),
-            broker_epoch: None,
-            log_start: Offset::ZERO,
-        }
+        Progress { end: Offset(-1), lag: Lag::new(now, log_end), broker_epoch: None, log_start: Offset::ZERO }
     }
 }
 
@@ -69,12 +63,19 @@ pub(super) struct Waiting {
 }
 
 impl Leader {
-    pub(crate) fn new(now: Time, local: BrokerId, log_end: Offset, assignment: &Assignment) -> Leader {
+    pub(crate) fn new(
+        now: Time,
+        local: BrokerId,
+        log_end: Offset,
+        assignment: &Assignment,
+        eligible: &[BrokerId],
+    ) -> Leader {
         let in_sync: Members = assignment.in_sync.iter().copied().collect();
         let unknown = Progress::unknown(now, log_end);
         Leader {
             epoch_start: log_end,
-            in_sync_at_most: in_sync.clone(),
+            in_sync_at_most: in_sync.iter().chain(eligible.iter().copied()).collect(),
+            eligible: eligible.to_vec(),
             in_sync,
             in_sync_min: assignment.in_sync_min,
             change: Change::None,
@@ -89,18 +90,36 @@ impl Leader {
 
     /// The same leadership, with another in-sync set or other replicas. Requests for changes of the older state can no longer succeed.
     /// A follower that is known keeps what is known of it.
-    pub(crate) fn metadata_changed(&mut self, now: Time, local: BrokerId, log_end: Offset, assignment: &Assignment) {
+    pub(crate) fn metadata_changed(
+        &mut self,
+        now: Time,
+        local: BrokerId,
+        log_end: Offset,
+        assignment: &Assignment,
+        eligible: &[BrokerId],
+    ) {
         self.in_sync = assignment.in_sync.iter().copied().collect();
-        self.in_sync_at_most = self.in_sync.clone();
-        self.refusals.keep(|id| self.in_sync.contains(id));
+        self.eligible = eligible.to_vec();
+        self.forget_proposals();
+        self.refusals.keep(|id| self.in_sync_at_most.contains(id));
         self.in_sync_min = assignment.in_sync_min;
-        self.change = Change::None;
         self.has_doubt = false;
         self.followers.retain(|id, _| assignment.replicas.contains(id));
         self.successor = self.successor.filter(|successor| assignment.replicas.contains(&successor.id));
         for &id in assignment.replicas.iter().filter(|&&id| id != local) {
             self.followers.entry(id).or_insert_with(|| Progress::unknown(now, log_end));
         }
+    }
+
+    /// No proposal can be accepted any more, so the high watermark waits only for the replicas that the metadata names.
+    pub(crate) fn forget_proposals(&mut self) {
+        self.change = Change::None;
+        self.in_sync_at_most = self.in_sync.iter().chain(self.eligible.iter().copied()).collect();
+    }
+
+    /// True if only the eligible replicas keep this leader from committing.
+    pub(crate) fn may_release_eligible(&self) -> bool {
+        !self.eligible.is_empty() && self.in_sync_min <= self.in_sync.len() && self.successor.is_none()
     }
 
     pub(crate) fn has_producers_waiting(&self) -> bool {
@@ -281,12 +300,7 @@ impl Replica {
         }
         progress.broker_epoch = Some(fetch.broker_epoch);
         progress.log_start = fetch.log_start;
-        if log.end <= fetch.offset {
-            progress.caught_up_at = now;
-        } else if progress.last_fetch.1 <= fetch.offset {
-            progress.caught_up_at = progress.caught_up_at.max(progress.last_fetch.0);
-        }
-        progress.last_fetch = (now, log.end);
+        progress.lag.fetched(now, fetch.offset, log.end, self.planted);
         if let Some(sent_after) = fetch.sent_after {
             leader.refusals.heard(fetch.replica, sent_after);
             self.tell_for_certain(out);

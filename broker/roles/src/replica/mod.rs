@@ -14,6 +14,7 @@
 mod follower;
 mod handover;
 mod in_sync;
+mod lag;
 mod leader;
 mod members;
 mod reading;
@@ -251,6 +252,8 @@ pub struct Replica {
     may_lack_records: bool,
     /// The partition has no leader and this replica is out of sync, so only an unclean election makes it the next leader.
     is_unclean_candidate: bool,
+    /// The eligible replicas of the next assignment.
+    eligible: Vec<BrokerId>,
     role: Role,
 }
 
@@ -282,6 +285,7 @@ impl Replica {
             high_watermark,
             may_lack_records: false,
             is_unclean_candidate: false,
+            eligible: Vec::new(),
             role: Role::Waiting,
         }
     }
@@ -338,6 +342,11 @@ impl Replica {
         matches!(self.role, Role::Leader(_))
     }
 
+    /// Names the replicas outside the in-sync set that the controller may elect. Call it before each [`Input::Assigned`].
+    pub fn set_eligible(&mut self, replicas: &[BrokerId]) {
+        self.eligible = replicas.to_vec();
+    }
+
     fn assigned(&mut self, now: Time, log: LogView<'_>, assignment: Assignment, out: &mut Vec<Output>) {
         if assignment.leader_epoch < self.leader_epoch || assignment.partition_epoch < self.partition_epoch {
             return; // Metadata only moves forward.
@@ -362,7 +371,7 @@ impl Replica {
         match assignment.leader {
             Some(leader) if leader == self.local => match &mut self.role {
                 Role::Leader(state) if !is_new_leadership => {
-                    state.metadata_changed(now, self.local, log.end, &assignment);
+                    state.metadata_changed(now, self.local, log.end, &assignment, &self.eligible);
                     self.witness_in_sync(out);
                     self.tell_for_certain(out);
                     self.advance(log, out);
@@ -374,6 +383,9 @@ impl Replica {
                 _ => self.become_follower(log, leader, out),
             },
             None => self.step_down(Role::Waiting, out),
+        }
+        if self.leader_state().is_some_and(|leader| leader.may_release_eligible()) {
+            self.propose_in_sync(now, None, out);
         }
     }
 
@@ -395,7 +407,7 @@ impl Replica {
         if log.safe_end < log.end {
             model::reached!("a leader began while its log was being synced");
         }
-        self.step_down(Role::Leader(Leader::new(now, self.local, log.end, assignment)), out);
+        self.step_down(Role::Leader(Leader::new(now, self.local, log.end, assignment, &self.eligible)), out);
         out.push(Output::LeadershipChanged);
         out.push(Output::Witness(Event::BecameLeader {
             partition: self.partition,

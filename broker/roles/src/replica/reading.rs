@@ -126,7 +126,7 @@ impl Replica {
             near.contains(id) && leader.in_sync.contains(**id) && progress.log_start <= offset && offset <= progress.end
         });
         let best =
-            followers.max_by_key(|(id, progress)| (progress.end, progress.caught_up_at, std::cmp::Reverse(**id)));
+            followers.max_by_key(|(id, progress)| (progress.end, progress.lag.caught_up_at, std::cmp::Reverse(**id)));
         best.map(|(id, _)| *id)
     }
 }

@@ -4,7 +4,8 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use model::Time;
+use model::{PartitionId, Time};
+use parking_lot::Mutex;
 use protocol::envelope::Sender;
 
 use super::ListenerScope;
@@ -26,6 +27,8 @@ pub(crate) struct Session {
     pub(crate) is_forwarded: bool,
     /// Set once it has opened a share session, which ends with the connection.
     pub(crate) share_connection: OnceLock<u64>,
+    /// A partition that it has written to while the followers had a backlog. No request starts until they have caught up.
+    pub(crate) awaited_partition: Mutex<Option<PartitionId>>,
     has_served_a_node: AtomicBool,
     /// No request starts before this time; 0 if the client has never been throttled.
     muted_until: AtomicU64,
@@ -61,6 +64,7 @@ impl Session {
             identity: OnceLock::new(),
             is_forwarded: false,
             share_connection: OnceLock::new(),
+            awaited_partition: Mutex::default(),
             has_served_a_node: AtomicBool::new(false),
             muted_until: AtomicU64::new(0),
         }

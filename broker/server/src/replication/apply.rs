@@ -62,12 +62,12 @@ impl<H: Host> ReplicaManager<H> {
                     continue;
                 }
                 let known = known.and_then(|known| known.partitions.get(index as usize));
-                self.count_change(known, state);
+                self.count_change(id, before, state);
                 let Some(partition) = self.partition(id) else { continue };
                 let has_same_replicas =
                     known.is_some_and(|known| known.replicas == state.replicas && known.adding == state.adding);
                 let is_newly_placed = opened.contains(&id) || !has_same_replicas;
-                if let Err(error) = self.assign(&partition, state, is_newly_placed, settings) {
+                if let Err(error) = self.assign(&partition, image, is_newly_placed, settings) {
                     tracing::error!(
                         partition = %id,
                         topic = topic.name,
@@ -83,17 +83,17 @@ impl<H: Host> ReplicaManager<H> {
         self.reset_damaged_logs(image).await;
     }
 
-    /// Counts what changed for a partition that this broker leads.
-    fn count_change(&self, before: Option<&roles::controller::Partition>, now: &roles::controller::Partition) {
+    /// Counts what changed since the `previous` image, for a partition that this broker leads.
+    fn count_change(&self, id: PartitionId, previous: &Image, now: &roles::controller::Partition) {
         let own = self.config.node_id;
-        let Some(before) = before.filter(|_| now.leader == Some(own)) else { return };
+        let Some(before) = previous.partition(id).filter(|_| now.leader == Some(own)) else { return };
         if before.in_sync.iter().any(|member| !now.in_sync.contains(member)) {
             self.counters.in_sync_shrinks.add(1);
         }
         if now.in_sync.iter().any(|member| !before.in_sync.contains(member)) {
             self.counters.in_sync_expands.add(1);
         }
-        if before.leader != Some(own) && !before.in_sync.contains(&own) {
+        if !before.in_sync.contains(&own) && !previous.eligible_replicas(id).contains(&own) {
             self.counters.unclean_elections.add(1);
         }
     }
@@ -101,10 +101,11 @@ impl<H: Host> ReplicaManager<H> {
     pub(crate) fn assign(
         &self,
         partition: &Partition<H>,
-        state: &roles::controller::Partition,
+        image: &Image,
         is_newly_placed: bool,
         settings: TopicSettings,
     ) -> Result<(), PartitionError> {
+        let Some(state) = image.partition(partition.id) else { return Ok(()) };
         // Never more than there are replicas (KIP-966). As in Kafka, those that are still being added do not count.
         let in_sync_min = settings.in_sync_min.clamp(1, (state.replicas.len() - state.adding.len()).max(1));
         let before = partition.settings();
@@ -116,14 +117,15 @@ impl<H: Host> ReplicaManager<H> {
                 in_sync_min: u32::try_from(in_sync_min).unwrap_or(u32::MAX),
             });
         }
-        partition.assign(Assignment {
+        let assignment = Assignment {
             leader: state.leader,
             leader_epoch: state.leader_epoch,
             partition_epoch: state.partition_epoch,
             replicas: state.replicas.clone(),
             in_sync: state.in_sync.clone(),
             in_sync_min,
-        })
+        };
+        partition.assign(assignment, image.eligible_replicas(partition.id))
     }
 }
 

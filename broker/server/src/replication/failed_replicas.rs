@@ -67,16 +67,19 @@ impl Cause {
 
     /// True if the log is damaged, the replica is certainly out of the in-sync set, and another replica has the
     /// records.
-    fn may_reset(self, own: BrokerId, state: &controller::Partition) -> bool {
+    fn may_reset(self, own: BrokerId, state: &controller::Partition, eligible: &[BrokerId]) -> bool {
         let Cause::Damaged { fetched_in } = self else { return false };
         let is_led_by_another = state.leader.is_some_and(|leader| leader != own);
-        is_led_by_another && !state.in_sync.contains(&own) && fetched_in < state.leader_epoch
+        is_led_by_another
+            && !state.in_sync.contains(&own)
+            && !eligible.contains(&own)
+            && fetched_in < state.leader_epoch
     }
 
     /// True if the controller must be asked to remove the replica from the in-sync set.
-    fn must_leave(self, own: BrokerId, state: &controller::Partition, now: Time) -> bool {
+    fn must_leave(self, own: BrokerId, state: &controller::Partition, eligible: &[BrokerId], now: Time) -> bool {
         match self {
-            Cause::Damaged { .. } => !self.may_reset(own, state),
+            Cause::Damaged { .. } => !self.may_reset(own, state, eligible),
             Cause::Full { since } => state.in_sync.contains(&own) && DISK_FULL_TIMEOUT <= now.since(since),
         }
     }
@@ -125,7 +128,7 @@ impl FailedReplicas {
             let state = image.partition(id).filter(|state| state.replicas.contains(&own))?;
             let others: Vec<_> =
                 state.in_sync.iter().filter(|&&member| member != own).map(|&member| (member, None)).collect();
-            (!others.is_empty() && failed.cause.must_leave(own, state, now)).then_some((
+            (!others.is_empty() && failed.cause.must_leave(own, state, image.eligible_replicas(id), now)).then_some((
                 id,
                 InSyncProposal {
                     leader_epoch: state.leader_epoch,
@@ -140,7 +143,9 @@ impl FailedReplicas {
     /// The damaged logs that may be reset, each with its log directory.
     fn resettable(&self, own: BrokerId, image: &Image) -> Vec<(PartitionId, usize)> {
         let known = self.known.lock();
-        let may_reset = |id, cause: Cause| image.partition(id).is_some_and(|state| cause.may_reset(own, state));
+        let may_reset = |id, cause: Cause| {
+            image.partition(id).is_some_and(|state| cause.may_reset(own, state, image.eligible_replicas(id)))
+        };
         let resettable = known.iter().filter(|(id, failed)| may_reset(**id, failed.cause));
         resettable.map(|(&id, failed)| (id, failed.directory)).collect()
     }
@@ -296,6 +301,6 @@ impl<H: Host> ReplicaManager<H> {
         }
         let partition = self.add_partition(partition);
         model::reached!("a damaged log began anew, and its replica follows");
-        self.assign(&partition, state, true, settings).map(|()| true)
+        self.assign(&partition, image, true, settings).map(|()| true)
     }
 }

@@ -1,6 +1,7 @@
 //! DescribeTopicPartitions: topics in pages, so that the size of a response does not grow with the cluster (KIP-966).
 
 use host::Host;
+use model::{PartitionId, TopicId};
 use protocol::messages::describe_topic_partitions_response::{
     Cursor, DescribeTopicPartitionsResponsePartition, DescribeTopicPartitionsResponseTopic,
 };
@@ -65,7 +66,8 @@ impl Handler for DescribeTopicPartitionsRequest {
                 continue;
             };
             let page = topic.partitions.iter().enumerate().skip(first).take(remaining);
-            let described: Vec<_> = page.map(|(index, partition)| describe(&image, index, partition)).collect();
+            let described: Vec<_> =
+                page.map(|(index, partition)| describe(&image, topic.id, index, partition)).collect();
             let end = first + described.len();
             remaining -= described.len();
             response.topics.push(result.with_topic_id(uuid(topic.id)).with_partitions(described));
@@ -90,14 +92,20 @@ fn cursor(topic: &str, partition: usize) -> Cursor {
         .with_partition_index(i32::try_from(partition).unwrap_or(i32::MAX))
 }
 
-fn describe(image: &Image, index: usize, partition: &Partition) -> DescribeTopicPartitionsResponsePartition {
+fn describe(
+    image: &Image,
+    topic: TopicId,
+    index: usize,
+    partition: &Partition,
+) -> DescribeTopicPartitionsResponsePartition {
+    let index = i32::try_from(index).unwrap_or(i32::MAX);
     DescribeTopicPartitionsResponsePartition::default()
-        .with_partition_index(i32::try_from(index).unwrap_or(i32::MAX))
+        .with_partition_index(index)
         .with_leader_id(wire_id(partition.leader))
         .with_leader_epoch(partition.leader_epoch.0)
         .with_replica_nodes(wire_ids(&partition.replicas))
         .with_isr_nodes(wire_ids(&partition.in_sync))
-        .with_eligible_leader_replicas(Some(Vec::new()))
+        .with_eligible_leader_replicas(Some(wire_ids(image.eligible_replicas(PartitionId { topic, index }))))
         .with_last_known_elr(Some(Vec::new()))
         .with_offline_replicas(wire_ids(&offline_replicas(image, partition)))
 }

@@ -2,7 +2,7 @@
 
 use host::Host;
 use model::{BrokerId, Event, MetadataVersion, PartitionId};
-use roles::controller::{Image, Partition, Record, Registration};
+use roles::controller::{Image, Partition, PartitionChange, Record, Registration};
 
 use super::log::CommittedBatch;
 
@@ -114,13 +114,30 @@ fn apply_record<H: Host>(host: &H, image: &mut Image, record: &Record) {
             witness_partition(host, image, id);
         }
         Record::PartitionChange(change) => {
-            image.apply(record);
             let id = PartitionId { topic: change.topic, index: change.index };
+            log_in_sync_change(image, id, change);
+            image.apply(record);
             if change.replicas.is_some() {
                 witness_replicas(host, image, id);
             }
             witness_partition(host, image, id);
         }
+    }
+}
+
+fn log_in_sync_change(before: &Image, id: PartitionId, change: &PartitionChange) {
+    let Some((topic, partition)) = before.topics.get(&id.topic).zip(before.partition(id)) else { return };
+    let (from, to) = (&partition.in_sync, &change.in_sync);
+    if from.len() != to.len() || from.iter().any(|member| !to.contains(member)) {
+        let ids = |members: &[BrokerId]| members.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
+        tracing::info!(
+            partition = format!("{}/{}", topic.name, id.index),
+            from = ids(from),
+            to = ids(to),
+            leader = change.leader.map_or(-1, |leader| leader.0),
+            partition_epoch = %change.partition_epoch,
+            "in-sync set changed"
+        );
     }
 }
 

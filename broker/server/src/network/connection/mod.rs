@@ -10,6 +10,7 @@ mod sasl;
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::FutureExt;
@@ -29,6 +30,9 @@ use crate::memory::{Charge, Memory, Need, UNCHARGED_BYTES};
 
 /// Overlapping requests of one connection. Further frames stay in the socket.
 const REQUESTS_IN_FLIGHT_MAX: usize = 64;
+
+/// How often a connection that waits for followers checks their backlog.
+const BACKLOG_POLL: Duration = Duration::from_millis(10);
 
 /// Responses that become ready together are written together, up to this size.
 const JOINED_BYTES_MAX: usize = 16 << 10;
@@ -129,11 +133,15 @@ pub(super) async fn serve<H: Host>(
     let mut held: Option<Received> = None;
     let mut previous_response_at = None;
     loop {
+        if activity.is_evicted() {
+            return Err(CloseReason::Evicted);
+        }
         let (mut needs_input, mut muted_until) = (false, None);
         while in_flight.0.is_empty() || held.is_none() && in_flight.has_space(&services.memory, &link.inbox) {
             muted_until = session
                 .muted_until()
-                .filter(|until| host.now() < *until && !host.planted().has(Bug::ThrottleOnlyReported));
+                .filter(|until| host.now() < *until && !host.planted().has(Bug::ThrottleOnlyReported))
+                .or_else(|| awaits_followers(dispatcher).then(|| host.now() + BACKLOG_POLL));
             if muted_until.is_some() {
                 break;
             }
@@ -198,6 +206,12 @@ pub(super) async fn serve<H: Host>(
         send(dispatcher, ready, &mut in_flight, &mut link.outbox).await?;
         previous_response_at = Some(activity.touch(services.host.now()));
     }
+}
+
+fn awaits_followers<H: Host>(Dispatcher { services, session }: &Dispatcher<H>) -> bool {
+    let mut awaited = session.awaited_partition.lock();
+    *awaited = awaited.filter(|id| services.replicas.partition(*id).is_some_and(|leader| leader.is_too_far_ahead()));
+    awaited.is_some()
 }
 
 impl InFlight {

@@ -366,14 +366,20 @@ impl<H: Host> Partition<H> {
     }
 
     /// The metadata speaks of this partition.
-    pub(crate) fn assign(&self, assignment: Assignment) -> Result<(), PartitionError> {
+    pub(crate) fn assign(&self, assignment: Assignment, eligible: &[model::BrokerId]) -> Result<(), PartitionError> {
         let mut state = self.state.lock();
+        state.replica.set_eligible(eligible);
         if let Some(reset) = &mut state.reset {
             model::reached!("a log was being given up while its replica was given another part");
             reset.assigned = Some(assignment);
             return Ok(());
         }
         self.assigned(&mut state, assignment)
+    }
+
+    /// See [`Replica::is_too_far_ahead`].
+    pub(crate) fn is_too_far_ahead(&self) -> bool {
+        self.state.lock().replica.is_too_far_ahead(self.host.now())
     }
 
     fn assigned(&self, state: &mut MutexGuard<'_, State<H>>, assignment: Assignment) -> Result<(), PartitionError> {

@@ -22,7 +22,7 @@ use roles::transaction::Writer;
 
 use self::validation::{Validated, validate};
 use super::repeats::merge_repeats;
-use crate::api::{EagerHandler, Handled, RequestContext, Services};
+use crate::api::{EagerHandler, Handled, RequestContext, Services, Session};
 use crate::coordinator::is_internal;
 use crate::replication::errors::error_code;
 use crate::replication::partition::{Partition, PartitionError, PendingAppend as PendingAcks, Transaction};
@@ -130,8 +130,9 @@ impl EagerHandler for ProduceRequest {
         };
         let topics = request.topic_data.into_iter().map(|topic| ((topic.name, topic.topic_id), topic.partition_data));
         let topics = merge_repeats(topics, |data| data.index, std::mem::swap).into_iter();
-        let topics: Vec<TopicOutcome> =
-            topics.map(|((name, id), partitions)| append_topic(&services, &name, id, partitions, &params)).collect();
+        let topics: Vec<TopicOutcome> = topics
+            .map(|((name, id), partitions)| append_topic(&services, &session, &name, id, partitions, &params))
+            .collect();
         if params.acks != Some(Acks::None) {
             return Handled::later(response::respond(services, session, version, request.timeout_ms, topics));
         }
@@ -148,6 +149,7 @@ impl EagerHandler for ProduceRequest {
 
 fn append_topic<H: Host>(
     services: &Arc<Services<H>>,
+    session: &Session,
     name: &str,
     wire_id: Uuid,
     partitions: Vec<PartitionProduceData>,
@@ -171,6 +173,10 @@ fn append_topic<H: Host>(
         }
         let topic = topic.ok_or_else(|| services.cluster.unknown(&image, unknown))?;
         let partition = services.replicas.local_partition_in(&image, PartitionId { topic: topic.id, index })?;
+        if partition.is_too_far_ahead() {
+            model::reached!("a producer waited for the followers to catch up");
+            *session.awaited_partition.lock() = Some(partition.id);
+        }
         append(services, name, partition, framing::only_batch(records, params.version)?, params)
     };
     let outcome = |data: PartitionProduceData| PartitionOutcome {
