@@ -2,14 +2,18 @@
 //!
 //! Plain data with stable text forms. Invariants judge it, reports show it. Absent from here: judgement.
 
+mod annotation;
 mod claims;
+mod excuse;
 pub mod history;
 mod operator;
 mod order;
 mod probe;
 mod trace;
 
+pub use annotation::{Annotation, Effect};
 pub use claims::{Acks, Claims, Isolation};
+pub use excuse::{Excuse, ExcuseKind, Excused};
 pub use history::{
     Action, History, HistoryError, Key, Membership, MicroOperation, Offsets, Operation, Outcome, Process, Recorder,
     Table, Value,

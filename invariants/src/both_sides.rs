@@ -6,11 +6,12 @@
 
 use std::collections::BTreeMap;
 
-use evidence::{Acks, Action, History, Key, MicroOperation, Operation};
+use evidence::{Acks, Action, Excuse, Excused, History, Key, MicroOperation, Operation};
 use model::{Offset, PartitionId, Time, TopicId};
 use serde::Serialize;
 
 use crate::trace::{World, is_of_the_trace};
+use crate::watch::describe_excuses;
 use crate::{Clue, Clues, Outcome, Verdict};
 
 const COMMITTED: &str = "clients read only what is committed";
@@ -61,6 +62,7 @@ pub(crate) fn judge(
     world: &World,
     topics: &BTreeMap<String, TopicId>,
     clues: &mut Clues,
+    all_excused: &mut Vec<Excused>,
 ) -> Vec<Verdict> {
     let partition = |key: &Key| {
         let (topic, index) = key.parts();
@@ -91,14 +93,21 @@ pub(crate) fn judge(
             clues.entry(judged.invariant).or_insert(Clue::Response(operation.time.unwrap_or_default()));
         }
     }
-    // An unclean election takes back what was committed, and the records of before are read in the meantime.
-    if history.claims.unclean_election { vec![vouched.verdict()] } else { vec![committed.verdict(), vouched.verdict()] }
+    let (mut committed, mut excused) = (committed.verdict(), Vec::new());
+    world.collect_excuses(&mut excused);
+    if let Some(detail) = describe_excuses(&excused).filter(|_| committed.outcome != Outcome::Broken) {
+        (committed.outcome, committed.detail) = (Outcome::Allowed, detail);
+    }
+    all_excused.append(&mut excused);
+    vec![committed, vouched.verdict()]
 }
 
 fn read(world: &World, id: PartitionId, last: Offset, time: Time, operation: &Operation) -> Option<Result<(), String>> {
     let state = world.partition(id)?;
     let high_watermark = state.high_watermark_at(time);
-    Some(if last < high_watermark {
+    // After an unclean election, clients can still read from the old leader.
+    let unclean_at = state.unclean_at.filter(|at| *at <= time);
+    Some(if last < high_watermark || world.excuses_since(Excuse::UncleanElection, None, Some(id), unclean_at) {
         Ok(())
     } else {
         Err(format!(

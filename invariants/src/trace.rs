@@ -27,7 +27,7 @@ pub(crate) use converges_after_healing::ConvergesAfterHealing;
 pub(crate) use frequent::Frequent;
 pub(crate) use storage::{COMPACTION, RETENTION};
 pub(crate) use whereabouts::whereabouts;
-pub(crate) use world::{NodeId, World};
+pub(crate) use world::{Excusable, NodeId, World};
 
 /// One invariant over the trace.
 pub(crate) trait Invariant: Send + CloneBoxed {
@@ -71,7 +71,7 @@ pub(crate) trait Invariant: Send + CloneBoxed {
     /// How many facts were judged; with none the invariant is unknown.
     fn judged(&self) -> u64;
 
-    /// What was not kept and the claims allow.
+    /// Details of what was excused, if the excuses alone do not say enough.
     fn allowed(&self) -> Option<String> {
         None
     }
@@ -137,7 +137,7 @@ pub(crate) fn invariants(expectations: &Expectations) -> Vec<Box<dyn Invariant>>
         Box::<transactions::ATransactionHasOneDecision>::default(),
         Box::<transactions::TransactionsHaveTheirOwnRecords>::default(),
         Box::<transactions::TransactionsAreDecidedInTime>::default(),
-        Box::new(requests::FatalErrorsHaveACause::new(expectations.flush_on_commit)),
+        Box::<requests::FatalErrorsHaveACause>::default(),
         Box::<admin::LogsLieWhereOrdered>::default(),
         Box::<storage::RetentionActsInTime>::default(),
         Box::<storage::CompactionActsInTime>::default(),
@@ -163,6 +163,9 @@ pub(crate) fn invariants(expectations: &Expectations) -> Vec<Box<dyn Invariant>>
         Box::<share::PerSharePartition<share::DeliveryCounts>>::default(),
         Box::<share::PerSharePartition<share::OnlyCommitted>>::default(),
         Box::<share::PerSharePartition<share::EveryRecordIsFinished>>::default(),
+        Box::<replication::LeadersFailOver>::default(),
+        Box::<replication::InSyncSetIsStable>::default(),
+        Box::<consumers::ListedOffsetsAreTrue>::default(),
         Box::<replication::CommitsGoOn>::default(),
         Box::new(requests::WhatWaitsIsAnswered::new(expectations.flush_on_commit)),
     ];

@@ -4,8 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
-use evidence::{Acks, Claims, Entry, History, HistoryError, Key, OperatorStep, Table, What};
-use model::{Event, Offset, PartitionId, TopicId};
+use evidence::{
+    Acks, Annotation, Claims, Entry, Excuse, Excused, History, HistoryError, Key, NodeName, OperatorStep, Table, What,
+};
+use model::{BrokerId, Event, Offset, PartitionId, Time, TopicId};
 
 use crate::both_sides;
 use crate::history::{Calm, Case, consumers_keep_up, groups_settle, judge, members_go_on};
@@ -13,6 +15,12 @@ use crate::trace::{
     COMPACTION, ConvergesAfterHealing, Frequent, Invariant, NodeId, RETENTION, World, invariants, whereabouts,
 };
 use crate::{Clue, Clues, Outcome, Report, Verdict, Violation};
+
+/// A run has this verdict only if a stop was excused. One that is not excused is a missed expectation.
+const NODES_KEEP_RUNNING: &str = "nodes keep running";
+
+/// A verdict lists so many excuses in full.
+const EXCUSES_LISTED_MAX: usize = 3;
 
 /// What a scenario expects of its cluster, beyond and including what its history claims.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,6 +47,11 @@ pub struct Watch {
     /// Names under which there was more than one topic, or of which one is gone.
     remade: BTreeSet<String>,
     power_losses: u32,
+    /// When the operator made the mistake that is not corrected yet.
+    mistake_at: Option<Time>,
+    excused_stops: Vec<Excused>,
+    /// What the simulator has avoided or repaired.
+    avoided: Vec<Excused>,
     /// Nodes that currently run outside the cluster: their events are ignored.
     outsiders: BTreeSet<NodeId>,
     /// The watch of a cluster that crashed at the moment of the last backup. A restore continues from it.
@@ -49,11 +62,12 @@ pub struct Watch {
 struct Watched<P: Invariant + ?Sized> {
     invariant: Box<P>,
     violation: Option<Violation>,
+    excused: Vec<Excused>,
 }
 
 impl<P: Invariant + ?Sized> Watched<P> {
     fn new(invariant: Box<P>) -> Watched<P> {
-        Watched { invariant, violation: None }
+        Watched { invariant, violation: None, excused: Vec::new() }
     }
 
     /// Shows an entry to the invariant, unless that was broken before. True if it is broken now.
@@ -61,7 +75,9 @@ impl<P: Invariant + ?Sized> Watched<P> {
         if self.violation.is_some() {
             return false;
         }
-        let Err(why) = self.invariant.observe(entry, node, before) else { return false };
+        let result = self.invariant.observe(entry, node, before);
+        before.collect_excuses(&mut self.excused);
+        let Err(why) = result else { return false };
         self.violation = Some(Violation { promise: self.invariant.name(), why, at: entry.index });
         true
     }
@@ -83,7 +99,7 @@ impl Watch {
         let mut invariants = invariants(&expectations);
         invariants.retain(|invariant| !invariant.needs_all_clients());
         let mut watch = Watch::of(invariants, expectations);
-        watch.convergence.invariant.has_external_clients = true;
+        watch.world.has_external_clients = true;
         watch
     }
 
@@ -94,7 +110,7 @@ impl Watch {
         };
         let audience = |kind| who(&|invariant| invariant.frequent().contains(kind));
         Watch {
-            world: World::new(expectations.claims.unclean_election),
+            world: World::new(&expectations),
             audiences: Frequent::ALL.iter().map(audience).chain([who(&|_| true)]).collect(),
             invariants,
             convergence: Watched::new(Box::default()),
@@ -102,6 +118,9 @@ impl Watch {
             topics: BTreeMap::new(),
             remade: BTreeSet::new(),
             power_losses: 0,
+            mistake_at: None,
+            excused_stops: Vec::new(),
+            avoided: Vec::new(),
             outsiders: BTreeSet::new(),
             backup: None,
             expectations,
@@ -113,6 +132,32 @@ impl Watch {
     pub fn name_topic(&mut self, name: &str, topic: TopicId) {
         self.world.name_topic(name, topic);
         self.topics.insert(name.to_owned(), topic);
+    }
+
+    /// Clients that emit no trace events will use topics of their own.
+    pub fn expect_programs(&mut self) {
+        self.world.has_programs = true;
+    }
+
+    /// Names the configured voters. Until something may change them, majorities are judged by these and not by what nodes report.
+    pub fn expect_voters(&mut self, voters: BTreeSet<BrokerId>) {
+        self.world.fixed_voters = Some(voters);
+    }
+
+    /// The disk of this node is about to fail, and the trace will only say so later.
+    pub fn expect_disk_failure(&mut self, node: &NodeName) {
+        let (node, now) = (self.world.node(node), self.world.now);
+        self.world.faults.fail_disk(node, now);
+    }
+
+    /// True if a fault of its own disk or a mistake of the operator explains why this node has just stopped with an error.
+    pub fn excuses_stop(&mut self, node: &NodeName) -> bool {
+        let (node, world) = (self.world.node(node), &self.world);
+        let mistake_at = self.mistake_at.or(self.outsiders.contains(&node).then(|| world.started_at(node)));
+        let is_excused = world.excuses_since(Excuse::OperatorMistake, Some(node), None, mistake_at)
+            || world.excuses_since(Excuse::DiskFault, Some(node), None, world.faults.disk_failed_at(node));
+        world.collect_excuses(&mut self.excused_stops);
+        is_excused
     }
 
     /// A client has asked for less than the scenario's own producers do.
@@ -154,6 +199,14 @@ impl Watch {
             What::Operator(OperatorStep::ReturnedToCluster) => _ = self.outsiders.remove(&node),
             What::Operator(OperatorStep::BackupTaken) => self.take_backup(entry),
             What::Operator(OperatorStep::BackupRestored) => self.restore_backup(),
+            What::Operator(OperatorStep::MistakeMade) => self.mistake_at = Some(entry.time),
+            What::Operator(OperatorStep::MistakeCorrected) => self.mistake_at = None,
+            What::DiskMended => self.note_avoided(Excuse::DamageRepaired, &entry.node, entry.time),
+            What::Note { .. } => {
+                if let Some(Annotation::Avoided { excuse, node }) = entry.what.annotation() {
+                    self.note_avoided(excuse, &node, entry.time);
+                }
+            }
             _ => {}
         }
         let kind = Frequent::of(&entry.what);
@@ -181,6 +234,12 @@ impl Watch {
         self.calm.observe(entry, node);
         self.world.apply(entry, node);
         first
+    }
+
+    fn note_avoided(&mut self, excuse: Excuse, node: &NodeName, now: Time) {
+        let node = self.world.node(node);
+        self.world.excuses_since(excuse, Some(node), None, Some(now));
+        self.world.collect_excuses(&mut self.avoided);
     }
 
     fn take_backup(&mut self, entry: &Entry) {
@@ -229,29 +288,35 @@ impl Watch {
 
     /// The same, with what [`trace_back`](crate::trace_back) needs for the violations.
     pub fn finish_with_clues(self, history: &History, table: &Table) -> (Vec<Verdict>, Clues) {
-        let mut clues = Clues::new();
-        let mut verdicts: Vec<Verdict> = self
-            .invariants
-            .iter()
-            .map(|watched| self.verdict(watched.invariant.as_ref(), watched.violation.as_ref(), &mut clues))
-            .collect();
-        verdicts.push(self.verdict(
-            self.convergence.invariant.as_ref(),
-            self.convergence.violation.as_ref(),
-            &mut clues,
-        ));
+        let (verdicts, clues, _) = self.finish_with_excuses(history, table);
+        (verdicts, clues)
+    }
+
+    /// The same, with every excuse that the run has used.
+    pub fn finish_with_excuses(self, history: &History, table: &Table) -> (Vec<Verdict>, Clues, Vec<Excused>) {
+        let (mut clues, mut excused) = (Clues::new(), [&self.avoided[..], &self.excused_stops].concat());
+        let mut verdicts: Vec<Verdict> =
+            self.invariants.iter().map(|watched| self.verdict(watched, &mut clues, &mut excused)).collect();
+        verdicts.push(self.verdict(&self.convergence, &mut clues, &mut excused));
+        if let Some(detail) = describe_excuses(&self.excused_stops) {
+            verdicts.push(Verdict { promise: NODES_KEEP_RUNNING, outcome: Outcome::Allowed, detail, at: None });
+        }
         self.judge(table, |case| {
             verdicts.push(members_go_on::judge(&case, &self.remade, &mut clues));
             clues.extend(case.clues(history));
-            verdicts.extend(case.into_report().verdicts);
+            let of_history = case.into_report().verdicts;
+            if of_history.iter().any(|verdict| verdict.outcome == Outcome::Allowed) {
+                excused.push(Excused::new(Excuse::Claims, None, None, Time::ZERO, self.world.now));
+            }
+            verdicts.extend(of_history);
         });
         verdicts.push(groups_settle::judge(&self.calm, table, &mut clues));
         verdicts.push(consumers_keep_up::judge(&self.calm, table));
-        verdicts.extend(both_sides::judge(history, &self.world, &self.topics(table), &mut clues));
+        verdicts.extend(both_sides::judge(history, &self.world, &self.topics(table), &mut clues, &mut excused));
         if let Some(bound) = self.expectations.unavailable_at_most {
             verdicts.push(self.calm.judge(table, bound));
         }
-        (verdicts, clues)
+        (verdicts, clues, excused)
     }
 
     /// Offsets at which clients may miss a record: those below where a log begins by now, and those that compaction took, of each
@@ -339,11 +404,22 @@ impl Watch {
         replaced
     }
 
-    fn verdict(&self, invariant: &dyn Invariant, violation: Option<&Violation>, clues: &mut Clues) -> Verdict {
+    fn verdict<P: Invariant + ?Sized>(
+        &self,
+        watched: &Watched<P>,
+        clues: &mut Clues,
+        all: &mut Vec<Excused>,
+    ) -> Verdict {
+        let (invariant, violation) = (&watched.invariant, watched.violation.as_ref());
         let observed = violation.map(|first| (first.why.clone(), invariant.clue().unwrap_or(Clue::Event(first.at))));
         let (why, clue) = observed.or_else(|| invariant.at_end(&self.world).err()).unzip();
         clues.extend(clue.map(|clue| (invariant.name(), clue)));
-        let (outcome, detail) = match (why, invariant.allowed()) {
+        let mut excused = watched.excused.clone();
+        self.world.collect_excuses(&mut excused);
+        let allowed =
+            invariant.allowed().into_iter().chain(describe_excuses(&excused)).reduce(|one, other| one + "; " + &other);
+        all.append(&mut excused);
+        let (outcome, detail) = match (why, allowed) {
             (Some(why), _) => (Outcome::Broken, why),
             (None, Some(text)) => (Outcome::Allowed, text),
             (None, None) if invariant.judged() == 0 => (Outcome::Unknown, "no evidence in this run".into()),
@@ -370,4 +446,16 @@ impl Watch {
         }
         topics
     }
+}
+
+/// The detail of an `allowed` verdict. It names every kind of excuse.
+pub(crate) fn describe_excuses(excused: &[Excused]) -> Option<String> {
+    let mut named = BTreeSet::new();
+    let listed =
+        excused.iter().enumerate().filter(|(place, one)| named.insert(one.excuse) || *place < EXCUSES_LISTED_MAX);
+    let mut parts: Vec<String> = listed.map(|(_, one)| one.to_string()).collect();
+    if parts.len() < excused.len() {
+        parts.push(format!("and {} more", excused.len() - parts.len()));
+    }
+    (!parts.is_empty()).then(|| parts.join("; "))
 }

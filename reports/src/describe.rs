@@ -97,7 +97,10 @@ pub(crate) fn describe(entry: &Entry, names: &Names) -> Description {
         What::Probed(probe) => Description::new(':', Flow, probed(probe)),
         What::Ordered { id, .. } => Description::new(':', Flow, format!("admin request {id} is sent")),
         What::OrderDone { id } => Description::new(':', Flow, format!("admin request {id} is completed")),
-        What::Note { text } => Description::new(':', Narration, text),
+        What::Note { text } => match entry.what.annotation() {
+            Some(annotation) => Description::new(':', Flow, annotation.to_string()),
+            None => Description::new(':', Narration, text),
+        },
     }
 }
 

@@ -148,6 +148,7 @@ impl<'a> Collector<'a> {
             What::NodeStopped { error: Some(_) } => self.push_described(entry, Kind::Failure, ""),
             What::Operator(OperatorStep::DisksInspected { .. }) => {}
             What::Operator(_) if is_server() => self.push(time, Kind::Step, format!("{node}: {}", self.what(entry))),
+            What::Note { .. } if entry.what.annotation().is_some() => {}
             What::Operator(_) | What::Note { .. } => self.push(time, Kind::Step, self.what(entry)),
             What::Witnessed(event) => self.add_broker_event(entry, event),
             _ => {}

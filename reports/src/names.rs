@@ -1,6 +1,6 @@
 //! Names for people: nodes in their order, partitions by their topic's name.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use evidence::{Entry, What};
 use model::{BrokerId, Event, PartitionId, TopicId};
@@ -16,12 +16,14 @@ pub struct Names {
 impl Names {
     /// The names of the nodes and topics that a trace speaks of. Topics that are gone have a name only there.
     pub fn of(entries: &[Entry], mut topics: BTreeMap<TopicId, String>) -> Names {
+        // A node that starts replays the creation of deleted topics, so only the first event of each counts.
+        let mut created = BTreeSet::new();
         for entry in entries {
             if let What::Witnessed(Event::TopicMade { topic, name }) = &entry.what
-                && !topics.contains_key(topic)
+                && created.insert(*topic)
             {
-                let is_taken = topics.values().any(|known| known == name);
-                topics.insert(*topic, if is_taken { format!("{name} (earlier)") } else { name.clone() });
+                topics.values_mut().filter(|known| *known == name).for_each(|known| known.push_str(" (earlier)"));
+                topics.insert(*topic, name.clone());
             }
         }
         let mut nodes: Vec<String> = Vec::new();

@@ -166,7 +166,7 @@ fn invariants(html: &mut String, run: &Run, link: char) {
     html.push_str("<section><h3>Invariants</h3>");
     for (verdicts, name, open) in [
         (of(&[Outcome::Broken]), "violated", " open"),
-        (of(&[Outcome::Allowed]), "violated, as the settings allow", ""),
+        (of(&[Outcome::Allowed]), "violated, but allowed", ""),
         (of(&[Outcome::Kept]), "kept", ""),
         (of(&[Outcome::Unknown]), "not exercised by this run", ""),
     ] {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use evidence::Entry;
+use evidence::{Entry, Excuse};
 use invariants::{Outcome, Verdict};
 use model::TopicId;
 use scenarios::{Goal, Reach, Scenario};
@@ -80,6 +80,12 @@ impl Run {
         found
     }
 
+    /// The excuses that its verdicts name.
+    pub(crate) fn excuses(&self) -> std::collections::BTreeSet<Excuse> {
+        let allowed = self.verdicts.iter().filter(|verdict| verdict.outcome == Outcome::Allowed);
+        allowed.flat_map(|verdict| Excuse::named_in(&verdict.detail)).collect()
+    }
+
     /// What is to be added to "as expected": that something was violated all the same.
     pub(crate) fn reservation(&self) -> &'static str {
         let is_known = |verdict: &Verdict| {
@@ -87,6 +93,8 @@ impl Run {
         };
         if self.verdicts.iter().any(is_known) {
             ": the scenario expects this violation"
+        } else if self.excuses().iter().any(|excuse| !matches!(excuse, Excuse::Claims | Excuse::UncleanElection)) {
+            ": what was violated is excused"
         } else if self.verdicts.iter().any(|verdict| verdict.outcome == Outcome::Allowed) {
             ": the settings allow what was violated"
         } else {

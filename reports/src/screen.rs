@@ -3,7 +3,7 @@
 
 use std::fmt::Write;
 
-use evidence::History;
+use evidence::{Excuse, History};
 use invariants::{Outcome, Verdict};
 use scenarios::Reach;
 use textwrap::{Options, WordSeparator, WordSplitter, WrapAlgorithm};
@@ -88,13 +88,17 @@ fn invariants(run: &Run) -> String {
     };
     let labels = [
         (Outcome::Broken, "violated"),
-        (Outcome::Allowed, "violated as the settings allow"),
+        (Outcome::Allowed, "allowed"),
         (Outcome::Kept, "kept"),
         (Outcome::Unknown, "not exercised"),
     ];
     let counts: Vec<String> = labels.into_iter().filter_map(counted).collect();
     if !counts.is_empty() {
         let _ = writeln!(text, "{:width$}  {}", "other invariants", counts.join(", "), width = DURABILITY.len());
+    }
+    let excuses: Vec<&str> = run.excuses().into_iter().map(Excuse::name).collect();
+    if !excuses.is_empty() {
+        let _ = writeln!(text, "{}", shortened(&format!("excuses   {}", excuses.join(", "))));
     }
     text
 }

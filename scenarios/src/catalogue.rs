@@ -42,6 +42,11 @@ pub fn catalogue() -> &'static [ScenarioFile] {
 const FILES: &[ScenarioFile] = files![
     "replication/leader-crashes-before-answering.toml",
     "replication/leader-loses-power.toml",
+    "replication/majority-returns-after-an-outage.toml",
+    "replication/last-broker-to-stop-stays-down.toml",
+    "replication/producers-outrun-the-followers.toml",
+    "replication/new-leader-lists-offsets.toml",
+    "topics/topic-is-recreated-behind-a-consumer.toml",
     "replication/follower-asleep-then-catches-up.toml",
     "replication/rolling-restart.toml",
     "producers/retry-is-written-once.toml",

@@ -49,7 +49,7 @@ pub use job::Job;
 pub use old::Old;
 pub use pipeline::Pipeline;
 pub use quiet::Quiet;
-pub use random::{Profile, random, scenarios};
+pub use random::{Profile, random, scenarios, with_exclusions};
 pub use scenario::{Format, Phase, Scenario, schema};
 pub use security::{SaslMechanism, Security, SecurityAction, SecurityChange};
 pub use set::Setting;

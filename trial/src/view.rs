@@ -32,8 +32,6 @@ pub(crate) struct ClusterView {
     served: Arc<BTreeSet<NodeName>>,
     /// Nodes that run outside the cluster: what they report about it is ignored.
     outsiders: Arc<BTreeSet<NodeName>>,
-    /// The operator has made a mistake, and has not corrected it yet.
-    has_mistake: bool,
     /// Where the metadata log ends that was last appended to by a leader, and up to where each node has synced its own.
     metadata_end: Offset,
     metadata_synced: Arc<BTreeMap<NodeName, Offset>>,
@@ -47,6 +45,8 @@ pub(crate) struct PartitionState {
     version: (LeaderEpoch, PartitionEpoch),
     pub(crate) leader: Option<BrokerId>,
     pub(crate) in_sync: BTreeSet<BrokerId>,
+    /// The in-sync set, and former members until a leader has stopped waiting for them.
+    pub(crate) electable: BTreeSet<BrokerId>,
     /// When each broker last left the in-sync set.
     left_at: BTreeMap<BrokerId, Time>,
     /// When the current leader epoch began; none in the first.
@@ -175,6 +175,13 @@ impl ClusterView {
                 Vec::new()
             }
             Event::QuorumLeader { epoch, .. } => self.controller_is(*epoch, number_of(&entry.node.0)),
+            Event::InSyncKnown { partition, epoch, partition_epoch, at_most, .. } => {
+                let state = Arc::make_mut(&mut self.partitions).get_mut(partition);
+                if let Some(state) = state.filter(|state| state.version == (*epoch, *partition_epoch)) {
+                    state.electable = at_most.iter().copied().collect();
+                }
+                Vec::new()
+            }
             Event::ReplicasChanged { partition, partition_epoch, replicas, adding } => {
                 let state = Arc::make_mut(&mut self.partitions).entry(*partition).or_default();
                 state.place(*partition_epoch, replicas, adding);
@@ -190,8 +197,6 @@ impl ClusterView {
 
     fn observe_operator(&mut self, step: &OperatorStep, node: &NodeName) {
         match step {
-            OperatorStep::MistakeMade => self.has_mistake = true,
-            OperatorStep::MistakeCorrected => self.has_mistake = false,
             OperatorStep::LeftCluster => _ = Arc::make_mut(&mut self.outsiders).insert(node.clone()),
             OperatorStep::ReturnedToCluster => _ = Arc::make_mut(&mut self.outsiders).remove(node),
             OperatorStep::BackupTaken => self.backup = Some(Arc::new(self.clone())),
@@ -202,15 +207,12 @@ impl ClusterView {
             }
             OperatorStep::DiskSaved
             | OperatorStep::DiskPutBack { .. }
+            | OperatorStep::MistakeMade
+            | OperatorStep::MistakeCorrected
             | OperatorStep::Refused
             | OperatorStep::Done
             | OperatorStep::DisksInspected { .. } => {}
         }
-    }
-
-    /// May this node stop with an error now, because of the operator?
-    pub(crate) fn may_refuse(&self, node: &NodeName) -> bool {
-        self.has_mistake || self.outsiders.contains(node)
     }
 
     /// Has the last process of this node hosted a replica, or led the quorum?
@@ -360,6 +362,7 @@ impl PartitionState {
             self.online_at = Some(now);
         }
         self.version = version;
+        self.electable.extend(&in_sync);
         self.left_at.extend(self.in_sync.difference(&in_sync).map(|broker| (*broker, now)));
         let before = (std::mem::replace(&mut self.leader, leader), std::mem::replace(&mut self.in_sync, in_sync));
         if is_first {

@@ -21,7 +21,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("broker/cli", &["model", "protocol", "host", "tls", "storage", "client", "config", "server", "figures"]),
     ("evidence", &["model"]),
     ("sim", &["model", "host", "evidence"]),
-    ("scenarios", &["model", "config"]),
+    ("scenarios", &["model", "config", "evidence"]),
     ("invariants", &["model", "evidence"]),
     ("reports", &["model", "evidence", "invariants", "scenarios"]),
     ("conform", &["model", "compression", "host"]),

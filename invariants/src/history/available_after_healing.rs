@@ -3,7 +3,8 @@
 //! A *calm* is a stretch of world time in which no fault is going on and every node that ever bore witness of a broker is
 //! up. Broken if in a calm a key goes without an acknowledgement for longer than the bound although somebody tried all
 //! the while: counted from the first attempt after the last acknowledgement, or from the beginning of the calm. Attempts
-//! count as one trying if less than a quarter of the bound lies between them. Where nobody tries, or no calm comes, there
+//! count as one trying if less than a quarter of the bound lies between them, or producers failed on other keys meanwhile.
+//! Where nobody tries, or no calm comes, there
 //! is nothing to judge.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,6 +27,8 @@ pub(crate) struct Calm {
     witnesses: Vec<bool>,
     /// Whenever anything happened that a group of readers may have to follow.
     unrest: Vec<Time>,
+    /// How many offsets each key had when the run began. They are not in the history.
+    pub(super) imported: BTreeMap<String, usize>,
     end: Time,
 }
 
@@ -55,7 +58,7 @@ impl Calm {
             | What::LogKept { .. }
             | What::DiskMeasured { .. }
             | What::Probed(_) => false,
-            _ => true,
+            what => what.annotation().is_none(),
         };
         if is_unrest && self.unrest.last() != Some(&entry.time) {
             self.unrest.push(entry.time);
@@ -83,6 +86,10 @@ impl Calm {
                 self.witnesses[node.number()] = true;
                 return;
             }
+            What::LogImported { topic, index, start, end } => {
+                self.imported.insert(format!("{topic}/{index}"), usize::try_from(end.0 - start.0).unwrap_or(0));
+                return;
+            }
             What::DiskHurt { .. }
             | What::DiskMended
             | What::Operator(_)
@@ -92,7 +99,6 @@ impl Calm {
             | What::LogStored { .. }
             | What::LogFlawed { .. }
             | What::LogKept { .. }
-            | What::LogImported { .. }
             | What::DiskMeasured { .. }
             | What::Probed(_)
             | What::Ordered { .. }
@@ -141,10 +147,12 @@ impl Calm {
         let times = history.rows().iter().flat_map(|row| [row.asked.time, row.told.and_then(|told| told.time)]);
         let windows = self.windows(times.flatten().max().unwrap_or(Time::ZERO).max(self.end));
         let mut longest: Option<(Duration, String)> = None;
-        for (key, attempts) in attempts(history) {
+        let attempts = attempts(history);
+        let failing = failing(&attempts, bound / 4);
+        for (key, attempts) in attempts {
             let key = history.keys.get(key);
             for &(from, to) in &windows {
-                for spell in spells(&attempts, (from, to), bound / 4) {
+                for spell in spells(&attempts, &failing, (from, to), bound / 4) {
                     let length = spell.to - spell.from;
                     if longest.as_ref().is_none_or(|(most, _)| *most < length) {
                         let text = format!(
@@ -170,11 +178,13 @@ impl Calm {
 /// By key: the longest time in which somebody tried to write and nothing was acknowledged, whatever went on.
 pub(super) fn longest_waits(history: &Table, pause: Duration) -> BTreeMap<u32, (Time, Time)> {
     let end = history.rows().iter().filter_map(|row| row.told?.time).max().unwrap_or(Time::ZERO);
+    let attempts = attempts(history);
+    let failing = failing(&attempts, pause);
     let longest = |attempts: Vec<Attempt>| {
-        let spells = spells(&attempts, (Time::ZERO, end), pause);
+        let spells = spells(&attempts, &failing, (Time::ZERO, end), pause);
         spells.into_iter().map(|spell| (spell.from, spell.to)).max_by_key(|(from, to)| *to - *from)
     };
-    attempts(history).into_iter().filter_map(|(key, attempts)| Some((key, longest(attempts)?))).collect()
+    attempts.into_iter().filter_map(|(key, attempts)| Some((key, longest(attempts)?))).collect()
 }
 
 fn seconds(time: Time) -> f64 {
@@ -203,8 +213,27 @@ fn attempts(history: &Table) -> BTreeMap<u32, Vec<Attempt>> {
     attempts
 }
 
+/// The times in which attempts on some key were failing, in order. A producer that waits for one key does not try the others.
+fn failing(attempts: &BTreeMap<u32, Vec<Attempt>>, pause: Duration) -> Vec<Spell> {
+    let failed = attempts.values().flatten().filter(|attempt| !attempt.is_acknowledged);
+    let failed: BTreeSet<(Time, Time)> =
+        failed.filter_map(|attempt| Some((attempt.asked, attempt.answered?))).collect();
+    let mut spells: Vec<Spell> = Vec::new();
+    for (from, to) in failed {
+        match spells.last_mut() {
+            Some(last) if from <= last.to + pause => last.to = last.to.max(to),
+            _ => spells.push(Spell { from, to }),
+        }
+    }
+    spells
+}
+
 /// The times in a calm in which attempts went on without an acknowledgement.
-fn spells(all: &[Attempt], (from, to): (Time, Time), pause: Duration) -> Vec<Spell> {
+fn spells(all: &[Attempt], failing: &[Spell], (from, to): (Time, Time), pause: Duration) -> Vec<Spell> {
+    let failing_until = |time: Time| {
+        let begun = &failing[..failing.partition_point(|spell| spell.from <= time)];
+        begun.last().map_or(time, |spell| spell.to.max(time))
+    };
     let mut attempts: Vec<Spell> = Vec::new();
     let mut acknowledged: BTreeSet<Time> = BTreeSet::new();
     for attempt in all {
@@ -230,7 +259,7 @@ fn spells(all: &[Attempt], (from, to): (Time, Time), pause: Duration) -> Vec<Spe
         for attempt in &open {
             let (asked, answered) = (attempt.from.max(gap_from), attempt.to.min(gap_to));
             match &mut trying {
-                Some(spell) if asked <= spell.to + pause => spell.to = spell.to.max(answered),
+                Some(spell) if asked <= failing_until(spell.to) + pause => spell.to = spell.to.max(answered),
                 _ => spells.extend(trying.replace(Spell { from: asked, to: answered })),
             }
         }

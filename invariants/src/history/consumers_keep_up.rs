@@ -29,6 +29,8 @@ struct Consumer {
     polls: Vec<Time>,
     /// When it was last assigned each key, or last read from it.
     served: BTreeMap<u32, Time>,
+    /// The keys that it has read from.
+    read: BTreeSet<u32>,
 }
 
 pub(crate) fn judge(calm: &Calm, table: &Table) -> Verdict {
@@ -48,6 +50,9 @@ pub(crate) fn judge(calm: &Calm, table: &Table) -> Verdict {
         let Some(consumer) = consumers.get_mut(&row.process) else { continue };
         for (key, reads) in table.lists(row) {
             let (Some(first), Some(served)) = (reads.first(), consumer.served.insert(key, now)) else { continue };
+            // A poll that passes aborted records of an imported log returns nothing, but makes progress.
+            let is_first = consumer.read.insert(key);
+            let passed = calm.imported.get(table.keys.get(key)).filter(|_| is_first).copied().unwrap_or(0);
             let Some(since) = committed[first.record as usize].map(|time| time.max(served)) else { continue };
             let overlapping = periods[periods.partition_point(|(_, to)| *to <= since)..].iter();
             for &(from, to) in overlapping.take_while(|(from, _)| *from < now) {
@@ -55,7 +60,7 @@ pub(crate) fn judge(calm: &Calm, table: &Table) -> Verdict {
                 let place = |time: Time| consumer.polls.partition_point(|poll| *poll < time);
                 let in_vain = &consumer.polls[place(from.max(since))..place(to)];
                 if let [early, .., late] = in_vain
-                    && POLLS_MIN <= in_vain.len()
+                    && POLLS_MIN + passed <= in_vain.len()
                     && DELAY_MAX < *late - *early
                 {
                     let (process, key, offset) = (table.process(row.process), table.keys.get(key), first.offset);

@@ -5,21 +5,17 @@
 //! took a record, and does not move any more if all who are to hold it are there; and those replicas hold the same log, all of it
 //! committed. Broken otherwise. Who goes on without one of its log directories, or has no room for more in it, holds nothing of what lies there.
 //!
-//! A stall is allowed for a reason that the trace proves, and told with it: nobody of the last in-sync set is in the core with its log, so
-//! that nobody there may be elected; or a node of the core gave up by itself, as one does whose disk fails, and those that are left
-//! are fewer than `min.insync.replicas`, or no majority of voters, or had less than [`NOTICED`] to go on without it.
+//! A stall is excused if no replica in the core is in sync or [electable](World::is_electable). It is also excused if a disk fault has
+//! stopped a node of the core, and the rest are fewer than `min.insync.replicas`, or no majority, or had less than [`NOTICED`] without it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use evidence::{Entry, What};
+use evidence::{Effect, Entry, Excuse, What};
 use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionEpoch, PartitionId, Time, TopicId};
 
 use super::{Frequent, Invariant, NodeId, World, holdup};
 use crate::Clue;
-
-/// The topic that coordinators of groups keep their decisions in.
-const DECISIONS: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__share_group_state"];
 
 pub(crate) const NAME: &str = "the cluster converges after healing";
 
@@ -41,8 +37,6 @@ pub(crate) struct ConvergesAfterHealing {
     now: Time,
     quiet: Option<Quiet>,
     allowed: BTreeSet<String>,
-    /// External clients may have created topics that get no record during the quiet phase.
-    pub(crate) has_external_clients: bool,
     clue: Option<Clue>,
     judged: u64,
 }
@@ -61,6 +55,7 @@ struct State {
 
 #[derive(Clone)]
 struct Quiet {
+    began: Time,
     core: BTreeSet<NodeId>,
     /// Partitions of which a record was acknowledged since it began.
     acked: BTreeSet<PartitionId>,
@@ -71,8 +66,17 @@ struct Quiet {
 pub(crate) struct Stall {
     pub(crate) what: String,
     /// The reason that makes it legitimate, if the trace proves one.
-    pub(crate) excuse: Option<String>,
+    pub(crate) excuse: Option<Cause>,
+    partition: Option<PartitionId>,
     clue: Option<Clue>,
+}
+
+/// Why a stall is excused.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Cause {
+    /// The node that has stopped; none if no complete replica is left.
+    stopped: Option<NodeId>,
+    text: String,
 }
 
 impl ConvergesAfterHealing {
@@ -84,13 +88,13 @@ impl ConvergesAfterHealing {
         let mut stalls = Vec::new();
         if let Some(what) = self.metadata_stall(&whole, world) {
             let clue = self.controller.map(|(_, node)| world.stalled(PartitionId::METADATA, node));
-            stalls.push(Stall { what, excuse: self.lost_quorum(&whole, world), clue });
+            stalls.push(Stall { what, excuse: self.lost_quorum(&whole, world), partition: None, clue });
         }
         for (&partition, state) in self.partitions.iter().filter(|(id, _)| id.topic != TopicId::METADATA) {
             if let Some(what) = self.partition_stall(partition, state, quiet, &whole, world) {
                 let excuse = self.excuse(partition, state, &whole, world).or_else(|| self.lost_quorum(&whole, world));
                 let clue = self.clue_of(partition, state, &whole, world);
-                stalls.push(Stall { what, excuse, clue });
+                stalls.push(Stall { what, excuse, partition: Some(partition), clue });
             }
         }
         stalls
@@ -118,7 +122,10 @@ impl ConvergesAfterHealing {
         let members: BTreeSet<BrokerId> = state.replicas.iter().copied().filter(is_here).collect();
         let Some(leader) = state.leader.filter(|leader| members.contains(leader)) else {
             let controller = self.controller.map(|(_, controller)| controller);
-            let cause = holdup::of_having_no_leader(&state.in_sync, &members, controller, world);
+            let cause = holdup::of_having_no_leader(&state.in_sync, &members, controller, world).or_else(|| {
+                let complete = members.iter().find(|member| world.is_electable(partition, **member))?;
+                Some(format!("broker {complete} was in sync and has every committed record, but is not elected"))
+            });
             return Some(format!("{name} has no healthy leader{}", told(cause)));
         };
         if state.in_sync != members {
@@ -134,9 +141,9 @@ impl ConvergesAfterHealing {
             ));
         }
         // Brokers alone write there, when a group or a transaction has something to say.
-        let is_of = |name: &&str| world.topics_by_name().get(*name) == Some(&partition.topic);
-        let is_for_clients = !DECISIONS.iter().any(is_of);
-        if is_for_clients && !self.has_external_clients && !quiet.acked.contains(&partition) {
+        let is_probed =
+            !world.is_internal(partition) && !world.has_external_clients && !world.is_of_a_program(partition);
+        if is_probed && !quiet.acked.contains(&partition) {
             return Some(format!("{name} acknowledged no record"));
         }
         let Some(led) = world.replica_of(partition, leader) else {
@@ -172,45 +179,52 @@ impl ConvergesAfterHealing {
 
     /// Is this broker in the core, and not without its log of the partition?
     fn is_here(&self, broker: BrokerId, partition: PartitionId, whole: &BTreeSet<NodeId>, world: &World) -> bool {
-        world.node_of(broker).is_some_and(|node| whole.contains(&node) && !self.lost.contains(&(node, partition)))
+        let has_lost = |node| self.lost.contains(&(node, partition)) && world.faults.is_active(Effect::Disk, node);
+        world.node_of(broker).is_some_and(|node| whole.contains(&node) && !has_lost(node))
     }
 
     /// Why a partition may be out of service for good.
-    fn excuse(&self, partition: PartitionId, state: &State, whole: &BTreeSet<NodeId>, world: &World) -> Option<String> {
+    fn excuse(&self, partition: PartitionId, state: &State, whole: &BTreeSet<NodeId>, world: &World) -> Option<Cause> {
         let name = world.words(partition);
         let is_here = |broker: &BrokerId| self.is_here(*broker, partition, whole, world);
-        if state.in_sync.iter().any(is_here) {
+        let may_lead = |broker: &BrokerId| state.in_sync.contains(broker) || world.is_electable(partition, *broker);
+        if state.replicas.iter().chain(&state.in_sync).any(|broker| is_here(broker) && may_lead(broker)) {
             let left = state.replicas.iter().filter(|id| is_here(id)).count();
             let are_too_few = world.replicas(partition).any(|(_, replica)| left < replica.in_sync_min);
             return state.replicas.iter().find_map(|id| {
                 let (since, reason) = self.gave_up.get(&world.node_of(*id)?)?;
                 let is_new = self.now.since(*since) < NOTICED;
-                (are_too_few || is_new)
-                    .then(|| format!("broker {id}, a replica of {name}, stopped with an error: {reason}"))
+                let text = format!("broker {id}, a replica of {name}, stopped with an error: {reason}");
+                (are_too_few || is_new).then_some(Cause { stopped: world.node_of(*id), text })
             });
         }
         let left = if state.in_sync.len() == 1 { "which is left broken" } else { "which are left broken" };
-        Some(format!("the only eligible replicas of {name} are {}, {left}", brokers(&state.in_sync)))
+        let text = format!("the only eligible replicas of {name} are {}, {left}", brokers(&state.in_sync));
+        Some(Cause { stopped: None, text })
     }
 
     /// Whether too few voters run, since some gave up.
-    fn lost_quorum(&self, whole: &BTreeSet<NodeId>, world: &World) -> Option<String> {
+    fn lost_quorum(&self, whole: &BTreeSet<NodeId>, world: &World) -> Option<Cause> {
         let voters = world.voters();
         let running = voters.iter().filter(|node| whole.contains(node)).count();
         let (gone, (_, reason)) = self.gave_up.iter().find(|(node, _)| voters.contains(node))?;
-        (running <= voters.len() / 2)
-            .then(|| format!("the quorum has lost its majority: {} stopped with an error: {reason}", world.name(*gone)))
+        let text = format!("the quorum has lost its majority: {} stopped with an error: {reason}", world.name(*gone));
+        (running <= voters.len() / 2).then_some(Cause { stopped: Some(*gone), text })
     }
 
     fn end(&mut self, before: &World) -> Result<(), String> {
         let stalls = self.stalls(before);
         self.judged += 1 + self.partitions.len() as u64;
-        self.quiet = None;
+        let began = self.quiet.take().map(|quiet| quiet.began);
         self.clue = stalls.iter().find(|stall| stall.excuse.is_none()).and_then(|stall| stall.clue.clone());
         let mut broken = Vec::new();
         for stall in stalls {
             match stall.excuse {
-                Some(excuse) => _ = self.allowed.insert(format!("{}: {excuse}", stall.what)),
+                Some(Cause { stopped, text }) => {
+                    let excuse = if stopped.is_some() { Excuse::DiskFault } else { Excuse::NoCompleteReplica };
+                    before.excuses_since(excuse, stopped, stall.partition, began);
+                    self.allowed.insert(format!("{}: {text}", stall.what));
+                }
                 None => broken.push(stall.what),
             }
         }
@@ -284,7 +298,7 @@ impl Invariant for ConvergesAfterHealing {
             }
             What::QuietBegan { core } => {
                 let core = core.iter().filter_map(|name| before.known_node(name)).collect();
-                self.quiet = Some(Quiet { core, acked: BTreeSet::new() });
+                self.quiet = Some(Quiet { began: entry.time, core, acked: BTreeSet::new() });
             }
             What::QuietEnded => return self.end(before),
             _ => {}

@@ -11,10 +11,16 @@
 //! partition   what all nodes together know of it
 //! told        how each entry of the trace changes the world
 //! orders      what whoever runs the cluster wanted of it
+//! faults      what the simulator has done to each node
+//! electable   the replicas that a correct controller can elect
+//! excuses     which excuse covers a failed check
 //! kept        what lay on the disks in the end
 //! ```
 
 mod clues;
+mod electable;
+mod excuses;
+mod faults;
 mod kept;
 mod orders;
 mod partition;
@@ -22,19 +28,25 @@ mod replica;
 mod told;
 mod transactions;
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use evidence::NodeName;
-use model::{BrokerId, LeaderEpoch, Offset, PartitionId, Time, TopicId};
+use evidence::{Excused, NodeName};
+use model::{BrokerId, LeaderEpoch, MetadataVersion, Offset, PartitionId, Time, TopicId};
 
+pub(crate) use self::excuses::Excusable;
+use self::faults::Faults;
 pub(crate) use self::kept::{Doomed, Kept};
 pub(crate) use self::orders::Orders;
 pub(crate) use self::partition::{Cut, CutWhy, InSyncState, Partition};
 pub(crate) use self::replica::Replica;
 pub(crate) use self::transactions::Visibility;
 use super::shadow::Batch;
+use crate::Expectations;
+
+/// The topics that coordinators keep their state in.
+const INTERNAL_TOPICS: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__share_group_state"];
 
 /// A node of the trace, numbered in order of appearance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -49,6 +61,18 @@ impl NodeId {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct World {
     unclean_election: bool,
+    pub(crate) flush_on_commit: bool,
+    /// Clients that emit no trace events may change any topic.
+    pub(crate) has_external_clients: bool,
+    /// The same, but only topics of their own.
+    pub(crate) has_programs: bool,
+    /// The voters that the simulator has configured, for as long as nothing may have changed them.
+    pub(crate) fixed_voters: Option<BTreeSet<BrokerId>>,
+    /// The lowest `metadata.version` that the cluster has had.
+    lowest_level: Option<MetadataVersion>,
+    pub(crate) faults: Faults,
+    /// The excuses that the running check has used.
+    excused: RefCell<Vec<Excused>>,
     nodes: BTreeMap<NodeName, NodeId>,
     names: Vec<NodeName>,
     /// Of each node, whether its first entry was its start: then nothing of it went unseen; none before its first entry.
@@ -63,8 +87,8 @@ pub(crate) struct World {
     directories: BTreeMap<String, TopicId>,
     /// Of every topic that was ever told of.
     topic_names: BTreeMap<TopicId, String>,
-    /// Topics that are no more.
-    removed: BTreeSet<TopicId>,
+    /// When each deleted topic was deleted.
+    removed: BTreeMap<TopicId, Time>,
     /// Who votes in the metadata quorum, as the last node told that took part in it.
     joined: BTreeSet<BrokerId>,
     /// Who votes by each node's metadata log.
@@ -74,7 +98,7 @@ pub(crate) struct World {
     /// When each node began its present life.
     started: BTreeMap<NodeId, Time>,
     /// Logs that their brokers could not hold at some time, for want of a disk, of room or of sound files.
-    pub(crate) troubled: BTreeSet<(PartitionId, NodeId)>,
+    pub(crate) troubled: BTreeMap<(PartitionId, NodeId), Time>,
     /// The replicas on each node's disk when the operator last saved it.
     saved: BTreeMap<NodeId, BTreeMap<PartitionId, Replica>>,
     /// The start and end offsets of the old logs that the run began with, by topic name and partition.
@@ -95,8 +119,8 @@ struct Known {
 }
 
 impl World {
-    pub(crate) fn new(unclean_election: bool) -> World {
-        World { unclean_election, ..World::default() }
+    pub(crate) fn new(Expectations { claims, flush_on_commit, .. }: &Expectations) -> World {
+        World { unclean_election: claims.unclean_election, flush_on_commit: *flush_on_commit, ..World::default() }
     }
 
     /// The number of a node; a new one if it was not heard of.
@@ -120,7 +144,11 @@ impl World {
 
     /// True if this topic was deleted: a node that was down then drops its log at its next start, and says no word.
     pub(crate) fn is_removed(&self, topic: TopicId) -> bool {
-        self.removed.contains(&topic)
+        self.removed.contains_key(&topic)
+    }
+
+    pub(crate) fn is_internal(&self, partition: PartitionId) -> bool {
+        self.topic_names.get(&partition.topic).is_some_and(|name| INTERNAL_TOPICS.contains(&name.as_str()))
     }
 
     /// True if the run began with a log of this partition that had these offsets.
@@ -147,6 +175,10 @@ impl World {
         self.brokers.get(&broker).copied()
     }
 
+    pub(crate) fn nodes(&self) -> impl Iterator<Item = NodeId> {
+        (0..self.names.len()).map(NodeId)
+    }
+
     /// Every broker and controller that was heard of.
     pub(crate) fn servers(&self) -> impl Iterator<Item = NodeId> {
         self.brokers.values().copied()
@@ -160,7 +192,7 @@ impl World {
     /// every broker.
     pub(crate) fn voters(&self) -> Vec<NodeId> {
         let told = self.controller.and_then(|controller| self.voters.get(&controller));
-        if let Some(told) = told {
+        if let Some(told) = self.fixed_voters.as_ref().or(told) {
             return told.iter().filter_map(|voter| self.node_of(*voter)).collect();
         }
         let has_controllers = self.nodes.keys().any(|name| name.0.starts_with("controller"));

@@ -4,11 +4,13 @@
 
 use std::collections::BTreeMap;
 
+use evidence::Excuse;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::strategy::BoxedStrategy;
 
+use super::exclusions::excluded;
 use super::pace::span;
 use super::{CHANGES_FROM, CHANGES_TO};
 use crate::change::{AddPartitions, AlterTopic, Change, ChangeKind, Reassign};
@@ -56,7 +58,8 @@ pub(super) fn add_to(scenario: &mut Scenario, others: Vec<Change>) {
             _ => true,
         }
     };
-    let others: Vec<Change> = others.into_iter().filter(fits).collect();
+    let others: Vec<Change> =
+        others.into_iter().filter(|change| !excluded(Excuse::ConflictingChange, !fits(change))).collect();
     scenario.changes.extend(others);
 }
 

@@ -14,6 +14,7 @@ use proptest::strategy::BoxedStrategy;
 
 use super::aim::{partition, server};
 use super::changes::do_voters_change;
+use super::exclusions::keep_faults;
 use super::knobs;
 use super::pace::{once, paced};
 use crate::cluster::{ConfigValue, Topic};
@@ -135,7 +136,7 @@ impl Disks {
         scenario.faults.extend(self.strewn);
         if !self.blackouts.is_empty() && !do_voters_change(scenario) {
             scenario.cluster.controllers = CONTROLLERS;
-            scenario.faults.truncate(1);
+            keep_faults(scenario, 1);
             scenario.faults.extend(self.blackouts);
         }
     }

@@ -3,11 +3,13 @@
 
 use std::time::Duration;
 
+use evidence::Excuse;
 use proptest::option::weighted;
 use proptest::prelude::*;
 use proptest::sample::select;
 
 use super::Profile;
+use super::exclusions::excluded;
 use crate::change::ChangeKind;
 use crate::client::{Consumer, Producer};
 use crate::cluster::ConfigValue;
@@ -38,9 +40,8 @@ impl Memory {
         let Memory(Some(budget)) = self else { return };
         scenario.cluster.config.insert("memory.budget.bytes".into(), ConfigValue::Number(budget));
         // A JoinGroup response with the longest member ids is larger than this whole budget, and a broker must send it all the same.
-        scenario
-            .changes
-            .retain(|change| !matches!(change.kind, ChangeKind::ExtremeRequests(_) | ChangeKind::RunProgram(_)));
+        let is_extreme = |kind: &ChangeKind| matches!(kind, ChangeKind::ExtremeRequests(_) | ChangeKind::RunProgram(_));
+        scenario.changes.retain(|change| !excluded(Excuse::NoExtremesInSmallBudget, is_extreme(&change.kind)));
         // The simulated network delivers a request in one piece; only buggify makes one hold its memory for a while.
         scenario.cluster.buggify = true;
         if let Some(first) = scenario.producers.first().cloned() {

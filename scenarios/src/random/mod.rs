@@ -18,6 +18,8 @@
 //!     admin_requests    DeleteRecords, elections and more    extra_consumers   small fetches, late starts
 //!     short_timers      idle connections, leader rebalance   rare_settings     settings that are rarely changed
 //!   single_failure    one long failure, instead of all other faults
+//!   outage            all brokers stop, and one does not return
+//!   saturation        producers write faster than followers fetch
 //!   memory            a small memory budget, and more clients than fit in it
 //!   extremes          a client with empty and very long names
 //!   operator          one procedure or mistake of an operator, instead of `changes` and the four above
@@ -40,6 +42,7 @@ mod clients;
 mod cluster;
 mod compression;
 mod disks;
+mod exclusions;
 mod extra_consumers;
 mod extremes;
 mod failed_syncs;
@@ -52,6 +55,7 @@ mod jobs;
 mod memory;
 mod old;
 mod operator;
+mod outage;
 mod pace;
 mod pipelines;
 mod profile;
@@ -62,6 +66,7 @@ mod rare_settings;
 mod reassignment;
 mod releases;
 mod retention;
+mod saturation;
 mod security;
 mod short_timers;
 mod single_failure;
@@ -80,6 +85,7 @@ use proptest::prelude::*;
 use proptest::strategy::{BoxedStrategy, ValueTree};
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 
+pub use self::exclusions::with_exclusions;
 pub use self::profile::Profile;
 use crate::change::{AlterTopic, Change, ChangeKind};
 use crate::cluster::{Cluster, ConfigValue, RELEASE, Topic};
@@ -137,62 +143,68 @@ fn short_scenarios(profile: Profile) -> impl Strategy<Value = Scenario> {
             newest,
             (old::old(profile), jobs::job(profile), programs::programs(profile), failed_syncs::failed_syncs(profile)),
             (security::security(profile, &topics), fewer_replicas::fewer_replicas(profile), workers::workers(profile)),
+            (outage::outage(profile), saturation::saturation(profile)),
         );
-        drawn.prop_map(move |(clients, rest, features, last, newest, (old, job, programs, failed_syncs), more)| {
-            let (security, fewer_replicas, workers) = more;
-            let ((single_failure, memory, operator), (extremes, slow_transaction)) = (last, newest);
-            let ((producers, consumers), (faults, quiet, changes, retention)) = (clients, rest);
-            let keeps_all = operator.as_ref().is_some_and(operator::Operator::rolls_disks_back);
-            let retention = if keeps_all { retention::Retention::default() } else { retention };
-            let mut scenario = Scenario {
-                groups: Vec::new(),
-                pipelines: Vec::new(),
-                jobs: Vec::new(),
-                workers: Vec::new(),
-                security: None,
-                old: Old::default(),
-                title: format!("A random scenario of the {profile} profile"),
-                teaches: "The invariants hold under any combination of faults.".into(),
-                format: Format,
-                seed: None,
-                cluster: retention.of(cluster.clone()),
-                phases: Vec::new(),
-                claims: Claims::default(),
-                topics: topics.clone(),
-                producers: retention.producers(producers),
-                consumers,
-                faults,
-                changes: retention.changes(&topics),
-                quiet,
-                expect: Expect::default(),
-            };
-            if let Some(operator) = operator {
-                operator.add_to(&mut scenario);
-            } else if let Some(slow_transaction) = slow_transaction {
-                slow_transaction.add_to(&mut scenario);
-            } else {
-                features.add_to(&mut scenario);
-                changes::add_to(&mut scenario, changes.into_iter().chain(extremes).collect());
-                let workers = workers.filter(|_| single_failure.is_none());
-                match single_failure {
-                    Some(single_failure) => single_failure.add_to(&mut scenario),
-                    None => {
-                        scenario.changes.extend(programs);
-                        scenario.faults.extend(failed_syncs);
-                        memory.add_to(&mut scenario);
-                        security::add_to(&mut scenario, security);
-                        fewer_replicas::add_to(&mut scenario, fewer_replicas);
+        drawn.prop_map(
+            move |(clients, rest, features, last, newest, (old, job, programs, failed_syncs), more, load)| {
+                let (outage, is_saturated) = load;
+                let (security, fewer_replicas, workers) = more;
+                let ((single_failure, memory, operator), (extremes, slow_transaction)) = (last, newest);
+                let ((producers, consumers), (faults, quiet, changes, retention)) = (clients, rest);
+                let keeps_all = operator.as_ref().is_some_and(operator::Operator::rolls_disks_back);
+                let retention = if keeps_all { retention::Retention::default() } else { retention };
+                let mut scenario = Scenario {
+                    groups: Vec::new(),
+                    pipelines: Vec::new(),
+                    jobs: Vec::new(),
+                    workers: Vec::new(),
+                    security: None,
+                    old: Old::default(),
+                    title: format!("A random scenario of the {profile} profile"),
+                    teaches: "The invariants hold under any combination of faults.".into(),
+                    format: Format,
+                    seed: None,
+                    cluster: retention.of(cluster.clone()),
+                    phases: Vec::new(),
+                    claims: Claims::default(),
+                    topics: topics.clone(),
+                    producers: retention.producers(producers),
+                    consumers,
+                    faults,
+                    changes: retention.changes(&topics),
+                    quiet,
+                    expect: Expect::default(),
+                };
+                if let Some(operator) = operator {
+                    operator.add_to(&mut scenario);
+                } else if let Some(slow_transaction) = slow_transaction {
+                    slow_transaction.add_to(&mut scenario);
+                } else {
+                    features.add_to(&mut scenario);
+                    changes::add_to(&mut scenario, changes.into_iter().chain(extremes).collect());
+                    let workers = workers.filter(|_| single_failure.is_none());
+                    match single_failure {
+                        Some(single_failure) => single_failure.add_to(&mut scenario),
+                        None => {
+                            scenario.changes.extend(programs);
+                            scenario.faults.extend(failed_syncs);
+                            outage::add_to(&mut scenario, outage);
+                            saturation::add_to(&mut scenario, is_saturated);
+                            memory.add_to(&mut scenario);
+                            security::add_to(&mut scenario, security);
+                            fewer_replicas::add_to(&mut scenario, fewer_replicas);
+                        }
                     }
+                    old::add_to(&mut scenario, old);
+                    jobs::add_to(&mut scenario, job);
+                    workers::add_to(&mut scenario, workers);
                 }
-                old::add_to(&mut scenario, old);
-                jobs::add_to(&mut scenario, job);
-                workers::add_to(&mut scenario, workers);
-            }
-            if profile == Profile::Long {
-                pace::stretch(&mut scenario);
-            }
-            scenario
-        })
+                if profile == Profile::Long {
+                    pace::stretch(&mut scenario);
+                }
+                scenario
+            },
+        )
     })
 }
 
@@ -297,8 +309,9 @@ mod tests {
 
     #[test]
     fn the_standard_profile_is_four_clients_on_three_brokers_in_the_mean() {
-        // The few runs under memory pressure have many more producers by design.
-        let is_usual = |one: &Scenario| !one.cluster.config.contains_key("memory.budget.bytes");
+        // The few runs under memory pressure or saturation have many more producers by design.
+        let is_usual =
+            |one: &Scenario| !has_small_budget(one) && one.producers.iter().all(|producer| producer.count < 8);
         let drawn = (0..).map(|seed| random(seed, Profile::Standard));
         let drawn: Vec<Scenario> = drawn.filter(is_usual).take(400).collect();
         let mean = |of: &dyn Fn(&Scenario) -> u32| drawn.iter().map(|one| f64::from(of(one))).sum::<f64>() / 400.0;

@@ -1,10 +1,12 @@
 //! Random old clusters: one scenario in ten starts close to the limits that take years to reach.
 
+use evidence::Excuse;
 use proptest::option::weighted;
 use proptest::prelude::*;
 use proptest::sample::select;
 
 use super::Profile;
+use super::exclusions::excluded;
 use crate::old::Old;
 use crate::scenario::Scenario;
 
@@ -38,7 +40,7 @@ pub(super) fn any_past() -> impl Strategy<Value = Old> {
 }
 
 pub(super) fn add_to(scenario: &mut Scenario, mut old: Old) {
-    if super::has_earlier_release(scenario) {
+    if excluded(Excuse::OldRelease, super::has_earlier_release(scenario)) {
         return;
     }
     // A small budget has no room for more producers, and would refuse those of the scenario.

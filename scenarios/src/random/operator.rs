@@ -7,10 +7,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use evidence::Excuse;
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::strategy::BoxedStrategy;
 
+use super::exclusions::excluded;
 use super::groups::{Groups, groups};
 use super::pace::once;
 use super::{Profile, knobs};
@@ -115,6 +117,7 @@ impl Operator {
 
     pub(super) fn add_to(self, scenario: &mut Scenario) {
         scenario.cluster.config.extend(knobs(TIMEOUTS));
+        excluded(Excuse::OperatorAlone, true);
         scenario.faults.retain(|fault| !matches!(fault.kind, FaultKind::Disk(_)));
         scenario.faults.truncate(2);
         scenario.quiet = Quiet::default();

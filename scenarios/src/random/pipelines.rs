@@ -3,10 +3,12 @@
 //! Its copies die, stand still for longer than their transactions may take, abort some of them, or steal each other's transactional id; and a
 //! fault that strikes a broker may strike the coordinator instead.
 
+use evidence::Excuse;
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::strategy::BoxedStrategy;
 
+use super::exclusions::excluded;
 use super::pace::{Pace, repeated, span};
 use crate::cluster::Topic;
 use crate::fault::{Fault, FaultKind, NodeFault};
@@ -87,7 +89,7 @@ pub(super) fn pipelines() -> BoxedStrategy<Pipelines> {
 impl Pipelines {
     pub(super) fn add_to(self, scenario: &mut Scenario) {
         let Some(Drawn { plan, partitions, deaths, standstills, aim, helps, last_hour }) = self.0 else { return };
-        if super::has_earlier_release(scenario) {
+        if excluded(Excuse::OldRelease, super::has_earlier_release(scenario)) {
             return;
         }
         let is_lost = |topic: &&Topic| {

@@ -13,6 +13,5 @@ pub(super) fn programs(profile: Profile) -> BoxedStrategy<Vec<Change>> {
     }
     let program = (span(CHANGES_FROM, CHANGES_TO), any::<u32>())
         .prop_map(|(at, seed)| Change { at, kind: ChangeKind::RunProgram(seed.into()) });
-    // Not more often, because a run with a program leaves out the invariants that must know of every client.
     prop_oneof![7 => Just(Vec::new()), 1 => vec(program, 2..=6)].boxed()
 }

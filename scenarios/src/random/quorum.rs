@@ -12,6 +12,7 @@ use proptest::prelude::*;
 use proptest::sample::{select, subsequence};
 use proptest::strategy::BoxedStrategy;
 
+use super::exclusions::keep_faults;
 use super::knobs;
 use super::pace::{FAULTS_FROM, Pace, once, repeated, span};
 use crate::change::{Change, ChangeKind};
@@ -203,7 +204,7 @@ impl Quorum {
         scenario.cluster.controllers = self.controllers.unwrap_or(scenario.cluster.controllers);
         scenario.cluster.voters = self.voters;
         if !self.faults.is_empty() {
-            scenario.faults.truncate(1);
+            keep_faults(scenario, 1);
             scenario.faults.extend(self.faults);
         }
         scenario.changes.extend(self.changes);

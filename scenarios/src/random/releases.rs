@@ -10,6 +10,7 @@ use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;
 
 use super::changes::do_voters_change;
+use super::exclusions::keep_faults;
 use super::pace::{once, span};
 use super::quorum::falls;
 use crate::change::{Change, ChangeKind};
@@ -69,7 +70,7 @@ impl Releases {
             Some(at) => scenario.changes.push(level(at, BEFORE)),
             None => {
                 scenario.cluster.config.insert(RELEASE.into(), ConfigValue::Number(BEFORE.into()));
-                scenario.faults.truncate(2);
+                keep_faults(scenario, 2);
                 let brokers = (1..=scenario.cluster.brokers).map(Selector::Broker);
                 let controllers = (0 < scenario.cluster.controllers).then_some(Selector::AllNodes);
                 let nodes = brokers.zip(&replaced).chain(controllers.into_iter().zip(replaced.last()));

@@ -2,10 +2,12 @@
 
 use std::time::Duration;
 
+use evidence::Excuse;
 use proptest::option::weighted;
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;
 
+use super::exclusions::{excluded, keep_faults};
 use super::pace::{LENGTH, once};
 use super::{Profile, knobs};
 use crate::change::{AddPartitions, Change, ChangeKind};
@@ -50,6 +52,7 @@ impl SingleFailure {
         if !is_plain || scenario.groups.is_empty() || !scenario.pipelines.is_empty() {
             return;
         }
+        keep_faults(scenario, 0);
         let seconds = Duration::from_secs;
         let at = |second| Range::exactly(seconds(second));
         let crash =
@@ -88,6 +91,7 @@ impl SingleFailure {
                 ];
                 // The damage may take the only record of the group's generation. A member that lived on would then seem to share
                 // its partitions with the next generation of the same number, although its member id is fenced.
+                excluded(Excuse::MembersRestarted, true);
                 let members = (1..).zip(&scenario.consumers).filter(|(_, consumer)| consumer.group.is_some());
                 let crash = |(member, _)| FaultKind::Node(NodeFault::Crash(Selector::Consumer(member)));
                 scenario.faults.extend(members.map(|member| once(crash(member), seconds(second), moment)));

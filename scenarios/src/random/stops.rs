@@ -7,6 +7,7 @@ use std::time::Duration;
 use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;
 
+use super::exclusions::keep_faults;
 use super::knobs;
 use super::pace::{once, repeated};
 use crate::fault::{DiskFault, Fault, FaultKind, NodeFault, SlowDisk};
@@ -49,7 +50,8 @@ impl Stops {
     pub(super) fn add_to(self, scenario: &mut Scenario) {
         if !self.0.is_empty() {
             scenario.cluster.config.extend(knobs(PATIENCE));
-            scenario.faults = self.0;
+            keep_faults(scenario, 0);
+            scenario.faults.extend(self.0);
         }
     }
 }

@@ -6,6 +6,7 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::strategy::BoxedStrategy;
 
+use super::exclusions::keep_faults;
 use super::pace::once;
 use crate::change::{Change, ChangeKind};
 use crate::cluster::Topic;
@@ -46,7 +47,7 @@ impl TopicRecreation {
                 topic.clone_into(&mut producer.topic);
             }
             scenario.changes.push(change);
-            scenario.faults.truncate(1);
+            keep_faults(scenario, 1);
             scenario.faults.push(fault);
         }
     }

@@ -5,11 +5,13 @@
 
 use std::time::Duration;
 
+use evidence::Excuse;
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::strategy::BoxedStrategy;
 
 use super::changes::do_voters_change;
+use super::exclusions::{excluded, keep_faults};
 use super::pace::{once, span};
 use super::retention::TOLD_AT;
 use super::{CHANGES_FROM, CHANGES_TO, knobs, told};
@@ -91,7 +93,8 @@ pub(super) fn unclean_election(topics: &[Topic]) -> BoxedStrategy<UncleanElectio
 impl UncleanElection {
     /// Not where logs are compacted: readers would be told of other records than they were.
     pub(super) fn add_to(self, scenario: &mut Scenario) {
-        if scenario.changes.iter().any(Change::compacts_topic) {
+        let is_drawn = !matches!(self, UncleanElection::Nothing);
+        if excluded(Excuse::NoUncleanCompaction, is_drawn && scenario.changes.iter().any(Change::compacts_topic)) {
             return;
         }
         match self {
@@ -122,7 +125,7 @@ impl FarBehind {
             once(FaultKind::Node(NodeFault::Crash(Selector::Broker(broker))), millis(from), millis(to - from))
         };
         let others = (1..=scenario.cluster.brokers).filter(|other| *other != self.broker);
-        scenario.faults.truncate(1);
+        keep_faults(scenario, 1);
         scenario.faults.push(falls(self.broker, self.goes, self.others_fall + BACK));
         scenario.faults.extend(others.map(|other| falls(other, self.others_fall, self.all_back)));
         let change = |at: u64, kind| Change { at: Range::exactly(millis(at)), kind };

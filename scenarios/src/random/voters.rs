@@ -8,6 +8,7 @@ use proptest::prelude::*;
 use proptest::strategy::BoxedStrategy;
 
 use super::changes::do_voters_change;
+use super::exclusions::keep_faults;
 use super::knobs;
 use super::pace::{FAULTS_FROM, once, repeated, span};
 use crate::change::{Change, ChangeKind};
@@ -58,7 +59,7 @@ impl Voters {
         scenario.cluster.config.extend(knobs(PATIENCE));
         scenario.cluster.controllers = 2 * VOTERS;
         scenario.cluster.voters = Some(VOTERS);
-        scenario.faults.truncate(1);
+        keep_faults(scenario, 1);
         scenario.faults.extend(faults);
         let nodes: Vec<u32> = scenario.cluster.controllers_by_number().collect();
         let (old, new) = nodes.split_at(VOTERS as usize);

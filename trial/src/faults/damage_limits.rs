@@ -2,12 +2,14 @@
 //! these limits the *atlas*; `scenarios/src/fault/disk.rs` has the rules from their point of view.
 //!
 //! A copy is good if its broker is up and in sync and its log is undamaged. A log is damaged only while another
-//! replica has a good copy. A broker may truncate a damaged log when it starts, so it is kept down until it has left
-//! the in-sync set.
+//! replica has a good copy. A broker may truncate a damaged log when it starts, so it is kept down until it can no
+//! longer be elected. Each limit is counted as an [`Excuse`].
 
+use evidence::Excuse;
 use scenarios::PartitionName;
 use sim::Scope;
 
+use super::effects::avoid;
 use crate::nodes::Nodes;
 use crate::view::{ClusterView, PartitionState};
 
@@ -22,13 +24,27 @@ pub(super) enum Decision {
     MustBeRepaired,
 }
 
+impl Decision {
+    fn counted(self, member: usize, nodes: &Nodes) -> Decision {
+        match self {
+            Decision::MayStart => {}
+            Decision::MustWait => avoid(Excuse::StartDelayed, member, nodes),
+            Decision::MustBeRepaired => avoid(Excuse::LastCopySpared, member, nodes),
+        }
+        self
+    }
+}
+
 /// The logs of this member that may be hurt now.
 pub(super) fn scope(member: usize, nodes: &Nodes, view: &ClusterView) -> Scope {
     let logs = view.partitions().filter(|(_, state)| is_replica(member, state, nodes));
-    let spare = logs.filter(|(name, state)| {
+    let (spare, last): (Vec<_>, Vec<_>) = logs.partition(|(name, state)| {
         is_settled(member, name, nodes, view) && has_good_copy_beside(member, name, state, nodes)
     });
-    Scope::Directories(spare.map(|(name, _)| nodes.log_directory(member, &name)).collect())
+    if !last.is_empty() {
+        avoid(Excuse::LastCopySpared, member, nodes);
+    }
+    Scope::Directories(spare.iter().map(|(name, _)| nodes.log_directory(member, name)).collect())
 }
 
 /// May a member that is down start on its disk as it is?
@@ -36,7 +52,7 @@ pub(super) fn may_start(member: usize, nodes: &Nodes, view: &ClusterView) -> Dec
     if !nodes.is_protected(member) {
         return Decision::MayStart;
     }
-    decision(member, |log| is_hurt(member, log, nodes, view), nodes, view)
+    decision(member, |log| is_hurt(member, log, nodes, view), nodes, view).counted(member, nodes)
 }
 
 /// Is anything wrong with a member's log? Its bytes, or what the node told of it: a log that was shortened for the sake of bytes that
@@ -51,7 +67,7 @@ fn decision(member: usize, is_hurt: impl Fn(&PartitionName) -> bool, nodes: &Nod
     let logs = view.partitions().filter(|(_, state)| is_replica(member, state, nodes));
     let hurt = logs.filter(|(name, _)| is_hurt(name));
     let decisions = hurt.map(|(name, state)| {
-        if !nodes.broker(member).is_some_and(|id| state.in_sync.contains(&id)) {
+        if !nodes.broker(member).is_some_and(|id| state.electable.contains(&id)) {
             Decision::MayStart
         } else if has_good_copy_beside(member, &name, state, nodes) {
             Decision::MustWait
@@ -86,7 +102,7 @@ pub(super) fn may_lose_a_disk(
         }
         reset_logs.push(name);
     }
-    (decision, reset_logs)
+    (decision.counted(member, nodes), reset_logs)
 }
 
 /// The same for the operator, of a whole disk: none while it must wait. If it may, the member's logs count as no copies any more.

@@ -1,6 +1,6 @@
 //! Faults of disks, done and undone.
 
-use evidence::Harm;
+use evidence::{Excuse, Harm};
 use scenarios::{Atlas, DeadDisk, DiskError, DiskFault, Lies, LogDir, Operation, Sectors, SlowDisk, Wiped};
 use sim::{DiskState, Scope};
 
@@ -105,7 +105,11 @@ pub(super) fn begin(fault: &DiskFault, mut context: FaultContext<'_>) -> Injecte
                 Some(log_dir) => {
                     context.nodes.log_dirs(member).first() != Some(&context.nodes.log_dir(member, log_dir))
                 }
-                None => *atlas == Atlas::Off || context.nodes.may_lose_quorum_state(member, context.view),
+                None if *atlas == Atlas::Off || context.nodes.may_lose_quorum_state(member, context.view) => true,
+                None => {
+                    super::effects::avoid(Excuse::VoterDiskSpared, member, context.nodes);
+                    false
+                }
             });
             for &member in &members {
                 context.nodes.power_loss(member, context.recorder);

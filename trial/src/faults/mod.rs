@@ -8,6 +8,7 @@
 mod clock;
 mod damage_limits;
 mod disk;
+pub(crate) mod effects;
 mod network;
 mod node;
 pub(crate) mod operator;
@@ -538,8 +539,9 @@ impl Faults {
         let id = self.next_id;
         self.next_id += 1;
         *has_hit = (*has_hit).max(Some(!targets.is_empty()));
-        let targets = if targets.is_empty() { NO_TARGET.to_owned() } else { targets.join(", ") };
-        nodes.world.note(What::FaultBegan { id, text: format!("{kind}: {targets}") });
+        let names = if targets.is_empty() { NO_TARGET.to_owned() } else { targets.join(", ") };
+        nodes.world.note(What::FaultBegan { id, text: format!("{kind}: {names}") });
+        effects::announce(id, effects::of(&kind), &targets, nodes);
         if let Some(job) = job {
             return self.operator.begin(job, nodes);
         }

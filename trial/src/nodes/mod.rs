@@ -383,7 +383,7 @@ impl Nodes {
         }
     }
 
-    /// Each link and card of a change as the changes in force make it.
+    /// Each link and card of a change as the changes in force make it. The worst of each kind counts.
     fn set_links(&self, changed: &Overlay) {
         for card in &changed.cards {
             let in_force = self.overlays.iter().filter(|(_, overlay)| overlay.cards.contains(card));
@@ -394,19 +394,18 @@ impl Nodes {
             self.world.network().set_card(*card, limits.min());
         }
         for link in &changed.links {
-            let mut settings = LinkSettings::LOCAL;
+            let (mut settings, mut latency) = (LinkSettings::LOCAL, (Duration::ZERO, Duration::ZERO));
             for (_, overlay) in self.overlays.iter().filter(|(_, overlay)| overlay.links.contains(link)) {
                 match overlay.change {
                     LinkChange::Latency { min, max } => {
-                        settings = LinkSettings {
-                            latency_min: min,
-                            latency_mean_extra: (max - min) / 2,
-                            tail_chance: 0.0,
-                            ..settings
-                        };
+                        latency = latency.max((min, (max - min) / 2));
+                        (settings.latency_min, settings.latency_mean_extra) = latency;
+                        settings.tail_chance = 0.0;
                     }
-                    LinkChange::Loss(loss) => settings.loss = loss,
-                    LinkChange::Bandwidth(rate) => settings.bandwidth = Some(rate),
+                    LinkChange::Loss(loss) => settings.loss = settings.loss.max(loss),
+                    LinkChange::Bandwidth(rate) => {
+                        settings.bandwidth = Some(settings.bandwidth.unwrap_or(rate).min(rate))
+                    }
                 }
             }
             self.world.network().set_links(&Links::one_way(&[link.0], &[link.1]), settings);

@@ -1,5 +1,6 @@
 //! What was observed in a run besides its trace and its history.
 
+use evidence::Excused;
 use invariants::{Clue, Clues, StateChange};
 use reports::CoordinatorStates;
 use serde::{Deserialize, Serialize};
@@ -27,6 +28,8 @@ pub struct BranchResults {
     pub clues: Clues,
     /// The same for a run that did not recover, or had a node stop.
     pub missed: Option<Clue>,
+    /// What the checks have excused, and what the simulator has avoided.
+    pub excuses: Vec<Excused>,
 }
 
 /// Where one more fault can be placed in a run.

@@ -2,16 +2,17 @@
 //!
 //! A selected node that was already down or paused stays so. A healthy one is crashed, paused or isolated; or it stays
 //! in the core with a full disk or a failed log directory. The core always keeps a majority of the voters, and
-//! `min.insync.replicas` replicas of each partition. Usually one of them was in the last in-sync set; if none was, the
-//! partition may stay offline, and the invariant's verdict says why.
+//! `min.insync.replicas` replicas of each partition. If none of them is known to be complete, the partition may stay
+//! offline, and the invariant's verdict says so.
 
 use std::collections::BTreeSet;
 
-use evidence::{Recorder, What};
+use evidence::{Annotation, Effect, Excuse, NodeName, Recorder, What};
 use model::BrokerId;
 use scenarios::{Change, ChangeKind, PartitionName, Scenario, Selector, Topic};
 use sim::{Links, Stream};
 
+use crate::faults::effects::avoid;
 use crate::faults::selection::select;
 use crate::nodes::{Nodes, Role};
 use crate::view::ClusterView;
@@ -59,7 +60,8 @@ pub(super) fn break_nodes(
         return None;
     }
     let mut descriptions = Vec::new();
-    for member in left.clone() {
+    let chosen = left.clone();
+    for &member in &chosen {
         if conditions.0[member] == Condition::Healthy
             && let Some(directory) = some_directory(member, nodes, view, &mut stream)
         {
@@ -86,6 +88,13 @@ pub(super) fn break_nodes(
         descriptions.push(format!("{} {how}", nodes.node(member).name()));
     }
     nodes.world.note(What::FaultBegan { id: FAULT, text: format!("left broken: {}", descriptions.join(", ")) });
+    let effect = |member: usize| match left.contains(&member) {
+        false => Effect::Disk,
+        true if nodes.is_up(member) => Effect::Unknown,
+        true => Effect::Process,
+    };
+    let effects = chosen.into_iter().map(|member| (effect(member), NodeName(nodes.node(member).name().into())));
+    nodes.world.note(Annotation::Fault { id: FAULT, effects: effects.collect() }.into());
     Some(left)
 }
 
@@ -163,7 +172,7 @@ fn choose(
         left.extend(draw(selector, stream));
     }
     left.retain(|&member| !nodes.is_held(member));
-    let is_eligible_needed = stream.chance(0.75);
+    let drawn = left.clone();
     let voters: BTreeSet<usize> =
         (0..roles.len()).filter(|&member| is_voter(roles[member], scenario.cluster.controllers)).collect();
     // Where voters change, who of them must be there in the end is not known: all are kept.
@@ -180,6 +189,8 @@ fn choose(
     } else {
         keep_healthy(&mut left, &intact, majority, stream);
     }
+    drawn.difference(&left).for_each(|&member| avoid(Excuse::QuorumSpared, member, nodes));
+    let drawn = left.clone();
     for topic in &scenario.topics {
         let state = |index| view.partition(&PartitionName { topic: topic.name.clone(), index });
         // It may have more than the scenario gave it.
@@ -200,11 +211,9 @@ fn choose(
             for target in smaller_targets(scenario, topic) {
                 keep_healthy(&mut left, &members(&target), target.len(), stream);
             }
-            if is_eligible_needed {
-                keep_healthy(&mut left, &members(&state.in_sync), 1, stream);
-            }
         }
     }
+    drawn.difference(&left).for_each(|&member| avoid(Excuse::ReplicasSpared, member, nodes));
     left
 }
 

@@ -126,8 +126,7 @@ impl Workload {
     }
 
     /// Begins a fault that is not in the scenario. See [`Faults::begin_now`].
-    pub(crate) fn inject(&mut self, simulation: &Simulation, fault: Fault, view: &ClusterView) -> Result<u32, String> {
-        simulation.monitor.expect_fault(&fault);
+    pub(crate) fn inject(&mut self, fault: Fault, view: &ClusterView) -> Result<u32, String> {
         self.faults.begin_now(fault, &mut self.nodes, view)
     }
 

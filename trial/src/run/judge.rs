@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use evidence::history::Kind;
-use evidence::{History, MicroOperation, Outcome, Table};
+use evidence::{Excuse, Excused, History, MicroOperation, Outcome, Table};
 use invariants::{Clue, Verdict, Watch};
 use model::{Time, TopicId, coverage};
 use reports::{Run, Stats};
@@ -61,7 +61,10 @@ pub(super) fn judge(
         table = tabulate(&invariants, &history, &mut missed);
     }
 
-    let (verdicts, clues) = invariants.finish_with_clues(&history, &table);
+    let (verdicts, clues, excuses) = invariants.finish_with_excuses(&history, &table);
+    let forgotten =
+        |topic: &str| Excused::new(Excuse::DeletedTopic, None, Some(topic.into()), Time::ZERO, outcome.world_time);
+    branch.excuses = excuses.into_iter().chain(lost_topics(scenario).map(forgotten)).collect();
     (branch.clues, branch.missed) = (clues, first_stop.map(Clue::Event).or(clue));
     let run = Run {
         scenario: scenario.clone(),
@@ -107,14 +110,16 @@ fn excuse_intended_losses(history: &mut History, scenario: &Scenario, clients: C
     if let Clients::External { .. } = clients {
         history.forget_topics_of_others();
     }
-    // A deleted topic lost its records on request, and the name of a recreated one stands for two topics.
-    for topic in scenario.changes.iter().filter(|change| change.loses_topic()).filter_map(Change::topic) {
-        history.forget_topic(topic);
-    }
+    lost_topics(scenario).for_each(|topic| history.forget_topic(topic));
     history.claims = invariants.claims();
     for (key, from, to) in invariants.holes() {
         history.holes.entry(key).or_default().push((from, to));
     }
+}
+
+/// A deleted topic lost its records on request, and the name of a recreated one stands for two topics.
+fn lost_topics(scenario: &Scenario) -> impl Iterator<Item = &str> {
+    scenario.changes.iter().filter(|change| change.loses_topic()).filter_map(Change::topic)
 }
 
 /// Replaces the topic ids of the trace by topic names.

@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use evidence::{Entry, OperatorStep, What};
+use evidence::{Entry, NodeName, OperatorStep, What};
 use invariants::{Violation, Watch};
 use model::{Time, TopicId};
-use scenarios::{ChangeKind, Fault, FaultKind, Scenario};
+use scenarios::{ChangeKind, Scenario};
 use sim::Confined;
 
 use super::{Clients, Options, claims};
+use crate::cluster;
 use crate::nodes::{Nodes, stored_logs};
 use crate::results::WORKLOAD_BEGINS;
 use crate::results::reach::Reached;
@@ -26,8 +27,6 @@ struct State {
     tolerated: Vec<String>,
     /// No violation ends the run.
     to_the_end: bool,
-    /// The run has a fault that may make a server stop with an error.
-    may_stop_a_node: bool,
     last_backup: Time,
     /// None once the run has ended.
     observations: Option<Observations>,
@@ -50,13 +49,19 @@ pub(super) struct Observations {
 impl Monitor {
     pub(super) fn new(scenario: &Scenario, options: &Options, clients: Clients) -> Monitor {
         let expectations = claims::expectations(scenario);
-        // Like an external client, it does not announce what it produces and changes.
-        let runs_program = scenario.changes.iter().any(|change| matches!(change.kind, ChangeKind::RunProgram(_)));
+        let mut invariants = match clients {
+            Clients::Simulated(_) => Watch::new(expectations),
+            Clients::External { .. } => Watch::with_external_clients(expectations),
+        };
+        if scenario.changes.iter().any(|change| matches!(change.kind, ChangeKind::RunProgram(_))) {
+            invariants.expect_programs();
+        }
+        if matches!(clients, Clients::Simulated(_)) && scenario.operator_faults().next().is_none() {
+            let plans = cluster::plans_of(scenario);
+            invariants.expect_voters(plans.iter().flat_map(|plan| &plan.config.voters).map(|voter| voter.id).collect());
+        }
         let observations = Observations {
-            invariants: match clients {
-                Clients::Simulated(_) if !runs_program => Watch::new(expectations),
-                Clients::Simulated(_) | Clients::External { .. } => Watch::with_external_clients(expectations),
-            },
+            invariants,
             reached: Reached::default(),
             violation: None,
             unexpected_stops: Vec::new(),
@@ -67,7 +72,6 @@ impl Monitor {
             view: ClusterView::default(),
             tolerated: scenario.expect.tolerated().cloned().collect(),
             to_the_end: options.to_the_end,
-            may_stop_a_node: scenario.faults.iter().any(may_stop_a_node),
             last_backup: Time::ZERO,
             observations: Some(observations),
         })))
@@ -75,7 +79,7 @@ impl Monitor {
 
     /// Takes the next trace event. Breaks if it ends the run.
     pub(super) fn observe(&self, entry: &Entry) -> ControlFlow<()> {
-        let State { view, tolerated, to_the_end, may_stop_a_node, last_backup, observations } = &mut *self.0.lock();
+        let State { view, tolerated, to_the_end, last_backup, observations } = &mut *self.0.lock();
         let transitions = view.observe(entry);
         let Some(observations) = observations else { return ControlFlow::Continue(()) };
         observations.reached.observe(entry, &transitions);
@@ -85,8 +89,7 @@ impl Monitor {
             What::Operator(OperatorStep::BackupRestored) => observations.restores.push((*last_backup, entry.time)),
             What::NodeStopped { error: Some(error) } => {
                 // No fault excuses a panic.
-                let is_excused =
-                    (*may_stop_a_node || view.may_refuse(&entry.node)) && !error.starts_with(sim::PANICKED);
+                let is_excused = !error.starts_with(sim::PANICKED) && observations.invariants.excuses_stop(&entry.node);
                 let stop = format!("{} stopped unexpectedly: {error}", entry.node);
                 // A node that is restarted may fail in the same way each time.
                 if !is_excused && !observations.unexpected_stops.contains(&stop) {
@@ -130,13 +133,11 @@ impl Monitor {
         }
     }
 
-    /// Announces a fault that is not in the scenario.
-    pub(super) fn expect_fault(&self, fault: &Fault) {
-        self.0.lock().may_stop_a_node |= may_stop_a_node(fault);
-    }
-
-    pub(super) fn expect_disk_error(&self) {
-        self.0.lock().may_stop_a_node = true;
+    /// Announces a disk error that may stop the node before the trace has the fault.
+    pub(super) fn expect_disk_error(&self, node: &str) {
+        if let Some(observations) = &mut self.0.lock().observations {
+            observations.invariants.expect_disk_failure(&NodeName(node.into()));
+        }
     }
 
     /// Whether the nodes that must recover have converged.
@@ -158,8 +159,4 @@ impl Monitor {
         let observations = self.0.lock().observations.take();
         observations.unwrap_or_else(|| panic!("the monitor of a run was finished twice"))
     }
-}
-
-fn may_stop_a_node(fault: &Fault) -> bool {
-    matches!(&fault.kind, FaultKind::Disk(fault) if fault.may_stop_a_node())
 }

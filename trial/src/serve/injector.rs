@@ -156,7 +156,7 @@ impl Injector {
             Action::Access { fault, lasts } => self.begin_access(fault, *lasts, &words, target).await?,
             Action::Cluster { words, lasts } => {
                 let fault = cluster_fault(words, *lasts, target)?;
-                target.workload.inject(target.simulation, fault, target.view)?
+                target.workload.inject(fault, target.view)?
             }
             Action::Intercept(_) | Action::MoveLeader { .. } | Action::Application(_) => {
                 match action {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use client::{ClientConfig, ConsumeError, ConsumerConfig, Position, TopicPartition};
-use evidence::{Action, MicroOperation};
+use evidence::{Action, Annotation, MicroOperation};
 use host::Host;
 use model::{Offset, Time};
 use parking_lot::Mutex;
@@ -109,20 +109,32 @@ impl ConsumerTask {
 
 /// Any offset that the partition has, or will have next; its first one if nobody tells.
 async fn anywhere(host: &SimHost, consumer: &mut client::Consumer<SimHost>, partition: &TopicPartition) -> Position {
-    match consumer.range(partition).await {
-        Ok((start, end)) => {
+    match list_offsets(host, consumer, partition).await {
+        Some((start, end)) => {
             let width = u64::try_from(end.0 - start.0).unwrap_or(0) + 1;
             Position::Offset(start.plus(i64::try_from(host.entropy() % width).unwrap_or(0)))
         }
-        Err(_) => Position::Earliest,
+        None => Position::Earliest,
     }
 }
 
-/// Asks where one of its partitions begins and ends. The answer is not taken down: a leader that was suspended, and has a successor, tells
-/// what it knew, as with Kafka.
+/// The earliest and the latest offset. They go to the trace and not to the history, where the response of a deposed leader
+/// would look like a stale read.
+async fn list_offsets(
+    host: &SimHost,
+    consumer: &mut client::Consumer<SimHost>,
+    partition: &TopicPartition,
+) -> Option<(Offset, Offset)> {
+    host.note(Annotation::OffsetsRequested { topic: partition.topic.to_string(), index: partition.partition }.into());
+    let (start, end) = consumer.range(partition).await.ok()?;
+    host.note(Annotation::OffsetsListed { start, end }.into());
+    Some((start, end))
+}
+
+/// Lists the offsets of one of its partitions.
 async fn look(host: &SimHost, consumer: &mut client::Consumer<SimHost>, partitions: &[TopicPartition]) {
     if let Some(partition) = partitions.get(host.entropy() as usize % partitions.len().max(1)) {
-        let _told = consumer.range(partition).await;
+        list_offsets(host, consumer, partition).await;
     }
 }
 

@@ -143,7 +143,10 @@ impl<H: Host> Consumer<H> {
         let Some(assigned) = self.assigned.get_mut(partition).filter(is_wanted) else { return };
         match found {
             Ok(offset) => {
-                if assigned.lost != Some(offset) {
+                // An epoch that the leader has not reached is from a deleted topic of the same name.
+                let is_unknown =
+                    self.cluster.leader(partition).is_some_and(|leader| leader.epoch < assigned.last_epoch);
+                if assigned.lost != Some(offset) || is_unknown {
                     assigned.last_epoch = LeaderEpoch::NONE;
                 }
                 (assigned.position, assigned.lost) = (Position::Offset(offset), None);

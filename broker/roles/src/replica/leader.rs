@@ -187,7 +187,15 @@ impl Replica {
     /// would seem to go back (KIP-207).
     pub fn committed_end(&self, epoch: LeaderEpoch) -> Result<Offset, Refusal> {
         let leader = self.serving(epoch)?;
-        if self.high_watermark < leader.epoch_start {
+        if self.high_watermark < leader.epoch_start
+            && !model::planted!(
+                self.planted,
+                "stale-latest-offset",
+                missing: "A new leader returns its high watermark as the latest offset before its followers have fetched.",
+                had: "Kafka before 2.2 (KIP-207)",
+                breaks: "the latest offset goes back, and a consumer that starts there reads old records",
+            )
+        {
             model::reached!("a new leader did not know yet what is committed");
             return Err(Refusal::OffsetNotAvailable);
         }

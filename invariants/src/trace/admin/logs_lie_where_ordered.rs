@@ -12,7 +12,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use evidence::{Entry, Order, What};
+use evidence::{Entry, Excuse, Order, What};
 use model::{BrokerId, Event, PartitionId, Time};
 
 use crate::Clue;
@@ -42,7 +42,7 @@ fn judge((topic, index): (&str, i32), holders: &Holders, here: &[&Kept], world: 
     let id = PartitionId { topic: id, index };
     let on: BTreeSet<BrokerId> = here.iter().filter_map(|kept| world.broker(kept.node)).collect();
     let is_troubled = |broker: &BrokerId| {
-        world.node_of(*broker).is_none_or(|node| !is_seen(node, world) || world.troubled.contains(&(id, node)))
+        world.node_of(*broker).is_none_or(|node| !is_seen(node, world) || world.excuses(Excuse::DiskFault, node, id))
     };
     match holders {
         Holders::Unknown => Ok(()),
@@ -58,9 +58,9 @@ fn judge((topic, index): (&str, i32), holders: &Holders, here: &[&Kept], world: 
             }
         }
         Holders::SoMany(replicas) => {
-            let has_trouble = world.troubled.iter().any(|(partition, _)| *partition == id);
+            let has_trouble = || world.servers().any(|node| world.excuses(Excuse::DiskFault, node, id));
             let are_all_seen = world.servers().all(|node| is_seen(node, world));
-            if on.len() < *replicas && !has_trouble && are_all_seen {
+            if on.len() < *replicas && are_all_seen && !has_trouble() {
                 return Err(format!(
                     "{topic}/{index}: the replication factor is {replicas}, but only {} brokers have a log on disk",
                     on.len()
@@ -139,9 +139,9 @@ impl Invariant for LogsLieWhereOrdered {
             let of_topic = || world.kept.iter().filter(|kept| kept.name.0 == topic);
             let is_troubled = |kept: &Kept| {
                 let partition = kept.topic.map(|topic| PartitionId { topic, index: kept.name.1 });
-                partition.is_some_and(|partition| world.troubled.contains(&(partition, kept.node)))
+                partition.is_some_and(|partition| world.excuses(Excuse::DiskFault, kept.node, partition))
             };
-            let is_left = |kept: &&Kept| !is_troubled(kept) && (made.is_none() || kept.partition.is_none());
+            let is_left = |kept: &&Kept| (made.is_none() || kept.partition.is_none()) && !is_troubled(kept);
             if let Some(left) = of_topic().filter(is_left).find(|left| world.runs_since(left.node, given.asked)) {
                 let (name, index) = (world.name(left.node), left.name.1);
                 let why = format!("{topic}/{index}: the topic was deleted, but {name} still has its log on disk");

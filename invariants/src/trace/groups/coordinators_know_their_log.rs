@@ -3,7 +3,7 @@
 //! Broken if a coordinator, while nothing of its own is on its way into the log, knows anything else than whoever reads all of that log: the
 //! next coordinator will be such a one. Nothing is asked of a log of which the world itself destroyed a part on this node.
 
-use evidence::{Entry, What};
+use evidence::{Entry, Excuse, What};
 use model::Event;
 
 use crate::trace::{Invariant, NodeId, World};
@@ -27,8 +27,7 @@ impl Invariant for CoordinatorsKnowTheirLog {
         let What::Witnessed(Event::DecisionsCompared { partition, are_equal }) = entry.what else { return Ok(()) };
         let difference = self.difference.take().unwrap_or_default();
         self.judged += 1;
-        let is_hurt = before.replica(partition, node).is_some_and(|replica| replica.is_hurt);
-        if are_equal || is_hurt {
+        if are_equal || before.excuses(Excuse::DamagedLog, node, partition) {
             return Ok(());
         }
         Err(format!(

@@ -22,7 +22,7 @@ impl Invariant for CoordinatorsTellWhatIsCommitted {
         let What::Witnessed(Event::CoordinatorAnswered { partition, epoch, end }) = entry.what else { return Ok(()) };
         self.judged += 1;
         let high_watermark = before.high_watermark(partition);
-        if end <= high_watermark || before.partition(partition).is_some_and(|state| state.is_given_up(epoch)) {
+        if end <= high_watermark || before.excuses_epoch(epoch, node, partition) {
             return Ok(());
         }
         Err(format!(

@@ -20,7 +20,7 @@ impl QuorumCommitsByMajority {
         let Some(replica) = world.replica(metadata, node).filter(|replica| replica.leading == Some(epoch)) else {
             return Ok(());
         };
-        let voters = world.voters_by(node);
+        let voters = world.fixed_voters.as_ref().unwrap_or(world.voters_by(node));
         if voters.is_empty() {
             return Ok(());
         }

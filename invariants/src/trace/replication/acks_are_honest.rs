@@ -10,7 +10,7 @@
 use evidence::{Entry, What};
 use model::{Event, Offset, PartitionId};
 
-use crate::trace::{Frequent, Invariant, NodeId, World};
+use crate::trace::{Excusable, Frequent, Invariant, NodeId, World};
 
 #[derive(Clone)]
 pub(crate) struct AcksAreHonest {
@@ -104,14 +104,11 @@ impl Invariant for AcksAreHonest {
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
         let What::Witnessed(Event::Acked { partition, epoch, base, end, acks }) = entry.what else { return Ok(()) };
         self.judged += 1;
-        if before.partition(partition).is_some_and(|state| state.is_given_up(epoch)) {
-            return Ok(());
-        }
-        if acks == -1 {
-            self.all(partition, base, end, node, before)?;
-        } else {
-            self.leader(partition, end, node, before)?;
-        }
+        let is_safe = match acks {
+            -1 => self.all(partition, base, end, node, before),
+            _ => self.leader(partition, end, node, before),
+        };
+        is_safe.unless(|| before.excuses_epoch(epoch, node, partition))?;
         let Some(replica) = before.replica(partition, node) else { return Ok(()) };
         let there = replica.log.holding(base);
         let witnessed = base == end || there.is_some_and(|batch| !batch.is_compacted());

@@ -1,7 +1,7 @@
 //! Nothing but a fault holds up commits: what is written to a partition is committed within [`PAUSE_MAX`], whatever an administrator changes
 //! elsewhere meanwhile.
 //!
-//! Asked while no fault goes on, and none did for [`RECOVERY`], of a leader that has enough replicas in sync. Whoever begins to lead or to
+//! Asked while no fault holds up a server, and none did for [`RECOVERY`], of a leader that has enough replicas in sync. Whoever begins to lead or to
 //! follow begins anew.
 //!
 //! As in Kafka, a follower adds a partition only to its next fetch. So a scenario that raises `replica.fetch.wait.max.ms` allows a pause
@@ -25,10 +25,6 @@ const RECOVERY: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Default)]
 pub(crate) struct CommitsGoOn {
-    /// Faults that go on.
-    faults: u32,
-    /// From when on nothing excuses a pause.
-    calm_from: Time,
     /// Since when each leader has something to commit, and commits nothing. What a deposed one still appends is nothing that its
     /// successor could commit.
     waits: BTreeMap<PartitionId, BTreeMap<NodeId, Time>>,
@@ -37,10 +33,6 @@ pub(crate) struct CommitsGoOn {
 }
 
 impl CommitsGoOn {
-    fn disturbed(&mut self, now: Time) {
-        self.calm_from = now + RECOVERY;
-    }
-
     fn waits_of(&mut self, partition: PartitionId) -> &mut BTreeMap<NodeId, Time> {
         self.waits.entry(partition).or_default()
     }
@@ -52,11 +44,11 @@ impl CommitsGoOn {
     fn judge(&mut self, partition: PartitionId, now: Time, node: NodeId, world: &World) -> Result<(), String> {
         let Some(since) = self.waits_of(partition).remove(&node) else { return Ok(()) };
         let Some(replica) = world.replica(partition, node) else { return Ok(()) };
-        if 0 < self.faults || replica.in_sync.len() < replica.in_sync_min {
+        if !world.faults.are_over() || replica.in_sync.len() < replica.in_sync_min {
             return Ok(());
         }
         self.judged += 1;
-        let pause = now.since(since.max(self.calm_from));
+        let pause = now.since(world.faults.changed_at.map_or(since, |at| since.max(at + RECOVERY)));
         let fetch_wait =
             || world.orders.configured("replica.fetch.wait.max.ms")?.parse().ok().map(Duration::from_millis);
         if pause <= PAUSE_MAX || fetch_wait().is_some_and(|wait| pause <= PAUSE_MAX + wait) {
@@ -107,18 +99,6 @@ impl Invariant for CommitsGoOn {
                 self.begin_anew(partition, entry.time);
             }
             &What::Witnessed(Event::InSyncKnown { partition, .. }) => self.begin_anew(partition, entry.time),
-            What::FaultBegan { .. } => self.faults += 1,
-            What::FaultEnded { .. } => {
-                self.faults = self.faults.saturating_sub(1);
-                self.disturbed(entry.time);
-            }
-            What::NodeCrashed
-            | What::PowerLost
-            | What::NodePaused
-            | What::NodeResumed
-            | What::NodeStopped { .. }
-            | What::DiskHurt { .. }
-            | What::QuietBegan { .. } => self.disturbed(entry.time),
             _ => {}
         }
         Ok(())

@@ -30,10 +30,11 @@ impl Invariant for CommittedPrefixNeverChanges {
             return Ok(());
         };
         self.judged += 1;
-        let Some(state) = before.partition(partition).filter(|state| !state.is_given_up(epoch)) else { return Ok(()) };
+        let Some(state) = before.partition(partition) else { return Ok(()) };
         let from = replica.high_watermark.min(to);
         match replica.log.conflict(&state.canonical, from.max(Offset::ZERO), to) {
             None => Ok(()),
+            Some(_) if before.excuses_epoch(epoch, node, partition) => Ok(()),
             Some((ours, committed)) => Err(format!(
                 "{}, leader of {partition} in epoch {epoch}, commits {ours}, but {committed} was committed there before",
                 before.name(node)

@@ -9,10 +9,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use evidence::{Entry, OperatorStep, What};
+use evidence::{Entry, Excuse, OperatorStep, What};
 use model::{Event, LeaderEpoch, Offset, PartitionId};
 
-use crate::trace::{Invariant, NodeId, World};
+use crate::trace::{Excusable, Invariant, NodeId, World};
 
 #[derive(Clone)]
 pub(crate) struct ElectedLeaderIsComplete {
@@ -50,6 +50,7 @@ impl ElectedLeaderIsComplete {
             return Ok(());
         }
         if self.unclean_election && partition != PartitionId::METADATA {
+            world.excuses_since(Excuse::UncleanElection, Some(node), Some(partition), Some(world.now));
             self.unclean += 1;
             self.lost += required.0 - conflict.map_or(log_end, |(ours, _)| ours.base).0;
             return Ok(());
@@ -87,13 +88,14 @@ impl Invariant for ElectedLeaderIsComplete {
                 self.put_back.insert(node, BTreeSet::new());
                 Ok(())
             }
-            What::Witnessed(Event::BecameLeader { partition, .. } | Event::BecameFollower { partition, .. })
-                if self.put_back.get_mut(&node).is_some_and(|assigned| assigned.insert(partition)) =>
-            {
+            What::Witnessed(Event::BecameFollower { partition, .. }) => {
+                self.put_back.entry(node).and_modify(|assigned| _ = assigned.insert(partition));
                 Ok(())
             }
             What::Witnessed(Event::BecameLeader { partition, epoch, log_end, .. }) => {
+                let is_first_role = self.put_back.get_mut(&node).is_some_and(|assigned| assigned.insert(partition));
                 self.elected(partition, epoch, log_end, node, before)
+                    .unless(|| is_first_role && before.excuses(Excuse::RolledBackDisk, node, partition))
             }
             What::Witnessed(Event::QuorumLeader { epoch, log_end }) => {
                 self.elected(PartitionId::METADATA, epoch, log_end, node, before)

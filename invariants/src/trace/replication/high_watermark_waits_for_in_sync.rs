@@ -10,11 +10,11 @@
 
 use std::collections::BTreeSet;
 
-use evidence::{Entry, What};
+use evidence::{Entry, Excuse, What};
 use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionId};
 
 use crate::trace::world::InSyncState;
-use crate::trace::{Frequent, Invariant, NodeId, World};
+use crate::trace::{Excusable, Frequent, Invariant, NodeId, World};
 
 #[derive(Clone)]
 pub(crate) struct HighWatermarkWaitsForInSync {
@@ -38,10 +38,7 @@ impl HighWatermarkWaitsForInSync {
         let Some(replica) = world.replica(partition, node).filter(|replica| replica.leading == Some(epoch)) else {
             return Ok(());
         };
-        let is_given_up = world.partition(partition).is_none_or(|state| state.is_given_up(epoch));
-        // What a leader that has not heard of its topic's end still counts, others have given up already.
-        let is_gone = world.is_removed(partition.topic);
-        if is_given_up || is_gone || replica.in_sync_at_most.is_empty() {
+        if replica.in_sync_at_most.is_empty() {
             return Ok(());
         }
         self.judged += 1;
@@ -116,14 +113,24 @@ impl Invariant for HighWatermarkWaitsForInSync {
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
         match &entry.what {
             What::Witnessed(Event::HighWatermarkAdvanced { partition, epoch, to }) => {
-                self.advanced(*partition, *epoch, *to, node, before)
+                // Followers may remove a deleted topic before their leader does.
+                self.advanced(*partition, *epoch, *to, node, before).unless(|| {
+                    before.excuses_epoch(*epoch, node, *partition)
+                        || before.excuses(Excuse::DeletedTopic, node, *partition)
+                })
             }
-            What::Witnessed(Event::PartitionChanged { partition, partition_epoch, in_sync, .. }) => {
+            What::Witnessed(Event::PartitionChanged { partition, partition_epoch, leader, in_sync, .. }) => {
                 let newest = before.partition(*partition).and_then(|state| state.newest());
-                match newest.filter(|newest| newest.partition_epoch < *partition_epoch && !self.unclean_election) {
-                    Some(newest) => self.joins(*partition, newest, in_sync, before),
-                    None => Ok(()),
-                }
+                let Some(newest) = newest.filter(|newest| newest.partition_epoch < *partition_epoch) else {
+                    return Ok(());
+                };
+                let is_unclean =
+                    self.unclean_election && leader.is_some_and(|leader| !newest.members.contains(&leader));
+                self.joins(*partition, newest, in_sync, before).unless(|| {
+                    let since = is_unclean.then_some(entry.time);
+                    before.excuses_since(Excuse::UncleanElection, None, Some(*partition), since)
+                        || before.excuses(Excuse::UncleanElection, node, *partition)
+                })
             }
             _ => Ok(()),
         }

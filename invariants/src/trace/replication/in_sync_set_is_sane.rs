@@ -173,6 +173,20 @@ fn has_reached_the_start(partition: PartitionId, members: &Members, node: NodeId
     Ok(())
 }
 
+/// Other invariants rely on the leader's `min.insync.replicas`, so it is compared with what administrators have set.
+fn has_ordered_minimum(partition: PartitionId, node: NodeId, world: &World) -> Result<(), String> {
+    let name = world.topic_names().get(&partition.topic).filter(|_| !world.has_external_clients);
+    let ordered = name.and_then(|name| world.orders.in_sync_min(name));
+    match world.replica(partition, node).zip(ordered) {
+        Some((leader, ordered)) if (1..ordered).contains(&leader.in_sync_min) => Err(format!(
+            "{partition}: {} commits with {} in sync, but min.insync.replicas is {ordered}",
+            world.name(node),
+            leader.in_sync_min
+        )),
+        _ => Ok(()),
+    }
+}
+
 impl Invariant for InSyncSetIsSane {
     fn name(&self) -> &'static str {
         "the in-sync set holds whom it should"
@@ -245,6 +259,7 @@ impl Invariant for InSyncSetIsSane {
                 is_waited_for(*partition, *leader, *leader_epoch, in_sync, before)
             }
             Event::InSyncKnown { partition, epoch, partition_epoch, at_most, .. } => {
+                has_ordered_minimum(*partition, node, before)?;
                 if let Some((_, _, asked)) = self
                     .doubts
                     .get(&(*partition, node))

@@ -9,7 +9,7 @@
 
 use std::collections::BTreeMap;
 
-use evidence::{Entry, What};
+use evidence::{Entry, Excuse, What};
 use foldhash::fast::FixedState;
 use indexmap::IndexSet;
 use model::{Event, PartitionId};
@@ -50,7 +50,7 @@ impl Invariant for NothingComesFromNowhere {
                 Ok(())
             }
             What::Witnessed(Event::BatchRecompressed { partition, sent, crc }) => {
-                if !self.was_sent(before, partition, sent) {
+                if !self.was_sent(before, partition, sent) && !before.excuses(Excuse::ProgramTopic, node, partition) {
                     let node = before.name(node);
                     return Err(format!(
                         "{partition}: {node} recompresses a batch (crc {sent:08x}) that no client has sent"
@@ -65,7 +65,10 @@ impl Invariant for NothingComesFromNowhere {
                 self.judged += 1;
                 // What compaction made of what was sent is judged where it is made.
                 let is_compacted = before.batch(partition, base, end, epoch, crc).is_compacted();
-                if is_compacted || self.was_sent(before, partition, crc) {
+                if is_compacted
+                    || self.was_sent(before, partition, crc)
+                    || before.excuses(Excuse::ProgramTopic, node, partition)
+                {
                     return Ok(());
                 }
                 Err(format!(

@@ -82,12 +82,13 @@ impl Invariant for ReplicasAgree {
                     return Ok(());
                 };
                 self.judged += 1;
-                let Some(state) = before.partition(partition).filter(|state| !state.is_given_up(epoch)) else {
+                let Some(state) = before.partition(partition) else {
                     return Ok(());
                 };
                 let from = replica.high_watermark.min(to).max(before.furthest_start(partition));
                 match replica.log.conflict(&state.canonical, from, to) {
                     None => Ok(()),
+                    Some(_) if before.excuses_epoch(epoch, node, partition) => Ok(()),
                     Some((ours, committed)) => Err(format!(
                         "{partition}: {} counts {ours} as committed where {committed} was committed",
                         before.name(node)

@@ -9,7 +9,7 @@
 
 use std::collections::BTreeSet;
 
-use evidence::{Entry, What};
+use evidence::{Entry, Excuse, What};
 use model::{Event, Offset, PartitionId};
 
 use crate::trace::{Frequent, Invariant, NodeId, World};
@@ -44,7 +44,7 @@ impl TruncationSparesCommitted {
         let committed = gone
             .filter(|batch| batch.end <= state.high_watermark)
             .find(|batch| state.canonical.starting_at(batch.base) == Some(batch));
-        match committed.filter(|_| !replica.is_hurt) {
+        match committed.filter(|_| !before.excuses(Excuse::DamagedLog, node, partition)) {
             None => Ok(()),
             Some(batch) => Err(format!(
                 "{partition}: {} truncates its log from {from} to {to} and loses {batch}, which is committed (high \

@@ -7,51 +7,64 @@
 //!                                          its transaction timed out, unless it tries to abort and continue
 //!                                          an EndTxn of its own came late, with transaction version 1
 //!   an idempotent producer is unknown      a replica has lost the start of its log
-//!   both, or a gap in sequence numbers     committed data or a topic was lost, or a disk was damaged before
+//!   both, or a gap in sequence numbers     none; excused if a partition that the client uses has lost data before
 //!   a client is excluded                   the configuration, or another member; not examined
 //!   an error that it does not expect       none
 //! ```
 //! It is judged at the end, because the invariant that explains a broker's wrong state says more than this one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use evidence::{Entry, What};
-use model::{Event, FatalError, FenceReason, LogStartReason, Offset, ProducerId};
+use evidence::{Entry, Excuse, OperatorStep, What};
+use model::{Event, FatalError, FenceReason, LogStartReason, Offset, PartitionId, ProducerId, Time};
 
 use crate::Clue;
-use crate::trace::{Invariant, NodeId, World};
+use crate::trace::{Frequent, Invariant, NodeId, World};
 
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(crate) struct FatalErrorsHaveACause {
     /// The last epoch of each producer that a successor or the expiry of its id has ended.
     replaced: BTreeMap<ProducerId, i16>,
     /// The same for timeouts.
     timed_out: BTreeMap<ProducerId, i16>,
-    flush_on_commit: bool,
-    may_have_lost_data: bool,
-    may_have_reset_a_log: bool,
-    /// The first error that only a loss of data could explain.
-    suspect: Option<(String, Clue)>,
-    unexpected: Option<(String, Clue)>,
+    /// The partitions that each client has sent batches to.
+    written: BTreeSet<(NodeId, PartitionId)>,
+    /// Partitions of which a replica may have lost its producer state.
+    reset: BTreeSet<PartitionId>,
+    /// When each node last lost power, if logs are not synced before a response.
+    lost_power: BTreeMap<NodeId, Time>,
+    restored_at: Option<Time>,
+    first: Option<(String, Clue)>,
     judged: u64,
 }
 
 impl FatalErrorsHaveACause {
-    pub(crate) fn new(flush_on_commit: bool) -> FatalErrorsHaveACause {
-        FatalErrorsHaveACause {
-            replaced: BTreeMap::new(),
-            timed_out: BTreeMap::new(),
-            flush_on_commit,
-            may_have_lost_data: false,
-            may_have_reset_a_log: false,
-            suspect: None,
-            unexpected: None,
-            judged: 0,
-        }
+    /// A batch that names its topic may reach a new topic of that name.
+    fn writes(&self, client: NodeId, partition: PartitionId, world: &World) -> bool {
+        world.namesakes(partition).chain([partition]).any(|id| self.written.contains(&(client, id)))
+    }
+
+    /// True if state that this error depends on may have been lost.
+    fn is_excused(&self, kind: FatalError, client: NodeId, world: &World) -> bool {
+        let has_lost_data = |id: PartitionId| {
+            [Excuse::UncleanElection, Excuse::DeletedTopic].iter().any(|excuse| world.excuses(*excuse, client, id))
+                || world.replicas(id).any(|(node, replica)| {
+                    let excuses = |excuse, since| world.excuses_since(excuse, Some(node), Some(id), since);
+                    excuses(Excuse::DamagedLog, replica.damaged_at)
+                        || excuses(Excuse::RolledBackDisk, replica.rolled_back_at.or(self.restored_at))
+                        || excuses(Excuse::Claims, self.lost_power.get(&node).copied())
+                })
+        };
+        let is_used = |id: &PartitionId| match kind {
+            FatalError::Fenced { .. } => world.is_internal(*id) || self.writes(client, *id, world),
+            FatalError::OutOfSequence | FatalError::UnknownProducer => self.writes(client, *id, world),
+            FatalError::Excluded | FatalError::Unexpected => false,
+        };
+        world.partitions().filter(is_used).any(has_lost_data)
     }
 
     /// What should have happened before this error, if it has not.
-    fn missing_cause(&self, kind: FatalError, error: &str, world: &World) -> Option<String> {
+    fn missing_cause(&self, kind: FatalError, error: &str, client: NodeId, world: &World) -> Option<String> {
         match kind {
             FatalError::Fenced { producer, epoch, is_recovering, has_lost_requests } => {
                 let has_ended = |of: &BTreeMap<_, i16>| of.get(&producer).is_some_and(|last| epoch <= *last);
@@ -61,7 +74,7 @@ impl FatalErrorsHaveACause {
                 Some(format!("no other producer has replaced producer {producer}, epoch {epoch}"))
             }
             FatalError::OutOfSequence => Some("all its earlier batches were acknowledged".into()),
-            FatalError::UnknownProducer if self.may_have_reset_a_log => None,
+            FatalError::UnknownProducer if self.reset.iter().any(|id| self.writes(client, *id, world)) => None,
             FatalError::UnknownProducer => Some("no replica has lost its producer state".into()),
             FatalError::Excluded
                 if error == "GroupMaxSizeReached" && world.orders.configured("group.max.size").is_none() =>
@@ -79,6 +92,10 @@ impl Invariant for FatalErrorsHaveACause {
         "a fatal error has a cause"
     }
 
+    fn frequent(&self) -> &'static [Frequent] {
+        &[Frequent::BatchSent]
+    }
+
     fn is_rolled_back_by_restore(&self) -> bool {
         false
     }
@@ -86,12 +103,12 @@ impl Invariant for FatalErrorsHaveACause {
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
         let event = match &entry.what {
             What::Witnessed(event) => event,
-            What::DiskHurt { .. } | What::Operator(_) => {
-                self.may_have_lost_data = true;
+            What::Operator(OperatorStep::BackupRestored) => {
+                self.restored_at = Some(entry.time);
                 return Ok(());
             }
-            What::PowerLost => {
-                self.may_have_lost_data |= !self.flush_on_commit;
+            What::PowerLost if !before.flush_on_commit => {
+                self.lost_power.insert(node, entry.time);
                 return Ok(());
             }
             _ => return Ok(()),
@@ -102,35 +119,29 @@ impl Invariant for FatalErrorsHaveACause {
                 let last = ended.entry(producer).or_insert(producer_epoch);
                 *last = producer_epoch.max(*last);
             }
-            Event::LogBegunAnew { .. } | Event::LogStartAdvanced { reason: LogStartReason::BehindLeader, .. } => {
-                self.may_have_reset_a_log = true;
-            }
-            Event::Recovered { log_start, .. } => self.may_have_reset_a_log |= Offset::ZERO < log_start,
+            Event::BatchSent { partition, .. } => _ = self.written.insert((node, partition)),
+            Event::LogBegunAnew { partition, .. }
+            | Event::LogStartAdvanced { partition, reason: LogStartReason::BehindLeader, .. }
+            | Event::Recovered { partition, log_start: Offset(1..), .. } => _ = self.reset.insert(partition),
             // Clients that did not fail count too.
             Event::TransactionDecided { .. } => self.judged += 1,
             Event::ClientFailed { ref request, ref error, kind } => {
                 self.judged += 1;
-                let Some(why) = self.missing_cause(kind, error, before) else { return Ok(()) };
-                if self.may_have_lost_data && kind != FatalError::Unexpected {
+                let Some(why) = self.missing_cause(kind, error, node, before) else { return Ok(()) };
+                if self.is_excused(kind, node, before) {
                     return Ok(());
                 }
                 let (name, at) = (before.name(node), entry.time.0 as f64 / 1e9);
-                let first = if kind == FatalError::Unexpected { &mut self.unexpected } else { &mut self.suspect };
                 let why = format!("{request} of {name} failed at {at:.3} s with the fatal {error}, but {why}");
-                first.get_or_insert((why, Clue::Event(entry.index)));
+                self.first.get_or_insert((why, Clue::Event(entry.index)));
             }
             _ => {}
         }
         Ok(())
     }
 
-    fn at_end(&self, world: &World) -> Result<(), (String, Clue)> {
-        let is_lost = |id: model::PartitionId| {
-            world.is_removed(id.topic) || world.partition(id).is_some_and(|state| state.has_given_up())
-        };
-        let has_lost_data = world.partitions().any(is_lost);
-        let suspect = self.suspect.as_ref().filter(|_| !has_lost_data);
-        self.unexpected.as_ref().or(suspect).cloned().map_or(Ok(()), Err)
+    fn at_end(&self, _: &World) -> Result<(), (String, Clue)> {
+        self.first.clone().map_or(Ok(()), Err)
     }
 
     fn judged(&self) -> u64 {

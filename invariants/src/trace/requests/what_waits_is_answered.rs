@@ -107,7 +107,7 @@ impl Invariant for WhatWaitsIsAnswered {
                     return false;
                 }
                 let since = world.now.since(replica.written_at);
-                !replica.is_hurt && replica.on_disk.is_some_and(|on_disk| on_disk < replica.end) && SYNCED < since
+                replica.on_disk.is_some_and(|on_disk| on_disk < replica.end) && SYNCED < since
             });
             if let Some((partition, replica)) = unsafe_log {
                 let why = format!(

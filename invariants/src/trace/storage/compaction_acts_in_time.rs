@@ -37,8 +37,6 @@ pub(crate) struct CompactionActsInTime {
     /// The last long time in which each node did neither.
     idle: BTreeMap<NodeId, (Time, Time)>,
     late: BTreeMap<(PartitionId, NodeId), Late>,
-    faults: BTreeSet<u32>,
-    fault_ended_at: Time,
     judged: u64,
 }
 
@@ -76,15 +74,17 @@ impl CompactionActsInTime {
     fn committed_while_idle(&self, partition: PartitionId, node: NodeId, world: &World) -> Option<Offset> {
         let (replica, &(idle_from, idle_to)) = (world.replica(partition, node)?, self.idle.get(&node)?);
         let since = compacted_since(world, world.topic_names().get(&partition.topic)?)?;
-        let free_since = since.max(idle_from).max(self.fault_ended_at).max(replica.took_its_part_at).min(idle_to);
+        let free_since = since
+            .max(idle_from)
+            .max(world.faults.changed_at.unwrap_or_default())
+            .max(replica.took_its_part_at)
+            .min(idle_to);
         let wait = idle_to.since(free_since).checked_sub(backoff(world)? + SLACK)?;
-        let is_excused = !self.faults.is_empty()
+        let may_wait = !world.faults.are_over()
             || replica.leading.is_none()
-            || replica.is_hurt
             || !replica.transactions.is_empty()
-            || world.troubled.iter().any(|(_, troubled)| *troubled == node)
             || world.orders.configured("log.cleaner.io.max.bytes.per.second").is_some();
-        (!is_excused).then_some(world.partition(partition)?.high_watermark_at(free_since + wait))
+        (!may_wait).then_some(world.partition(partition)?.high_watermark_at(free_since + wait))
     }
 }
 
@@ -99,11 +99,6 @@ impl Invariant for CompactionActsInTime {
 
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
         match entry.what {
-            What::FaultBegan { id, .. } => _ = self.faults.insert(id),
-            What::FaultEnded { id } => {
-                self.faults.remove(&id);
-                self.fault_ended_at = entry.time;
-            }
             What::Witnessed(Event::CompactionEnded { partition }) => {
                 self.begun.insert((partition, node));
                 // It may have found no file worth replacing.
@@ -122,7 +117,10 @@ impl Invariant for CompactionActsInTime {
                 let late = self.late.get_mut(&(partition, node));
                 let Some(late) = late.filter(|late| late.began == began && to <= late.committed) else { return Ok(()) };
                 late.files += 1;
-                if FILES_MIN <= late.files {
+                // A log on which the cleaner fails keeps it from the others.
+                if FILES_MIN <= late.files
+                    && !before.partitions_of(node).any(|(log, _)| before.excuses_replica(node, log))
+                {
                     let (words, name) = (before.words(partition), before.name(node));
                     return Err(format!(
                         "{words}: the cleaner of {name} was idle, although the log had {FILES_MIN} segments to compact"
@@ -144,11 +142,14 @@ impl Invariant for CompactionActsInTime {
             let Some(since) = compacted_since(world, &kept.name.0) else { continue };
             let last_change = state.advances.last().map_or(Time::ZERO, |(at, _)| *at);
             let is_due = backoff + SLACK < world.now.since(last_change.max(since));
-            let is_excused = replica.is_hurt
-                || world.troubled.contains(&(partition, kept.node))
-                || replica.transactions.told().is_none_or(|told| !told.open.is_empty());
+            let may_wait = replica.transactions.told().is_none_or(|told| !told.open.is_empty());
             let files = kept.segments.iter().filter(|segment| FILE_BYTES_MIN <= segment.bytes).count();
-            if is_due && !is_excused && FILES_MIN <= files && !self.compacted.contains(&(partition, kept.node)) {
+            if is_due
+                && !may_wait
+                && FILES_MIN <= files
+                && !self.compacted.contains(&(partition, kept.node))
+                && !world.excuses_replica(kept.node, partition)
+            {
                 let ((topic, index), name) = (&kept.name, world.name(kept.node));
                 let why = format!("{topic}/{index}: {name} has {files} segments and has compacted none");
                 return Err((why, world.ignored_settings(topic, partition, kept.node)));

@@ -12,21 +12,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use evidence::{Entry, What};
+use evidence::{Entry, Excuse, What};
 use model::{Event, Offset, PartitionId, ProducerId};
 
 use crate::Clue;
 use crate::trace::shadow::{Batch, Shadow};
 use crate::trace::world::Replica;
-use crate::trace::{Invariant, NodeId, World};
+use crate::trace::{Excusable, Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct DisksHoldWhatLogsSay {
     /// Logs that their nodes gave up, and have not opened since.
     given_up: BTreeSet<(PartitionId, NodeId)>,
     forgotten: BTreeSet<(PartitionId, NodeId, ProducerId)>,
-    /// Logs that the world hurt ever.
-    were_hurt: BTreeSet<(PartitionId, NodeId)>,
     /// Nodes whose batches may have other boundaries than they reported: a power loss can undo a compaction, and a crash can hide one.
     with_other_boundaries: BTreeSet<NodeId>,
     stored: BTreeMap<PartitionId, Vec<Stored>>,
@@ -46,8 +44,13 @@ impl DisksHoldWhatLogsSay {
     fn answerable<'a>(&self, file: &str, node: NodeId, world: &'a World) -> Option<(PartitionId, &'a Replica)> {
         let partition = world.partition_of(file)?;
         let replica = world.replica(partition, node)?;
-        let is_excused = replica.is_hurt || replica.lost_power || self.given_up.contains(&(partition, node));
-        (!is_excused).then_some((partition, replica))
+        // After a power loss, only a recovery says what the log holds.
+        (!replica.lost_power).then_some((partition, replica))
+    }
+
+    fn is_excused(&self, partition: PartitionId, node: NodeId, world: &World) -> bool {
+        world.excuses(Excuse::DamagedLog, node, partition)
+            || self.given_up.contains(&(partition, node)) && world.excuses(Excuse::DiskFault, node, partition)
     }
 
     /// Why a batch in the files is not the one that was witnessed there.
@@ -116,13 +119,17 @@ impl Invariant for DisksHoldWhatLogsSay {
                 self.forgotten.insert((*partition, node, *producer));
             }
             What::PowerLost => _ = self.with_other_boundaries.insert(node),
-            What::DiskHurt { file, .. } => {
-                self.were_hurt.extend(before.partition_of(file).map(|partition| (partition, node)));
-            }
             What::LogFlawed { file, position, reason, producer } => {
-                let Some((partition, _)) = self.answerable(file, node, before) else { return Ok(()) };
-                let was_hurt = self.were_hurt.contains(&(partition, node));
-                if producer.is_some_and(|producer| was_hurt || self.forgotten.contains(&(partition, node, producer))) {
+                let Some((partition, replica)) = self.answerable(file, node, before) else { return Ok(()) };
+                if producer.is_some_and(|producer| self.forgotten.contains(&(partition, node, producer)))
+                    || self.is_excused(partition, node, before)
+                    || before.excuses_since(
+                        Excuse::DamagedLog,
+                        Some(node),
+                        Some(partition),
+                        producer.and(replica.damaged_at),
+                    )
+                {
                     return Ok(());
                 }
                 let (words, name) = (before.words(partition), before.name(node));
@@ -130,13 +137,14 @@ impl Invariant for DisksHoldWhatLogsSay {
             }
             What::LogStored { directory, start, end, batches } => {
                 let mut log = Shadow::default();
-                if let Some(partition) = before.partition_of(&format!("{directory}/")) {
-                    for batch in batches {
-                        log.append(before.batch(partition, batch.base, batch.end, batch.epoch, batch.crc));
-                    }
+                let Some(partition) = before.partition_of(&format!("{directory}/")) else { return Ok(()) };
+                for batch in batches {
+                    log.append(before.batch(partition, batch.base, batch.end, batch.epoch, batch.crc));
                 }
                 let stored = Stored { node, start: *start, log };
-                return self.judge(node, before, (directory.as_str(), stored), *end);
+                return self
+                    .judge(node, before, (directory.as_str(), stored), *end)
+                    .unless(|| self.is_excused(partition, node, before));
             }
             _ => {}
         }
@@ -150,7 +158,9 @@ impl Invariant for DisksHoldWhatLogsSay {
             let end = all.iter().filter_map(told).min().unwrap_or_default();
             let Some((first, others)) = all.split_first() else { continue };
             for other in others {
-                if let Some((ours, theirs)) = first.log.conflict(&other.log, start, end) {
+                if let Some((ours, theirs)) = first.log.conflict(&other.log, start, end)
+                    && ![first, other].iter().any(|one| self.is_excused(partition, one.node, world))
+                {
                     let (words, one, another) =
                         (world.words(partition), world.name(first.node), world.name(other.node));
                     let why =

@@ -3,7 +3,7 @@
 //! Broken if a log that was just opened, from its index files and the checkpoint of its leader epochs, has an entry that a walk over
 //! the batches does not give, or a batch that is not what its checksum says: a torn tail goes before anybody is told of a log. Nothing is asked of a log of which the world itself destroyed a part on this node.
 
-use evidence::{Entry, What};
+use evidence::{Entry, Excuse, What};
 use model::Event;
 
 use crate::trace::{Invariant, NodeId, World};
@@ -27,8 +27,7 @@ impl Invariant for IndexesEqualAScan {
             }
             What::Witnessed(Event::IndexesCompared { partition, are_equal }) => {
                 self.judged += 1;
-                let is_hurt = before.replica(partition, node).is_some_and(|replica| replica.is_hurt);
-                if are_equal || is_hurt {
+                if are_equal || before.excuses(Excuse::DamagedLog, node, partition) {
                     return Ok(());
                 }
                 Err(format!(

@@ -7,10 +7,10 @@
 
 use std::collections::BTreeSet;
 
-use evidence::{Entry, What};
+use evidence::{Entry, Excuse, What};
 use model::{Event, Offset};
 
-use crate::trace::{Frequent, Invariant, NodeId, World};
+use crate::trace::{Excusable, Frequent, Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct RecoveryKeepsSynced {
@@ -61,9 +61,6 @@ impl Invariant for RecoveryKeepsSynced {
                         "{partition}: {name} recovers a log that ends at {log_end}, but never wrote to it"
                     ));
                 };
-                if replica.is_hurt {
-                    return Ok(());
-                }
                 match replica.synced {
                     Some(synced) if log_end < synced => Err(format!(
                         "{partition}: the log of {name} ends at {log_end} after recovery, but was synced up to {synced}"
@@ -75,6 +72,7 @@ impl Invariant for RecoveryKeepsSynced {
                     )),
                     _ => Ok(()),
                 }
+                .unless(|| before.excuses(Excuse::DamagedLog, node, partition))
             }
             _ => Ok(()),
         }

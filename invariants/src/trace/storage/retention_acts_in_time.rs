@@ -79,11 +79,10 @@ impl Invariant for RetentionActsInTime {
         let Some(every) = every.map(Duration::from_millis) else { return Ok(()) };
         for kept in &world.kept {
             let Some(partition) = kept.partition else { continue };
-            let is_hurt = world.replica(partition, kept.node).is_none_or(|replica| replica.is_hurt);
-            if is_hurt || world.troubled.contains(&(partition, kept.node)) {
-                continue;
-            }
-            if let Some(why) = overdue(kept, partition, every, world) {
+            if world.replica(partition, kept.node).is_some()
+                && let Some(why) = overdue(kept, partition, every, world)
+                && !world.excuses_replica(kept.node, partition)
+            {
                 let (topic, index) = &kept.name;
                 let why = format!("{topic}/{index}: {} {why} (checked every {every:?})", world.name(kept.node));
                 let start = world.replica(partition, kept.node).map(|replica| replica.start);

@@ -45,7 +45,7 @@ impl RetentionTakesWhatItMay {
         let high_watermark = world.high_watermark(partition);
         let refuse =
             |why: String| Err(format!("{partition}: {} deletes its records below {to}, {why}", world.name(node)));
-        if high_watermark < to && !has_given_up(partition, world) {
+        if high_watermark < to && !world.excuses_loss(node, partition) {
             return refuse(format!("but the high watermark is {high_watermark}"));
         }
         let start = self.starts.entry((partition, node)).or_default();
@@ -98,10 +98,6 @@ fn why_not_give_up(
     }
     let (_, leader) = world.leader_of(partition, epoch)?;
     (leader.start < to).then(|| format!("but the leader's log starts at {}", leader.start))
-}
-
-fn has_given_up(partition: PartitionId, world: &World) -> bool {
-    world.partition(partition).is_some_and(|state| state.has_given_up())
 }
 
 impl Invariant for RetentionTakesWhatItMay {
@@ -187,7 +183,7 @@ impl Invariant for RetentionTakesWhatItMay {
                     ));
                 }
                 let high_watermark = before.high_watermark(*partition);
-                let is_past = high_watermark < *log_start && !has_given_up(*partition, before);
+                let is_past = high_watermark < *log_start && !before.excuses_loss(node, *partition);
                 if is_past && before.is_seen_from_start(node) && !before.is_imported(*partition, *log_start, *log_end) {
                     return Err(format!(
                         "{partition}: the log of {} starts at {log_start} after a restart, but the high watermark is \
@@ -206,8 +202,9 @@ impl Invariant for RetentionTakesWhatItMay {
                 self.starts.remove(&(*partition, node));
                 Ok(())
             }
-            What::DiskHurt { harm: Harm::Wiped | Harm::MovedAway, .. } => {
-                self.starts.retain(|(_, owner), _| *owner != node);
+            What::DiskHurt { harm: Harm::Wiped | Harm::MovedAway, file, .. } => {
+                let only = before.partition_of(file);
+                self.starts.retain(|(id, owner), _| *owner != node || only.is_some_and(|only| only != *id));
                 Ok(())
             }
             _ => Ok(()),

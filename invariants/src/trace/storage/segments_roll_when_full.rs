@@ -3,10 +3,8 @@
 //! Retention and compaction work on whole segments, so they do nothing in a log that never rolls. Only a log that has been its
 //! partition's leader throughout is checked: a follower appends many batches at once, and a truncation ends a segment early.
 
-use std::collections::BTreeSet;
-
-use evidence::{Entry, Order, StoredBatch, StoredSegment, What};
-use model::{Event, LeaderEpoch, Offset, PartitionId, Time};
+use evidence::{Entry, Excuse, Order, StoredBatch, StoredSegment, What};
+use model::{LeaderEpoch, Offset, PartitionId, Time};
 
 use crate::trace::{Invariant, NodeId, World};
 
@@ -18,9 +16,6 @@ const INDEX_BYTES_MIN: u64 = 1 << 20;
 
 #[derive(Clone, Default)]
 pub(crate) struct SegmentsRollWhenFull {
-    /// A failed write ends a segment too.
-    had_no_space: BTreeSet<NodeId>,
-    has_changed_clocks: bool,
     judged: u64,
 }
 
@@ -49,13 +44,16 @@ impl SegmentsRollWhenFull {
                 return Some(format!("has a segment of {bytes} bytes at offset {base}, but segment.bytes is {limit}"));
             }
         }
-        let may_roll_early = self.had_no_space.contains(&node)
-            || self.has_changed_clocks
-            || number("segment.index.bytes")? < INDEX_BYTES_MIN
+        let may_roll_early = number("segment.index.bytes")? < INDEX_BYTES_MIN
             || u128::from(number("segment.ms")?) < 2 * world.now.since(Time::ZERO).as_millis();
         let mut rows =
             kept.segments.windows(SMALL_SEGMENTS).filter(|row| !may_roll_early && replica.start <= row[0].base);
         let base = rows.find(|row| row.iter().map(|segment| segment.bytes).sum::<u64>() <= limit)?[0].base;
+        // A failed write ends a segment too, and so does a batch that its producer's clock has dated far ahead.
+        let mut clocks = world.nodes().filter(|other| *other == node || world.broker(*other).is_none());
+        if world.excuses(Excuse::DiskFault, node, id) || clocks.any(|one| world.excuses(Excuse::WrongClock, one, id)) {
+            return None;
+        }
         Some(format!("has {SMALL_SEGMENTS} segments from offset {base} on that would fit into one of {limit} bytes"))
     }
 }
@@ -70,17 +68,11 @@ impl Invariant for SegmentsRollWhenFull {
     }
 
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
-        match &entry.what {
-            What::FaultBegan { text, .. } => self.has_changed_clocks |= text.contains("clock"),
-            What::Witnessed(Event::NoRoom { .. }) => _ = self.had_no_space.insert(node),
-            What::LogStored { directory, batches, .. } => {
-                if let Some(id) = before.partition_of(&format!("{directory}/"))
-                    && let Some(flaw) = self.flaw(id, node, batches, before)
-                {
-                    return Err(format!("{}: {} {flaw}", before.words(id), before.name(node)));
-                }
-            }
-            _ => {}
+        if let What::LogStored { directory, batches, .. } = &entry.what
+            && let Some(id) = before.partition_of(&format!("{directory}/"))
+            && let Some(flaw) = self.flaw(id, node, batches, before)
+        {
+            return Err(format!("{}: {} {flaw}", before.words(id), before.name(node)));
         }
         Ok(())
     }

@@ -8,7 +8,7 @@
 
 use std::collections::BTreeMap;
 
-use evidence::{Entry, What};
+use evidence::{Entry, Excuse, What};
 use model::{Event, Offset, PartitionId, ProducerId};
 
 use crate::trace::{Invariant, NodeId, World};
@@ -73,7 +73,7 @@ impl Invariant for ATransactionHasOneDecision {
                 let replica = before.replica(partition, node);
                 let leads = replica.is_some_and(|replica| replica.leading.is_some());
                 let is_copy = !leads && self.told.get(&(partition, offset)) == Some(&is_commit);
-                let last = replica.filter(|one| !one.is_hurt).and_then(|one| one.transactions.last(producer, offset));
+                let last = replica.and_then(|one| one.transactions.last(producer, offset));
                 let ends_own_epoch = last.is_some_and(|last| !last.is_marker() && last.epoch == epoch);
                 let bumped = self.decided.get(&(producer, epoch, false)).map(|decided| decided.is_commit);
                 let why = match (self.decided.get_mut(&(producer, epoch, true)), bumped) {
@@ -83,7 +83,12 @@ impl Invariant for ATransactionHasOneDecision {
                         kept.is_told = true;
                         return Ok(());
                     }
-                    (_, Some(decision)) if decision == is_commit && !ends_own_epoch => return Ok(()),
+                    (_, Some(decision))
+                        if decision == is_commit
+                            && (!ends_own_epoch || before.excuses(Excuse::DamagedLog, node, partition)) =>
+                    {
+                        return Ok(());
+                    }
                     (None, Some(decision)) if decision == is_commit => {
                         "that was decided of the previous transaction, and the marker ends the next one".into()
                     }

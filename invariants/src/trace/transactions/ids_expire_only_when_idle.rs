@@ -1,12 +1,12 @@
 //! A transactional id expires only after `transactional.id.expiration.ms` without a transaction.
 //!
-//! An expiry excuses the fatal error of the id's producer, so it must be checked itself. The check ends when a clock is changed or
-//! the coordinator's log may have lost records.
+//! An expiry excuses the fatal error of the id's producer, so it must be checked itself. It is excused if a replica of the
+//! transaction log has had a wrong clock, or may have lost records.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use evidence::{Entry, What};
+use evidence::{Entry, Excuse, What};
 use model::{Event, FenceReason, ProducerId, Time};
 
 use crate::trace::{Invariant, NodeId, World};
@@ -17,8 +17,14 @@ const SLACK: Duration = Duration::from_secs(60);
 #[derive(Clone, Default)]
 pub(crate) struct IdsExpireOnlyWhenIdle {
     decided: BTreeMap<ProducerId, Time>,
-    is_excused: bool,
     judged: u64,
+}
+
+fn is_excused(world: &World) -> bool {
+    let topic = world.topics_by_name().get("__transaction_state");
+    let excuses = [Excuse::WrongClock, Excuse::DamagedLog, Excuse::RolledBackDisk, Excuse::UncleanElection];
+    let mut logs = world.partitions().filter(|id| Some(&id.topic) == topic);
+    logs.any(|id| world.replicas(id).any(|(node, _)| excuses.iter().any(|excuse| world.excuses(*excuse, node, id))))
 }
 
 impl Invariant for IdsExpireOnlyWhenIdle {
@@ -28,22 +34,16 @@ impl Invariant for IdsExpireOnlyWhenIdle {
 
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
         match entry.what {
-            What::FaultBegan { ref text, .. } => self.is_excused |= text.contains("clock"),
-            What::DiskHurt { .. } | What::Operator(_) => self.is_excused = true,
             What::Witnessed(Event::TransactionDecided { producer, .. }) => {
                 self.judged += 1;
                 self.decided.insert(producer, entry.time);
             }
-            What::Witnessed(Event::ProducerFenced { producer, reason: FenceReason::Expiry, .. })
-                if !self.is_excused =>
-            {
+            What::Witnessed(Event::ProducerFenced { producer, reason: FenceReason::Expiry, .. }) => {
                 let expiration =
                     before.orders.configured("transactional.id.expiration.ms").and_then(|ms| ms.parse().ok());
                 let Some((decided, expiration)) = self.decided.remove(&producer).zip(expiration) else { return Ok(()) };
                 let idle = entry.time.since(decided);
-                let has_lost_records =
-                    || before.partitions().filter_map(|id| before.partition(id)).any(|state| state.has_given_up());
-                if idle + SLACK < Duration::from_millis(expiration) && !has_lost_records() {
+                if idle + SLACK < Duration::from_millis(expiration) && !is_excused(before) {
                     return Err(format!(
                         "{} expires the id of producer {producer} after {} ms, but transactional.id.expiration.ms is \
                          {expiration}",

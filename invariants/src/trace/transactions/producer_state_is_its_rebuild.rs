@@ -15,7 +15,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use evidence::{Entry, Harm, OperatorStep, What};
+use evidence::{Entry, Excuse, Harm, OperatorStep, What};
 use model::{
     Event, Marker, Offset, PartitionId, Producer, ProducerId, ProducerStamp, ProducerSummary, Producers, Timestamp,
 };
@@ -267,15 +267,11 @@ impl Invariant for ProducerStateIsItsRebuild {
                 let Some((expected, last)) = self.questions.remove(&(partition, node, question)) else {
                     return Ok(());
                 };
-                let is_given_up = before
-                    .partition(partition)
-                    .zip(before.replica(partition, node))
-                    .is_some_and(|(state, replica)| replica.is_hurt || state.has_given_up());
-                if is_given_up {
-                    return Ok(());
-                }
                 self.judged += 1;
-                if !comes_before(last, expected) {
+                if !comes_before(last, expected)
+                    && !before.excuses(Excuse::DamagedLog, node, partition)
+                    && !before.excuses_loss(node, partition)
+                {
                     let name = before.name(node);
                     return Err(format!(
                         "{partition}: {name} rejects a batch and expects sequence {expected}, but sequences up to \
@@ -308,12 +304,11 @@ impl Invariant for ProducerStateIsItsRebuild {
             Event::ProducersListed { ref producers, .. } => self.listed = Some(producers.clone()),
             Event::ProducersKnown { partition, start, end, digest } => {
                 let listed = self.listed.take();
-                let is_hurt = before.replica(partition, node).is_some_and(|replica| replica.is_hurt);
-                let Some(rebuilt) = self.log(partition, node).rebuild(start).filter(|_| !is_hurt) else {
+                let Some(rebuilt) = self.log(partition, node).rebuild(start) else {
                     return Ok(());
                 };
                 self.judged += 1;
-                if rebuilt.digest() != digest {
+                if rebuilt.digest() != digest && !before.excuses(Excuse::DamagedLog, node, partition) {
                     let name = before.name(node);
                     let difference = listed.and_then(|listed| difference(&listed, &rebuilt)).unwrap_or_default();
                     return Err(format!(

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use evidence::{Entry, What};
+use evidence::{Entry, Excuse, What};
 use model::{Event, ProducerId, Time};
 
 use crate::Clue;
@@ -54,9 +54,12 @@ impl Invariant for TransactionsAreDecidedInTime {
                     let Some((node, leader)) = leaders.max_by_key(|(_, replica)| replica.leading) else {
                         return Ok(());
                     };
-                    let Some(told) = leader.transactions.told().filter(|_| !leader.is_hurt) else { return Ok(()) };
+                    let Some(told) = leader.transactions.told() else { return Ok(()) };
                     let is_late = |(_, (_, since)): &(_, &(_, Time))| LIMIT <= entry.time.since(*since);
                     let Some((producer, (first, since))) = told.open.iter().find(is_late) else { return Ok(()) };
+                    if before.excuses(Excuse::DamagedLog, node, partition) {
+                        return Ok(());
+                    }
                     self.clue = Some(Clue::OpenTransaction { producer: Some(*producer), since: *since });
                     Err(format!(
                         "{}: on {}, the transaction of producer {producer} that starts at offset {first} has been \

@@ -10,7 +10,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use evidence::{Entry, What};
+use evidence::{Entry, Excuse, What};
 use model::{Event, Offset, ProducerId};
 
 use crate::trace::{Invariant, NodeId, World};
@@ -30,21 +30,24 @@ impl Invariant for TransactionsAreWhatTheLogTells {
         else {
             return Ok(());
         };
-        let Some(replica) = before.replica(partition, node).filter(|replica| !replica.is_hurt) else { return Ok(()) };
+        let Some(replica) = before.replica(partition, node) else { return Ok(()) };
         let Some(told) = replica.transactions.told().filter(|_| before.is_seen_from_start(node)) else { return Ok(()) };
         self.judged += 1;
         let is_compacted = |offset: Offset| replica.log.holding(offset).is_some_and(|batch| batch.is_compacted());
         // Only an unclean election can take the marker of a transaction that was compacted.
-        let has_given_up = before.partition(partition).is_some_and(|state| state.has_given_up());
-        let is_reopened =
-            |producer| has_given_up && told.open.get(&producer).is_some_and(|(first, _)| is_compacted(*first));
+        let is_reopened = |producer| {
+            told.open.get(&producer).is_some_and(|(first, _)| is_compacted(*first))
+                && before.excuses_loss(node, partition)
+        };
         let lies_in = |first: &Offset| start <= *first;
         let known: BTreeSet<(ProducerId, Offset)> = open.iter().copied().filter(|(_, first)| lies_in(first)).collect();
         let really =
             told.open.iter().map(|(producer, (first, _))| (*producer, *first)).filter(|(_, first)| lies_in(first));
         let really: BTreeSet<(ProducerId, Offset)> = really.collect();
         let name = before.name(node);
-        if let Some((producer, first)) = known.symmetric_difference(&really).find(|(id, _)| !is_reopened(*id)) {
+        if let Some((producer, first)) = known.symmetric_difference(&really).find(|(id, _)| !is_reopened(*id))
+            && !before.excuses(Excuse::DamagedLog, node, partition)
+        {
             let (says, is) =
                 if known.contains(&(*producer, *first)) { ("open", "not open") } else { ("not open", "open") };
             return Err(format!(
@@ -69,7 +72,9 @@ impl Invariant for TransactionsAreWhatTheLogTells {
             }
         };
         let (known, really) = (inside(aborted), inside(&told.aborted));
-        if let Some((producer, first, marker)) = known.symmetric_difference(&really).find(|one| !is_explained(one)) {
+        if let Some((producer, first, marker)) = known.symmetric_difference(&really).find(|one| !is_explained(one))
+            && !before.excuses(Excuse::DamagedLog, node, partition)
+        {
             let says = if aborted.contains(&(*producer, *first, *marker)) { "was" } else { "was not" };
             return Err(format!(
                 "{partition}: according to {name}, the transaction of producer {producer} from offset {first} to \

@@ -4,7 +4,7 @@
 //! nothing. Broken, too, if it takes one while the same producer's transaction of an earlier epoch is still open there: whatever is decided
 //! of that one befalls both.
 
-use evidence::{Entry, What};
+use evidence::{Entry, Excuse, What};
 use model::Event;
 
 use crate::trace::{Invariant, NodeId, World};
@@ -24,7 +24,7 @@ impl Invariant for TransactionsHaveTheirOwnRecords {
         else {
             return Ok(());
         };
-        let Some(replica) = before.replica(partition, node).filter(|replica| !replica.is_hurt) else { return Ok(()) };
+        let Some(replica) = before.replica(partition, node) else { return Ok(()) };
         let Some(last) = replica.transactions.last(producer, base) else { return Ok(()) };
         self.judged += 1;
         let (epoch, offset) = (last.epoch, last.offset);
@@ -33,6 +33,9 @@ impl Invariant for TransactionsHaveTheirOwnRecords {
             false if producer_epoch != epoch => "inside an open transaction of",
             _ => return Ok(()),
         };
+        if before.excuses(Excuse::DamagedLog, node, partition) {
+            return Ok(());
+        }
         Err(format!(
             "{partition}: {} appends a record of producer {producer}, epoch {producer_epoch}, at offset {base}, {why} \
              epoch {epoch} (offset {offset})",

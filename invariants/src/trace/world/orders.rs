@@ -66,6 +66,22 @@ impl Orders {
         Some((said.into_iter().map(|(_, value)| value).collect(), since))
     }
 
+    /// The fewest in-sync replicas that any order has allowed this topic to commit with.
+    pub(crate) fn in_sync_min(&self, topic: &str) -> Option<usize> {
+        let of = |settings: &BTreeMap<String, String>| Some(settings.get("min.insync.replicas")?.parse().unwrap_or(1));
+        let orders = self.0.values().map(|given| &given.order).filter(|order| order.topic() == Some(topic));
+        let (mut created, mut changed) = (None, usize::MAX);
+        for order in orders {
+            match order {
+                Order::MakeTopic { replicas, settings, .. } => created = Some(of(settings).unwrap_or(1).min(*replicas)),
+                Order::SetTopic { settings, .. } => changed = changed.min(of(settings).unwrap_or(changed)),
+                Order::Place { replicas, .. } => changed = changed.min(replicas.len()),
+                _ => {}
+            }
+        }
+        created.map(|created| changed.min(created))
+    }
+
     /// The value that every broker's configuration has for a key, if it was told.
     pub(crate) fn configured(&self, key: &str) -> Option<&str> {
         let mut all = self.in_force(|order| match order {

@@ -8,6 +8,7 @@ use rangemap::RangeSet;
 
 use super::super::shadow::{Batch, Shadow};
 use super::NodeId;
+use super::electable::Electable;
 
 /// What all nodes together know of one partition.
 #[derive(Clone, Debug, Default)]
@@ -34,6 +35,9 @@ pub(crate) struct Partition {
     pub(super) loss_epoch: Option<LeaderEpoch>,
     /// By the epoch of a leader after an allowed unclean election: the offsets that earlier epochs have committed, and it may lack.
     pub(crate) replaced: BTreeMap<LeaderEpoch, Range<Offset>>,
+    /// When the first allowed unclean election was.
+    pub(crate) unclean_at: Option<Time>,
+    pub(super) electable: Electable,
     /// The newest state that anybody saw.
     pub(super) newest: Option<InSyncState>,
     /// Tails that went away, oldest first.

@@ -49,6 +49,10 @@ pub(crate) struct Replica {
     pub(super) compacting: Vec<(Batch, Vec<Offset>)>,
     /// The world destroyed some of what is stored of it: what it held may be gone, and what it said of its disk is void.
     pub(crate) is_hurt: bool,
+    /// When a fault last damaged or removed its files.
+    pub(crate) damaged_at: Option<Time>,
+    /// When the operator last replaced it by an older copy.
+    pub(crate) rolled_back_at: Option<Time>,
 }
 
 impl Replica {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use evidence::{Entry, Harm, OperatorStep, What};
+use evidence::{Entry, Harm, OperatorStep, Order, What};
 use model::{Event, LeaderEpoch, Offset, PartitionId, TopicId};
 
 use super::super::shadow::Batch;
@@ -18,6 +18,13 @@ impl World {
     pub(crate) fn apply(&mut self, entry: &Entry, node: NodeId) {
         self.seen_from_start[node.0].get_or_insert(matches!(entry.what, What::NodeStarted));
         self.now = entry.time;
+        self.track_electable(entry, node);
+        if !matches!(entry.what, What::Witnessed(_) | What::Client { .. }) {
+            self.apply_fault(entry, node);
+            if self.may_change_voters(&entry.what) {
+                self.fixed_voters = None;
+            }
+        }
         match &entry.what {
             What::Witnessed(event) => self.witnessed(entry, node, event),
             What::NodeStarted => {
@@ -29,7 +36,12 @@ impl World {
                 self.life_ended(node);
                 self.replicas_of(node).for_each(|replica| replica.lost_power = true);
             }
-            What::DiskHurt { harm: Harm::Wiped, .. } => self.replicas_of(node).for_each(Replica::forget_disk),
+            What::DiskHurt { harm: Harm::Wiped, .. } => {
+                for replica in self.replicas_of(node) {
+                    replica.forget_disk();
+                    replica.damaged_at = Some(entry.time);
+                }
+            }
             What::DiskHurt { harm, file, .. } => self.hurt(node, *harm, file),
             What::DiskMended => self.replicas_of(node).for_each(|replica| replica.is_hurt = false),
             What::Ordered { id, order } => self.orders.ordered(*id, order, entry.time),
@@ -59,6 +71,14 @@ impl World {
         }
     }
 
+    /// A voter that has lost its metadata replaces its own entry.
+    fn may_change_voters(&self, what: &What) -> bool {
+        match what {
+            What::DiskHurt { file, .. } => self.partition_of(file).is_none_or(|id| id == PartitionId::METADATA),
+            what => matches!(what, What::Operator(_) | What::Ordered { order: Order::Vote { .. }, .. }),
+        }
+    }
+
     /// The log directories of this topic are called by this name and the partition's number.
     pub(crate) fn name_topic(&mut self, name: &str, topic: TopicId) {
         self.directories.insert(name.to_owned(), topic);
@@ -77,7 +97,9 @@ impl World {
 
     fn hurt(&mut self, node: NodeId, harm: Harm, file: &str) {
         let Some(partition) = self.partition_of(file) else { return };
+        let now = self.now;
         let replica = self.replica_mut(partition, node);
+        replica.damaged_at = Some(now);
         match harm {
             Harm::Rotted | Harm::Lost | Harm::Misdirected => {
                 replica.is_hurt = true;
@@ -91,6 +113,7 @@ impl World {
 
     /// The logs in these directories are again what they were when the disk was saved.
     fn put_back(&mut self, node: NodeId, directories: &[String]) {
+        let rolled_back_at = Some(self.now);
         let mut saved = self.saved.remove(&node).unwrap_or_default();
         for directory in directories {
             let partition = self.partition_of(&format!("{directory}/"));
@@ -100,7 +123,7 @@ impl World {
             let replica = self.replica_mut(partition, node);
             // Leaders may still count what the node reported from its newer disk.
             let (reached, reached_safely) = (replica.reached, replica.reached_safely);
-            *replica = Replica { reached, reached_safely, ..old };
+            *replica = Replica { reached, reached_safely, rolled_back_at, ..old };
         }
         self.life_ended(node);
     }
@@ -140,11 +163,13 @@ impl World {
                 self.replica_mut(PartitionId::METADATA, node).leads_no_more();
             }
             Event::PartitionChanged { partition, leader, leader_epoch, partition_epoch, ref in_sync } => {
+                let allowed_at = self.unclean_election.then_some(entry.time);
                 let state = self.partition_mut(partition);
                 if state.newest.as_ref().is_none_or(|newest| newest.partition_epoch < partition_epoch) {
                     let before = state.newest.as_ref().zip(leader);
                     if before.is_some_and(|(before, leader)| !before.members.contains(&leader)) {
                         state.elected_uncleanly.insert(leader_epoch);
+                        state.unclean_at = state.unclean_at.or(allowed_at);
                     }
                     let members = in_sync.iter().copied().collect();
                     state.newest = Some(InSyncState { leader_epoch, partition_epoch, members });
@@ -154,9 +179,9 @@ impl World {
                 self.replica_mut(partition, node).in_sync_min = in_sync_min as usize;
             }
             // Whoever starts again hears of all that ever were.
-            Event::TopicMade { topic, ref name } if !self.removed.contains(&topic) => self.name_topic(name, topic),
+            Event::TopicMade { topic, ref name } if !self.is_removed(topic) => self.name_topic(name, topic),
             Event::TopicRemoved { topic } => {
-                self.removed.insert(topic);
+                self.removed.entry(topic).or_insert(entry.time);
             }
             Event::ReplicaRemoved { partition } => {
                 // Its trouble ends with it.
@@ -312,10 +337,10 @@ impl World {
                 }
             }
             Event::LogDirectoryFailed { ref replicas, .. } => {
-                self.troubled.extend(replicas.iter().map(|&partition| (partition, node)));
+                self.troubled.extend(replicas.iter().map(|&partition| ((partition, node), entry.time)));
             }
             Event::StorageFailed { partition } | Event::LogDamaged { partition } | Event::NoRoom { partition } => {
-                self.troubled.insert((partition, node));
+                self.troubled.entry((partition, node)).or_insert(entry.time);
             }
             Event::KeysWritten { .. }
             | Event::ReplicaSetAside { .. }
@@ -381,7 +406,7 @@ impl World {
         &mut self.known[place]
     }
 
-    fn partition_mut(&mut self, partition: PartitionId) -> &mut Partition {
+    pub(super) fn partition_mut(&mut self, partition: PartitionId) -> &mut Partition {
         &mut self.known_mut(partition).partition
     }
 
@@ -390,7 +415,7 @@ impl World {
     }
 
     fn became_leader(&mut self, node: NodeId, partition: PartitionId, epoch: LeaderEpoch, log_end: Offset) {
-        let is_unclean_allowed = self.unclean_election;
+        let (is_unclean_allowed, now) = (self.unclean_election, self.now);
         let known = self.known_mut(partition);
         let (state, replica) = known.both_mut(node);
         replica.leading = Some(epoch);
@@ -409,6 +434,7 @@ impl World {
             state.replaced.entry(epoch).or_insert(end..state.high_watermark);
         }
         if end < required {
+            state.unclean_at.get_or_insert(now);
             state.lose_from(end, epoch);
             for replica in known.replicas.iter_mut().flatten() {
                 replica.high_watermark = replica.high_watermark.min(end);

@@ -7,13 +7,14 @@
 //! A run that kills its process (an abort, a stack that overflows, a task that never waits) is a result too:
 //! [`Response::Died`].
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::process::ExitStatusExt;
 use std::path::PathBuf;
 use std::process::{Child, ChildStdin, ChildStdout, Command, ExitStatus, Stdio};
 use std::time::Duration;
 
+use evidence::Excuse;
 use invariants::Outcome;
 use miette::{IntoDiagnostic, WrapErr, miette};
 use model::Bug;
@@ -70,6 +71,7 @@ pub(crate) struct RunResult {
     pub(crate) reached: Vec<String>,
     /// How often it passed each of those points.
     pub(crate) passed: BTreeMap<String, u64>,
+    pub(crate) excuses: BTreeSet<Excuse>,
     /// Its faults as they came, and when it ended, from when the workload began: of a run that did not go as expected.
     pub(crate) happened: Vec<Happened>,
     pub(crate) ended: Option<Duration>,
@@ -111,6 +113,7 @@ impl RunResult {
             simulated: run.stats.simulated,
             wall: run.stats.wall,
             reasons: finished.reasons(),
+            excuses: finished.branch.excuses.iter().map(|used| used.excuse).collect(),
             unknown: unknown.map(|verdict| verdict.promise.to_owned()).collect(),
             reached: seen.chain(points).collect(),
             passed: run.points.iter().map(|(point, hits)| ((*point).to_owned(), *hits)).collect(),
@@ -125,7 +128,12 @@ pub(crate) fn worker() -> miette::Result<Exit> {
     for line in std::io::stdin().lines() {
         let line = line.into_diagnostic()?;
         let result = match serde_json::from_str(&line).into_diagnostic().wrap_err("cannot parse the worker's job")? {
-            Request::Run(job) => serde_json::to_string(&work(&job)?),
+            Request::Run(job) => {
+                let (result, exclusions) = scenarios::with_exclusions(|| work(&job));
+                let mut result = result?;
+                result.excuses.extend(exclusions);
+                serde_json::to_string(&result)
+            }
             Request::Branch(job) => serde_json::to_string(&job.work()?),
         };
         print(&format!("{}\n", result.into_diagnostic()?));

@@ -135,7 +135,7 @@ impl Forks {
         for (fork, words) in faults {
             let (view, (words, lasts)) = (simulation.view(), words::without_length(&words));
             let fault = words::parse(&words, lasts, &simulation.scenario, &view, "");
-            if let Err(error) = fault.and_then(|fault| workload.inject(simulation, fault, &view)) {
+            if let Err(error) = fault.and_then(|fault| workload.inject(fault, &view)) {
                 self.0.state.lock().fail(&fork, &error);
             }
         }

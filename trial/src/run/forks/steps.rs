@@ -130,7 +130,7 @@ impl Hit {
         match (fault, server) {
             (StepFault::Crash, Some(server)) => nodes.node(server).crash(),
             (StepFault::PowerLoss, Some(server)) => nodes.node(server).power_loss(),
-            (StepFault::DiskError, _) => monitor.expect_disk_error(),
+            (StepFault::DiskError, _) => monitor.expect_disk_error(name(node)),
             (StepFault::Isolation, _) => {
                 let others: Vec<NodeIndex> = all.iter().map(sim::Node::index).collect();
                 partition = Some(nodes.world.network().partition(&Links::both_ways(&[node], &others)));

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::Duration;
 
+use evidence::Excuse;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use trial::Reason;
@@ -23,6 +24,8 @@ pub(crate) struct Findings {
     pub(crate) ran: BTreeSet<u64>,
     pub(crate) simulated: Duration,
     pub(crate) reached: BTreeSet<String>,
+    /// In how many runs each excuse applied.
+    excuses: BTreeMap<Excuse, u64>,
     /// What other commands reached.
     pub(crate) reached_elsewhere: BTreeSet<String>,
     /// Promises that no run gave evidence for; none: no run yet.
@@ -78,6 +81,8 @@ pub(crate) struct SeedResult {
     /// Points that no run reached before.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) reached: Vec<String>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    excuses: BTreeSet<Excuse>,
     /// Promises without evidence in this run and all before, if this run changed that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     unknown: Option<BTreeSet<String>>,
@@ -135,6 +140,7 @@ impl Findings {
         match response {
             Response::Completed(result) => {
                 outcome.simulated = result.simulated;
+                outcome.excuses.clone_from(&result.excuses);
                 let is_new = |point: &&String| !self.reached.contains(*point);
                 outcome.reached = result.reached.iter().filter(is_new).cloned().collect();
                 let unknown = in_both(self.unknown.clone(), Some(result.unknown.iter().cloned().collect()));
@@ -154,6 +160,7 @@ impl Findings {
         self.ran.insert(outcome.seed);
         self.simulated += outcome.simulated;
         self.reached.extend(outcome.reached);
+        outcome.excuses.into_iter().for_each(|excuse| *self.excuses.entry(excuse).or_default() += 1);
         self.unknown = in_both(self.unknown.take(), outcome.unknown);
         if let Some(reason) = outcome.reason {
             self.kinds.entry(reason).or_default().seeds.insert(outcome.seed);
@@ -182,6 +189,11 @@ impl Findings {
             .into_iter()
             .filter(|point| !self.reached.contains(point) && !self.reached_elsewhere.contains(point))
             .collect()
+    }
+
+    /// Including those that never applied.
+    fn excuse_counts(&self) -> BTreeMap<Excuse, u64> {
+        Excuse::ALL.iter().map(|excuse| (*excuse, self.excuses.get(excuse).copied().unwrap_or(0))).collect()
     }
 
     pub(crate) fn exit(&self) -> Exit {
@@ -216,6 +228,10 @@ impl Findings {
         for promise in self.unknown.iter().flatten() {
             text.push_str(&format!("no run exercised the invariant: {promise}\n"));
         }
+        text.push_str("excuses   and the runs in which each applied (docs/fault-model.md)\n");
+        for (excuse, runs) in self.excuse_counts() {
+            text.push_str(&format!("{runs:>9} {excuse}\n"));
+        }
         for left in &self.left {
             text.push_str(&format!("not run   {left}\n"));
         }
@@ -244,6 +260,7 @@ impl Findings {
             "failures": failures,
             "nondeterministic": different,
             "reached": self.reached,
+            "excuses": self.excuse_counts(),
             "unreached": self.unreached(),
             "reaching": self.reaching,
             "not_run": self.left.iter().map(NotRun::json).collect::<Vec<_>>(),

@@ -1,0 +1,73 @@
+//! Trace events beyond those of [`What`], which cannot grow without breaking released programs.
+//!
+//! An annotation travels as a [`What::Note`] whose text is `@` and JSON, so that every release can read the trace.
+
+use std::fmt;
+
+use model::Offset;
+use serde::{Deserialize, Serialize};
+
+use crate::{Excuse, NodeName, What};
+
+const PREFIX: char = '@';
+
+/// A typed event in a note.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Annotation {
+    /// What the fault that has just begun does. A fault without this annotation counts as [`Effect::Unknown`].
+    Fault { id: u32, effects: Vec<(Effect, NodeName)> },
+    /// The simulator has weakened or repaired a fault of this node.
+    Avoided { excuse: Excuse, node: NodeName },
+    /// A client is about to request the earliest and the latest offset of a partition.
+    OffsetsRequested { topic: String, index: i32 },
+    /// The responses to its last request.
+    OffsetsListed { start: Offset, end: Offset },
+}
+
+/// What a fault does to one node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Effect {
+    /// Its process is stopped or paused. The trace has those events.
+    Process,
+    /// It is cut off from all servers that the fault does not name, in both directions.
+    Isolation,
+    /// Its disk is slow, full or partly lost, and it must keep running.
+    Disk,
+    /// Its disk fails, and it may stop with an error.
+    DiskFailure,
+    Clock,
+    /// Any server may be held up, as by a partial partition or an operator's procedure.
+    Unknown,
+}
+
+impl From<Annotation> for What {
+    fn from(annotation: Annotation) -> What {
+        What::Note { text: format!("{PREFIX}{}", serde_json::json!(annotation)) }
+    }
+}
+
+impl What {
+    /// The annotation that this note carries.
+    pub fn annotation(&self) -> Option<Annotation> {
+        let What::Note { text } = self else { return None };
+        serde_json::from_str(text.strip_prefix(PREFIX)?).ok()
+    }
+}
+
+impl fmt::Display for Annotation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Annotation::Fault { id, effects } => {
+                write!(f, "effects of fault {id}:")?;
+                effects.iter().try_for_each(|(effect, node)| write!(f, " {node} ({effect:?})"))
+            }
+            Annotation::Avoided { excuse, node } => write!(f, "{excuse}: {node}"),
+            Annotation::OffsetsRequested { topic, index } => write!(f, "lists the offsets of {topic}/{index}"),
+            Annotation::OffsetsListed { start, end } => write!(f, "gets the offsets {start}..{end}"),
+        }
+    }
+}

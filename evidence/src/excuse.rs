@@ -1,0 +1,156 @@
+//! Excuses: every reason for which a check may fail in a run that passes, and every situation that runs avoid.
+//!
+//! `docs/fault-model.md` is generated from this list, and `trial fuzz` counts how often each entry applies.
+
+use std::fmt;
+
+use model::Time;
+use serde::{Deserialize, Serialize};
+
+use crate::NodeName;
+
+/// Where an [`Excuse`] acts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ExcuseKind {
+    /// A check failed, and its verdict is `allowed`.
+    Verdict,
+    /// The simulator weakened or repaired a fault.
+    Simulator,
+    /// The generator left something out of a random scenario.
+    Generator,
+}
+
+macro_rules! excuses {
+    ($($kind:ident { $($(#[doc = $reason:literal])+ $variant:ident = $name:literal, covers: $covers:literal;)+ })+) => {
+        /// A named exception to what the simulator tests.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+        #[non_exhaustive]
+        pub enum Excuse {
+            $($($(#[doc = $reason])+ #[serde(rename = $name)] $variant,)+)+
+        }
+
+        impl Excuse {
+            pub const ALL: &'static [Excuse] = &[$($(Excuse::$variant,)+)+];
+
+            pub fn name(self) -> &'static str {
+                match self { $($(Excuse::$variant => $name,)+)+ }
+            }
+
+            pub fn kind(self) -> ExcuseKind {
+                match self { $($(Excuse::$variant => ExcuseKind::$kind,)+)+ }
+            }
+
+            /// Why it is needed, in a sentence or two.
+            pub fn reason(self) -> &'static str {
+                match self { $($(Excuse::$variant => concat!($($reason),+).trim_ascii(),)+)+ }
+            }
+
+            /// The nodes, partitions and time that it can cover.
+            pub fn covers(self) -> &'static str {
+                match self { $($(Excuse::$variant => $covers,)+)+ }
+            }
+        }
+    };
+}
+
+excuses! {
+    Verdict {
+        /// The scenario's settings do not give the guarantee: `acks` below `all`, retries without idempotence,
+        /// `read_uncommitted`, unclean elections, or a power loss with `flush.policy = os`.
+        Claims = "claims", covers: "the anomalies that the setting permits, in the whole run";
+        /// An unclean election, which the claims must allow, gives up committed records and what older epochs still commit.
+        UncleanElection = "unclean-election", covers: "one partition, from the election on";
+        /// A fault has changed or removed stored bytes, so a log may differ from what its broker wrote.
+        DamagedLog = "damaged-log", covers: "one replica, until it is reset or repaired; fatal errors of its clients, from then on";
+        /// A broker whose disk is full or fails may stop with an error, or leave work on a replica undone.
+        DiskFault = "disk-fault", covers: "one node, until its first start after the fault; or one failed replica, until it is removed";
+        /// A snapshot of a running broker looks like a crash, so the broker may be elected before it hands over.
+        RolledBackDisk = "rolled-back-disk", covers: "one replica, for its first role after the restore; offsets and fatal errors of its clients";
+        /// A node stops to protect its data from a mistake of the operator.
+        OperatorMistake = "operator-mistake", covers: "any node, until the mistake is corrected";
+        /// Segments roll and ids expire by the wall clock, which a fault has changed.
+        WrongClock = "wrong-clock", covers: "the nodes of the fault, from its start";
+        /// No healthy replica is certain to have all committed records. Below `metadata.version` 5, only the last
+        /// in-sync set is.
+        NoCompleteReplica = "no-complete-replica", covers: "one partition, while nodes are left broken";
+        /// A deleted topic loses its records on request, and its name may stand for a new one.
+        DeletedTopic = "deleted-topic", covers: "the client history of that topic; other checks, from the deletion on";
+        /// `run_program` sends raw requests, and does not trace its batches.
+        ProgramTopic = "program-topic", covers: "the topics that the program creates";
+    }
+    Simulator {
+        /// With `atlas = "on"`, a log is damaged only if another in-sync replica is intact, and not while it is being opened.
+        LastCopySpared = "last-copy-spared", covers: "one node, for one fault";
+        /// A stopped node with a damaged or lost log starts only after other replicas have taken over.
+        StartDelayed = "start-delayed", covers: "one node, while it can be elected";
+        /// Damage is undone if it would leave no intact copy, and when the faults end.
+        DamageRepaired = "damage-repaired", covers: "one node";
+        /// A voter keeps its disk if the quorum could not tolerate that it forgets its votes.
+        VoterDiskSpared = "voter-disk-spared", covers: "one node, for one fault";
+        /// `quiet.leave` spares a majority of the voters, or all of them if they can change or too many have lost disks.
+        QuorumSpared = "quorum-spared", covers: "one node, after the faults";
+        /// `quiet.leave` spares `min.insync.replicas` replicas, and the targets of a lowered replication factor.
+        ReplicasSpared = "replicas-spared", covers: "one node, after the faults";
+    }
+    Generator {
+        /// A feature that needs a particular order of events drops most other faults.
+        FewerFaults = "fewer-faults", covers: "one scenario";
+        /// An operator's procedure has no disk faults or optional features beside it, and a rollback has no retention.
+        OperatorAlone = "operator-alone", covers: "one scenario";
+        /// The history checks cannot tell what compaction has removed from what an unclean election has lost.
+        NoUncleanCompaction = "no-unclean-compaction", covers: "one scenario";
+        /// One response to extreme or generated requests can exceed a whole small memory budget.
+        NoExtremesInSmallBudget = "no-extremes-in-small-budget", covers: "one scenario";
+        /// Releases at an old `metadata.version` may lack transactions, so pipelines and old clusters are left out.
+        OldRelease = "old-release", covers: "one scenario";
+        /// A topic with keys gets no partitions, and one that is deleted gets no other change.
+        ConflictingChange = "conflicting-change", covers: "one change";
+        /// Members restart when the only copy of their group's state is damaged, since its generations start over.
+        MembersRestarted = "members-restarted", covers: "one group";
+    }
+}
+
+impl Excuse {
+    /// The excuses that the detail of a verdict names.
+    pub fn named_in(detail: &str) -> impl Iterator<Item = Excuse> {
+        Excuse::ALL.iter().copied().filter(move |excuse| detail.contains(&format!("excused by {excuse} (")))
+    }
+}
+
+impl fmt::Display for Excuse {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(self.name())
+    }
+}
+
+/// The uses of one excuse for one node and partition.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Excused {
+    pub excuse: Excuse,
+    pub node: Option<NodeName>,
+    /// As `orders/0`, or the name of a whole topic.
+    pub partition: Option<String>,
+    /// When its cause began.
+    pub from: Time,
+    /// When it was last used.
+    pub to: Time,
+}
+
+impl Excused {
+    pub fn new(excuse: Excuse, node: Option<NodeName>, partition: Option<String>, from: Time, to: Time) -> Excused {
+        Excused { excuse, node, partition, from, to }
+    }
+}
+
+impl fmt::Display for Excused {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "excused by {} (", self.excuse)?;
+        for part in self.node.iter().map(|node| &*node.0).chain(self.partition.as_deref()) {
+            write!(f, "{part}, ")?;
+        }
+        let [from, to] = [self.from, self.to].map(|time| time.since(Time::ZERO).as_secs_f64());
+        write!(f, "{from:.1} s to {to:.1} s)")
+    }
+}

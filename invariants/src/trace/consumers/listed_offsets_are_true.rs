@@ -1,0 +1,101 @@
+//! ListOffsets returns the offsets that a leader's log had during the request.
+//!
+//! Violated if the latest offset is not committed, or is behind what its leader or an earlier one had committed before the
+//! request (KIP-207); or if no replica's log started at or around the earliest offset. As in Kafka, a deposed leader may
+//! still respond, and an open transaction holds the latest offset back.
+
+use std::collections::BTreeMap;
+
+use evidence::{Annotation, Entry, Excuse, What};
+use model::{Event, Offset, PartitionId};
+
+use crate::trace::{Excusable, Invariant, NodeId, World};
+
+#[derive(Clone, Default)]
+pub(crate) struct ListedOffsetsAreTrue {
+    requests: BTreeMap<NodeId, Bounds>,
+    judged: u64,
+}
+
+/// What the responses to a client's request may be.
+#[derive(Clone)]
+struct Bounds {
+    partition: PartitionId,
+    start_min: Offset,
+    start_max: Offset,
+    end_min: Offset,
+}
+
+impl Bounds {
+    fn new(partition: PartitionId, world: &World) -> Option<Bounds> {
+        let state = world.partition(partition)?;
+        let replicas = || world.replicas(partition).map(|(_, replica)| replica);
+        let ends = replicas().filter_map(|one| Some(one.high_watermark.max(state.committed_before(one.leading?))));
+        Some(Bounds {
+            partition,
+            start_min: replicas().map(|replica| replica.start).min()?,
+            start_max: world.furthest_start(partition),
+            end_min: ends.fold(state.high_watermark, Offset::min),
+        })
+    }
+
+    fn check(&self, start: Offset, end: Offset, world: &World) -> Result<(), String> {
+        let Bounds { partition, start_min, start_max, end_min } = *self;
+        let start_max = start_max.max(world.furthest_start(partition));
+        let high_watermark = world.high_watermark(partition);
+        let has_transactions = world.replicas(partition).any(|(_, replica)| !replica.transactions.is_empty());
+        if high_watermark < end {
+            Err(format!("the latest offset {end}, but the high watermark is {high_watermark}"))
+        } else if end < end_min && !has_transactions {
+            Err(format!("the latest offset {end}, but {end_min} was committed before its request"))
+        } else if start < start_min || start_max < start {
+            Err(format!("the earliest offset {start}, but the logs start between {start_min} and {start_max}"))
+        } else {
+            Ok(())
+        }
+    }
+}
+
+fn is_excused(partition: PartitionId, client: NodeId, world: &World) -> bool {
+    let has_lost_records =
+        |node| [Excuse::DamagedLog, Excuse::RolledBackDisk].iter().any(|one| world.excuses(*one, node, partition));
+    world.excuses(Excuse::UncleanElection, client, partition)
+        || world.namesakes(partition).any(|earlier| world.excuses(Excuse::DeletedTopic, client, earlier))
+        || world.replicas(partition).any(|(node, _)| has_lost_records(node))
+}
+
+impl Invariant for ListedOffsetsAreTrue {
+    fn name(&self) -> &'static str {
+        "listed offsets are true"
+    }
+
+    fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
+        if let What::Witnessed(Event::BecameLeader { partition, epoch, .. }) = entry.what
+            && let Some(state) = before.partition(partition)
+        {
+            // It may learn of its election after it was deposed.
+            for bounds in self.requests.values_mut().filter(|bounds| bounds.partition == partition) {
+                bounds.end_min = bounds.end_min.min(state.committed_before(epoch));
+            }
+        }
+        match entry.what.annotation() {
+            Some(Annotation::OffsetsRequested { topic, index }) => {
+                let partition = before.topics_by_name().get(&topic).map(|&topic| PartitionId { topic, index });
+                self.requests.remove(&node);
+                self.requests.extend(partition.and_then(|id| Some((node, Bounds::new(id, before)?))));
+                Ok(())
+            }
+            Some(Annotation::OffsetsListed { start, end }) => {
+                let Some(bounds) = self.requests.remove(&node) else { return Ok(()) };
+                self.judged += 1;
+                let result = bounds.check(start, end, before).unless(|| is_excused(bounds.partition, node, before));
+                result.map_err(|why| format!("{}: {} gets {why}", before.words(bounds.partition), before.name(node)))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn judged(&self) -> u64 {
+        self.judged
+    }
+}

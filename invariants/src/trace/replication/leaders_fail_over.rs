@@ -1,0 +1,117 @@
+//! A partition with enough intact replicas takes writes, also while other nodes are down or isolated.
+//!
+//! Violated if it has no working leader for [`bound`], although all that time these were healthy: a majority of the voters,
+//! and `min.insync.replicas` replicas with every committed record, one of which is electable. Slow disks and partial
+//! network faults can stall a partition for as long as they last, so the time counts from their end.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use evidence::{Effect, Entry, What};
+use model::{BrokerId, Event, PartitionId, Time};
+
+use crate::Clue;
+use crate::trace::{Invariant, NodeId, World};
+
+/// Enough for the default timeouts in a row. Those that a scenario sets are added twice.
+const BOUND: Duration = Duration::from_secs(45);
+const TIMEOUTS: [&str; 5] = [
+    "broker.session.timeout.ms",
+    "controller.quorum.election.timeout.ms",
+    "controller.quorum.fetch.timeout.ms",
+    "replica.lag.time.max.ms",
+    "request.timeout.ms",
+];
+
+#[derive(Clone, Default)]
+pub(crate) struct LeadersFailOver {
+    /// When each partition was last seen to take writes, or was created.
+    writable_at: BTreeMap<PartitionId, Time>,
+    next_check: Time,
+    clue: Option<Clue>,
+    judged: u64,
+}
+
+fn bound(world: &World) -> Duration {
+    let configured = TIMEOUTS.iter().filter_map(|key| world.orders.configured(key)?.parse().ok());
+    BOUND + 2 * configured.map(Duration::from_millis).sum::<Duration>()
+}
+
+fn is_reachable(node: NodeId, world: &World) -> bool {
+    world.faults.is_up(node) && !world.faults.is_active(Effect::Isolation, node)
+}
+
+fn is_healthy(node: NodeId, world: &World) -> bool {
+    is_reachable(node, world) && world.faults.disk_failed_at(node).is_none()
+}
+
+fn takes_writes(partition: PartitionId, world: &World) -> bool {
+    let newest = world.partition(partition).and_then(|state| state.newest());
+    let is_there = |member: &BrokerId| world.node_of(*member).is_some_and(|node| is_reachable(node, world));
+    newest.and_then(|newest| world.leader_of(partition, newest.leader_epoch)).is_some_and(|(_, leader)| {
+        leader.in_sync_min <= leader.in_sync.len() && leader.in_sync_at_most.iter().all(is_there)
+    })
+}
+
+/// The healthy replicas with every committed record, if they are enough.
+fn enough_replicas(partition: PartitionId, world: &World) -> Option<Vec<BrokerId>> {
+    let needed = world.replicas(partition).map(|(_, replica)| replica.in_sync_min).max()?;
+    let healthy = world.replicas(partition).filter(|(node, _)| is_healthy(*node, world));
+    let complete: Vec<BrokerId> =
+        healthy.filter_map(|(node, _)| world.broker(node)).filter(|one| world.is_complete(partition, *one)).collect();
+    (needed <= complete.len() && complete.iter().any(|one| world.is_electable(partition, *one))).then_some(complete)
+}
+
+impl Invariant for LeadersFailOver {
+    fn name(&self) -> &'static str {
+        "a partition with enough intact replicas takes writes"
+    }
+
+    fn observe(&mut self, entry: &Entry, _: NodeId, before: &World) -> Result<(), String> {
+        let now = entry.time;
+        if let What::Witnessed(Event::PartitionChanged { partition, .. }) = entry.what
+            && (!self.writable_at.contains_key(&partition) || takes_writes(partition, before))
+        {
+            self.writable_at.insert(partition, now);
+        }
+        if now < self.next_check {
+            return Ok(());
+        }
+        self.next_check = now + Duration::from_secs(1);
+        let Some((voters, changed_at)) = before.fixed_voters.as_ref().zip(before.faults.changed_at) else {
+            return Ok(());
+        };
+        let healthy = voters.iter().filter_map(|voter| before.node_of(*voter)).filter(|node| is_healthy(*node, before));
+        let is_clear_cut = |effect| matches!(effect, Effect::Process | Effect::Isolation);
+        if healthy.count() <= voters.len() / 2 || !before.faults.effects().all(is_clear_cut) {
+            return Ok(());
+        }
+        for (&partition, writable_at) in self.writable_at.iter_mut().filter(|(id, _)| !before.is_removed(id.topic)) {
+            let outage = now.since(changed_at.max(*writable_at));
+            if takes_writes(partition, before) {
+                self.judged += 1;
+                *writable_at = now;
+            } else if bound(before) < outage
+                && let Some(complete) = enough_replicas(partition, before)
+            {
+                self.clue = Some(Clue::Unsettled(partition));
+                let complete: Vec<String> = complete.iter().map(|broker| format!("broker {broker}")).collect();
+                return Err(format!(
+                    "{} has taken no writes for {} s, although the quorum has a majority and all committed records are on {}",
+                    before.words(partition),
+                    outage.as_secs(),
+                    complete.join(" and ")
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    fn clue(&self) -> Option<Clue> {
+        self.clue.clone()
+    }
+
+    fn judged(&self) -> u64 {
+        self.judged
+    }
+}

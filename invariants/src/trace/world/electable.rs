@@ -1,0 +1,107 @@
+//! The replicas that a correct controller can elect, whichever in-sync set this one has chosen.
+//!
+//! A replica that was in sync is electable until a running leader has `min.insync.replicas` in sync without it. After
+//! that no controller can know whether it is complete. Nor can one after the replica may have lost data, until it rejoins.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use evidence::{Entry, Harm, OperatorStep, What};
+use model::{BrokerId, Event, MetadataVersion, Offset, PartitionEpoch, PartitionId};
+
+use super::{NodeId, World};
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Electable {
+    /// The last partition epoch in which each was in sync.
+    members: BTreeMap<BrokerId, PartitionEpoch>,
+    /// Replicas that may have lost data.
+    suspects: BTreeSet<BrokerId>,
+}
+
+impl World {
+    /// True if this replica has every committed record, and a controller can know that.
+    pub(crate) fn is_electable(&self, partition: PartitionId, broker: BrokerId) -> bool {
+        let Some(state) = self.partition(partition) else { return false };
+        let is_remembered = self.lowest_level >= Some(MetadataVersion::ELIGIBLE_REPLICAS)
+            || state.newest().is_some_and(|newest| newest.members.contains(&broker));
+        is_remembered
+            && state.electable.members.contains_key(&broker)
+            && !state.electable.suspects.contains(&broker)
+            && self.is_complete(partition, broker)
+    }
+
+    /// True if this replica's log is intact and has every committed record.
+    pub(crate) fn is_complete(&self, partition: PartitionId, broker: BrokerId) -> bool {
+        self.partition(partition).zip(self.replica_of(partition, broker)).is_some_and(|(state, replica)| {
+            !replica.is_hurt
+                && state.high_watermark <= replica.end
+                && replica.log.conflict(&state.canonical, Offset::ZERO, state.high_watermark).is_none()
+        })
+    }
+
+    /// Must see an entry before the rest of the world does.
+    pub(super) fn track_electable(&mut self, entry: &Entry, node: NodeId) {
+        match &entry.what {
+            What::Witnessed(event) => self.track_in_sync(event, node),
+            What::DiskHurt { harm: Harm::Wiped, .. } | What::Operator(OperatorStep::DiskPutBack { .. }) => {
+                self.suspect(node, |_| true);
+            }
+            What::DiskHurt { file, .. } => {
+                let damaged = self.partition_of(file);
+                self.suspect(node, |id| damaged.is_none_or(|damaged| damaged == id));
+            }
+            What::NodeCrashed | What::PowerLost | What::NodeStopped { error: Some(_) } if !self.flush_on_commit => {
+                self.suspect(node, |_| true);
+            }
+            _ => {}
+        }
+    }
+
+    fn track_in_sync(&mut self, event: &Event, node: NodeId) {
+        match *event {
+            Event::LevelFinalized { level } => self.lowest_level = Some(self.lowest_level.unwrap_or(level).min(level)),
+            Event::PartitionChanged { partition, leader, partition_epoch, ref in_sync, .. } => {
+                self.lowest_level.get_or_insert(MetadataVersion::OLDEST);
+                let state = self.partition_mut(partition);
+                if let Some(before) = &state.newest {
+                    if partition_epoch <= before.partition_epoch {
+                        return;
+                    }
+                    let joins = |broker: &BrokerId| in_sync.contains(broker) && !before.members.contains(broker);
+                    if leader.as_ref().is_some_and(joins) {
+                        state.electable.members.clear();
+                    }
+                    state.electable.suspects.retain(|broker| leader.is_none() || !joins(broker));
+                }
+                state.electable.members.extend(in_sync.iter().map(|&member| (member, partition_epoch)));
+            }
+            Event::ReplicasChanged { partition, partition_epoch, ref replicas, .. } => {
+                self.keep_electable(partition, partition_epoch, replicas);
+            }
+            Event::InSyncKnown { partition, partition_epoch, ref in_sync, .. }
+                if self.replica(partition, node).is_some_and(|leader| leader.in_sync_min <= in_sync.len()) =>
+            {
+                self.keep_electable(partition, partition_epoch, in_sync);
+            }
+            // A handover: the leader has found that its log may have been rolled back.
+            Event::InSyncProposed { partition, ref members, .. }
+                if members.iter().all(|(member, _)| self.node_of(*member) != Some(node)) =>
+            {
+                self.suspect(node, |id| id == partition);
+            }
+            Event::NoRoom { partition } => self.suspect(node, |id| id == partition),
+            _ => {}
+        }
+    }
+
+    fn keep_electable(&mut self, partition: PartitionId, as_of: PartitionEpoch, kept: &[BrokerId]) {
+        self.partition_mut(partition).electable.members.retain(|member, last| as_of < *last || kept.contains(member));
+    }
+
+    fn suspect(&mut self, node: NodeId, is_affected: impl Fn(PartitionId) -> bool) {
+        let broker = self.broker(node);
+        for known in self.known.iter_mut().filter(|known| is_affected(known.id)) {
+            known.partition.electable.suspects.extend(broker);
+        }
+    }
+}

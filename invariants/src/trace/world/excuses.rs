@@ -1,0 +1,90 @@
+//! Decides whether an [`Excuse`] covers a failed check, and records each use.
+//!
+//! Call these only after a check has failed: a use makes the invariant's verdict `allowed`.
+
+use evidence::{Effect, Excuse, Excused};
+use model::{LeaderEpoch, PartitionId, Time};
+
+use super::{NodeId, World};
+
+impl World {
+    /// True if `excuse` covers this replica now.
+    pub(crate) fn excuses(&self, excuse: Excuse, node: NodeId, partition: PartitionId) -> bool {
+        let replica = self.replica(partition, node);
+        let since = match excuse {
+            Excuse::DamagedLog => replica.filter(|replica| replica.is_hurt).and_then(|replica| replica.damaged_at),
+            Excuse::DiskFault => self.troubled.get(&(partition, node)).copied(),
+            Excuse::RolledBackDisk => replica.and_then(|replica| replica.rolled_back_at),
+            Excuse::UncleanElection => self.partition(partition).and_then(|state| state.unclean_at),
+            Excuse::DeletedTopic => self.removed.get(&partition.topic).copied(),
+            Excuse::WrongClock => self.faults.first(Effect::Clock, node),
+            Excuse::ProgramTopic => self.is_of_a_program(partition).then_some(self.now),
+            _ => None,
+        };
+        self.excuses_since(excuse, Some(node), Some(partition), since)
+    }
+
+    /// True if a fault has damaged this replica's log, or made it fail.
+    pub(crate) fn excuses_replica(&self, node: NodeId, partition: PartitionId) -> bool {
+        self.excuses(Excuse::DamagedLog, node, partition) || self.excuses(Excuse::DiskFault, node, partition)
+    }
+
+    /// True if an unclean election has given up this epoch.
+    pub(crate) fn excuses_epoch(&self, epoch: LeaderEpoch, node: NodeId, partition: PartitionId) -> bool {
+        self.partition(partition).is_some_and(|state| state.is_given_up(epoch))
+            && self.excuses(Excuse::UncleanElection, node, partition)
+    }
+
+    /// True if an unclean election has lost committed records of this partition.
+    pub(crate) fn excuses_loss(&self, node: NodeId, partition: PartitionId) -> bool {
+        self.partition(partition).is_some_and(|state| state.has_given_up())
+            && self.excuses(Excuse::UncleanElection, node, partition)
+    }
+
+    /// For a cause that the caller has established: true if there is a time `since` which it holds.
+    pub(crate) fn excuses_since(
+        &self,
+        excuse: Excuse,
+        node: Option<NodeId>,
+        partition: Option<PartitionId>,
+        since: Option<Time>,
+    ) -> bool {
+        let Some(since) = since else { return false };
+        let (node, partition) = (node.map(|node| self.name(node).clone()), partition.map(|id| self.words(id)));
+        self.excused.borrow_mut().push(Excused::new(excuse, node, partition, since, self.now.max(since)));
+        true
+    }
+
+    /// Moves the uses since the last call to `all`, which has one entry for each excuse, node and partition.
+    #[inline]
+    pub(crate) fn collect_excuses(&self, all: &mut Vec<Excused>) {
+        while let Some(new) = self.excused.borrow_mut().pop() {
+            let is_same =
+                |old: &&mut Excused| (old.excuse, &old.node, &old.partition) == (new.excuse, &new.node, &new.partition);
+            match all.iter_mut().find(is_same) {
+                Some(old) => old.to = new.to,
+                None => all.push(new),
+            }
+        }
+    }
+
+    /// True for a topic that `run_program` has created.
+    pub(crate) fn is_of_a_program(&self, partition: PartitionId) -> bool {
+        let is_unordered = |name: &String| !self.orders.topics().contains(name.as_str());
+        self.has_programs
+            && !self.is_internal(partition)
+            && self.topic_names.get(&partition.topic).is_some_and(is_unordered)
+    }
+}
+
+/// Lets the result of a check be excused.
+pub(crate) trait Excusable {
+    /// `is_excused` is called only if the check has failed.
+    fn unless(self, is_excused: impl FnOnce() -> bool) -> Self;
+}
+
+impl<E> Excusable for Result<(), E> {
+    fn unless(self, is_excused: impl FnOnce() -> bool) -> Self {
+        if self.is_err() && is_excused() { Ok(()) } else { self }
+    }
+}

@@ -1,0 +1,113 @@
+//! What the simulator has done to each node. Nothing here is taken from a broker.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use evidence::{Annotation, Effect, Entry, Harm, What};
+use model::Time;
+
+use super::{NodeId, World};
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Faults {
+    active: BTreeMap<u32, Vec<(Effect, NodeId)>>,
+    /// When each effect first hit each node.
+    first: BTreeMap<(Effect, NodeId), Time>,
+    /// Since when a node's disk has failed, if it did so during the node's present or last process.
+    failed_disks: BTreeMap<NodeId, Time>,
+    /// Since when a disk has damaged bytes.
+    damaged_disks: BTreeMap<NodeId, Time>,
+    /// Servers that are stopped or paused.
+    down: BTreeSet<NodeId>,
+    /// When a server last stopped or started, or a fault that can hold servers up began or ended.
+    pub(crate) changed_at: Option<Time>,
+}
+
+impl Faults {
+    pub(crate) fn is_active(&self, effect: Effect, node: NodeId) -> bool {
+        self.active.values().flatten().any(|hit| *hit == (effect, node))
+    }
+
+    pub(crate) fn effects(&self) -> impl Iterator<Item = Effect> {
+        self.active.values().flatten().map(|(effect, _)| *effect)
+    }
+
+    /// True if no active fault can hold a server up.
+    pub(crate) fn are_over(&self) -> bool {
+        self.active.is_empty()
+    }
+
+    pub(crate) fn first(&self, effect: Effect, node: NodeId) -> Option<Time> {
+        self.first.get(&(effect, node)).copied()
+    }
+
+    pub(crate) fn is_up(&self, node: NodeId) -> bool {
+        !self.down.contains(&node)
+    }
+
+    /// Since when the node's disk gives it a reason to stop.
+    pub(crate) fn disk_failed_at(&self, node: NodeId) -> Option<Time> {
+        self.failed_disks.get(&node).or(self.damaged_disks.get(&node)).copied()
+    }
+
+    pub(crate) fn fail_disk(&mut self, node: NodeId, now: Time) {
+        self.failed_disks.entry(node).or_insert(now);
+    }
+}
+
+impl World {
+    pub(super) fn apply_fault(&mut self, entry: &Entry, node: NodeId) {
+        if let Some(Annotation::Fault { id, effects }) = entry.what.annotation() {
+            let effects = effects.iter().map(|(effect, name)| (*effect, self.node(name))).collect();
+            return self.begin_fault(id, effects);
+        }
+        let is_server = self.broker(node).is_some();
+        let faults = &mut self.faults;
+        let has_changed = match entry.what {
+            What::FaultBegan { id, .. } => {
+                faults.active.insert(id, vec![(Effect::Unknown, node)]);
+                false
+            }
+            What::FaultEnded { id } => faults.active.remove(&id).is_some(),
+            What::NodeCrashed | What::PowerLost | What::NodePaused | What::NodeStopped { .. } => {
+                is_server && faults.down.insert(node)
+            }
+            What::NodeStarted if !faults.is_active(Effect::DiskFailure, node) => {
+                faults.failed_disks.remove(&node);
+                faults.down.remove(&node)
+            }
+            What::NodeStarted | What::NodeResumed => faults.down.remove(&node),
+            What::DiskHurt { harm: Harm::Wiped, .. } | What::DiskMended => {
+                // The running process may already have read the damage.
+                let damaged_at = faults.damaged_disks.remove(&node);
+                faults.failed_disks.extend(damaged_at.map(|at| (node, at)));
+                damaged_at.is_some()
+            }
+            What::DiskHurt { .. } => {
+                faults.damaged_disks.entry(node).or_insert(entry.time);
+                true
+            }
+            _ => false,
+        };
+        if has_changed {
+            faults.changed_at = Some(entry.time);
+        }
+    }
+
+    fn begin_fault(&mut self, id: u32, mut effects: Vec<(Effect, NodeId)>) {
+        for &(effect, node) in &effects {
+            self.faults.first.entry((effect, node)).or_insert(self.now);
+            if effect == Effect::DiskFailure {
+                self.faults.fail_disk(node, self.now);
+            }
+        }
+        effects.retain(|&(effect, node)| {
+            effect == Effect::Unknown || effect != Effect::Clock && self.broker(node).is_some()
+        });
+        if effects.is_empty() {
+            self.faults.active.remove(&id);
+        } else {
+            self.faults.active.insert(id, effects);
+            self.faults.changed_at = Some(self.now);
+        }
+    }
+}

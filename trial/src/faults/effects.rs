@@ -1,0 +1,32 @@
+//! Tells the invariants what a fault does, and where the simulator has weakened one.
+
+use evidence::{Annotation, Effect, Excuse, NodeName};
+use scenarios::{Cut, Direction, FaultKind, NetworkFault};
+
+use crate::nodes::Nodes;
+
+pub(super) fn of(kind: &FaultKind) -> Effect {
+    match kind {
+        FaultKind::Node(_) => Effect::Process,
+        FaultKind::Network(NetworkFault::Partition(Cut { from: None, direction: Direction::Both, .. })) => {
+            Effect::Isolation
+        }
+        FaultKind::Disk(fault) if fault.may_stop_a_node() => Effect::DiskFailure,
+        FaultKind::Disk(_) => Effect::Disk,
+        FaultKind::Clock(_) => Effect::Clock,
+        FaultKind::Network(_) | FaultKind::Operator(_) => Effect::Unknown,
+    }
+}
+
+/// Follows the `FaultBegan` of fault `id`.
+pub(super) fn announce(id: u32, effect: Effect, targets: &[String], nodes: &Nodes) {
+    if effect != Effect::Unknown {
+        let effects = targets.iter().map(|name| (effect, NodeName(name.as_str().into()))).collect();
+        nodes.world.note(Annotation::Fault { id, effects }.into());
+    }
+}
+
+/// Counts that a fault of this node was weakened.
+pub(crate) fn avoid(excuse: Excuse, member: usize, nodes: &Nodes) {
+    nodes.world.note(Annotation::Avoided { excuse, node: NodeName(nodes.node(member).name().into()) }.into());
+}
