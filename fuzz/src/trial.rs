@@ -9,15 +9,15 @@ use ::trial::serve::{Contents, Feed, Recorded, ScheduledFault, Stored};
 use evidence::{History, Table};
 use model::Endpoint;
 use scenarios::{
-    Chance, ClockDrift, ClockOffset, PartitionName, Range, Rate, Scenario, Selector, Setting, Span, Throughput,
+    Chance, ClockDrift, ClockOffset, ExtendedScenario, PartitionName, Range, Rate, Selector, Setting, Span, Throughput,
 };
 
 /// A scenario file: what is read is written, and read again as the same.
 pub(crate) fn tales(data: &[u8]) {
     let Ok(text) = std::str::from_utf8(data) else { return };
-    if let Ok(scenario) = Scenario::parse("fuzz.toml", text) {
+    if let Ok(scenario) = ExtendedScenario::parse("fuzz.toml", text) {
         let written = scenario.to_toml();
-        assert_eq!(Scenario::parse("fuzz.toml", &written).as_ref().ok(), Some(&scenario), "{written}");
+        assert_eq!(ExtendedScenario::parse("fuzz.toml", &written).as_ref().ok(), Some(&scenario), "{written}");
     }
 }
 
@@ -27,7 +27,7 @@ pub(crate) fn settings(data: &[u8]) {
     let (line, file) = text.split_once('\n').unwrap_or((text, ""));
     let Ok(setting) = line.parse::<Setting>() else { return };
     if let Ok(changed) = setting.apply("fuzz.toml", file) {
-        let _read = Scenario::parse("fuzz.toml", &changed);
+        let _read = ExtendedScenario::parse("fuzz.toml", &changed);
     }
 }
 
@@ -80,7 +80,7 @@ pub(crate) fn runs(data: &[u8]) {
 /// What `trial serve` recorded, as `trial replay` and the migration read it.
 pub(crate) fn recordings(data: &[u8]) {
     let Ok(recorded) = Recorded::parse(data.to_vec().into(), PathBuf::new()) else { return };
-    if let Ok(scenario) = Scenario::parse_ground("fuzz.toml", &recorded.header.scenario) {
+    if let Ok(scenario) = ExtendedScenario::parse_ground("fuzz.toml", &recorded.header.scenario) {
         let _contents = Contents::of(&recorded, &scenario);
     }
 }

@@ -12,7 +12,7 @@ use std::io::{self, BufRead, BufReader, Write};
 use evidence::{Entry, History, HistoryError};
 use invariants::{Outcome, Verdict};
 use model::TopicId;
-use scenarios::{INVARIANTS, Reach, Scenario};
+use scenarios::{ExtendedScenario, INVARIANTS, Reach};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
@@ -66,7 +66,20 @@ struct Judged {
 ///
 /// # Errors
 /// What the sink gives.
-pub fn write(run: &Run, history: &History, mut sink: impl Write) -> io::Result<()> {
+pub fn write(run: &Run, history: &History, sink: impl Write) -> io::Result<()> {
+    write_extended(&run.scenario.clone().into(), run, history, sink)
+}
+
+/// The same with the whole scenario, of which [`Run::scenario`] is the base.
+///
+/// # Errors
+/// As [`write()`].
+pub fn write_extended(
+    scenario: &ExtendedScenario,
+    run: &Run,
+    history: &History,
+    mut sink: impl Write,
+) -> io::Result<()> {
     let judged = run.verdicts.iter().map(|verdict| Judged {
         promise: verdict.promise.into(),
         outcome: verdict.outcome.name().into(),
@@ -79,7 +92,7 @@ pub fn write(run: &Run, history: &History, mut sink: impl Write) -> io::Result<(
         seed: run.seed,
         digest: run.digest.clone(),
         replay: run.replay.clone(),
-        scenario: run.scenario.to_toml(),
+        scenario: scenario.to_toml(),
         verdicts: judged.collect(),
         topics: run.topics.clone(),
         reached: run.reached.clone(),
@@ -101,6 +114,14 @@ pub fn write(run: &Run, history: &History, mut sink: impl Write) -> io::Result<(
 /// # Errors
 /// The first thing that is not what [`write()`] writes.
 pub fn read(source: impl BufRead) -> Result<(Run, History), RunError> {
+    read_extended(source).map(|(_, run, history)| (run, history))
+}
+
+/// The same with the whole scenario, which is needed to repeat the run.
+///
+/// # Errors
+/// As [`read()`].
+pub fn read_extended(source: impl BufRead) -> Result<(ExtendedScenario, Run, History), RunError> {
     let mut lines = Lines { source, line: 0 };
     let head = lines.next()?.ok_or(RunError::Short)?;
     let version: Version = lines.parse(&head)?;
@@ -118,11 +139,11 @@ pub fn read(source: impl BufRead) -> Result<(Run, History), RunError> {
     };
     let history = History::read(BufReader::new(io::Read::chain(first.as_bytes(), lines.source)))?;
     let verdicts = head.verdicts.into_iter().map(|judged| verdict(judged, lines.line)).collect::<Result<_, _>>()?;
-    let scenario = Scenario::parse("the run's scenario", &head.scenario)
+    let scenario = ExtendedScenario::parse("the run's scenario", &head.scenario)
         .map_err(|error| RunError::Line { line: 1, why: error.to_string() })?;
     let known = model::coverage::names();
     let run = Run {
-        scenario,
+        scenario: scenario.base.clone(),
         source: head.source,
         seed: head.seed,
         digest: head.digest,
@@ -136,7 +157,7 @@ pub fn read(source: impl BufRead) -> Result<(Run, History), RunError> {
         missed: head.missed,
         stats: head.stats,
     };
-    Ok((run, history))
+    Ok((scenario, run, history))
 }
 
 #[derive(Deserialize)]

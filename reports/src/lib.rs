@@ -28,11 +28,11 @@ mod terminal;
 mod why;
 mod world;
 
-pub use file::{RunError, read, write};
+pub use file::{RunError, read, read_extended, write, write_extended};
 pub use findings::{Finding, FindingKind, findings, headline};
 pub use json::json;
 pub use names::Names;
-pub use page::{comparison, page, report};
+pub use page::{comparison, comparison_extended, page, report, report_extended};
 pub use perfetto::perfetto;
 pub use queues::redelivered;
 pub use run::{Run, Stats};

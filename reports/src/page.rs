@@ -21,10 +21,11 @@ use std::fmt::Write;
 use evidence::History;
 use invariants::{Outcome, Verdict, compare};
 use model::Time;
+use scenarios::ExtendedScenario;
 use serde::Serialize;
 
 use self::comparison::LINKS;
-pub use self::comparison::comparison;
+pub use self::comparison::{comparison, comparison_extended};
 use self::view::{View, ended_early};
 use crate::findings::{Finding, findings, headline};
 use crate::run::Run;
@@ -64,10 +65,15 @@ pub fn page(run: &Run) -> String {
 
 /// The page of a run.
 pub fn report(run: &Run, history: &History) -> String {
+    report_extended(&run.scenario.clone().into(), run, history)
+}
+
+/// The same with the whole scenario, of which [`Run::scenario`] is the base.
+pub fn report_extended(scenario: &ExtendedScenario, run: &Run, history: &History) -> String {
     let findings = findings(run, history);
     let view = View::of(run, history, &findings);
     let mut body = String::from("<main>");
-    article(&mut body, run, &findings, &view, "h1", LINKS[0]);
+    article(&mut body, scenario, run, &findings, &view, "h1", LINKS[0]);
     body.push_str("</main>");
     document(&run.scenario.title, view.opens_at.map(|event| (LINKS[0], event)), &body, &[view])
 }
@@ -106,7 +112,15 @@ fn document(title: &str, opens_at: Option<(char, u64)>, body: &str, data: &[impl
 }
 
 /// One run: what it showed, the places that the script fills, and the rest for those who want to know.
-fn article(html: &mut String, run: &Run, findings: &[Finding], view: &View, heading: &str, link: char) {
+fn article(
+    html: &mut String,
+    scenario: &ExtendedScenario,
+    run: &Run,
+    findings: &[Finding],
+    view: &View,
+    heading: &str,
+    link: char,
+) {
     let _ = write!(html, "<article class=\"run\"><header><p class=\"scenario\">{}</p>", escape(&run.scenario.title));
     let _ = write!(html, "<{heading}>{}</{heading}>", escape(&headline(run, findings)));
     standing(html, run, findings);
@@ -135,7 +149,7 @@ fn article(html: &mut String, run: &Run, findings: &[Finding], view: &View, head
         let _ = write!(html, "<p class=\"omitted\">{}</p>", escape(sentence));
     }
     invariants(html, run, link);
-    details(html, run);
+    details(html, scenario, run);
     html.push_str("</article>\n");
 }
 
@@ -193,7 +207,7 @@ fn invariants(html: &mut String, run: &Run, link: char) {
     html.push_str("</section>");
 }
 
-fn details(html: &mut String, run: &Run) {
+fn details(html: &mut String, scenario: &ExtendedScenario, run: &Run) {
     let reached: Vec<String> = run.reached.iter().map(ToString::to_string).collect();
     let stats = &run.stats;
     let facts = [
@@ -216,6 +230,6 @@ fn details(html: &mut String, run: &Run) {
     for (name, value) in facts {
         let _ = write!(html, "<dt>{name}</dt><dd>{value}</dd>");
     }
-    let toml = escape(&run.scenario.to_toml());
+    let toml = escape(&scenario.to_toml());
     let _ = write!(html, "</dl></details><details><summary>The scenario</summary><pre>{toml}</pre></details>");
 }

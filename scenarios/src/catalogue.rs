@@ -1,6 +1,8 @@
 //! The catalogue: every scenario file of the project, by theme, carried inside the program.
 
 use crate::error::ScenarioError;
+use crate::expect::Expect;
+use crate::extended::ExtendedScenario;
 use crate::scenario::Scenario;
 
 /// One file of the catalogue.
@@ -21,10 +23,24 @@ impl ScenarioFile {
         file.strip_suffix(".toml").unwrap_or(file)
     }
 
+    /// The part of the file that a [`Scenario`] can hold. If that is not all of it, the goals and bounds are dropped too.
+    ///
     /// # Errors
     /// Never for the files of this project: a test reads them all.
     pub fn scenario(&self) -> Result<Scenario, ScenarioError> {
-        Scenario::parse(self.path, self.text)
+        let mut scenario = self.extended()?;
+        if !scenario.is_base() {
+            scenario.expect = Expect { allowed: scenario.expect.tolerated().cloned().collect(), ..Expect::default() };
+        }
+        Ok(scenario.base)
+    }
+
+    /// The whole file.
+    ///
+    /// # Errors
+    /// As [`ScenarioFile::scenario`].
+    pub fn extended(&self) -> Result<ExtendedScenario, ScenarioError> {
+        ExtendedScenario::parse(self.path, self.text)
     }
 }
 

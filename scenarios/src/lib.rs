@@ -3,6 +3,7 @@
 //! ```text
 //! text --parse--> Scenario --to_toml--> text      random(seed, profile) --> Scenario      catalogue() --> the .toml files
 //! ```
+//! [`ExtendedScenario`] has the same functions for the whole language, and [`Scenario`] is its released part.
 //! `course()` are the lessons: scenarios with a question, an explanation and a line to change.
 //!
 //! A scenario says what the world is, who works in it, what goes wrong and what must come of it. Its ranges are drawn, and its
@@ -16,6 +17,7 @@ mod cluster;
 mod course;
 mod error;
 mod expect;
+mod extended;
 mod fault;
 mod group;
 mod job;
@@ -39,10 +41,12 @@ pub use cluster::{Cluster, ConfigValue, FlushPolicy, SERVER_KEYS, ServerKey, Top
 pub use course::{Advice, Choice, Counted, Lesson, LineChange, Number, course};
 pub use error::ScenarioError;
 pub use expect::{Claims, Expect, Goal, INVARIANTS, Isolation, Reach};
+pub use extended::ExtendedScenario;
 pub use fault::{
-    Atlas, Backup, Bandwidth, Clients, Clock, ClockFault, Connections, Cut, DeadDisk, Direction, DiskError, DiskFault,
-    Fault, FaultKind, Flap, Lies, Lossy, LostVoters, Misconfigure, Moment, NetworkFault, NodeFault, OldDisk, Operation,
-    OperatorFault, Reconfigure, Requests, Roll, Sectors, Slow, SlowDisk, Swizzle, Taken, Unmounted, When, Wiped,
+    Atlas, Backup, Bandwidth, Clients, Clock, ClockFault, Condition, Connections, Cut, DeadDisk, Direction, DiskError,
+    DiskFault, ExtendedFault, ExtendedKind, Fault, FaultKind, Flap, Lies, Lossy, LostVoters, Misconfigure, Moment,
+    NetworkFault, NodeFault, OldDisk, Operation, OperatorFault, Reconfigure, Requests, Roll, Sectors, Slow, SlowDisk,
+    Swizzle, Taken, Trigger, Unmounted, When, Wiped,
 };
 pub use group::{Commits, Group, GroupProtocol};
 pub use job::Job;

@@ -8,6 +8,7 @@ use toml::de::{DeArray, DeTable, DeValue};
 
 use crate::check;
 use crate::error::{Mistake, ScenarioError};
+use crate::extended::{Additions, ExtendedScenario};
 use crate::scenario::{Format, Scenario};
 use crate::words::{WordError, nearest};
 
@@ -19,8 +20,9 @@ impl Scenario {
     ///
     /// # Errors
     /// The first mistake: of TOML, of a key or a value, or of sense (a fault on a partition that no topic has, …).
+    /// A key that only [`ExtendedScenario`] can hold is an error too.
     pub fn parse(file_name: &str, text: &str) -> Result<Scenario, ScenarioError> {
-        Scenario::parse_by(check::first_mistake, file_name, text)
+        Ok(ExtendedScenario::parse_by(read_base, check::first_mistake, file_name, text)?.base)
     }
 
     /// The same of a cluster whose clients are real ones: the scenario needs neither topics nor clients of its own.
@@ -28,14 +30,33 @@ impl Scenario {
     /// # Errors
     /// As [`Scenario::parse`].
     pub fn parse_ground(file_name: &str, text: &str) -> Result<Scenario, ScenarioError> {
-        Scenario::parse_by(check::first_mistake_of_ground, file_name, text)
+        Ok(ExtendedScenario::parse_by(read_base, check::first_mistake_of_ground, file_name, text)?.base)
+    }
+}
+
+impl ExtendedScenario {
+    /// Reads any scenario file. `file_name` is for messages.
+    ///
+    /// # Errors
+    /// The first mistake, with its place in the text.
+    pub fn parse(file_name: &str, text: &str) -> Result<ExtendedScenario, ScenarioError> {
+        ExtendedScenario::parse_by(read_extended, check::first_mistake, file_name, text)
+    }
+
+    /// The same for a cluster with external clients, which needs no topics or clients of its own.
+    ///
+    /// # Errors
+    /// As [`ExtendedScenario::parse`].
+    pub fn parse_ground(file_name: &str, text: &str) -> Result<ExtendedScenario, ScenarioError> {
+        ExtendedScenario::parse_by(read_extended, check::first_mistake_of_ground, file_name, text)
     }
 
     fn parse_by(
-        first_mistake: impl Fn(&Scenario) -> Option<check::Found>,
+        read: Reader,
+        first_mistake: impl Fn(&ExtendedScenario) -> Option<check::Found>,
         file_name: &str,
         text: &str,
-    ) -> Result<Scenario, ScenarioError> {
+    ) -> Result<ExtendedScenario, ScenarioError> {
         if text.len() > TEXT_BYTES_MAX {
             let message = format!("the file has {} bytes; a scenario has at most {TEXT_BYTES_MAX}", text.len());
             let mistake = Mistake::new(message, "check that this is a scenario file");
@@ -58,7 +79,7 @@ impl Scenario {
         }
         let scenario = read(tree.clone()).map_err(|error| {
             let span = error.span().unwrap_or(0..0);
-            refuse(item_at_fault(&tree, &span, error.message()).unwrap_or(span), error.message())
+            refuse(item_at_fault(read, &tree, &span, error.message()).unwrap_or(span), error.message())
         })?;
         match first_mistake(&scenario) {
             None => Ok(scenario),
@@ -67,8 +88,18 @@ impl Scenario {
     }
 }
 
-fn read(tree: Spanned<DeTable<'_>>) -> Result<Scenario, toml::de::Error> {
-    Scenario::deserialize(toml::de::Deserializer::from(tree))
+type Reader = fn(Spanned<DeTable<'_>>) -> Result<ExtendedScenario, toml::de::Error>;
+
+fn read_base(tree: Spanned<DeTable<'_>>) -> Result<ExtendedScenario, toml::de::Error> {
+    Scenario::deserialize(toml::de::Deserializer::from(tree)).map(ExtendedScenario::from)
+}
+
+fn read_extended(tree: Spanned<DeTable<'_>>) -> Result<ExtendedScenario, toml::de::Error> {
+    let span = tree.span();
+    let (additions, base): (DeTable, DeTable) =
+        tree.into_inner().into_iter().partition(|(key, _)| Additions::KEYS.contains(&&**key.get_ref()));
+    let reader = |table| toml::de::Deserializer::from(Spanned::new(span.clone(), table));
+    Ok(ExtendedScenario::new(Scenario::deserialize(reader(base))?, Additions::deserialize(reader(additions))?))
 }
 
 /// `2.0` is a whole number, where people expect one.
@@ -89,7 +120,12 @@ fn write_whole<'text>(value: &mut Spanned<DeValue<'text>>, text: &'text str) {
 }
 
 /// Which of several tables an error is about that points at all of them: the first that has it alone.
-fn item_at_fault(tree: &Spanned<DeTable<'_>>, span: &Range<usize>, message: &str) -> Option<Range<usize>> {
+fn item_at_fault(
+    read: Reader,
+    tree: &Spanned<DeTable<'_>>,
+    span: &Range<usize>,
+    message: &str,
+) -> Option<Range<usize>> {
     let is_meant = |value: &Spanned<DeValue<'_>>| value.span() == *span && value.get_ref().is_array();
     let (key, value) = tree.get_ref().iter().find(|(_, value)| is_meant(value))?;
     let items = value.get_ref().as_array()?;

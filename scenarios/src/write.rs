@@ -4,13 +4,20 @@ use std::fmt::Write;
 
 use toml::{Table, Value};
 
+use crate::extended::ExtendedScenario;
 use crate::scenario::Scenario;
 
 impl Scenario {
     /// The file that `parse` reads back as this scenario.
     pub fn to_toml(&self) -> String {
-        // Plain data with text keys always has a TOML form.
-        let table = Table::try_from(self).unwrap_or_default();
+        ExtendedScenario::from(self.clone()).to_toml()
+    }
+}
+
+impl ExtendedScenario {
+    /// The file that `parse` reads back as this scenario.
+    pub fn to_toml(&self) -> String {
+        let table = self.to_table();
         let mut text = String::new();
         let (scalars, tables): (Vec<_>, Vec<_>) = table.iter().partition(|(_, value)| !is_tables(value));
         for (key, value) in scalars {

@@ -1,7 +1,7 @@
 //! Scenario files: the catalogue reads, is whole and keeps to the schema; every kind of mistake has its message.
 
 use proptest::prelude::*;
-use scenarios::{Scenario, catalogue, schema};
+use scenarios::{ExtendedScenario, catalogue, schema};
 
 use crate::schema_check;
 
@@ -35,7 +35,7 @@ reach = ["leader changed"]
 "#;
 
 fn refusal(text: &str) -> String {
-    let error = Scenario::parse("tale.toml", text).expect_err(text);
+    let error = ExtendedScenario::parse("tale.toml", text).expect_err(text);
     let theme = miette::GraphicalTheme::unicode_nocolor();
     let mut shown = String::new();
     miette::GraphicalReportHandler::new_themed(theme).with_width(110).render_report(&mut shown, &error).unwrap();
@@ -146,14 +146,17 @@ fn a_huge_file_is_refused_before_it_is_read() {
 #[test]
 fn a_whole_number_may_have_a_point() {
     let written = GOOD.replace("partitions = 3", "partitions = 3.0");
-    assert_eq!(Scenario::parse("tale.toml", &written).unwrap(), Scenario::parse("tale.toml", GOOD).unwrap());
+    assert_eq!(
+        ExtendedScenario::parse("tale.toml", &written).unwrap(),
+        ExtendedScenario::parse("tale.toml", GOOD).unwrap()
+    );
 }
 
 #[test]
 fn acks_may_be_a_number_as_in_kafka() {
     for (number, word) in [("-1", "all"), ("1", "1"), ("0", "0")] {
         let with = |acks: &str| GOOD.replace("rate = ", &format!("acks = {acks}\nrate = "));
-        let parse = |text: String| Scenario::parse("first.toml", &text).unwrap();
+        let parse = |text: String| ExtendedScenario::parse("first.toml", &text).unwrap();
         assert_eq!(parse(with(number)), parse(with(&format!("\"{word}\""))));
         schema_check::check(&schema(), &toml::from_str(&with(number)).unwrap()).unwrap();
     }
@@ -161,7 +164,7 @@ fn acks_may_be_a_number_as_in_kafka() {
 
 #[test]
 fn a_mistake_says_its_line_and_column() {
-    let error = Scenario::parse("tale.toml", &GOOD.replace("at = \"4s\"", "at = \"4\"")).unwrap_err();
+    let error = ExtendedScenario::parse("tale.toml", &GOOD.replace("at = \"4s\"", "at = \"4\"")).unwrap_err();
     assert_eq!(error.place(), (21, 6));
     assert_eq!(error.to_string(), "tale.toml:21:6: \"4\" is not a duration");
 }
@@ -169,9 +172,9 @@ fn a_mistake_says_its_line_and_column() {
 #[test]
 fn every_tale_of_the_catalogue_reads_and_reads_back_what_it_writes() {
     for file in catalogue() {
-        let scenario = file.scenario().unwrap_or_else(|error| panic!("{error}"));
+        let scenario = file.extended().unwrap_or_else(|error| panic!("{error}"));
         let text = scenario.to_toml();
-        assert_eq!(Scenario::parse(file.path, &text).unwrap(), scenario, "{text}");
+        assert_eq!(ExtendedScenario::parse(file.path, &text).unwrap(), scenario, "{text}");
         assert!(!scenario.expect.reach.is_empty(), "{} may prove nothing", file.path);
     }
 }
@@ -212,24 +215,25 @@ fn the_schema_refuses_what_the_reader_refuses() {
 
 #[test]
 fn a_scenario_is_written_as_people_write_it() {
-    insta::assert_snapshot!(Scenario::parse("tale.toml", GOOD).unwrap().to_toml());
+    insta::assert_snapshot!(ExtendedScenario::parse("tale.toml", GOOD).unwrap().to_toml());
 }
 
 #[test]
 fn the_short_name_of_an_invariant_means_the_invariant() {
     let text = GOOD.replace("reach = [\"leader changed\"]", "broken = [\"acked records survive\"]");
-    assert_eq!(Scenario::parse("tale.toml", &text).unwrap().expect.broken, ["acknowledged records survive"]);
+    assert_eq!(ExtendedScenario::parse("tale.toml", &text).unwrap().expect.broken, ["acknowledged records survive"]);
 }
 
 #[test]
 fn a_run_is_as_long_as_its_longest_client() {
-    let length =
-        |from: &str, to: &str| Scenario::parse("tale.toml", &GOOD.replace(from, to)).unwrap().length().as_secs();
+    let length = |from: &str, to: &str| {
+        ExtendedScenario::parse("tale.toml", &GOOD.replace(from, to)).unwrap().length().as_secs()
+    };
     assert_eq!(length("", ""), 30);
     assert_eq!(length("duration = \"30s\"", ""), 30);
     let text =
         GOOD.replace("duration = \"30s\"", "").replace("\"200/s\"", "\"1/s\"\nstarts = \"2s\"\nfor = \"9s..11s\"");
-    assert_eq!(Scenario::parse("tale.toml", &text).unwrap().length().as_secs(), 13);
+    assert_eq!(ExtendedScenario::parse("tale.toml", &text).unwrap().length().as_secs(), 13);
 }
 
 proptest! {
@@ -238,7 +242,7 @@ proptest! {
     fn no_text_makes_the_reader_or_its_message_panic(at in 0..GOOD.len(), cut in 0..40_usize, put in "[\\PC\n]{0,12}") {
         let start = (0..=at).rev().find(|place| GOOD.is_char_boundary(*place)).unwrap();
         let text = format!("{}{put}{}", &GOOD[..start], GOOD.get(start + cut..).unwrap_or(""));
-        if Scenario::parse("tale.toml", &text).is_err() {
+        if ExtendedScenario::parse("tale.toml", &text).is_err() {
             prop_assert!(refusal(&text).contains("tale.toml"));
         }
     }
@@ -247,9 +251,32 @@ proptest! {
 /// A fault's description names its random stream. If it changes, users' seeds no longer replay their runs.
 #[test]
 fn the_descriptions_of_faults_stay_as_they_are() {
-    let faults = catalogue().iter().flat_map(|file| file.scenario().unwrap().faults);
+    let faults = catalogue().iter().flat_map(|file| file.extended().unwrap().all_faults());
     let descriptions: std::collections::BTreeSet<String> = faults.map(|fault| fault.kind.to_string()).collect();
     for pinned in include_str!("fault_descriptions.txt").lines() {
         assert!(descriptions.contains(pinned), "no fault of the catalogue is described as {pinned:?} any more");
     }
+}
+
+#[test]
+fn a_trigger_that_cannot_work_is_refused() {
+    for (keys, message) in [
+        ("delay = '1s'", "go with `after`"),
+        ("after = 'leader chagned'", "did you mean"),
+        ("after = 'all read'", "only at the end"),
+        ("after = 'orders/3 has no leader'", "partition"),
+        ("after = 'orders/0 has 4 in sync'", "can have 4 replicas"),
+        ("after = 'orders/0 is sad'", "not a state"),
+        ("after = 'orders/0 has no leader'\nsame_node = true", "remove `same_node`"),
+        ("after = 'log truncated'\nsame_node = true\nwhen = 'a leader is new'", "cannot have both"),
+    ] {
+        let shown = refusal(&GOOD.replace("[[faults]]", &format!("[[faults]]\n{keys}")));
+        assert!(shown.contains(message), "{shown}");
+    }
+}
+
+#[test]
+fn the_released_type_refuses_a_key_that_it_would_lose() {
+    let text = GOOD.replace("[[faults]]", "[[faults]]\nafter = 'leader changed'");
+    assert_eq!(scenarios::Scenario::parse("a.toml", &text).unwrap_err().message(), "`after` is not supported here");
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use scenarios::{Profile, Range, Reach, Scenario, When, catalogue, random, schema};
+use scenarios::{ExtendedScenario, Profile, Range, Reach, When, catalogue, random, schema};
 
 use crate::schema_check;
 
@@ -37,8 +37,9 @@ fn every_example_of_the_page_is_a_scenario() {
     let examples = examples();
     assert!(examples.len() > 8);
     for text in examples {
-        let scenario = Scenario::parse("docs/scenarios.md", &text).unwrap_or_else(|error| panic!("{error}\n{text}"));
-        assert_eq!(Scenario::parse("again.toml", &scenario.to_toml()).unwrap(), scenario);
+        let scenario =
+            ExtendedScenario::parse("docs/scenarios.md", &text).unwrap_or_else(|error| panic!("{error}\n{text}"));
+        assert_eq!(ExtendedScenario::parse("again.toml", &scenario.to_toml()).unwrap(), scenario);
     }
 }
 
@@ -68,16 +69,16 @@ fn the_schema_takes_every_tale_every_example_and_hundreds_of_random_scenarios() 
     catalogue().iter().for_each(|file| check(file.path, file.text));
     examples().iter().for_each(|text| check("docs/scenarios.md", text));
     for profile in Profile::ALL {
-        (0..150).for_each(|seed| check("random", &random(seed, *profile).to_toml()));
+        (0..150).for_each(|seed| check("random", &ExtendedScenario::random(seed, *profile).to_toml()));
     }
 }
 
-fn example(extra: &str) -> Scenario {
+fn example(extra: &str) -> ExtendedScenario {
     let text = format!(
         "title = \"t\"\nteaches = \"l\"\n[[phases]]\nname = \"calm\"\nfor = \"5s..8s\"\n[[phases]]\nname = \"storm\"\nfor = \"10s\"\n\
          [[topics]]\nname = \"orders\"\n{extra}"
     );
-    Scenario::parse("t.toml", &text).unwrap_or_else(|error| panic!("{error}"))
+    ExtendedScenario::parse("t.toml", &text).unwrap_or_else(|error| panic!("{error}"))
 }
 
 #[test]

@@ -51,5 +51,6 @@ pub use run::{Failure, Observer, Options, Outcome, Reason, run, run_strict};
 pub use seam::DiskSeam;
 pub use streams::{Randomness, Stream, Streams, reseed};
 pub use tally::Tally;
+pub use tasks::ProcessId;
 pub use wall_clock::WORLD_EPOCH;
 pub use world::World;

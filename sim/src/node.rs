@@ -25,7 +25,7 @@ use crate::life::Life;
 use crate::panics::{self, PanicEnds};
 use crate::process::{Process, SimHost};
 use crate::seam::DiskSeam;
-use crate::tasks::OnPanic;
+use crate::tasks::{OnPanic, ProcessId};
 use crate::wall_clock::WallClock;
 use crate::world::Core;
 
@@ -61,6 +61,7 @@ struct Machine {
 }
 
 struct Running {
+    id: ProcessId,
     life: Life,
     madsim: NodeHandle,
     is_paused: bool,
@@ -156,6 +157,11 @@ impl Node {
         self.state.machine.lock().process.is_some()
     }
 
+    /// None while the node is down.
+    pub fn process(&self) -> Option<ProcessId> {
+        self.state.machine.lock().process.as_ref().map(|process| process.id)
+    }
+
     pub fn is_paused(&self) -> bool {
         self.state.machine.lock().process.as_ref().is_some_and(|running| running.is_paused)
     }
@@ -205,7 +211,7 @@ impl Node {
             let life = Life::begin();
             let madsim = self.core.madsim.create_node().name(self.name()).build();
             let crew = self.core.tasks.begin(&madsim, life.clone(), self.end_by_panic(life.clone()));
-            machine.process = Some(Running { life: life.clone(), madsim, is_paused: false });
+            machine.process = Some(Running { id: ProcessId(crew), life: life.clone(), madsim, is_paused: false });
             let entropy = self.core.streams.stream(&format!("entropy/{}/{}", self.name(), machine.starts));
             self.charge(Kind::Started, u64::from(machine.starts));
             let process = Process {

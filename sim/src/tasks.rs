@@ -10,7 +10,7 @@
 //! same, so sorting it is enough. (Not enough for futures that share one task, as in `FuturesUnordered`: no two of them may
 //! wait for one `watch`.)
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::future::{Future, poll_fn};
 use std::pin::{Pin, pin};
 use std::ptr::without_provenance;
@@ -49,8 +49,19 @@ pub(crate) struct Shared {
 }
 
 /// The tasks of one process, among all crews of the world.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Crew(usize);
+
+/// Identifies a process within its world. A node has a new one after each start.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ProcessId(pub(crate) Crew);
+
+impl ProcessId {
+    /// The process whose task is calling.
+    pub fn current() -> Option<ProcessId> {
+        POLLED.get().map(ProcessId)
+    }
+}
 
 struct State {
     /// By their births.
@@ -92,6 +103,7 @@ struct CrewState {
 thread_local! {
     /// The world that lives on this thread.
     static HERE: RefCell<Option<Tasks>> = const { RefCell::new(None) };
+    static POLLED: Cell<Option<Crew>> = const { Cell::new(None) };
 }
 
 impl Tasks {
@@ -141,6 +153,7 @@ impl Tasks {
     /// The crew is polled. Gives how many of its tasks may be before it gives way.
     fn enter(&self, crew: Crew, waker: &Waker) -> u64 {
         self.0.clock.begin_poll();
+        POLLED.set(Some(crew));
         let state = &mut *self.0.state.lock();
         let CrewState { waker: known, is_called, .. } = &mut state.crews[crew.0];
         *is_called = true;
@@ -152,6 +165,7 @@ impl Tasks {
 
     fn leave(&self, crew: Crew) {
         self.0.clock.end_poll();
+        POLLED.set(None);
         let CrewState { ready, waker, is_called } = &mut self.0.state.lock().crews[crew.0];
         *is_called = !ready.is_empty();
         if let Some(waker) = waker
@@ -184,6 +198,7 @@ impl Tasks {
     /// Forgets that somebody was polled and panicked, and whom that had woken.
     pub(crate) fn forget_poll(&self) {
         self.0.clock.end_poll();
+        POLLED.set(None);
         let state = &mut *self.0.state.lock();
         state.is_polling = false;
         state.woken.clear();

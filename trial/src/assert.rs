@@ -19,12 +19,13 @@ use std::path::Path;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
-use scenarios::{Profile, Scenario, Span, random};
+use scenarios::{ExtendedScenario, Profile, Span};
 
 use crate::results::Finished;
 use crate::results::reason::Reason;
-use crate::run::{Options, run};
-use crate::shrink::{Failure, Seen, ShrinkLimits, shrink};
+use crate::run::goals::reach_goals;
+use crate::run::{Options, run_extended};
+use crate::shrink::{Failure, Seen, ShrinkLimits, shrink_extended};
 
 /// A run that takes longer may never end, so its seed is reported.
 const SLOW_RUN: Duration = Duration::from_secs(5);
@@ -33,7 +34,7 @@ const SLOW_RUN: Duration = Duration::from_secs(5);
 const SHRINK_DEFAULT: Duration = Duration::from_secs(10);
 
 /// Runs a scenario file with the seed that it pins, or with seed 1. `TRIAL_SEED`, `TRIAL_SEEDS` and `TRIAL_BUDGET`
-/// override that.
+/// override that. Without `TRIAL_SEED`, a seed that misses only a goal is followed by further ones: see [`reach_goals`].
 ///
 /// # Panics
 /// If the file cannot be read or a run fails. The message ends with an explanation and the replay command.
@@ -59,17 +60,25 @@ pub fn assert_scenario_with(
     judge: impl Fn(&Finished) -> Result<(), String>,
 ) {
     let (path, scenario) = (path.as_ref(), read(path.as_ref()));
-    Seeds::new(seeds, scenario.seed).for_each(|seed| {
-        let source = path.display().to_string();
+    let options = Options { source: path.display().to_string(), ..Options::default() };
+    let run = |seed| {
         let (finished, judged) = report_if_slow(seed, || {
-            let finished = run(&scenario, seed, &Options { source, ..Options::default() });
+            let finished = run_extended(&scenario, seed, &options);
             let judged = judge(&finished);
             (finished, judged)
         });
-        // Only the test knows its own invariant.
-        let replay = if judged.is_err() { &test_command(seed) } else { &finished.run.replay };
-        assert_finished(&finished, judged, replay, &judge);
-    });
+        if judged.is_err() {
+            // Only the test knows its own invariant.
+            assert_finished(&finished, judged, &test_command(seed), &judge);
+        }
+        finished
+    };
+    let seeds = Seeds::new(seeds, scenario.seed);
+    let is_exact = seeds.is_exact;
+    for seed in seeds {
+        let finished = if is_exact { run(seed) } else { reach_goals(seed, run, report_now) };
+        assert_finished(&finished, Ok(()), &finished.run.replay, &judge);
+    }
 }
 
 /// Generates a scenario of this profile from each seed, and runs it.
@@ -79,7 +88,7 @@ pub fn assert_scenario_with(
 pub fn assert_random(profile: Profile, seeds: RangeInclusive<u64>) {
     Seeds::new(seeds, None).for_each(|seed| {
         let options = Options { source: "random".into(), ..Options::default() };
-        let finished = report_if_slow(seed, || run(&random(seed, profile), seed, &options));
+        let finished = report_if_slow(seed, || run_extended(&ExtendedScenario::random(seed, profile), seed, &options));
         let replay = format!("trial fuzz --profile {profile} --from {seed} --seeds 1");
         assert_finished(&finished, Ok(()), &replay, |_| Ok(()));
     });
@@ -120,10 +129,10 @@ fn shrunk_scenario(
     judge: impl Fn(&Finished) -> Result<(), String>,
 ) -> String {
     let limits = ShrinkLimits::from_environment(SHRINK_DEFAULT).unwrap_or_else(|error| panic!("{error}"));
-    let scenario = &finished.run.scenario;
+    let scenario = &finished.scenario;
     let Some(failure) = Failure::of(finished.run.seed, seen(finished, judged)) else { return String::new() };
-    let Ok(small) = shrink(scenario.clone(), failure, limits, |scenario, seed| {
-        let finished = run(scenario, seed, &Options::default());
+    let Ok(small) = shrink_extended(scenario.clone(), failure, limits, |scenario, seed| {
+        let finished = run_extended(scenario, seed, &Options::default());
         let judged = judge(&finished);
         Ok::<_, Infallible>(seen(&finished, judged))
     });
@@ -172,10 +181,10 @@ fn report_now(line: &str) {
     let _closed = writeln!(std::io::stderr(), "trial: {line}");
 }
 
-fn read(path: &Path) -> Scenario {
+fn read(path: &Path) -> ExtendedScenario {
     #[allow(clippy::disallowed_methods, reason = "the scenario files of the caller")]
     let text = std::fs::read_to_string(path).unwrap_or_else(|error| panic!("cannot read {}: {error}", path.display()));
-    Scenario::parse(&path.display().to_string(), &text).unwrap_or_else(|error| match error.remedy() {
+    ExtendedScenario::parse(&path.display().to_string(), &text).unwrap_or_else(|error| match error.remedy() {
         Some(remedy) => panic!("{error}: {remedy}"),
         None => panic!("{error}"),
     })
@@ -186,6 +195,8 @@ struct Seeds {
     next: Option<u64>,
     last: u64,
     deadline: Option<Instant>,
+    /// `TRIAL_SEED` is set, so no other seed may run.
+    is_exact: bool,
 }
 
 impl Seeds {
@@ -195,7 +206,7 @@ impl Seeds {
         let overrides = Overrides::read(variable).unwrap_or_else(|error| panic!("{error}"));
         let (first, last) = overrides.seeds(requested, pinned);
         let deadline = overrides.budget.and_then(|budget| Instant::now().checked_add(budget));
-        Seeds { next: Some(first), last, deadline }
+        Seeds { next: Some(first), last, deadline, is_exact: overrides.seed.is_some() }
     }
 }
 
@@ -296,7 +307,7 @@ mod tests {
     #[test]
     #[allow(clippy::disallowed_methods, reason = "a budget is real time")]
     fn a_budget_that_is_spent_still_buys_one_seed() {
-        let mut seeds = Seeds { next: Some(4), last: u64::MAX, deadline: Some(Instant::now()) };
+        let mut seeds = Seeds { next: Some(4), last: u64::MAX, deadline: Some(Instant::now()), is_exact: false };
         assert_eq!((seeds.next(), seeds.next()), (Some(4), None));
     }
 }

@@ -29,7 +29,8 @@ use evidence::History;
 use miette::{IntoDiagnostic, WrapErr, miette};
 use model::Bug;
 use reports::{Finding, Run};
-use scenarios::{Scenario, ScenarioError, ScenarioFile, Setting, Span};
+use scenarios::{ExtendedScenario, ScenarioError, ScenarioFile, Setting, Span};
+use trial::Finished;
 
 /// How a command ends. A later one outweighs an earlier one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -103,7 +104,7 @@ pub(crate) fn write_file(path: &Path, content: &[u8]) -> miette::Result<()> {
 /// A scenario, and what to call it: a file's path, or its name in the catalogue.
 pub(crate) struct NamedScenario {
     pub(crate) source: String,
-    pub(crate) scenario: Scenario,
+    pub(crate) scenario: ExtendedScenario,
 }
 
 /// Reads the scenario of a path, or of a name in the catalogue.
@@ -113,16 +114,16 @@ pub(crate) fn read_scenario(name: &str) -> miette::Result<NamedScenario> {
 
 /// Reads a scenario with other values in it. Mistakes are shown in the text that came of them.
 pub(crate) fn read_scenario_with(name: &str, settings: &[Setting]) -> miette::Result<NamedScenario> {
-    read_with_parser(Scenario::parse, name, settings)
+    read_with_parser(ExtendedScenario::parse, name, settings)
 }
 
 /// Reads a scenario for `trial serve`, which needs no simulated clients.
 pub(crate) fn read_served_scenario(name: &str, settings: &[Setting]) -> miette::Result<NamedScenario> {
-    read_with_parser(Scenario::parse_ground, name, settings)
+    read_with_parser(ExtendedScenario::parse_ground, name, settings)
 }
 
 fn read_with_parser(
-    parse: fn(&str, &str) -> Result<Scenario, ScenarioError>,
+    parse: fn(&str, &str) -> Result<ExtendedScenario, ScenarioError>,
     name: &str,
     settings: &[Setting],
 ) -> miette::Result<NamedScenario> {
@@ -214,14 +215,19 @@ pub(crate) fn json(run: &Run, findings: &[Finding]) -> serde_json::Value {
 pub(crate) const RUN_FILE: &str = "run.jsonl";
 
 /// Writes everything about a run into `folder`, and says where its page is.
-pub(crate) fn write_report(folder: &Path, run: &Run, history: &History) -> miette::Result<PathBuf> {
+pub(crate) fn write_report(folder: &Path, finished: &Finished) -> miette::Result<PathBuf> {
+    write_run(folder, &finished.scenario, &finished.run, &finished.history)
+}
+
+/// The same from the parts that a saved run has.
+fn write_run(folder: &Path, scenario: &ExtendedScenario, run: &Run, history: &History) -> miette::Result<PathBuf> {
     let page = folder.join("report.html");
-    write_file(&page, reports::report(run, history).as_bytes())?;
-    write_file(&folder.join("scenario.toml"), run.scenario.to_toml().as_bytes())?;
+    write_file(&page, reports::report_extended(scenario, run, history).as_bytes())?;
+    write_file(&folder.join("scenario.toml"), scenario.to_toml().as_bytes())?;
     write_file(&folder.join("run.txt"), reports::terminal(run, reports::View::Everything).as_bytes())?;
     write_file(&folder.join("run.json"), format!("{:#}\n", json(run, &reports::findings(run, history))).as_bytes())?;
     let (mut whole, mut asked) = (Vec::new(), Vec::new());
-    reports::write(run, history, &mut whole).into_diagnostic()?;
+    reports::write_extended(scenario, run, history, &mut whole).into_diagnostic()?;
     write_file(&folder.join(RUN_FILE), &whole)?;
     history.write(&mut asked).into_diagnostic()?;
     write_file(&folder.join("history.jsonl"), &asked)?;

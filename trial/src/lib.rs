@@ -1,6 +1,7 @@
 //! Runs the whole broker in a deterministic simulation and checks invariants.
 //!
 //! [`run()`] takes a scenario and a seed, and returns [`Finished`]: verdicts, trace, history and digest.
+//! [`run_extended`] does so for a [`scenarios::ExtendedScenario`], which holds the newer keys of scenario files too.
 //! [`assert_scenario`] does the same from `cargo test`, [`shrink()`] reduces a failing scenario, and [`serve`] opens a
 //! simulated cluster to external clients. [`with_cluster`] does that for one test, and judges its clients.
 //!
@@ -42,9 +43,10 @@ pub use results::branch::{BranchResults, Placements};
 pub use results::lesson::{is_green, shows_surprise};
 pub use results::reason::Reason;
 pub use results::records::Records;
-pub use run::{Options, quoted, run, run_branch};
+pub use run::goals::reach_goals;
+pub use run::{Options, quoted, run, run_branch, run_extended, run_extended_branch};
 pub use serve::with_cluster;
-pub use shrink::{Failure, Seen, ShrinkLimits, Small, shrink};
+pub use shrink::{Failure, Seen, ShrinkLimits, Shrunk, Small, shrink, shrink_extended};
 pub use subject::SimulatedBroker;
 
 model::links_all_points!();

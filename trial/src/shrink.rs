@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use scenarios::{Happened, Scenario, Span, Step, unroll};
+use scenarios::{ExtendedScenario, Happened, Scenario, Span, Step};
 
 use crate::results::reason::Reason;
 
@@ -98,6 +98,15 @@ pub struct Small {
     pub runs: u32,
 }
 
+/// As [`Small`], for an [`ExtendedScenario`].
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Shrunk {
+    pub scenario: ExtendedScenario,
+    pub reason: Reason,
+    pub runs: u32,
+}
+
 /// Tries everything that makes a failing scenario smaller, until nothing does or the limits are met.
 ///
 /// # Errors
@@ -106,18 +115,32 @@ pub fn shrink<E>(
     scenario: Scenario,
     failure: Failure,
     limits: ShrinkLimits,
-    run: impl FnMut(&Scenario, u64) -> Result<Seen, E>,
+    mut run: impl FnMut(&Scenario, u64) -> Result<Seen, E>,
 ) -> Result<Small, E> {
+    let shrunk = shrink_extended(scenario.into(), failure, limits, |scenario, seed| run(scenario, seed))?;
+    Ok(Small { scenario: shrunk.scenario.base, reason: shrunk.reason, runs: shrunk.runs })
+}
+
+/// As [`shrink()`], for everything that a scenario file can say.
+///
+/// # Errors
+/// The first that `run` gives.
+pub fn shrink_extended<E>(
+    scenario: ExtendedScenario,
+    failure: Failure,
+    limits: ShrinkLimits,
+    run: impl FnMut(&ExtendedScenario, u64) -> Result<Seen, E>,
+) -> Result<Shrunk, E> {
     #[allow(clippy::disallowed_methods, reason = "a shrink has its time in the real world")]
     let began = Instant::now();
     let mut shrinker = Shrinker { run, limits, began, runs: 0, rejected: BTreeSet::new() };
     let (mut best, mut found) = shrinker.fixpoint(scenario, failure)?;
     // The faults as they came, one by one: often one or two of many were enough.
-    if let Some(once) = unroll(&best, &found.happened, UNROLLED_MAX)
+    if let Some(once) = best.unroll(&found.happened, UNROLLED_MAX)
         && let Some(failure) = shrinker.still(&once, &found, 0)?
     {
         let (once, failure) = shrinker.fixpoint(once, failure)?;
-        if once.faults.len() <= best.faults.len().max(FAULTS_FEW) {
+        if once.all_faults().len() <= best.all_faults().len().max(FAULTS_FEW) {
             (best, found) = (once, failure);
         }
     }
@@ -127,7 +150,7 @@ pub fn shrink<E>(
         None => format!("Not as expected: {}", found.reason.shape),
     };
     best.teaches = if found.detail.is_empty() { found.reason.shape.clone() } else { found.detail };
-    Ok(Small { scenario: best, reason: found.reason, runs: shrinker.runs })
+    Ok(Shrunk { scenario: best, reason: found.reason, runs: shrinker.runs })
 }
 
 struct Shrinker<R> {
@@ -139,8 +162,12 @@ struct Shrinker<R> {
     rejected: BTreeSet<String>,
 }
 
-impl<E, R: FnMut(&Scenario, u64) -> Result<Seen, E>> Shrinker<R> {
-    fn fixpoint(&mut self, mut scenario: Scenario, mut failure: Failure) -> Result<(Scenario, Failure), E> {
+impl<E, R: FnMut(&ExtendedScenario, u64) -> Result<Seen, E>> Shrinker<R> {
+    fn fixpoint(
+        &mut self,
+        mut scenario: ExtendedScenario,
+        mut failure: Failure,
+    ) -> Result<(ExtendedScenario, Failure), E> {
         loop {
             let before = scenario.clone();
             for step in Step::ALL {
@@ -155,9 +182,14 @@ impl<E, R: FnMut(&Scenario, u64) -> Result<Seen, E>> Shrinker<R> {
     }
 
     /// The first candidate of a step that fails in the same way.
-    fn step(&mut self, step: Step, scenario: &Scenario, failure: &Failure) -> Result<Option<(Scenario, Failure)>, E> {
+    fn step(
+        &mut self,
+        step: Step,
+        scenario: &ExtendedScenario,
+        failure: &Failure,
+    ) -> Result<Option<(ExtendedScenario, Failure)>, E> {
         let other_seeds = if matches!(step, Step::Clients | Step::Cluster) { OTHER_SEEDS } else { 0 };
-        for candidate in step.candidates(scenario, failure.ended) {
+        for candidate in step.extended_candidates(scenario, failure.ended) {
             if let Some(found) = self.still(&candidate, failure, other_seeds)? {
                 return Ok(Some((candidate, found)));
             }
@@ -166,7 +198,12 @@ impl<E, R: FnMut(&Scenario, u64) -> Result<Seen, E>> Shrinker<R> {
     }
 
     /// The failure of a scenario, if it is the same as before with its seed or one of some further ones.
-    fn still(&mut self, scenario: &Scenario, failure: &Failure, other_seeds: u64) -> Result<Option<Failure>, E> {
+    fn still(
+        &mut self,
+        scenario: &ExtendedScenario,
+        failure: &Failure,
+        other_seeds: u64,
+    ) -> Result<Option<Failure>, E> {
         if self.rejected.contains(&scenario.to_toml()) {
             return Ok(None);
         }

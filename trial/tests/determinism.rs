@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::process::Command;
 
-use scenarios::{Profile, ScenarioFile, catalogue, random};
+use scenarios::{ExtendedScenario, Profile, ScenarioFile, catalogue};
 use trial::Options;
 
 /// The first tale of each theme: they differ in what of the broker they use. `trial run --twice 'scenarios/*/*.toml'` compares all.
@@ -41,22 +41,22 @@ fn the_binary_itself_compares_event_by_event() {
 
 #[test]
 fn fifty_runs_before_it_in_the_same_process_change_nothing() {
-    let tales: Vec<_> = one_of_each_theme().map(|tale| tale.scenario().unwrap()).collect();
+    let tales: Vec<_> = one_of_each_theme().map(|tale| tale.extended().unwrap()).collect();
     let digests = || -> Vec<String> {
-        tales.iter().map(|scenario| trial::run(scenario, 5, &Options::default()).run.digest).collect()
+        tales.iter().map(|scenario| trial::run_extended(scenario, 5, &Options::default()).run.digest).collect()
     };
     let before = digests();
     for seed in 100..150 {
-        trial::run(&random(seed, Profile::Standard), seed, &Options::default());
+        trial::run_extended(&ExtendedScenario::random(seed, Profile::Standard), seed, &Options::default());
     }
     assert_eq!(digests(), before);
 }
 
 #[test]
 fn runs_beside_it_on_other_threads_change_nothing() {
-    let scenario = catalogue()[0].scenario().unwrap();
+    let scenario = catalogue()[0].extended().unwrap();
     let digests: BTreeSet<String> = std::thread::scope(|scope| {
-        let one = || trial::run(&scenario, 5, &Options::default()).run.digest;
+        let one = || trial::run_extended(&scenario, 5, &Options::default()).run.digest;
         let threads: Vec<_> = (0..3).map(|_| scope.spawn(one)).collect();
         threads.into_iter().map(|thread| thread.join().unwrap()).collect()
     });
@@ -65,8 +65,8 @@ fn runs_beside_it_on_other_threads_change_nothing() {
 
 #[test]
 fn another_seed_gives_another_digest() {
-    let scenario = catalogue()[0].scenario().unwrap();
+    let scenario = catalogue()[0].extended().unwrap();
     let digests: BTreeSet<String> =
-        (1..=5).map(|seed| trial::run(&scenario, seed, &Options::default()).run.digest).collect();
+        (1..=5).map(|seed| trial::run_extended(&scenario, seed, &Options::default()).run.digest).collect();
     assert_eq!(digests.len(), 5);
 }

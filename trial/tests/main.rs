@@ -24,6 +24,7 @@ mod scenario_files;
 mod serve;
 mod sources;
 mod throttle;
+mod triggers;
 mod verdicts;
 
 #[global_allocator]

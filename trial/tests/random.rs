@@ -1,12 +1,12 @@
 //! A small random fuzz: thirty simulated seconds a seed, and no promise broken.
 
-use scenarios::{Profile, random};
+use scenarios::{ExtendedScenario, Profile};
 use trial::Options;
 
 fn fuzz(profile: Profile, seeds: std::ops::RangeInclusive<u64>) {
     let failures: Vec<String> = seeds
         .filter_map(|seed| {
-            let finished = trial::run(&random(seed, profile), seed, &Options::default());
+            let finished = trial::run_extended(&ExtendedScenario::random(seed, profile), seed, &Options::default());
             let why = finished.run.disappointments().join("; ");
             let replay = format!("trial fuzz --profile {profile} --from {seed} --seeds 1");
             (!finished.is_as_expected()).then(|| format!("{replay}\n  {why}"))

@@ -68,6 +68,7 @@ impl Point {
         PASSED.with_borrow_mut(|passed| {
             if let Some(count) = passed.get_mut(self.place()) {
                 *count += 1;
+                WATCHER.with_borrow(|watcher| watcher.iter().for_each(|watcher| watcher(self.name)));
             }
         });
     }
@@ -132,8 +133,20 @@ pub fn begin() {
     PASSED.set(vec![0; POINTS.len()]);
 }
 
+type Watcher = Box<dyn Fn(&'static str)>;
+
+thread_local! {
+    static WATCHER: RefCell<Option<Watcher>> = const { RefCell::new(None) };
+}
+
+/// Calls `watcher` with the name of each point that this thread counts, until [`end`]. It must not pass a point itself.
+pub fn watch(watcher: impl Fn(&'static str) + 'static) {
+    WATCHER.set(Some(Box::new(watcher)));
+}
+
 /// What this thread passed since [`begin`], and how often; from now on it counts no more.
 pub fn end() -> BTreeMap<&'static str, u64> {
+    WATCHER.set(None);
     let mut passed = BTreeMap::new();
     for (point, hits) in points().zip(PASSED.take()).filter(|(_, hits)| 0 < *hits) {
         *passed.entry(point.name).or_default() += hits;

@@ -4,6 +4,7 @@ use std::fmt::Write;
 
 use evidence::{Entry, History};
 use model::PartitionId;
+use scenarios::ExtendedScenario;
 
 use super::view::View;
 use super::{article, document, escape};
@@ -15,6 +16,15 @@ use crate::world::World;
 
 /// The page of two runs.
 pub fn comparison(one: (&Run, &History), other: (&Run, &History)) -> String {
+    comparison_extended([&one.0.scenario.clone().into(), &other.0.scenario.clone().into()], one, other)
+}
+
+/// The same with the whole scenario of each run.
+pub fn comparison_extended(
+    scenarios: [&ExtendedScenario; 2],
+    one: (&Run, &History),
+    other: (&Run, &History),
+) -> String {
     let found = [one, other].map(|(run, history)| findings(run, history));
     let views = [View::of(one.0, one.1, &found[0]), View::of(other.0, other.1, &found[1])];
     let mut body = String::from("<main class=\"pair\"><header>");
@@ -22,7 +32,7 @@ pub fn comparison(one: (&Run, &History), other: (&Run, &History)) -> String {
     changes(&mut body, one.0, other.0);
     body.push_str("</header><div class=\"runs\">");
     for (place, (run, _)) in [one, other].into_iter().enumerate() {
-        article(&mut body, run, &found[place], &views[place], "h2", LINKS[place]);
+        article(&mut body, scenarios[place], run, &found[place], &views[place], "h2", LINKS[place]);
     }
     body.push_str("</div></main>");
     let opens_at = (0..2).find_map(|place| Some((LINKS[place], views[place].opens_at?)));

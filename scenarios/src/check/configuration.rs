@@ -8,11 +8,12 @@ use toml::de::DeTable;
 use super::{Checked, Found};
 use crate::cluster::{ConfigValue, RELEASE, configure, decided_by_simulator};
 use crate::error::{Mistake, ScenarioError};
+use crate::extended::ExtendedScenario;
 use crate::fault::{FaultKind, NodeFault, OperatorFault, Reconfigure, Roll};
 use crate::parse::{Step, locate};
 use crate::scenario::Scenario;
 
-pub(super) fn check(scenario: &Scenario) -> Checked {
+pub(super) fn check(scenario: &ExtendedScenario) -> Checked {
     let first_error = problems(scenario).into_iter().find(|(severity, _)| *severity == Severity::Error);
     first_error.map_or(Ok(()), |(_, found)| Err(found))
 }
@@ -20,6 +21,13 @@ pub(super) fn check(scenario: &Scenario) -> Checked {
 impl Scenario {
     /// The warnings about its configuration keys, placed in `text`, from which it was parsed. They include settings
     /// that `broker serve` refuses and a scenario may still simulate, such as a session shorter than a heartbeat.
+    pub fn config_warnings(&self, file_name: &str, text: &str) -> Vec<ScenarioError> {
+        ExtendedScenario::from(self.clone()).config_warnings(file_name, text)
+    }
+}
+
+impl ExtendedScenario {
+    /// See [`Scenario::config_warnings`].
     pub fn config_warnings(&self, file_name: &str, text: &str) -> Vec<ScenarioError> {
         let tree = DeTable::parse(text).map(toml::Spanned::into_inner).unwrap_or_default();
         let placed =
@@ -29,13 +37,15 @@ impl Scenario {
 }
 
 /// The keys of a fault are checked on top of the cluster's.
-fn problems(scenario: &Scenario) -> Vec<(Severity, Found)> {
+fn problems(scenario: &ExtendedScenario) -> Vec<(Severity, Found)> {
     let mut config = scenario.cluster.default_config();
     let path = path!["cluster", "config"];
     let mut problems = problems_of(&mut config, &path, &scenario.cluster.config);
-    for (place, fault) in scenario.faults.iter().enumerate() {
-        if let FaultKind::Node(NodeFault::Reconfigure(Reconfigure { with, .. }))
-        | FaultKind::Operator(OperatorFault::Roll(Roll { with, .. })) = &fault.kind
+    for (place, fault) in scenario.all_faults().iter().enumerate() {
+        if let Some(
+            FaultKind::Node(NodeFault::Reconfigure(Reconfigure { with, .. }))
+            | FaultKind::Operator(OperatorFault::Roll(Roll { with, .. })),
+        ) = fault.kind.base()
         {
             let path = path!["faults", place, fault.kind.key(), "with"];
             problems.extend(problems_of(&mut config.clone(), &path, with));

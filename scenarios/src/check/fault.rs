@@ -3,14 +3,16 @@
 use super::{
     Checked, between, in_time, known_partition, known_phase, never_nothing, no_topic, some_time, up_to, words, wrong,
 };
+use crate::expect::{Goal, Reach};
 use crate::fault::{
-    Clock, ClockFault, DiskFault, Fault, FaultKind, Moment, NetworkFault, NodeFault, Reconfigure, Sectors, When,
+    Clock, ClockFault, Condition, DiskFault, ExtendedFault, ExtendedKind, FaultKind, Moment, NetworkFault, NodeFault,
+    Reconfigure, Sectors, Trigger, When,
 };
 use crate::parse::Step;
 use crate::scenario::Scenario;
 use crate::words::{LogDir, Selector, nearest};
 
-pub(super) fn fault(scenario: &Scenario, place: usize, fault: &Fault) -> Checked {
+pub(super) fn fault(scenario: &Scenario, place: usize, fault: &ExtendedFault) -> Checked {
     let here = |key: &str| path!["faults", place, key];
     let phase = known_phase(scenario, here("during"), fault.during.as_deref())?;
     match fault.when {
@@ -33,11 +35,14 @@ pub(super) fn fault(scenario: &Scenario, place: usize, fault: &Fault) -> Checked
         path.extend(inner.map(Step::from));
         selector(scenario, path, one)?;
     }
-    let has_disk = match &fault.kind {
+    if let Some(one) = &fault.trigger {
+        trigger(scenario, place, one, fault.moment)?;
+    }
+    let has_disk = fault.kind.base().is_none_or(|kind| match kind {
         FaultKind::Node(fault) => !fault.of().means_clients(),
         FaultKind::Disk(_) | FaultKind::Operator(_) => true,
         FaultKind::Network(_) | FaultKind::Clock(_) => false,
-    };
+    });
     if fault.moment == Some(Moment::WritesInFlight) && !has_disk {
         let message = format!("this `{key}` affects no disk, so it cannot wait for writes in flight");
         return wrong(here("when"), message, "remove `when`, or target a broker or its disk");
@@ -47,11 +52,39 @@ pub(super) fn fault(scenario: &Scenario, place: usize, fault: &Fault) -> Checked
         return wrong(here("when"), message, "remove `when`, or target a broker or its disk");
     }
     match &fault.kind {
-        FaultKind::Node(fault) => node(here(key), fault),
-        FaultKind::Network(fault) => network(scenario, here(key), fault),
-        FaultKind::Disk(fault) => disk(scenario, here(key), fault),
-        FaultKind::Clock(fault) => clock(here(key), fault),
-        FaultKind::Operator(fault) => super::operator::operator(scenario, here(key), fault),
+        ExtendedKind::Base(FaultKind::Node(fault)) => node(here(key), fault),
+        ExtendedKind::Base(FaultKind::Network(fault)) => network(scenario, here(key), fault),
+        ExtendedKind::Base(FaultKind::Disk(fault)) => disk(scenario, here(key), fault),
+        ExtendedKind::Base(FaultKind::Clock(fault)) => clock(here(key), fault),
+        ExtendedKind::Base(FaultKind::Operator(fault)) => super::operator::operator(scenario, here(key), fault),
+    }
+}
+
+fn trigger(scenario: &Scenario, place: usize, trigger: &Trigger, moment: Option<Moment>) -> Checked {
+    let here = |key: &str| path!["faults", place, key];
+    let brokers = scenario.cluster.brokers;
+    match &trigger.after {
+        Condition::Reached(Goal::Seen(
+            event @ (Reach::AllRead | Reach::AckedRecordLost | Reach::SendFailed | Reach::ConsumerSlept),
+        )) => {
+            let message = format!("\"{event}\" is known only at the end of a run");
+            wrong(here("after"), message, "wait for another event, a coverage point or a state")
+        }
+        Condition::Reached(_) if trigger.same_node && moment.is_some() => {
+            wrong(here("when"), "a fault cannot have both `same_node` and `when`", "use `delay` instead of `when`")
+        }
+        Condition::Reached(_) => Ok(()),
+        Condition::InSync(..) | Condition::NoLeader(_) if trigger.same_node => {
+            wrong(here("same_node"), "the state of a partition does not belong to one node", "remove `same_node`")
+        }
+        Condition::InSync(_, count) if !(1..=brokers as usize).contains(count) => {
+            let message = format!("no in-sync set of this cluster can have {count} replicas");
+            wrong(here("after"), message, format!("write {}", up_to(brokers)))
+        }
+        Condition::InSync(partition, _) | Condition::NoLeader(partition) => match scenario.topic(&partition.topic) {
+            Some(topic) => known_partition(here("after"), topic, partition.index),
+            None => no_topic(scenario, here("after"), &partition.topic),
+        },
     }
 }
 

@@ -8,6 +8,7 @@ use crate::client::{Acks, Consumer, Producer, ReadFrom, Sleep};
 use crate::cluster::Topic;
 use crate::error::Mistake;
 use crate::expect::INVARIANTS;
+use crate::extended::ExtendedScenario;
 use crate::group::GroupProtocol;
 use crate::parse::Step;
 use crate::scenario::{Phase, Scenario};
@@ -26,12 +27,12 @@ pub(crate) type Found = (Vec<Step>, Mistake);
 type Checked = Result<(), Found>;
 
 /// The first mistake, and the path to it.
-pub(crate) fn first_mistake(scenario: &Scenario) -> Option<Found> {
+pub(crate) fn first_mistake(scenario: &ExtendedScenario) -> Option<Found> {
     check(scenario, true).err()
 }
 
 /// The same of a cluster whose clients are none of the scenario's.
-pub(crate) fn first_mistake_of_ground(scenario: &Scenario) -> Option<Found> {
+pub(crate) fn first_mistake_of_ground(scenario: &ExtendedScenario) -> Option<Found> {
     check(scenario, false).err()
 }
 
@@ -53,7 +54,7 @@ fn wrong(path: Vec<Step>, message: impl Into<String>, help: impl Into<String>) -
     Err((path, Mistake::new(message, help)))
 }
 
-fn check(scenario: &Scenario, needs_work: bool) -> Checked {
+fn check(scenario: &ExtendedScenario, needs_work: bool) -> Checked {
     if scenario.title.trim().is_empty() {
         return wrong(path!["title"], "the title is empty", "say in one sentence what happens");
     }
@@ -95,7 +96,7 @@ fn check(scenario: &Scenario, needs_work: bool) -> Checked {
             return wrong(path!["groups", place, "name"], format!("group \"{}\" has no consumer", group.name), help);
         }
     }
-    for (place, one) in scenario.faults.iter().enumerate() {
+    for (place, one) in scenario.all_faults().iter().enumerate() {
         fault::fault(scenario, place, one)?;
     }
     for (place, one) in scenario.changes.iter().enumerate() {

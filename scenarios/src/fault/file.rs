@@ -4,15 +4,21 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Backup, Bandwidth, Clock, ClockFault, Connections, Cut, DeadDisk, DiskError, DiskFault, Fault, FaultKind, Flap,
-    Lies, Lossy, LostVoters, Misconfigure, Moment, NetworkFault, NodeFault, OldDisk, OperatorFault, Reconfigure,
-    Requests, Roll, Sectors, Slow, SlowDisk, Swizzle, Unmounted, When, Wiped,
+    Backup, Bandwidth, Clock, ClockFault, Condition, Connections, Cut, DeadDisk, DiskError, DiskFault, ExtendedFault,
+    ExtendedKind, Fault, FaultKind, Flap, Lies, Lossy, LostVoters, Misconfigure, Moment, NetworkFault, NodeFault,
+    OldDisk, OperatorFault, Reconfigure, Requests, Roll, Sectors, Slow, SlowDisk, Swizzle, Trigger, Unmounted, When,
+    Wiped,
 };
 use crate::words::{Range, Selector, WordError};
 
-/// One line a kind: its key, what is written for it, and what it is.
+/// One line a kind: its key, what is written for it, and what it is. After the semicolon come the variants of
+/// `ExtendedKind`, as `key: Value => Variant,`.
 macro_rules! kinds {
-    ($($(#[doc = $doc:literal])+ $key:ident: $value:ty => $family:ident($fault:ident::$kind:ident),)+) => {
+    (
+        $($(#[doc = $doc:literal])+ $key:ident: $value:ty => $family:ident($fault:ident::$kind:ident),)+
+        ;
+        $($(#[doc = $added_doc:literal])+ $added_key:ident: $added_value:ty => $added:ident,)*
+    ) => {
         /// What goes wrong, when, and for how long.
         #[derive(Default, Serialize, Deserialize, JsonSchema)]
         #[serde(deny_unknown_fields, default)]
@@ -30,6 +36,18 @@ macro_rules! kinds {
             /// The time window for `every`.
             #[serde(skip_serializing_if = "Option::is_none")]
             between: Option<Range>,
+            /// Once it is due, the fault waits for this event, coverage point or state.
+            #[serde(skip_serializing_if = "Option::is_none")]
+            after: Option<Condition>,
+            /// With `after`: the time from the condition to the fault.
+            #[serde(skip_serializing_if = "Option::is_none")]
+            delay: Option<Range>,
+            /// With `after`: the fault hits only the first of the selected nodes that meets the condition.
+            #[serde(skip_serializing_if = "std::ops::Not::not")]
+            same_node: bool,
+            /// With `after`: the run may pass although the condition is never met.
+            #[serde(skip_serializing_if = "std::ops::Not::not")]
+            optional: bool,
             /// A condition to wait for before the fault starts.
             #[serde(skip_serializing_if = "Option::is_none")]
             when: Option<Moment>,
@@ -38,29 +56,51 @@ macro_rules! kinds {
                 #[serde(skip_serializing_if = "Option::is_none")]
                 $key: Option<$value>,
             )+
+            $(
+                $(#[doc = $added_doc])+
+                #[serde(skip_serializing_if = "Option::is_none")]
+                $added_key: Option<$added_value>,
+            )*
             /// How long the fault lasts. Default: until the end of its phase, or of the run.
             #[serde(rename = "for", skip_serializing_if = "Option::is_none")]
             lasts: Option<Range>,
         }
 
         /// The keys of all kinds.
-        const KEYS: &[&str] = &[$(stringify!($key)),+];
+        const KEYS: &[&str] = &[$(stringify!($key),)+ $(stringify!($added_key),)*];
 
         impl FaultKind {
             /// The key that names it in files.
             pub fn key(&self) -> &'static str {
                 match self { $(FaultKind::$family($fault::$kind(_)) => stringify!($key),)+ }
             }
+        }
+
+        impl ExtendedKind {
+            /// The key that names it in files.
+            pub fn key(&self) -> &'static str {
+                match self {
+                    ExtendedKind::Base(kind) => kind.key(),
+                    $(ExtendedKind::$added(_) => stringify!($added_key),)*
+                }
+            }
 
             fn write(self, file: &mut FaultFile) {
-                match self { $(FaultKind::$family($fault::$kind(value)) => file.$key = Some(value),)+ }
+                match self {
+                    $(ExtendedKind::Base(FaultKind::$family($fault::$kind(value))) => file.$key = Some(value),)+
+                    $(ExtendedKind::$added(value) => file.$added_key = Some(value),)*
+                }
             }
         }
 
         impl FaultFile {
             /// Every kind that is written, though one fault has but one.
-            fn kinds(self) -> impl Iterator<Item = FaultKind> {
-                [$(self.$key.map(|value| FaultKind::$family($fault::$kind(value))),)+].into_iter().flatten()
+            fn kinds(self) -> impl Iterator<Item = ExtendedKind> {
+                let kinds = [
+                    $(self.$key.map(|value| ExtendedKind::Base(FaultKind::$family($fault::$kind(value)))),)+
+                    $(self.$added_key.map(ExtendedKind::$added),)*
+                ];
+                kinds.into_iter().flatten()
             }
         }
     };
@@ -155,12 +195,26 @@ kinds! {
     duplicate: Selector => Operator(OperatorFault::Duplicate),
     /// A node starts once with a configuration that it must refuse.
     misconfigure: Misconfigure => Operator(OperatorFault::Misconfigure),
+    ;
 }
 
 impl TryFrom<FaultFile> for Fault {
     type Error = String;
 
     fn try_from(file: FaultFile) -> Result<Fault, String> {
+        let fault = ExtendedFault::try_from(file)?;
+        fault.base().filter(|_| fault.trigger.is_none()).ok_or_else(|| {
+            let key = if fault.trigger.is_some() { "after" } else { fault.kind.key() };
+            let help = "use it in a scenario file; in Rust, read that file as an `ExtendedScenario`";
+            WordError::new(format!("`{key}` is not supported here"), help).pack()
+        })
+    }
+}
+
+impl TryFrom<FaultFile> for ExtendedFault {
+    type Error = String;
+
+    fn try_from(file: FaultFile) -> Result<ExtendedFault, String> {
         let wrong = |message: String, help: &str| Err(WordError::new(message, help).pack());
         let how = "write at = \"4s\" for one fault, or every = \"3s..8s\" (optionally with \
                    between = \"5s..18s\") to repeat it";
@@ -169,13 +223,19 @@ impl TryFrom<FaultFile> for Fault {
             (None, Some(every), between) => When::Every { every, between },
             (Some(_), None, Some(_)) => return wrong("`between` goes with `every`, not with `at`".into(), how),
             (Some(_), Some(_), _) => return wrong("a fault cannot have both `at` and `every`".into(), how),
-            (None, None, None) if file.during.is_some() => When::At(Range::default()),
+            (None, None, None) if file.during.is_some() || file.after.is_some() => When::At(Range::default()),
             (None, None, _) => return wrong("the fault has neither `at` nor `every`".into(), how),
         };
         let (lasts, moment, during) = (file.lasts, file.when, file.during.clone());
+        let FaultFile { delay, same_node, optional, .. } = file;
+        let trigger = file.after.clone().map(|after| Trigger { after, delay, same_node, optional });
+        if trigger.is_none() && (delay.is_some() || same_node || optional) {
+            let help = "add what the fault waits for, such as after = \"leader changed\"";
+            return wrong("`delay`, `same_node` and `optional` go with `after`".into(), help);
+        }
         let mut kinds = file.kinds();
         match (kinds.next(), kinds.next()) {
-            (Some(kind), None) => Ok(Fault { when, moment, kind, lasts, during }),
+            (Some(kind), None) => Ok(ExtendedFault { when, trigger, moment, kind, lasts, during }),
             (None, _) => wrong("the fault has no kind".into(), &format!("write one of: {}", KEYS.join(", "))),
             (Some(one), Some(other)) => wrong(
                 format!("one fault has two kinds, `{}` and `{}`", one.key(), other.key()),
@@ -187,11 +247,20 @@ impl TryFrom<FaultFile> for Fault {
 
 impl From<Fault> for FaultFile {
     fn from(fault: Fault) -> FaultFile {
+        ExtendedFault::from(fault).into()
+    }
+}
+
+impl From<ExtendedFault> for FaultFile {
+    fn from(fault: ExtendedFault) -> FaultFile {
         let (lasts, during) = (fault.lasts, fault.during);
         let mut file = FaultFile { lasts, during, when: fault.moment, ..FaultFile::default() };
         match fault.when {
             When::At(at) => file.at = Some(at),
             When::Every { every, between } => (file.every, file.between) = (Some(every), between),
+        }
+        if let Some(Trigger { after, delay, same_node, optional }) = fault.trigger {
+            file = FaultFile { after: Some(after), delay, same_node, optional, ..file };
         }
         fault.kind.write(&mut file);
         file

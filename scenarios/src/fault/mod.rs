@@ -13,14 +13,16 @@
 //!             damaged_metadata  old_disk  unmounted  duplicate  misconfigure
 //! file.rs     how a fault is written, and which key means which kind
 //! ```
-//! A new kind is a variant in its family's file and a line in `file.rs`.
+//! A new kind is a variant of [`ExtendedKind`] and a line at the end of the list in `file.rs`.
 
 mod clock;
 mod disk;
+mod extended;
 mod file;
 mod network;
 mod node;
 mod operator;
+mod trigger;
 
 use std::fmt;
 
@@ -29,12 +31,14 @@ use serde::{Deserialize, Serialize};
 
 pub use clock::{Clock, ClockFault};
 pub use disk::{Atlas, DeadDisk, DiskError, DiskFault, Lies, Operation, Sectors, SlowDisk, Wiped};
+pub use extended::{ExtendedFault, ExtendedKind};
 use file::FaultFile;
 pub use network::{
     Bandwidth, Clients, Connections, Cut, Direction, Flap, Lossy, NetworkFault, Requests, Slow, Swizzle,
 };
 pub use node::{NodeFault, Reconfigure};
 pub use operator::{Backup, LostVoters, Misconfigure, OldDisk, OperatorFault, Roll, Taken, Unmounted};
+pub use trigger::{Condition, Trigger};
 
 use crate::words::{Range, Selector};
 

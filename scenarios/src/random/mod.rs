@@ -90,6 +90,7 @@ pub use self::profile::Profile;
 use crate::change::{AlterTopic, Change, ChangeKind};
 use crate::cluster::{Cluster, ConfigValue, RELEASE, Topic};
 use crate::expect::{Claims, Expect};
+use crate::extended::ExtendedScenario;
 use crate::old::Old;
 use crate::quiet::Quiet;
 use crate::scenario::{Format, Scenario};
@@ -104,16 +105,27 @@ const CHANGES_TO: u32 = 22_000;
 /// # Panics
 /// Never: no strategy here rejects what it drew.
 pub fn random(seed: u64, profile: Profile) -> Scenario {
-    let mut key = [0; 32];
-    key[..8].copy_from_slice(&seed.to_le_bytes());
-    key[8..16].copy_from_slice(b"scenario");
-    let chance = TestRng::from_seed(RngAlgorithm::ChaCha, &key);
-    let mut runner = TestRunner::new_with_rng(Config { failure_persistence: None, ..Config::default() }, chance);
-    let drawn = scenarios(profile).new_tree(&mut runner);
-    let mut scenario = drawn.unwrap_or_else(|reason| panic!("a strategy rejected its value: {reason}")).current();
+    let mut scenario = sample(seed, b"scenario", scenarios(profile));
     scenario.title = format!("Random scenario {seed} of the {profile} profile");
     scenario.seed = Some(seed);
     scenario
+}
+
+impl ExtendedScenario {
+    /// The scenario that campaigns run for a seed: that of [`random`], and what only this type can hold.
+    pub fn random(seed: u64, profile: Profile) -> ExtendedScenario {
+        random(seed, profile).into()
+    }
+}
+
+/// The value of a strategy for a seed. Each label has a random stream of its own.
+fn sample<S: Strategy>(seed: u64, label: &[u8; 8], strategy: S) -> S::Value {
+    let mut key = [0; 32];
+    key[..8].copy_from_slice(&seed.to_le_bytes());
+    key[8..16].copy_from_slice(label);
+    let chance = TestRng::from_seed(RngAlgorithm::ChaCha, &key);
+    let mut runner = TestRunner::new_with_rng(Config { failure_persistence: None, ..Config::default() }, chance);
+    strategy.new_tree(&mut runner).unwrap_or_else(|reason| panic!("a strategy rejected its value: {reason}")).current()
 }
 
 /// Scenarios of a profile, for property tests of one's own: `proptest! { fn holds(scenario in scenarios(Profile::Standard)) { … } }`.
@@ -265,9 +277,9 @@ mod tests {
     fn every_random_scenario_is_a_scenario_file() {
         for profile in Profile::ALL {
             for seed in 0..1_200 {
-                let scenario = random(seed, *profile);
+                let scenario = ExtendedScenario::random(seed, *profile);
                 let text = scenario.to_toml();
-                match Scenario::parse("random.toml", &text) {
+                match ExtendedScenario::parse("random.toml", &text) {
                     Ok(read) => assert_eq!(read, scenario, "{text}"),
                     Err(error) => panic!("{error}\n{text}"),
                 }

@@ -22,6 +22,7 @@ use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
 pub use self::unroll::unroll;
+use crate::extended::ExtendedScenario;
 use crate::scenario::Scenario;
 
 /// A fault that came in a run.
@@ -53,7 +54,12 @@ impl Step {
 
     /// Scenarios that are smaller by one step of this kind, the boldest first. `ended` is when the run broke off, if it did.
     pub fn candidates(self, scenario: &Scenario, ended: Option<Duration>) -> Vec<Scenario> {
-        let Ok(table) = Table::try_from(scenario) else { return Vec::new() };
+        self.extended_candidates(&scenario.clone().into(), ended).into_iter().map(|candidate| candidate.base).collect()
+    }
+
+    /// The same for an [`ExtendedScenario`].
+    pub fn extended_candidates(self, scenario: &ExtendedScenario, ended: Option<Duration>) -> Vec<ExtendedScenario> {
+        let table = scenario.to_table();
         let tables = match self {
             Step::End => end::shorter(&table, scenario.length(), ended),
             Step::Faults => faults::fewer(&table),
@@ -72,8 +78,8 @@ impl Step {
 }
 
 /// The scenario of a table, if it makes sense.
-fn read(table: Table) -> Option<Scenario> {
-    let scenario: Scenario = table.try_into().ok()?;
+fn read(table: Table) -> Option<ExtendedScenario> {
+    let scenario = ExtendedScenario::from_table(table)?;
     crate::check::first_mistake(&scenario).is_none().then_some(scenario)
 }
 

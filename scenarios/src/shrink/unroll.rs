@@ -3,37 +3,45 @@
 use std::collections::BTreeMap;
 
 use super::{Happened, items, read, with};
-use crate::fault::{FaultKind, When};
+use crate::extended::ExtendedScenario;
+use crate::fault::{ExtendedFault, FaultKind, When};
 use crate::scenario::Scenario;
 use crate::words::{Range, Selector};
 use toml::{Table, Value};
 
 /// The scenario with every fault as it happened. None if there would be more than `most`, or if nothing would be different.
 pub fn unroll(scenario: &Scenario, happened: &[Happened], most: usize) -> Option<Scenario> {
-    if most < happened.len() {
-        return None;
-    }
-    let table = Table::try_from(scenario).ok()?;
-    let faults = items(&table, "faults");
-    let mut came: Vec<&Happened> = happened.iter().collect();
-    came.sort_by_key(|one| one.at);
-    let once: Vec<Value> = came.iter().filter_map(|one| told(scenario, faults, one)).collect();
-    let unrolled = read(with(&table, "faults", Value::Array(once)))?;
-    (unrolled != *scenario).then_some(unrolled)
+    Some(ExtendedScenario::from(scenario.clone()).unroll(happened, most)?.base)
 }
 
-fn told(scenario: &Scenario, faults: &[Value], one: &Happened) -> Option<Value> {
-    let fault = scenario.faults.get(one.fault)?;
+impl ExtendedScenario {
+    /// See [`unroll`]. [`Happened::fault`] is an index into [`ExtendedScenario::all_faults`].
+    pub fn unroll(&self, happened: &[Happened], most: usize) -> Option<ExtendedScenario> {
+        if most < happened.len() {
+            return None;
+        }
+        let (table, all) = (self.to_table(), self.all_faults());
+        let faults = items(&table, "faults");
+        let mut came: Vec<&Happened> = happened.iter().collect();
+        came.sort_by_key(|one| one.at);
+        let once: Vec<Value> = came.iter().filter_map(|one| told(&all, faults, one)).collect();
+        let unrolled = read(with(&table, "faults", Value::Array(once)))?;
+        (unrolled != *self).then_some(unrolled)
+    }
+}
+
+fn told(all: &[ExtendedFault], faults: &[Value], one: &Happened) -> Option<Value> {
+    let fault = all.get(one.fault)?;
     let mut table = faults.get(one.fault)?.as_table()?.clone();
     if matches!(fault.when, When::Every { .. }) {
         table.remove("every");
         table.remove("between");
     }
     // The moment counts from the begin of the run.
-    table.remove("during");
+    table.retain(|key, _| !["during", "after", "delay", "same_node", "optional"].contains(&key));
     table.insert("at".into(), Value::String(Range::exactly(one.at).to_string()));
     // A procedure takes longer than its `for`, which is only one of its waits.
-    let observed = one.lasts.filter(|_| !matches!(fault.kind, FaultKind::Operator(_)));
+    let observed = one.lasts.filter(|_| !matches!(fault.kind.base(), Some(FaultKind::Operator(_))));
     let lasts = observed.or(fault.lasts.map(|lasts| lasts.to)).filter(|_| !fault.kind.is_instant());
     if let Some(lasts) = lasts {
         table.insert("for".into(), Value::String(Range::exactly(lasts).to_string()));
@@ -42,10 +50,14 @@ fn told(scenario: &Scenario, faults: &[Value], one: &Happened) -> Option<Value> 
     if let [name] = one.whom.as_slice() {
         let names: BTreeMap<Option<&str>, &Selector> = fault.kind.selectors().into_iter().collect();
         let is_drawn = |selector: &Selector| {
-            matches!(
-                selector,
-                Selector::RandomBroker | Selector::RandomMinority | Selector::FollowerOf(_) | Selector::RandomClient
-            )
+            fault.trigger.as_ref().is_some_and(|trigger| trigger.same_node)
+                || matches!(
+                    selector,
+                    Selector::RandomBroker
+                        | Selector::RandomMinority
+                        | Selector::FollowerOf(_)
+                        | Selector::RandomClient
+                )
         };
         let named = name.parse::<Selector>().ok().map(|selector| Value::String(selector.to_string()));
         match (fault.kind.selectors().first(), named) {

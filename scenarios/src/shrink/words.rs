@@ -8,7 +8,7 @@ use super::{drop_key, with, with_items_changed};
 use crate::words::Range;
 
 /// A fault without these is another one, or a larger one.
-const NEEDED: &[&str] = &["at", "every", "between", "for"];
+const NEEDED: &[&str] = &["at", "every", "between", "for", "same_node", "optional"];
 
 pub(super) fn simpler(table: &Table) -> Vec<Table> {
     with_items_changed(table, "faults", |fault| {
@@ -37,7 +37,7 @@ fn simpler_spans(table: &Table, is_fault: bool) -> Vec<Table> {
             // From when to when faults come is no choice.
             "between" => Vec::new(),
             "for" | "latency" => simpler_range(range, &[range.to / 2]),
-            "at" | "every" => simpler_range(range, &[]),
+            "at" | "every" | "delay" => simpler_range(range, &[]),
             _ if is_fault => Vec::new(),
             _ => simpler_range(range, &[]),
         };

@@ -12,7 +12,7 @@ pub(crate) mod why;
 pub(crate) mod worker;
 
 use miette::{IntoDiagnostic, WrapErr};
-use scenarios::{Expect, Scenario};
+use scenarios::{Expect, ExtendedScenario};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// A hash of this executable. Another build gives other runs, so a campaign cannot resume its results.
@@ -25,7 +25,9 @@ fn build_id() -> miette::Result<String> {
 }
 
 /// Bounds and goals describe the scenario as it was written. With other faults or seeds only the invariants must hold.
-fn without_expectations(scenario: Scenario) -> Scenario {
+fn without_expectations(mut scenario: ExtendedScenario) -> ExtendedScenario {
     let allowed = scenario.expect.tolerated().cloned().collect();
-    Scenario { expect: Expect { allowed, ..Expect::default() }, ..scenario }
+    scenario.expect = Expect { allowed, ..Expect::default() };
+    scenario.make_triggers_optional();
+    scenario
 }

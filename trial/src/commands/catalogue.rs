@@ -17,13 +17,13 @@ pub(crate) fn scenarios(arguments: &Arguments) -> miette::Result<Exit> {
     let words: Vec<String> = arguments.words.iter().flat_map(|words| words.split_whitespace()).map(plain).collect();
     let mut found: Vec<(&str, Vec<(&str, String)>)> = Vec::new();
     for entry in catalogue() {
-        let scenario = entry.scenario()?;
+        let scenario = entry.extended()?;
         let about = plain(&format!("{} {} {}", entry.path, scenario.title, scenario.teaches));
         if !words.iter().all(|word| about.contains(word)) {
             continue;
         }
         let theme = entry.path.split('/').next().unwrap_or_default();
-        let line = (entry.name(), scenario.title);
+        let line = (entry.name(), scenario.base.title);
         match found.iter_mut().find(|(known, _)| *known == theme) {
             Some((_, lines)) => lines.push(line),
             None => found.push((theme, vec![line])),

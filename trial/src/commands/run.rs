@@ -33,7 +33,7 @@ pub(crate) struct Arguments {
     /// Scenario files, patterns such as 'scenarios/*/*.toml', or names that `trial scenarios` lists
     #[arg(required = true, value_name = "FILE")]
     files: Vec<String>,
-    /// The first seed [default: the scenario's own, or 1]
+    /// The first seed [default: the scenario's own, or 1; if that misses only a goal, the next that does not]
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
     /// The number of seeds to run, counting up from the first
@@ -112,7 +112,10 @@ fn one(
     let settings = arguments.settings.clone();
     let (source, plant, to_the_end) = (named.source.clone(), arguments.plant, arguments.keep_going);
     let options = Options { source, plant, settings, record, to_the_end, ..Options::default() };
-    let finished = trial::run_branch(&named.scenario, seed, &options, &Branch::of(arguments.forks.clone()));
+    let run = |seed| trial::run_extended_branch(&named.scenario, seed, &options, &Branch::of(arguments.forks.clone()));
+    let is_exact = arguments.seed.is_some() || arguments.seeds > 1 || !arguments.forks.is_empty();
+    let finished = if is_exact { run(seed) } else { trial::reach_goals(seed, run, print_stderr) };
+    let seed = finished.run.seed;
     // A violation may have ended the run before a fork was due.
     if let Some(error) = finished.branch.errors.first().filter(|_| finished.violation.is_none()) {
         return Err(miette!(help = "--trace shows the events of the run without the fork", "{error}"));
@@ -135,7 +138,7 @@ fn one(
         print(&format!("more      --trace prints every event and invariant{page}\n"));
     }
     if let Some(folder) = &arguments.report {
-        let page = write_report(&report_folder(folder, &named.source, seed), &finished.run, &finished.history)?;
+        let page = write_report(&report_folder(folder, &named.source, seed), &finished)?;
         if !arguments.json {
             print(&format!("report    {}\n", page.display()));
         }

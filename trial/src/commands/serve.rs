@@ -16,12 +16,12 @@ use clap::builder::{PathBufValueParser, TypedValueParser};
 use miette::{IntoDiagnostic, WrapErr, miette};
 use model::Bug;
 use reports::{Finding, findings};
-use scenarios::{Scenario, Setting};
+use scenarios::{ExtendedScenario, Setting};
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::flag;
 use trial::serve::{
     Command, Folder, Gate, Hand, Header, Judged, Kept, Live, Outside, Pace, Plan, Replay, ServeError, listen, now,
-    run_with,
+    run_extended,
 };
 use trial::{Finished, Options, quoted};
 
@@ -119,7 +119,7 @@ impl Serve {
 pub(crate) fn serve(arguments: &Serve) -> miette::Result<Exit> {
     let data = arguments.data.as_deref().map(Folder::open).transpose().map_err(|error| miette!("{error}"))?;
     let mut header = requested_cluster(arguments, data.as_ref().and_then(Folder::header))?;
-    let scenario = Scenario::parse_ground(&header.source, &header.scenario)?;
+    let scenario = ExtendedScenario::parse_ground(&header.source, &header.scenario)?;
     let first = arguments.listen.or(bootstrap_address(&header.brokers)).unwrap_or(ADDRESS);
     let addresses: Vec<SocketAddr> = std::iter::once(first).chain(header.brokers.iter().copied()).collect();
     let listeners = listen(&addresses).map_err(in_use)?;
@@ -158,7 +158,7 @@ pub(crate) fn serve(arguments: &Serve) -> miette::Result<Exit> {
     // Whoever tests an application is served on, whatever the cluster has done.
     let options = Options { source, without_trace: true, to_the_end: true, ..Options::default() };
     let gate = Gate { brokers, outside, is_checked: arguments.is_checked(), epoch };
-    let Judged { mut finished, audit, .. } = run_with(&scenario, seed, &options, gate, &plan);
+    let Judged { mut finished, audit, .. } = run_extended(&scenario, seed, &options, gate, &plan);
     hand.end(&finished.run.digest).map_err(|error| {
         let help = "free some space in that folder and start again; it holds everything that was acknowledged";
         miette!(help = help, "the cluster stopped because its data cannot be saved: {error}")
@@ -187,7 +187,7 @@ fn requested_cluster(arguments: &Serve, kept: Option<&Header>) -> miette::Result
     let NamedScenario { source, mut scenario } = match kept {
         Some(kept) if arguments.scenario.is_none() && arguments.settings.is_empty() => NamedScenario {
             source: kept.source.clone(),
-            scenario: Scenario::parse_ground(&kept.source, &kept.scenario)?,
+            scenario: ExtendedScenario::parse_ground(&kept.source, &kept.scenario)?,
         },
         _ => served_scenario(arguments.scenario.as_deref(), &arguments.settings)?,
     };
@@ -206,7 +206,7 @@ fn requested_cluster(arguments: &Serve, kept: Option<&Header>) -> miette::Result
     let Some(kept) = kept else {
         return Ok(Header::new(scenario.to_toml(), source, seed, brokers, arguments.is_checked(), now()));
     };
-    let is_same = Scenario::parse_ground(&kept.source, &kept.scenario)? == scenario;
+    let is_same = ExtendedScenario::parse_ground(&kept.source, &kept.scenario)? == scenario;
     if !is_same || kept.seed != seed || kept.brokers != brokers {
         return Err(miette!(
             help = "choose another folder, or omit the scenario, --set, --seed and --listen to resume that cluster",
@@ -222,7 +222,7 @@ pub(super) fn served_scenario(name: Option<&str>, settings: &[Setting]) -> miett
         return read_served_scenario(name, settings);
     }
     let text = settings.iter().try_fold(PLAIN.to_owned(), |text, setting| setting.apply("the cluster", &text))?;
-    Ok(NamedScenario { source: "the cluster".into(), scenario: Scenario::parse_ground("the cluster", &text)? })
+    Ok(NamedScenario { source: "the cluster".into(), scenario: ExtendedScenario::parse_ground("the cluster", &text)? })
 }
 
 fn parse_host(text: &str) -> Result<String, String> {
@@ -313,11 +313,11 @@ fn supervise(arguments: &Serve, [listen, control]: [SocketAddr; 2], hand: &Hand,
 pub(crate) fn replay(arguments: &ReplayArguments) -> miette::Result<Exit> {
     let (outside, header, then) = Replay::read(&arguments.recording).map_err(|error| miette!("{error}"))?;
     let Header { scenario, source, seed, brokers, is_checked, epoch, plan, .. } = header;
-    let scenario = Scenario::parse_ground(&source, &scenario)?;
+    let scenario = ExtendedScenario::parse_ground(&source, &scenario)?;
     let difference = outside.difference();
     let options = Options { source, plant: arguments.plant, to_the_end: true, ..Options::default() };
     let gate = Gate { brokers, outside: Box::new(outside), is_checked, epoch };
-    let Judged { mut finished, audit, .. } = run_with(&scenario, seed, &options, gate, &plan);
+    let Judged { mut finished, audit, .. } = run_extended(&scenario, seed, &options, gate, &plan);
     finished.run.replay = replay_line(&arguments.recording, arguments.plant);
     let findings = findings(&finished.run, &finished.history);
     print(&if arguments.trace { in_full(&finished) } else { overview(&finished, &findings) });
@@ -329,7 +329,7 @@ pub(crate) fn replay(arguments: &ReplayArguments) -> miette::Result<Exit> {
         (Some(then), Some(difference)) => print(&format!("recorded  digest {then}\ndiffers   {difference}\n")),
     }
     if let Some(folder) = &arguments.report {
-        let page = write_report(folder, &finished.run, &finished.history)?;
+        let page = write_report(folder, &finished)?;
         print(&format!("report    {}\n", page.display()));
         if let Some(audit) = audit.as_ref().filter(|audit| audit.traffic.has_clients()) {
             let page = folder.join("clients.html");

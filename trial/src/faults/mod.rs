@@ -13,6 +13,7 @@ mod network;
 mod node;
 pub(crate) mod operator;
 pub(crate) mod selection;
+pub(crate) mod triggers;
 pub(crate) mod words;
 
 use std::collections::BTreeMap;
@@ -25,12 +26,13 @@ pub(crate) use disk::{restart_after_disk_error, restart_if_failed};
 use evidence::{Recorder, What};
 use model::Time;
 pub(crate) use node::start_if_allowed;
-use scenarios::{Fault, FaultKind, Moment, NodeFault, Selector, Sleep, When};
-use sim::{DiskState, Stream, Streams, World};
+use scenarios::{Condition, ExtendedFault, ExtendedKind, Fault, FaultKind, Moment, NodeFault, Selector, Sleep, When};
+use sim::{DiskState, ProcessId, Stream, Streams, World};
 use storage::journal;
 
 use crate::faults::operator::{Job, Operator};
 use crate::faults::selection::select;
+use crate::faults::triggers::Triggers;
 use crate::nodes::{Nodes, Role};
 use crate::view::ClusterView;
 use crate::workload::clients::SleepingConsumer;
@@ -75,6 +77,7 @@ pub(crate) struct Faults {
     next_id: u32,
     recorder: Recorder,
     operator: Operator,
+    triggers: Triggers,
 }
 
 /// A consumer that sleeps.
@@ -85,7 +88,9 @@ struct Sleeper {
 }
 
 struct PlannedFault {
-    fault: Fault,
+    fault: ExtendedFault,
+    /// It has a trigger that must fire for the run to pass, and has not fired yet.
+    must_trigger: bool,
     stream: Stream,
     /// No repetition begins after this.
     until: Time,
@@ -99,6 +104,8 @@ enum Action {
     /// A note for the trace.
     Note(String),
     Begin(usize),
+    /// The trigger of a fault has fired, and its delay is over. With `same_node`, the target is known.
+    Triggered(usize, Option<usize>),
     /// Something was written: the fault that awaited it looks whether it is still unsynced.
     LookForWrites(AwaitingWrites),
     /// A fault waits for a leader of later than `since`.
@@ -180,12 +187,14 @@ impl FaultContext<'_> {
 impl Faults {
     /// The faults of a scenario whose workload takes place in `windows`.
     pub(crate) fn new(
-        faults: &[Fault],
+        faults: &[ExtendedFault],
         windows: &Windows,
         nodes: &Nodes,
         recorder: Recorder,
         operator: Operator,
+        triggers: Triggers,
     ) -> Faults {
+        triggers.watch_points();
         let mut driver = Faults {
             faults: Vec::new(),
             sleepers: Vec::new(),
@@ -198,6 +207,7 @@ impl Faults {
             next_id: 1,
             recorder,
             operator,
+            triggers,
         };
         for (name, window) in windows.phases() {
             driver.plan(window.begin, Action::Note(format!("the phase \"{name}\" begins")));
@@ -217,7 +227,15 @@ impl Faults {
                 }
             };
             let is_late = matches!(fault.when, When::Every { .. }) && first > until;
-            driver.faults.push(PlannedFault { fault: fault.clone(), stream, until: zero + until, ends, has_hit: None });
+            let must_trigger = fault.trigger.as_ref().is_some_and(|trigger| !trigger.optional);
+            driver.faults.push(PlannedFault {
+                fault: fault.clone(),
+                must_trigger,
+                stream,
+                until: zero + until,
+                ends,
+                has_hit: None,
+            });
             if !is_late {
                 driver.plan(zero + first, Action::Begin(index));
             }
@@ -257,7 +275,7 @@ impl Faults {
         planned.into_iter().chain(given_up).min().unwrap_or(Time(u64::MAX))
     }
 
-    /// Which of those that wait for writes is met by one; none if it is `time` before.
+    /// Which of those that wait for writes is met by one; none if it is `time` before, or a trigger fires.
     async fn next_write_before(&self, time: Time, world: &World) -> Option<usize> {
         let is_written = |waiting: &AwaitingWrites, context: &mut Context<'_>| {
             waiting.disks.iter().any(|(disk, changes)| disk.poll_written(*changes, context).is_ready())
@@ -269,6 +287,7 @@ impl Faults {
         tokio::select! {
             biased;
             met = write => Some(met),
+            () = self.triggers.next() => None,
             () = world.sleep_until(time) => None,
         }
     }
@@ -276,6 +295,9 @@ impl Faults {
     /// Does what is due.
     pub(crate) fn step(&mut self, nodes: &mut Nodes, view: &ClusterView) {
         let now = nodes.world.now();
+        while let Some((fault, process)) = self.triggers.take_met() {
+            self.fire(fault, process, nodes, view);
+        }
         while let Some(late) = self.waiting.iter().position(|waiting| waiting.until <= now) {
             let AwaitingWrites { fault, members, .. } = self.waiting.remove(late);
             self.inject(fault, Some(members), nodes, view);
@@ -284,6 +306,8 @@ impl Faults {
             match entry.remove() {
                 Action::Note(text) => nodes.world.note(What::Note { text }),
                 Action::Begin(fault) => self.begin(fault, nodes, view),
+                Action::Triggered(fault, None) => self.await_moment(fault, nodes, view),
+                Action::Triggered(fault, Some(member)) => self.inject(fault, Some(vec![member]), nodes, view),
                 Action::LookForWrites(waiting) => self.look_for_writes(waiting, nodes, view),
                 Action::AwaitElection { fault, since } => self.await_election(fault, since, nodes, view),
                 Action::Step(id) => self.advance(id, nodes),
@@ -322,6 +346,7 @@ impl Faults {
     pub(crate) fn heal(&mut self, nodes: &mut Nodes, view: &ClusterView) {
         nodes.repair_disks();
         self.waiting.clear();
+        self.triggers.disarm(|_| true);
         let schedule = std::mem::take(&mut self.schedule);
         for action in schedule.into_values() {
             match action {
@@ -340,6 +365,7 @@ impl Faults {
                 }
                 Action::Note(_)
                 | Action::Begin(_)
+                | Action::Triggered(..)
                 | Action::LookForWrites(_)
                 | Action::AwaitElection { .. }
                 | Action::Step(_)
@@ -374,7 +400,14 @@ impl Faults {
                 return Err(format!("{} is already down or paused; end that fault first", nodes.node(member).name()));
             }
         }
-        self.faults.push(PlannedFault { fault, stream, until: nodes.world.now(), ends: None, has_hit: None });
+        self.faults.push(PlannedFault {
+            fault: fault.into(),
+            must_trigger: false,
+            stream,
+            until: nodes.world.now(),
+            ends: None,
+            has_hit: None,
+        });
         self.begin(index, nodes, view);
         match self.faults[index].has_hit.take() {
             Some(true) => Ok(id),
@@ -395,8 +428,10 @@ impl Faults {
     pub(crate) fn end_all(&mut self, nodes: &mut Nodes, view: &ClusterView) {
         let repeats = |fault: usize| matches!(self.faults[fault].fault.when, When::Every { .. });
         self.waiting.retain(|waiting| !repeats(waiting.fault));
+        self.triggers.disarm(repeats);
         self.schedule.retain(|_, action| match action {
             Action::Begin(fault)
+            | Action::Triggered(fault, _)
             | Action::AwaitElection { fault, .. }
             | Action::LookForWrites(AwaitingWrites { fault, .. }) => !repeats(*fault),
             Action::Note(_) | Action::Step(_) | Action::End(_) | Action::Sleep(_) | Action::Wake(_) => true,
@@ -409,9 +444,15 @@ impl Faults {
     /// Lets no further fault or sleep begin. Those that are active end as planned.
     pub(crate) fn begin_no_more(&mut self, now: Time) {
         self.end = self.end.min(now);
+        self.faults.iter_mut().for_each(|planned| planned.must_trigger = false);
         self.waiting.clear();
+        self.triggers.disarm(|_| true);
         self.schedule.retain(|_, action| match action {
-            Action::Begin(_) | Action::AwaitElection { .. } | Action::LookForWrites(_) | Action::Sleep(_) => false,
+            Action::Begin(_)
+            | Action::Triggered(..)
+            | Action::AwaitElection { .. }
+            | Action::LookForWrites(_)
+            | Action::Sleep(_) => false,
             Action::Note(_) | Action::Step(_) | Action::End(_) | Action::Wake(_) => true,
         });
     }
@@ -434,8 +475,14 @@ impl Faults {
     }
 
     /// The scenario's faults that were injected and never had a target.
-    pub(crate) fn without_effect(&self) -> impl Iterator<Item = &FaultKind> {
+    pub(crate) fn without_effect(&self) -> impl Iterator<Item = &ExtendedKind> {
         self.faults.iter().filter(|planned| planned.has_hit == Some(false)).map(|planned| &planned.fault.kind)
+    }
+
+    /// The conditions that faults have waited for in vain.
+    pub(crate) fn unmet_conditions(&self) -> impl Iterator<Item = &Condition> {
+        let waiting = self.faults.iter().filter(|planned| planned.must_trigger);
+        waiting.filter_map(|planned| Some(&planned.fault.trigger.as_ref()?.after))
     }
 
     fn plan(&mut self, time: Time, action: Action) {
@@ -453,6 +500,37 @@ impl Faults {
                 self.next_action += 1;
             }
         }
+        match &fault.trigger {
+            Some(trigger) => self.triggers.arm(index, trigger.after.clone()),
+            None => self.await_moment(index, nodes, view),
+        }
+    }
+
+    /// `process` has met the condition of a fault.
+    fn fire(&mut self, index: usize, process: Option<ProcessId>, nodes: &mut Nodes, view: &ClusterView) {
+        let now = nodes.world.now();
+        let PlannedFault { fault, must_trigger, stream, until, ends, .. } = &mut self.faults[index];
+        let deadline = if matches!(fault.when, When::Every { .. }) { Some(*until) } else { *ends };
+        let Some(trigger) = fault.trigger.as_ref().filter(|_| deadline.is_none_or(|deadline| now <= deadline)) else {
+            return self.triggers.disarm(|other| other == index);
+        };
+        let mut target = None;
+        if let Some((_, selector)) = fault.kind.selectors().first().filter(|_| trigger.same_node) {
+            let selected = select(selector, nodes.roles(), &|member| nodes.is_up(member), view, stream);
+            target = selected.into_iter().find(|&member| process.is_some() && nodes.node(member).process() == process);
+            if target.is_none() {
+                return;
+            }
+        }
+        let begin = now + trigger.delay.map_or(Duration::ZERO, |delay| draw(delay, stream));
+        *must_trigger &= self.end <= begin;
+        self.triggers.disarm(|other| other == index);
+        self.plan(begin, Action::Triggered(index, target));
+    }
+
+    fn await_moment(&mut self, index: usize, nodes: &mut Nodes, view: &ClusterView) {
+        let now = nodes.world.now();
+        let PlannedFault { fault, stream, .. } = &mut self.faults[index];
         let wait_max = match fault.moment {
             None => return self.inject(index, None, nodes, view),
             Some(Moment::LeaderIsNew) => return self.await_election(index, now, nodes, view),
@@ -524,17 +602,18 @@ impl Faults {
         let mut context = FaultContext { nodes, view, stream, recorder: &self.recorder, chosen };
         let mut job = None;
         let Injected { targets, undo } = match &kind {
-            FaultKind::Node(fault) => node::begin(fault, context),
-            FaultKind::Network(fault) => network::begin(fault, context),
-            FaultKind::Disk(fault) => disk::begin(fault, context),
-            FaultKind::Clock(fault) => clock::begin(fault, context),
-            FaultKind::Operator(fault) if self.operator.is_busy_with(fault) => return,
-            FaultKind::Operator(fault) => {
+            ExtendedKind::Base(FaultKind::Node(fault)) => node::begin(fault, context),
+            ExtendedKind::Base(FaultKind::Network(fault)) => network::begin(fault, context),
+            ExtendedKind::Base(FaultKind::Disk(fault)) => disk::begin(fault, context),
+            ExtendedKind::Base(FaultKind::Clock(fault)) => clock::begin(fault, context),
+            ExtendedKind::Base(FaultKind::Operator(fault)) if self.operator.is_busy_with(fault) => return,
+            ExtendedKind::Base(FaultKind::Operator(fault)) => {
                 let members = context.choose(fault.of());
                 let (targets, stream) = (context.names(&members), context.own_stream(0));
                 job = Some(Job { id: self.next_id, fault: fault.clone(), members, lasts, stream });
                 Injected { targets, undo: Undo::Nothing }
             }
+            other => unreachable!("the simulator cannot inject {other}"),
         };
         let id = self.next_id;
         self.next_id += 1;
@@ -593,7 +672,7 @@ impl Faults {
 
 /// The label of a fault's random stream. It depends on the fault's kind and not on its position, so that it survives
 /// shrinking. Rewording a kind's description would change the run of every seed, so a test of `scenarios` pins them.
-fn label(faults: &[Fault], index: usize) -> String {
+fn label(faults: &[ExtendedFault], index: usize) -> String {
     let kind = faults[index].kind.to_string();
     let twins = faults[..index].iter().filter(|other| other.kind.to_string() == kind).count();
     format!("faults/{kind}/{twins}")

@@ -3,6 +3,7 @@
 use evidence::Excused;
 use invariants::{Clue, Clues, StateChange};
 use reports::CoordinatorStates;
+use scenarios::Condition;
 use serde::{Deserialize, Serialize};
 
 use crate::fork::Fork;
@@ -30,6 +31,8 @@ pub struct BranchResults {
     pub missed: Option<Clue>,
     /// What the checks have excused, and what the simulator has avoided.
     pub excuses: Vec<Excused>,
+    /// What faults have waited for in vain. Each is also a failed expectation.
+    pub unmet_conditions: Vec<Condition>,
 }
 
 /// Where one more fault can be placed in a run.

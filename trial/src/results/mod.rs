@@ -13,6 +13,7 @@ use std::collections::BTreeSet;
 use evidence::History;
 use invariants::Violation;
 use reports::Run;
+use scenarios::ExtendedScenario;
 use sim::{Recording, Tally};
 
 use self::branch::BranchResults;
@@ -23,6 +24,8 @@ pub(crate) const WORKLOAD_BEGINS: &str = "the workload begins";
 /// A finished run.
 #[derive(Debug)]
 pub struct Finished {
+    /// The whole scenario. `run.scenario` is its base.
+    pub scenario: ExtendedScenario,
     /// All that reports show: digest, verdicts, what was reached, the trace.
     pub run: Run,
     pub history: History,

@@ -120,6 +120,11 @@ impl Reached {
         }
     }
 
+    /// The points that were reached since the last call.
+    pub(crate) fn take(&mut self) -> Vec<Reach> {
+        std::mem::take(&mut self.counts).into_keys().collect()
+    }
+
     /// Each point, and how often it was reached.
     pub(crate) fn into_counts(self) -> BTreeMap<Reach, u64> {
         self.counts

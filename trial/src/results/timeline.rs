@@ -13,7 +13,7 @@ use crate::faults::NO_TARGET;
 impl Finished {
     /// The faults that occurred, in order, with times relative to the start of the workload.
     pub fn happened(&self) -> Vec<Happened> {
-        let faults = &self.run.scenario.faults;
+        let faults = self.scenario.all_faults();
         let prefixes: Vec<String> = faults.iter().map(|fault| format!("{}: ", fault.kind)).collect();
         let zero = self.zero();
         let mut happened: Vec<Happened> = Vec::new();

@@ -44,7 +44,7 @@ pub(crate) struct Workload {
 impl Workload {
     /// Starts the clients and the changes, and schedules the faults. This is the scenario's time zero.
     pub(crate) fn start(simulation: &mut Simulation, cluster: ReadyCluster) -> Workload {
-        let Simulation { world, scenario, recorder, monitor, progress, .. } = simulation;
+        let Simulation { world, scenario, recorder, monitor, progress, triggers, .. } = simulation;
         let ReadyCluster { mut nodes, bootstrap, topics } = cluster;
         let (start, end) = (world.now(), world.now() + scenario.length());
         world.count_points_anew();
@@ -60,7 +60,8 @@ impl Workload {
         let monitor = monitor.clone();
         let operator = Operator::new(move || monitor.view(), &log, &bootstrap);
         let windows = Windows::new(scenario, start, world);
-        let mut faults = Faults::new(&scenario.faults, &windows, &nodes, recorder.clone(), operator.clone());
+        let mut faults =
+            Faults::new(&scenario.all_faults(), &windows, &nodes, recorder.clone(), operator.clone(), triggers.clone());
 
         let compacting = scenario.changes.iter().filter(|change| change.compacts_topic());
         let context = WorkloadContext {

@@ -8,7 +8,7 @@ use evidence::{Excuse, Excused, History, MicroOperation, Outcome, Table};
 use invariants::{Clue, Verdict, Watch};
 use model::{Time, TopicId, coverage};
 use reports::{Run, Stats};
-use scenarios::{Change, Reach, Scenario};
+use scenarios::{Change, ExtendedScenario, Reach, Scenario};
 
 use super::monitor::Observations;
 use super::{Clients, Options, Progress};
@@ -18,7 +18,7 @@ use crate::workload::clients::Processes;
 
 /// `wall` is the real time that the run took.
 pub(super) fn judge(
-    scenario: &Scenario,
+    scenario: &ExtendedScenario,
     options: &Options,
     clients: Clients,
     outcome: sim::Outcome<(Progress, Observations)>,
@@ -67,7 +67,7 @@ pub(super) fn judge(
     branch.excuses = excuses.into_iter().chain(lost_topics(scenario).map(forgotten)).collect();
     (branch.clues, branch.missed) = (clues, first_stop.map(Clue::Event).or(clue));
     let run = Run {
-        scenario: scenario.clone(),
+        scenario: scenario.base.clone(),
         source: options.source.clone(),
         seed: outcome.seed,
         digest: format!("{:016x}", outcome.digest),
@@ -87,6 +87,7 @@ pub(super) fn judge(
         },
     };
     Finished {
+        scenario: scenario.clone(),
         run,
         history,
         violation,

@@ -13,6 +13,7 @@ mod claims;
 mod degraded;
 pub(crate) mod drive;
 mod forks;
+pub(crate) mod goals;
 mod judge;
 mod monitor;
 pub(crate) mod recover;
@@ -26,15 +27,17 @@ use client::TopicInfo;
 use evidence::{Entry, History, Recorder};
 use invariants::Clue;
 use model::{Bug, Planted, Time, Timestamp};
-use scenarios::{Scenario, Setting};
+use scenarios::{ExtendedScenario, Scenario, Setting};
 use sim::{WORLD_EPOCH, World};
 
 use self::drive::Workload;
 use self::forks::Forks;
 pub use self::judge::quoted;
 use self::monitor::{Monitor, Observations};
+use crate::faults::triggers::Triggers;
 use crate::fork::Branch;
 use crate::results::branch::BranchResults;
+use crate::results::reach::Reached;
 use crate::results::{Finished, bounds};
 use crate::view::ClusterView;
 use crate::workload::clients::Readers;
@@ -67,10 +70,21 @@ pub fn run(scenario: &Scenario, seed: u64, options: &Options) -> Finished {
 
 /// The same with forks. Check [`BranchResults::errors`] for those that could not take effect.
 pub fn run_branch(scenario: &Scenario, seed: u64, options: &Options, branch: &Branch) -> Finished {
+    run_extended_branch(&scenario.clone().into(), seed, options, branch)
+}
+
+/// As [`run()`], for everything that a scenario file can say.
+pub fn run_extended(scenario: &ExtendedScenario, seed: u64, options: &Options) -> Finished {
+    run_extended_branch(scenario, seed, options, &Branch::default())
+}
+
+/// As [`run_branch`], for everything that a scenario file can say.
+pub fn run_extended_branch(scenario: &ExtendedScenario, seed: u64, options: &Options, branch: &Branch) -> Finished {
     simulate(scenario, seed, options, Clients::Simulated(branch), async |simulation| {
         let cluster = setup::start_cluster(simulation, cluster::plans_of(&simulation.scenario)).await?;
         let mut workload = Workload::start(simulation, cluster);
         workload.run(simulation).await;
+        simulation.progress.branch.unmet_conditions = workload.faults.unmet_conditions().cloned().collect();
         recover::recover(simulation, workload).await;
         Ok(())
     })
@@ -88,10 +102,11 @@ pub(crate) enum Clients<'a> {
 /// A run in progress.
 pub(crate) struct Simulation {
     pub(crate) world: World,
-    pub(crate) scenario: Scenario,
+    pub(crate) scenario: ExtendedScenario,
     pub(crate) recorder: Recorder,
     monitor: Monitor,
     forks: Forks,
+    triggers: Triggers,
     progress: Progress,
 }
 
@@ -116,7 +131,7 @@ struct Progress {
 
 /// Runs `steps` in a new simulation and judges the run. An error from them counts as a failed expectation.
 pub(crate) fn simulate(
-    scenario: &Scenario,
+    scenario: &ExtendedScenario,
     seed: u64,
     options: &Options,
     clients: Clients,
@@ -130,9 +145,15 @@ pub(crate) fn simulate(
         Clients::Simulated(branch) => Forks::new(branch),
         Clients::External { .. } => Forks::new(&Branch::default()),
     };
-    let observers = (forks.clone(), monitor.clone());
+    let (triggers, mut events) = (Triggers::new(scenario), Reached::default());
+    events.begin();
+    let observers = (forks.clone(), monitor.clone(), triggers.clone());
     let observer = Box::new(move |entry: &Entry| {
         observers.0.observe(entry)?;
+        observers.2.observe(entry, |transitions| {
+            events.observe(entry, transitions);
+            events.take()
+        });
         observers.1.observe(entry)
     });
     let sim_options = sim::Options { observer, ..sim_options(scenario, seed, options, clients) };
@@ -141,7 +162,7 @@ pub(crate) fn simulate(
     let result = sim::run(sim_options, move |world| {
         let (scenario, recorder) = moved;
         forks.watch_states(&world);
-        Simulation { world, scenario, recorder, monitor, forks, progress: Progress::default() }.execute(steps)
+        Simulation { world, scenario, recorder, monitor, forks, triggers, progress: Progress::default() }.execute(steps)
     });
     let outcome = result.unwrap_or_else(|failure| salvage(failure, Monitor::new(scenario, options, clients)));
     judge::judge(scenario, options, clients, outcome, recorder.into_history(), started.elapsed())
@@ -187,7 +208,10 @@ impl Simulation {
             }
         };
         self.progress.missed.extend(result.err());
-        self.progress.branch = self.forks.finish();
+        let unmet_conditions = std::mem::take(&mut self.progress.branch.unmet_conditions);
+        let unmet = unmet_conditions.iter().map(|condition| format!("a fault never began; it waited for: {condition}"));
+        self.progress.missed.extend(unmet);
+        self.progress.branch = BranchResults { unmet_conditions, ..self.forks.finish() };
         (self.progress, self.monitor.finish())
     }
 }
@@ -233,7 +257,7 @@ mod tests {
 
     fn simulate_steps(steps: impl AsyncFnOnce(&mut Simulation) -> Result<(), String> + Send + 'static) -> Finished {
         simulate(
-            &catalogue()[0].scenario().unwrap(),
+            &catalogue()[0].extended().unwrap(),
             1,
             &Options::default(),
             Clients::Simulated(&Branch::default()),

@@ -65,7 +65,7 @@ pub use self::plan::{FaultProfile, Feed, Plan, ScheduledFault, Signal, TestPlan}
 pub use self::recording::{Header, Recorded, RecordingError};
 pub use self::replay::{Difference, Replay};
 pub use self::served::{Served, with_cluster};
-pub use self::session::{Judged, run, run_with};
+pub use self::session::{Judged, run, run_extended, run_with};
 pub use self::terminator::Terminator;
 
 /// Simulated time between two polls for external input.

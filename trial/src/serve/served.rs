@@ -5,11 +5,11 @@ use std::path::Path;
 use std::sync::mpsc::Receiver;
 use std::thread::JoinHandle;
 
-use scenarios::Scenario;
+use scenarios::{ExtendedScenario, Scenario};
 
 use super::connections::thread;
 use super::live::{Hand, Live, Pace, ServeError, listen, now};
-use super::session::{Judged, run_with};
+use super::session::{Judged, run_extended};
 use super::{Command, Gate, Header, Plan, Processes, Signal};
 use crate::run::Options;
 
@@ -51,6 +51,19 @@ impl Served {
     /// # Errors
     /// If there are no free ports or threads, or the recording cannot be written.
     pub fn start(scenario: &Scenario, seed: u64, plan: &Plan, record: Option<&Path>) -> Result<Served, ServeError> {
+        Served::start_extended(&scenario.clone().into(), seed, plan, record)
+    }
+
+    /// The same for everything that a scenario file can say.
+    ///
+    /// # Errors
+    /// As [`Served::start`].
+    pub fn start_extended(
+        scenario: &ExtendedScenario,
+        seed: u64,
+        plan: &Plan,
+        record: Option<&Path>,
+    ) -> Result<Served, ServeError> {
         let listeners =
             listen(&vec![SocketAddr::from((Ipv4Addr::LOCALHOST, 0)); 1 + scenario.cluster.brokers as usize])?;
         let addresses: Result<Vec<_>, _> = listeners.iter().map(std::net::TcpListener::local_addr).collect();
@@ -64,7 +77,7 @@ impl Served {
         let options = Options { source, without_trace: true, to_the_end: true, ..Options::default() };
         let (scenario, plan) = (scenario.clone(), plan.clone());
         let session =
-            thread("session").stack_size(8 << 20).spawn(move || run_with(&scenario, seed, &options, gate, &plan));
+            thread("session").stack_size(8 << 20).spawn(move || run_extended(&scenario, seed, &options, gate, &plan));
         let served =
             Served { bootstrap, hand, pace, signals, processes, session: Some(session.map_err(ServeError::Thread)?) };
         // The first response comes when the cluster has formed.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use audit::{Audit, Tap, Traffic};
 use invariants::Outcome;
 use parking_lot::Mutex;
-use scenarios::{Range, Scenario, Span, When};
+use scenarios::{ExtendedScenario, Range, Scenario, Span, When};
 use tokio::sync::mpsc;
 
 use super::director::Director;
@@ -45,8 +45,13 @@ pub fn run(scenario: &Scenario, seed: u64, options: &Options, gate: Gate) -> Fin
 
 /// The same with a plan, and with the verdict on the application.
 pub fn run_with(scenario: &Scenario, seed: u64, options: &Options, gate: Gate, plan: &Plan) -> Judged {
+    run_extended(&scenario.clone().into(), seed, options, gate, plan)
+}
+
+/// As [`run_with`], for everything that a scenario file can say.
+pub fn run_extended(scenario: &ExtendedScenario, seed: u64, options: &Options, gate: Gate, plan: &Plan) -> Judged {
     let is_resumed = gate.outside.is_resumed();
-    let scenario = until_stopped(if is_resumed { resume::cluster_only(scenario) } else { scenario.clone() });
+    let scenario = until_stopped(if is_resumed { resume::cluster_only(scenario).into() } else { scenario.clone() });
     let clients = Clients::External { epoch: gate.epoch };
     // A session that is never judged may run for weeks.
     let tap = if !is_resumed && (gate.is_checked || !options.without_trace) { Tap::keeping() } else { Tap::default() };
@@ -69,13 +74,15 @@ pub fn run_with(scenario: &Scenario, seed: u64, options: &Options, gate: Gate, p
 }
 
 /// Repeated faults still end with the scenario's own duration.
-fn until_stopped(mut scenario: Scenario) -> Scenario {
+fn until_stopped(mut scenario: ExtendedScenario) -> ExtendedScenario {
     let duration = scenario.cluster.duration.replace(Span(SESSION_MAX));
-    for fault in scenario.faults.iter_mut().filter(|fault| fault.during.is_none()) {
+    let mut faults = scenario.all_faults();
+    for fault in faults.iter_mut().filter(|fault| fault.during.is_none()) {
         if let (When::Every { between: between @ None, .. }, Some(duration)) = (&mut fault.when, duration) {
             *between = Some(Range { from: Duration::ZERO, to: duration.0 });
         }
     }
+    scenario.set_faults(faults);
     scenario
 }
 
@@ -117,7 +124,12 @@ async fn steps(simulation: &mut Simulation, mut gate: Gate, plan: &Plan, tap: Ta
     let mut missed = director.map(Director::finish).unwrap_or_default();
     missed.extend(commands.injector.missed);
     missed.extend(
-        workload.faults.without_effect().map(|fault| format!("the scenario's fault '{fault}' never hit a node")),
+        workload.faults.without_effect().map(|fault| format!("the scenario's fault '{fault}' never hit a node")).chain(
+            workload
+                .faults
+                .unmet_conditions()
+                .map(|condition| format!("a fault never began; it waited for: {condition}")),
+        ),
     );
     let Some(mut traffic) = wire.lock().tap.take_traffic() else { return Ok(None) };
     traffic.began = traffic.began.max(began);

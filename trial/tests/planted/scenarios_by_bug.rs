@@ -1,7 +1,7 @@
 //! Bugs that have a tale in the catalogue: with the bug it breaks the promise that is named. `scenario_files.rs` has each without a bug.
 
 use model::Bug;
-use scenarios::Scenario;
+use scenarios::ExtendedScenario;
 
 use super::{
     AGREE, COMPLETE, CONVERGES, DISKS, DUPLICATE, EPOCHS, HONEST, IN_SYNC, MAJORITY, METADATA, OFFSET_ORDER, ORDER,
@@ -25,9 +25,9 @@ fn named(name: &str) -> Bug {
 }
 
 impl Told {
-    fn scenario(&self) -> Scenario {
+    fn scenario(&self) -> ExtendedScenario {
         let tale = scenarios::catalogue().iter().find(|tale| tale.name() == self.tale);
-        let scenario = tale.and_then(|tale| tale.scenario().ok());
+        let scenario = tale.and_then(|tale| tale.extended().ok());
         scenario.unwrap_or_else(|| panic!("the catalogue has no tale {} that can be read", self.tale))
     }
 

@@ -6,7 +6,7 @@ use std::sync::mpsc;
 
 use invariants::Clue;
 use model::Bug;
-use scenarios::Scenario;
+use scenarios::ExtendedScenario;
 use serde::{Deserialize, Serialize};
 use trial::{Branch, Options, Placements, Reason};
 
@@ -34,9 +34,9 @@ pub(super) struct BranchResult {
 
 impl BranchJob {
     pub(super) fn work(&self) -> miette::Result<BranchResult> {
-        let scenario = Scenario::parse("the forked scenario", &self.scenario)?;
+        let scenario = ExtendedScenario::parse("the forked scenario", &self.scenario)?;
         let options = Options { plant: self.plant, without_trace: true, ..Options::default() };
-        let finished = trial::run_branch(&scenario, self.seed, &options, &self.branch);
+        let finished = trial::run_extended_branch(&scenario, self.seed, &options, &self.branch);
         let mut reasons: Vec<Reason> = finished.reasons().into_iter().map(|(reason, _)| reason).collect();
         // The checks at the end of a run that ended early fail for that reason.
         if finished.violation.is_some() {

@@ -127,7 +127,7 @@ pub(crate) fn explore(arguments: &Arguments) -> miette::Result<Exit> {
             Some(_) => Failure::fatal(&reason, &replay, &forks),
             None => {
                 let (finished, folder) = (replay.run(&replay.branch(&forks)), out.join(format!("failure-{number}")));
-                write_report(&folder, &finished.run, &finished.history)?;
+                write_report(&folder, &finished)?;
                 Failure::saved(&finished, folder)
             }
         });

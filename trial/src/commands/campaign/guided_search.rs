@@ -16,7 +16,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use scenarios::{Profile, Scenario, catalogue, random};
+use scenarios::{ExtendedScenario, Profile, catalogue};
 use sim::{Stream, Streams};
 
 use super::without_expectations;
@@ -39,7 +39,7 @@ pub(crate) struct GuidedSearch {
     /// Seeds that an earlier fuzz commends.
     first: Vec<u64>,
     /// The scenarios of the catalogue, and how many runs of them have been started.
-    catalogue: Vec<Scenario>,
+    catalogue: Vec<ExtendedScenario>,
     catalogue_started: usize,
     is_catalogues_turn: bool,
     /// The seed of the next fresh scenario.
@@ -54,7 +54,7 @@ pub(crate) struct GuidedSearch {
 
 /// A scenario that reached something new.
 struct CorpusEntry {
-    scenario: Scenario,
+    scenario: ExtendedScenario,
     seed: u64,
     features: Vec<Feature>,
     changed: u64,
@@ -65,8 +65,8 @@ impl GuidedSearch {
     pub(crate) fn new(profile: Profile, first: Vec<u64>, part: u64) -> GuidedSearch {
         let mut stream = Streams::new(part).stream("guide");
         let (kept, points, features) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
-        let catalogue = catalogue().iter().filter_map(|file| file.scenario().ok());
-        let mut catalogue: Vec<Scenario> =
+        let catalogue = catalogue().iter().filter_map(|file| file.extended().ok());
+        let mut catalogue: Vec<ExtendedScenario> =
             catalogue.filter(|one| one.length() <= LENGTH_MAX).map(without_expectations).collect();
         stream.shuffle(&mut catalogue);
         GuidedSearch {
@@ -85,9 +85,9 @@ impl GuidedSearch {
     }
 
     /// What to run next, and with which seed.
-    pub(crate) fn next(&mut self) -> (Scenario, u64) {
+    pub(crate) fn next(&mut self) -> (ExtendedScenario, u64) {
         if let Some(seed) = self.first.pop() {
-            return (random(seed, self.profile), seed);
+            return (ExtendedScenario::random(seed, self.profile), seed);
         }
         self.is_catalogues_turn = !self.is_catalogues_turn;
         if self.is_catalogues_turn {
@@ -109,10 +109,15 @@ impl GuidedSearch {
         }
         for _ in 0..8 {
             let donor = self.generate();
+            let (donor_faults, donor) = (donor.all_faults(), donor.base);
             let mut changed = scenario.clone();
             match self.stream.below(6) {
                 0 | 1 => seed = self.stream.bits() >> 1,
-                2 => replace_one(&mut changed.faults, donor.faults, &mut self.stream),
+                2 => {
+                    let mut faults = changed.all_faults();
+                    replace_one(&mut faults, donor_faults, &mut self.stream);
+                    changed.set_faults(faults);
+                }
                 3 => replace_one(&mut changed.changes, donor.changes, &mut self.stream),
                 4 => changed.cluster.config.extend(donor.cluster.config),
                 _ => {
@@ -121,7 +126,7 @@ impl GuidedSearch {
                 }
             }
             // Not every part goes with every other.
-            if let Ok(whole) = Scenario::parse("changed", &changed.to_toml()) {
+            if let Ok(whole) = ExtendedScenario::parse("changed", &changed.to_toml()) {
                 scenario = whole;
                 break;
             }
@@ -129,9 +134,9 @@ impl GuidedSearch {
         (scenario, seed)
     }
 
-    fn generate(&mut self) -> Scenario {
+    fn generate(&mut self) -> ExtendedScenario {
         self.fresh += 1;
-        random(self.fresh, self.profile)
+        ExtendedScenario::random(self.fresh, self.profile)
     }
 
     /// The one with the rarest feature, unless it was changed often.
@@ -145,7 +150,7 @@ impl GuidedSearch {
     }
 
     /// Takes in how often a run passed each point.
-    pub(crate) fn learn(&mut self, scenario: Scenario, seed: u64, passed: &BTreeMap<String, u64>) {
+    pub(crate) fn learn(&mut self, scenario: ExtendedScenario, seed: u64, passed: &BTreeMap<String, u64>) {
         self.runs += 1;
         let (mut features, mut rare) = (Vec::new(), Vec::new());
         for (point, hits) in passed {

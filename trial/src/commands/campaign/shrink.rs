@@ -6,8 +6,8 @@ use std::time::Duration;
 use clap::Args;
 use miette::miette;
 use model::Bug;
-use scenarios::Scenario;
-use trial::{Failure, Seen, ShrinkLimits, Small};
+use scenarios::ExtendedScenario;
+use trial::{Failure, Seen, ShrinkLimits, Shrunk};
 
 use super::worker::{Job, Response, RunResult, ScenarioSource, Worker};
 use crate::commands::{Exit, parse_bug, parse_span, print, read_scenario, write_file};
@@ -43,6 +43,7 @@ pub(crate) fn shrink(arguments: &Arguments) -> miette::Result<Exit> {
     let mut scenario = named.scenario;
     // What a file says must break is what is looked for.
     scenario.expect = scenarios::Expect::default();
+    scenario.make_triggers_optional();
     let limits = ShrinkLimits { runs: arguments.runs, time: arguments.time };
     let mut shrinker = Shrinker::new(Worker::new(), arguments.plant, limits);
     let Some(failure) = shrinker.failure(&scenario, seed)? else {
@@ -52,7 +53,7 @@ pub(crate) fn shrink(arguments: &Arguments) -> miette::Result<Exit> {
             arguments.file
         ));
     };
-    let before = scenario.faults.len();
+    let before = scenario.all_faults().len();
     let small = shrinker.shrink(scenario, failure)?;
     let stem =
         std::path::Path::new(&arguments.file).file_stem().map_or_else(String::new, |stem| stem.display().to_string());
@@ -61,7 +62,7 @@ pub(crate) fn shrink(arguments: &Arguments) -> miette::Result<Exit> {
     print(&format!(
         "{}\nshrunk    from {before} faults to {}, in {} runs\n\n{}\nreplay    {}\n",
         small.reason,
-        small.scenario.faults.len(),
+        small.scenario.all_faults().len(),
         small.runs,
         small.scenario.to_toml(),
         kept.replay
@@ -82,18 +83,18 @@ impl Shrinker {
     }
 
     /// What speaks first against a run; none if it goes as expected.
-    pub(crate) fn failure(&mut self, scenario: &Scenario, seed: u64) -> miette::Result<Option<Failure>> {
+    pub(crate) fn failure(&mut self, scenario: &ExtendedScenario, seed: u64) -> miette::Result<Option<Failure>> {
         Ok(Failure::of(seed, seen(self.run(scenario, seed)?)))
     }
 
     /// The smallest scenario that fails like this one.
-    pub(crate) fn shrink(&mut self, scenario: Scenario, failure: Failure) -> miette::Result<Small> {
-        trial::shrink(scenario, failure, self.limits, |scenario, seed| Ok(seen(self.run(scenario, seed)?)))
+    pub(crate) fn shrink(&mut self, scenario: ExtendedScenario, failure: Failure) -> miette::Result<Shrunk> {
+        trial::shrink_extended(scenario, failure, self.limits, |scenario, seed| Ok(seen(self.run(scenario, seed)?)))
     }
 
     /// Writes a small scenario and its report. What is violated is expected, so that the file tells what it shows; what is
     /// violated in consequence is named too.
-    pub(crate) fn keep(&mut self, small: &Small, folder: &std::path::Path) -> miette::Result<Kept> {
+    pub(crate) fn keep(&mut self, small: &Shrunk, folder: &std::path::Path) -> miette::Result<Kept> {
         let file = folder.join("scenario.toml");
         let mut scenario = small.scenario.clone();
         let seed = scenario.seed.unwrap_or_default();
@@ -118,7 +119,7 @@ impl Shrinker {
         Ok(Kept { replay })
     }
 
-    fn run(&mut self, scenario: &Scenario, seed: u64) -> miette::Result<Response> {
+    fn run(&mut self, scenario: &ExtendedScenario, seed: u64) -> miette::Result<Response> {
         let what = ScenarioSource::File(scenario.to_toml());
         self.worker.run(&Job { seed, what, plant: self.plant, source: "shrunk".into(), report: None })
     }

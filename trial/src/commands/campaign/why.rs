@@ -18,6 +18,7 @@ use trial::{Branch, Finished, Fork, Reason};
 use self::search::{Search, Stop};
 use super::branches::Pool;
 use crate::commands::run::replay::{Replay, read_saved};
+use crate::commands::run::report::LoadedRun;
 use crate::commands::{Exit, cores, parse_span, print, write_file, write_report};
 
 /// A fork may take a quarter longer than the original run to fail, and at least this much. It is ended after that.
@@ -52,8 +53,8 @@ pub(crate) struct Arguments {
 }
 
 pub(crate) fn why(arguments: &Arguments) -> miette::Result<Exit> {
-    let (saved, folder) = read_saved(&arguments.run)?;
-    let mut replay = Replay::of(&saved)?;
+    let LoadedRun { scenario, run: saved, folder, .. } = read_saved(&arguments.run)?;
+    let mut replay = Replay::of(&scenario, &saved)?;
     let mut branch = replay.branch(&[]);
     branch.list_changes = true;
     let mut original = replay.run(&branch);
@@ -161,7 +162,7 @@ fn present(
     let (page, twins) = (out.join("why.html"), [out.join("passing"), out.join("failing")]);
     write_file(&page, explanation.page(&failing.run, "failing/report.html").as_bytes())?;
     for (twin, folder) in [passing, Some(failing)].into_iter().zip(&twins) {
-        twin.map(|twin| write_report(folder, &twin.run, &twin.history)).transpose()?;
+        twin.map(|twin| write_report(folder, twin)).transpose()?;
     }
     let cause = explanation.cause();
     let checks = &failing.branch.planted_checks;

@@ -18,7 +18,7 @@ use evidence::Excuse;
 use invariants::Outcome;
 use miette::{IntoDiagnostic, WrapErr, miette};
 use model::Bug;
-use scenarios::{Happened, Profile, Scenario, random};
+use scenarios::{ExtendedScenario, Happened, Profile};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use trial::{Finished, Options, Reason};
@@ -144,9 +144,9 @@ pub(crate) fn worker() -> miette::Result<Exit> {
 fn work(job: &Job) -> miette::Result<RunResult> {
     let scenario = match &job.what {
         ScenarioSource::Random(profile) => {
-            random(job.seed, profile.parse::<Profile>().map_err(|error| miette!("{error}"))?)
+            ExtendedScenario::random(job.seed, profile.parse::<Profile>().map_err(|error| miette!("{error}"))?)
         }
-        ScenarioSource::File(text) => Scenario::parse(&job.source, text)?,
+        ScenarioSource::File(text) => ExtendedScenario::parse(&job.source, text)?,
     };
     let mut options = Options {
         source: job.source.clone(),
@@ -154,14 +154,14 @@ fn work(job: &Job) -> miette::Result<RunResult> {
         without_trace: job.report.is_none(),
         ..Options::default()
     };
-    let mut finished = trial::run(&scenario, job.seed, &options);
+    let mut finished = trial::run_extended(&scenario, job.seed, &options);
     if options.without_trace && !finished.is_as_expected() {
         // What went wrong is told with what befell the run, and the trace shows that: the same run again, with it.
         options.without_trace = false;
-        finished = trial::run(&scenario, job.seed, &options);
+        finished = trial::run_extended(&scenario, job.seed, &options);
     }
     if let Some(folder) = &job.report {
-        write_report(folder, &finished.run, &finished.history)?;
+        write_report(folder, &finished)?;
     }
     Ok(RunResult::of(&finished))
 }

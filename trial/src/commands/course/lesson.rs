@@ -91,7 +91,7 @@ fn teach(
         write_file(&own, lesson.scenario.as_bytes())?;
     }
     let before = play(lesson, None, seed, &file.display().to_string())?;
-    let report = write_report(&folder.join("as-it-is"), before.run(), &before.finished.history)?;
+    let report = write_report(&folder.join("as-it-is"), &before.finished)?;
     let began = clock(before.finished.zero().since(model::Time::ZERO));
     print(&format!(
         "\nWhat happened (seed {seed}; times count from the clients' start, which is at {began} in the report)\n\n{}",
@@ -134,7 +134,7 @@ fn change_and_compare(
     let file = folder.join(format!("{name}.toml"));
     let after = play(lesson, Some(change), before.run().seed, &file.display().to_string())?;
     write_file(&file, after.text.as_bytes())?;
-    write_report(&folder.join(&name), after.run(), &after.finished.history)?;
+    write_report(&folder.join(&name), &after.finished)?;
     print(&format!("\nBoth runs\n\n{}\n{}\n", side_by_side(before, &after, lesson), wrapped(seen, "")));
     let page = folder.join(format!("{name}.html"));
     write_file(&page, comparison(before, &after).as_bytes())?;

@@ -45,7 +45,7 @@ pub(crate) fn compare(arguments: &Arguments) -> miette::Result<Exit> {
         ));
     }
     let first = read_or_run(one, *seed, Changes::default())?;
-    let changes = Changes { settings: settings.clone(), plant: *plant };
+    let changes = Changes { settings: settings.clone(), plant: *plant, ..Changes::default() };
     let second = read_or_run(other.as_ref().unwrap_or(one), other_seed.or(*seed), changes)?;
     for loaded in [&first, &second] {
         print(&format!("{}\n", loaded.run.replay));
@@ -57,7 +57,11 @@ pub(crate) fn compare(arguments: &Arguments) -> miette::Result<Exit> {
             print(&format!("  {finding}\n"));
         }
     }
-    let page = reports::comparison((&first.run, &first.history), (&second.run, &second.history));
+    let page = reports::comparison_extended(
+        [&first.scenario, &second.scenario],
+        (&first.run, &first.history),
+        (&second.run, &second.history),
+    );
     write_file(out, page.as_bytes())?;
     print(&format!("report    {}\n", out.display()));
     Ok(Exit::AsExpected)

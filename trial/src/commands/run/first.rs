@@ -18,8 +18,8 @@ pub(crate) fn first() -> miette::Result<Exit> {
     let NamedScenario { scenario, .. } = read_scenario(entry.path)?;
     let seed = scenario.seed.unwrap_or(SEED_DEFAULT);
     let name = entry.name();
-    let mut finished = trial::run(&scenario, seed, &Options { source: name.to_owned(), ..Options::default() });
-    let page = write_report(&report_folder(Path::new(REPORTS), name, seed), &finished.run, &finished.history)?;
+    let mut finished = trial::run_extended(&scenario, seed, &Options { source: name.to_owned(), ..Options::default() });
+    let page = write_report(&report_folder(Path::new(REPORTS), name, seed), &finished)?;
     let program = program();
     // After `cargo run` there may be no `trial` on the path.
     finished.run.replay = finished.run.replay.replacen("trial", &program, 1);

@@ -1,27 +1,27 @@
 //! What it takes to run a saved run again, read from its replay command.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use miette::miette;
 use reports::Run;
-use scenarios::Scenario;
+use scenarios::ExtendedScenario;
 use trial::{Branch, Finished, Fork, Options};
 
 use super::parse_setting;
-use super::report::read_run;
+use super::report::{LoadedRun, read_run};
 use crate::commands::{RUN_FILE, parse_bug};
 
 #[derive(Clone)]
 pub(crate) struct Replay {
     /// With the settings of `options` applied.
-    pub(crate) scenario: Scenario,
+    pub(crate) scenario: ExtendedScenario,
     pub(crate) seed: u64,
     pub(crate) options: Options,
     pub(crate) forks: Vec<Fork>,
 }
 
-/// Reads a run from its folder or its file, and returns the folder too.
-pub(crate) fn read_saved(path: &Path) -> miette::Result<(Run, PathBuf)> {
+/// Reads a run from its folder or its file.
+pub(crate) fn read_saved(path: &Path) -> miette::Result<LoadedRun> {
     let file = if path.is_dir() { path.join(RUN_FILE) } else { path.to_owned() };
     if !file.exists() {
         return Err(miette!(
@@ -30,17 +30,17 @@ pub(crate) fn read_saved(path: &Path) -> miette::Result<(Run, PathBuf)> {
             path.display()
         ));
     }
-    Ok((read_run(&file)?.0, file.parent().map(Path::to_owned).unwrap_or_default()))
+    read_run(&file)
 }
 
 impl Replay {
-    pub(crate) fn of(run: &Run) -> miette::Result<Replay> {
+    pub(crate) fn of(scenario: &ExtendedScenario, run: &Run) -> miette::Result<Replay> {
         let invalid = |why: String| miette!("cannot repeat the run of `{}`: {why}", run.replay);
         // The source is not quoted, so it is not split into words.
         let words = run.replay.strip_prefix(&format!("trial run {} ", run.source)).and_then(shlex::split);
         let words = words.ok_or_else(|| invalid("only a run of a scenario can be repeated".into()))?;
         let options = Options { source: run.source.clone(), ..Options::default() };
-        let mut replay = Replay { scenario: run.scenario.clone(), seed: run.seed, options, forks: Vec::new() };
+        let mut replay = Replay { scenario: scenario.clone(), seed: run.seed, options, forks: Vec::new() };
         let mut words = words.iter().map(String::as_str);
         while let Some(option) = words.next() {
             let mut value = || words.next().unwrap_or_default();
@@ -62,6 +62,6 @@ impl Replay {
     }
 
     pub(crate) fn run(&self, branch: &Branch) -> Finished {
-        trial::run_branch(&self.scenario, self.seed, &self.options, branch)
+        trial::run_extended_branch(&self.scenario, self.seed, &self.options, branch)
     }
 }

@@ -8,11 +8,11 @@ use evidence::History;
 use miette::{IntoDiagnostic, WrapErr, miette};
 use model::Bug;
 use reports::{Run, View};
-use scenarios::Setting;
+use scenarios::{ExtendedScenario, Setting};
 use trial::Options;
 
 use super::SEED_DEFAULT;
-use crate::commands::{Exit, RUN_FILE, print, read_scenario_with, report_folder, write_file, write_report};
+use crate::commands::{Exit, RUN_FILE, print, print_stderr, read_scenario_with, report_folder, write_file, write_run};
 
 #[derive(Args)]
 pub(crate) struct Arguments {
@@ -31,9 +31,10 @@ pub(crate) struct Arguments {
 }
 
 pub(crate) fn report(arguments: &Arguments) -> miette::Result<Exit> {
-    let LoadedRun { run, history, folder } = read_or_run(&arguments.run, arguments.seed, Changes::default())?;
+    let changes = Changes { may_try_further_seeds: arguments.seed.is_none(), ..Changes::default() };
+    let LoadedRun { scenario, run, history, folder } = read_or_run(&arguments.run, arguments.seed, changes)?;
     let folder = arguments.out.clone().unwrap_or(folder);
-    let page = write_report(&folder, &run, &history)?;
+    let page = write_run(&folder, &scenario, &run, &history)?;
     let trace = folder.join("perfetto.json");
     write_file(&trace, format!("{}\n", reports::perfetto(&run)).as_bytes())?;
     let view = if arguments.everything { View::Everything } else { View::Transitions };
@@ -47,7 +48,8 @@ pub(crate) fn report(arguments: &Arguments) -> miette::Result<Exit> {
 pub(crate) struct LoadedRun {
     pub(crate) run: Run,
     pub(crate) history: History,
-    folder: PathBuf,
+    pub(crate) scenario: ExtendedScenario,
+    pub(crate) folder: PathBuf,
 }
 
 /// What a scenario is run with.
@@ -55,6 +57,7 @@ pub(crate) struct LoadedRun {
 pub(crate) struct Changes {
     pub(crate) settings: Vec<Setting>,
     pub(crate) plant: Option<Bug>,
+    pub(crate) may_try_further_seeds: bool,
 }
 
 /// Reads what a run has left, or runs a scenario.
@@ -68,27 +71,28 @@ pub(crate) fn read_or_run(name: &str, seed: Option<u64>, changes: Changes) -> mi
                 "{name} is a saved run: its seed and scenario cannot be changed"
             ));
         }
-        let (run, history) = read_run(&file)?;
-        return Ok(LoadedRun { run, history, folder: file.parent().map(Path::to_owned).unwrap_or_default() });
+        return read_run(&file);
     }
-    let Changes { settings, plant } = changes;
+    let Changes { settings, plant, may_try_further_seeds } = changes;
     let named = read_scenario_with(name, &settings)?;
-    let seed = seed.or(named.scenario.seed).unwrap_or(SEED_DEFAULT);
-    let folder = report_folder(Path::new("runs"), &named.source, seed);
     let options = Options { source: named.source, settings, plant, ..Options::default() };
-    let finished = trial::run(&named.scenario, seed, &options);
-    Ok(LoadedRun { run: finished.run, history: finished.history, folder })
+    let run = |seed| trial::run_extended(&named.scenario, seed, &options);
+    let first = seed.or(named.scenario.seed).unwrap_or(SEED_DEFAULT);
+    let finished = if may_try_further_seeds { trial::reach_goals(first, run, print_stderr) } else { run(first) };
+    let folder = report_folder(Path::new("runs"), &options.source, finished.run.seed);
+    Ok(LoadedRun { scenario: finished.scenario, run: finished.run, history: finished.history, folder })
 }
 
-pub(super) fn read_run(path: &Path) -> miette::Result<(Run, History)> {
+pub(super) fn read_run(path: &Path) -> miette::Result<LoadedRun> {
     #[allow(clippy::disallowed_methods, reason = "a command reads the user's files")]
     let file =
         std::fs::File::open(path).into_diagnostic().wrap_err_with(|| format!("cannot read {}", path.display()))?;
-    reports::read(BufReader::new(file)).map_err(|error| {
+    let (scenario, run, history) = reports::read_extended(BufReader::new(file)).map_err(|error| {
         miette!(
             help = "`trial run … --report DIR` saves a run in DIR",
             "{} is not a saved run: {error}",
             path.display()
         )
-    })
+    })?;
+    Ok(LoadedRun { scenario, run, history, folder: path.parent().map(Path::to_owned).unwrap_or_default() })
 }

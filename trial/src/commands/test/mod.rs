@@ -16,7 +16,7 @@ use clap::Args;
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use miette::{IntoDiagnostic, WrapErr, miette};
 use parking_lot::{Mutex, RwLock};
-use scenarios::{Scenario, Setting, Span};
+use scenarios::{ExtendedScenario, Setting, Span};
 use trial::serve::{FaultProfile, Feed, Plan, ScheduledFault, Served, TestPlan};
 
 use self::application::Application;
@@ -84,7 +84,7 @@ pub(crate) struct Arguments {
 
 struct Test<'a> {
     arguments: &'a Arguments,
-    scenario: Scenario,
+    scenario: ExtendedScenario,
     plan: Plan,
     is_interrupted: AtomicBool,
 }
@@ -132,7 +132,7 @@ impl<'a> Test<'a> {
         plan.test = Some(TestPlan { lasts, drain_max, profile, faults, feeds, copies: *copies });
         let mut named = served_scenario(arguments.scenario.as_deref(), &arguments.settings)?;
         plan.complete(&mut named.scenario);
-        let scenario = Scenario::parse_ground(&named.source, &named.scenario.to_toml())?;
+        let scenario = ExtendedScenario::parse_ground(&named.source, &named.scenario.to_toml())?;
         Ok(Test { arguments, scenario, plan, is_interrupted: AtomicBool::new(false) })
     }
 
@@ -166,7 +166,8 @@ impl<'a> Test<'a> {
     fn run(&self, seed: u64, plan: &Plan, folder: &Path) -> miette::Result<Run> {
         let started = Instant::now();
         results::clear(folder)?;
-        let served = Served::start(&self.scenario, seed, plan, Some(folder)).map_err(|error| miette!("{error}"))?;
+        let served =
+            Served::start_extended(&self.scenario, seed, plan, Some(folder)).map_err(|error| miette!("{error}"))?;
         let state = std::path::absolute(folder.join("state")).into_diagnostic()?;
         std::fs::create_dir(&state).into_diagnostic().wrap_err_with(|| format!("cannot create {}", state.display()))?;
         let environment = vec![

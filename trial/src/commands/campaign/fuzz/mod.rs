@@ -30,7 +30,7 @@ use clap::{Args, Subcommand};
 use miette::miette;
 use model::Bug;
 use parking_lot::Mutex;
-use scenarios::{Profile, Scenario, random};
+use scenarios::{ExtendedScenario, Profile};
 use trial::{Options, Reason, ShrinkLimits};
 
 use self::findings::{Findings, SeedResult, ShrunkFailure};
@@ -173,7 +173,7 @@ struct Generated {
     number: u64,
     seed: u64,
     /// None: the random one of its seed.
-    changed: Option<Scenario>,
+    changed: Option<ExtendedScenario>,
 }
 
 /// What the threads share.
@@ -304,8 +304,8 @@ impl Fuzz<'_> {
         }
     }
 
-    fn scenario(&self, generated: &Generated) -> Scenario {
-        generated.changed.clone().unwrap_or_else(|| random(generated.seed, self.arguments.profile))
+    fn scenario(&self, generated: &Generated) -> ExtendedScenario {
+        generated.changed.clone().unwrap_or_else(|| ExtendedScenario::random(generated.seed, self.arguments.profile))
     }
 
     fn job(&self, generated: &Generated) -> Job {
@@ -376,7 +376,7 @@ impl Fuzz<'_> {
         };
         let (plant, scenario) = (self.arguments.plant, self.scenario(generated));
         let options = Options { source: "twice".into(), plant, record: true, ..Options::default() };
-        let finished = trial::run(&scenario, first.seed, &options);
+        let finished = trial::run_extended(&scenario, first.seed, &options);
         let named = NamedScenario { source: "twice".into(), scenario };
         let event = determinism::compare(&named, &finished)?;
         Ok(Some(event.map_or(second.clone(), |event| format!("{second}\n{event}"))))
@@ -390,7 +390,7 @@ impl Fuzz<'_> {
             ShrinkLimits::from_environment(ShrinkLimits::default().time).map_err(|error| miette!("{error}"))?;
         limits.time = self.arguments.shrink_for.unwrap_or(limits.time);
         let mut shrinker = Shrinker::new(Worker::new(), self.arguments.plant, limits);
-        let before = scenario.faults.len();
+        let before = scenario.all_faults().len();
         let small = match shrinker.failure(&scenario, seed)? {
             Some(failure) => shrinker.shrink(scenario, failure)?,
             None => {
@@ -400,7 +400,8 @@ impl Fuzz<'_> {
             }
         };
         let kept = shrinker.keep(&small, &folder)?;
-        let shrunk = ShrunkFailure { faults_before: before, faults: small.scenario.faults.len(), replay: kept.replay };
+        let shrunk =
+            ShrunkFailure { faults_before: before, faults: small.scenario.all_faults().len(), replay: kept.replay };
         let findings = &mut *self.findings.lock();
         self.announce(&format!("{}\n", findings::line(reason, &shrunk)));
         self.state.lock().write_shrunk(reason, &shrunk)?;

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use miette::{IntoDiagnostic, miette};
-use scenarios::{SERVER_KEYS, Scenario, catalogue, random};
+use scenarios::{ExtendedScenario, SERVER_KEYS, catalogue};
 use server::keys::TOPIC_SETTINGS;
 
 use super::location::Location;
@@ -46,12 +46,12 @@ pub(crate) fn table(arguments: &Arguments) -> miette::Result<Exit> {
         let profile = parse_profile(saved.header.profile()).map_err(|error| miette!("{error}"))?;
         for outcome in saved.runs.values() {
             runs += 1;
-            count(&mut words, &random(outcome.seed, profile), |row| &mut row.0)?;
+            count(&mut words, &ExtendedScenario::random(outcome.seed, profile), |row| &mut row.0)?;
             outcome.reached.iter().for_each(|point| _ = first.entry(point.clone()).or_insert(outcome.seed));
         }
     }
     let mut files = 0;
-    for scenario in catalogue().iter().filter_map(|entry| entry.scenario().ok()) {
+    for scenario in catalogue().iter().filter_map(|entry| entry.extended().ok()) {
         files += 1;
         count(&mut words, &scenario, |row| &mut row.1)?;
     }
@@ -80,7 +80,7 @@ const REQUEST_PREFIX: &str = "a node was asked by ";
 /// Counts the words of a scenario, each once.
 fn count(
     words: &mut KeyCounts,
-    scenario: &Scenario,
+    scenario: &ExtendedScenario,
     of: impl Fn(&mut (usize, usize)) -> &mut usize,
 ) -> miette::Result<()> {
     let value: toml::Value = toml::from_str(&scenario.to_toml()).into_diagnostic()?;

@@ -1,0 +1,122 @@
+//! The companion of [`Scenario`], which holds everything that the language has gained since that type was released.
+//!
+//! `Scenario`, `Fault` and `FaultKind` are exhaustive, so a new field or variant would break users' programs. The parser,
+//! the generator, the shrinker and the simulator work on [`ExtendedScenario`] instead. See `docs/compatibility.md`.
+
+use std::ops::{Deref, DerefMut};
+
+use serde::{Deserialize, Serialize};
+use toml::Table;
+
+use crate::fault::{ExtendedFault, Trigger};
+use crate::scenario::Scenario;
+
+/// Everything that a scenario file can say.
+///
+/// It dereferences to its [`base`](Self::base). A function that takes a `&Scenario`, such as `trial::run`, sees only that
+/// part: use `trial::run_extended`.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct ExtendedScenario {
+    /// Its `faults` are those that have a [`FaultKind`](crate::FaultKind), without their triggers. To remove or reorder
+    /// faults, use [`set_faults`](Self::set_faults).
+    pub base: Scenario,
+    /// The faults in the order of the file, up to the last one that `base` cannot hold completely.
+    slots: Vec<Slot>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+enum Slot {
+    /// The next fault of `base`.
+    Base(Option<Trigger>),
+    Added(Box<ExtendedFault>),
+}
+
+/// The top-level keys of a file that are not left to `Scenario`.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Additions {
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    faults: Vec<ExtendedFault>,
+}
+
+impl Additions {
+    pub(crate) const KEYS: &[&str] = &["faults"];
+}
+
+impl ExtendedScenario {
+    pub(crate) fn new(base: Scenario, additions: Additions) -> ExtendedScenario {
+        let mut scenario = ExtendedScenario::from(base);
+        scenario.set_faults(additions.faults);
+        scenario
+    }
+
+    /// The faults of every kind, in the order of the file.
+    pub fn all_faults(&self) -> Vec<ExtendedFault> {
+        let mut base = self.base.faults.iter().cloned().map(ExtendedFault::from);
+        let slots = self.slots.iter().filter_map(|slot| match slot {
+            Slot::Base(trigger) => Some(ExtendedFault { trigger: trigger.clone(), ..base.next()? }),
+            Slot::Added(fault) => Some((**fault).clone()),
+        });
+        let mut faults: Vec<ExtendedFault> = slots.collect();
+        faults.extend(base);
+        faults
+    }
+
+    /// Replaces all faults.
+    pub fn set_faults(&mut self, faults: impl IntoIterator<Item = ExtendedFault>) {
+        (self.base.faults, self.slots) = Default::default();
+        for fault in faults {
+            let base = fault.base();
+            self.slots.push(if base.is_some() { Slot::Base(fault.trigger) } else { Slot::Added(Box::new(fault)) });
+            self.base.faults.extend(base);
+        }
+        while self.slots.pop_if(|slot| *slot == Slot::Base(None)).is_some() {}
+    }
+
+    /// Lets a run pass in which a fault waits in vain. For runs with other faults than the author's.
+    pub fn make_triggers_optional(&mut self) {
+        let mut faults = self.all_faults();
+        faults.iter_mut().flat_map(|fault| &mut fault.trigger).for_each(|trigger| trigger.optional = true);
+        self.set_faults(faults);
+    }
+
+    /// Whether `base` is the whole scenario.
+    pub fn is_base(&self) -> bool {
+        self.slots.is_empty()
+    }
+
+    pub(crate) fn to_table(&self) -> Table {
+        // Plain data with text keys always has a TOML form.
+        let mut table = Table::try_from(&self.base).unwrap_or_default();
+        if !self.is_base() {
+            table.extend(Table::try_from(Additions { faults: self.all_faults() }).unwrap_or_default());
+        }
+        table
+    }
+
+    pub(crate) fn from_table(table: Table) -> Option<ExtendedScenario> {
+        let (additions, base): (Table, Table) =
+            table.into_iter().partition(|(key, _)| Additions::KEYS.contains(&key.as_str()));
+        Some(ExtendedScenario::new(base.try_into().ok()?, additions.try_into().ok()?))
+    }
+}
+
+impl From<Scenario> for ExtendedScenario {
+    fn from(base: Scenario) -> ExtendedScenario {
+        ExtendedScenario { base, slots: Vec::new() }
+    }
+}
+
+impl Deref for ExtendedScenario {
+    type Target = Scenario;
+
+    fn deref(&self) -> &Scenario {
+        &self.base
+    }
+}
+
+impl DerefMut for ExtendedScenario {
+    fn deref_mut(&mut self) -> &mut Scenario {
+        &mut self.base
+    }
+}
