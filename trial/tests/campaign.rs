@@ -259,6 +259,18 @@ fn a_hunt_finds_and_remembers() {
 }
 
 #[test]
+fn a_stored_scenario_finds_its_bug_with_other_seeds_too() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = folder.path().display().to_string();
+    assert_eq!(trial(&["hunt", "--known", &store]).status.code(), Some(2), "an empty store proves nothing");
+    json(&["hunt", BUG, "--store", &store, "--shrink-for", "1s", "--json"], 0);
+    let again = json(&["hunt", "--known", &store, "--json"], 0);
+    assert_eq!((&again["bugs"][0]["bug"], &again["bugs"][0]["seeds"]), (&BUG.into(), &1.into()));
+    let other_seeds = trial(&["run", &format!("{store}/{BUG}.toml"), "--seed", "9000", "--seeds", "5", "--plant", BUG]);
+    assert_eq!(other_seeds.status.code(), Some(1));
+}
+
+#[test]
 fn a_run_that_left_its_file_is_shown_again_to_the_letter() {
     let folder = tempfile::tempdir().unwrap();
     let out = folder.path().display().to_string();

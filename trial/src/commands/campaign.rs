@@ -11,8 +11,11 @@ pub(crate) mod shrink;
 pub(crate) mod why;
 pub(crate) mod worker;
 
+use std::time::{SystemTime, UNIX_EPOCH};
+
 use miette::{IntoDiagnostic, WrapErr};
 use scenarios::{Expect, ExtendedScenario};
+use trial::Reason;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// A hash of this executable. Another build gives other runs, so a campaign cannot resume its results.
@@ -30,4 +33,20 @@ fn without_expectations(mut scenario: ExtendedScenario) -> ExtendedScenario {
     scenario.expect = Expect { allowed, ..Expect::default() };
     scenario.make_triggers_optional();
     scenario
+}
+
+/// The details of a violation depend on the run, so any violation of the same invariant counts.
+fn is_same_failure(reason: &Reason, other: &Reason) -> bool {
+    if reason.promise.is_some() { reason.promise == other.promise } else { reason.is_same(other) }
+}
+
+/// Reads `--from`. `new` is the time in microseconds, which grows faster than any campaign uses seeds.
+fn parse_first_seed(text: &str) -> Result<u64, String> {
+    if text != "new" {
+        return text.parse().map_err(|error| format!("{error}: write a seed, or `new`"));
+    }
+    #[allow(clippy::disallowed_methods, reason = "the seed is printed, so the campaign can be repeated")]
+    let seed = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_micros() as u64;
+    super::print_stderr(&format!("to repeat or resume this campaign, use --from {seed}"));
+    Ok(seed)
 }

@@ -3,6 +3,8 @@
 //! A hunt does not use the catalogue: it generates scenarios of the standard profile, seed after seed. A bug is found
 //! when a seed fails with it and passes without it. One process at a time hunts each bug, so times are for one CPU.
 
+mod store;
+
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -12,14 +14,15 @@ use clap::Args;
 use miette::miette;
 use model::Bug;
 use parking_lot::Mutex;
-use scenarios::Profile;
+use scenarios::{ExtendedScenario, Profile};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use self::store::Reducer;
 use super::guided_search::GuidedSearch;
 use super::worker::{Job, Response, ScenarioSource, Worker};
 use super::{fuzz, interrupt};
-use crate::commands::{Exit, cores, parse_bug, print, print_stderr, read_text, write_file};
+use crate::commands::{Exit, cores, parse_bug, parse_span, print, print_stderr, read_text, write_file};
 
 /// Give up on a bug after this number of seeds.
 const SEEDS_DEFAULT: u64 = 500;
@@ -32,6 +35,9 @@ pub(crate) struct Arguments {
     /// Give up on a bug after this many seeds
     #[arg(long, value_name = "N", default_value_t = SEEDS_DEFAULT, value_parser = clap::value_parser!(u64).range(1..))]
     seeds: u64,
+    /// The first seed, or `new` for seeds that no earlier campaign has used
+    #[arg(long, value_name = "S", default_value_t = 1, value_parser = super::parse_first_seed, conflicts_with = "known")]
+    from: u64,
     /// The number of processes [default: one per CPU]
     #[arg(long, value_name = "J", value_parser = clap::value_parser!(u64).range(1..=1024))]
     jobs: Option<u64>,
@@ -44,12 +50,18 @@ pub(crate) struct Arguments {
     /// Print one JSON object and nothing else
     #[arg(long)]
     json: bool,
-    /// Run only the seed that this file lists for each bug
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["seeds", "pin"])]
+    /// Run only what has found each bug before: the scenarios that --store wrote, or the seeds that --pin wrote
+    #[arg(long, value_name = "DIR|FILE", conflicts_with_all = ["seeds", "pin"])]
     known: Option<PathBuf>,
-    /// Write the seed that found each bug to a file, for --known
+    /// Write the seed that found each bug to a file, for --known with the same build
     #[arg(long, value_name = "FILE")]
     pin: Option<PathBuf>,
+    /// Write a shrunk scenario for each bug to this folder, for --known. Skips bugs that have one, unless they are named
+    #[arg(long, value_name = "DIR")]
+    store: Option<PathBuf>,
+    /// The time limit for shrinking one scenario
+    #[arg(long, value_name = "SPAN", default_value = "20s", value_parser = parse_span, requires = "store")]
+    shrink_for: Duration,
 }
 
 /// What came of a hunt for one bug.
@@ -81,20 +93,30 @@ struct PinnedSeeds {
 
 pub(crate) fn hunt(arguments: &Arguments) -> miette::Result<Exit> {
     let bugs = if arguments.bugs.is_empty() { Bug::catalogue() } else { &arguments.bugs };
-    let known = arguments.known.as_deref().map(read_pinned).transpose()?;
+    let (pinned, stored) = match arguments.known.as_deref() {
+        Some(folder) if folder.is_dir() => (BTreeMap::new(), store::read(folder)?),
+        Some(file) => (read_pinned(file)?.seeds, BTreeMap::new()),
+        None => Default::default(),
+    };
     let corpus = arguments.corpus.as_deref().map(fuzz::corpus).transpose()?.unwrap_or_default();
     let mut hunted = Vec::new();
     for &bug in bugs {
-        let (from, of) = match &known {
-            None => (1, arguments.seeds),
-            Some(known) => match known.seeds.get(bug.name()) {
-                Some(&seed) => (seed, 1),
-                None => continue,
-            },
+        let is_named = !arguments.bugs.is_empty();
+        let is_done = !is_named && arguments.store.as_ref().is_some_and(|folder| store::file(folder, bug).exists());
+        let (from, of) = match (stored.get(&bug), pinned.get(bug.name())) {
+            _ if is_done => continue,
+            (Some(scenario), _) => (scenario.seed.unwrap_or(1), store::SEEDS),
+            (None, Some(&seed)) => (seed, 1),
+            (None, None) if is_named && !stored.is_empty() => {
+                return Err(miette!(help = "add one with --store", "no scenario is stored for {}", bug.name()));
+            }
+            (None, None) if arguments.known.is_some() => continue,
+            (None, None) => (arguments.from, arguments.seeds),
         };
         hunted.push(BugResult { bug: bug.name(), from, of, ..BugResult::default() });
     }
     let hunt = Hunt {
+        stored,
         arguments,
         corpus,
         next: Mutex::new(0..hunted.len()),
@@ -119,6 +141,7 @@ pub(crate) fn hunt(arguments: &Arguments) -> miette::Result<Exit> {
 struct Hunt<'a> {
     arguments: &'a Arguments,
     corpus: Vec<u64>,
+    stored: BTreeMap<Bug, ExtendedScenario>,
     next: Mutex<Range<usize>>,
     /// What came of each so far.
     hunted: Mutex<Vec<BugResult>>,
@@ -140,30 +163,44 @@ impl Hunt<'_> {
     fn one(&self, place: usize) -> miette::Result<BugResult> {
         let mut worker = Worker::new();
         let mut hunted = self.hunted.lock()[place].clone();
-        let bug = Some(parse_bug(hunted.bug).map_err(|error| miette!("{error}"))?);
+        let bug = parse_bug(hunted.bug).map_err(|error| miette!("{error}"))?;
         let mut wall = Duration::ZERO;
-        let mut guide = self.arguments.guided.then(|| GuidedSearch::new(Profile::Standard, self.corpus.clone(), 1));
+        let mut guide =
+            self.arguments.guided.then(|| GuidedSearch::new(Profile::Standard, self.corpus.clone(), hunted.from));
         while !hunted.is_over() {
-            let guided = guide.as_mut().map(GuidedSearch::next);
-            let (seed, what) = match &guided {
-                Some((scenario, seed)) => (*seed, ScenarioSource::File(scenario.to_toml())),
-                None => {
-                    (hunted.from.saturating_add(hunted.seeds), ScenarioSource::Random(Profile::Standard.name().into()))
-                }
+            let seed = hunted.from.saturating_add(hunted.seeds);
+            let (mut scenario, seed) = match (&mut guide, self.stored.get(&bug)) {
+                (Some(guide), _) => guide.next(),
+                (None, Some(scenario)) => (scenario.clone(), seed),
+                (None, None) => (ExtendedScenario::random(seed, Profile::Standard), seed),
             };
-            let response =
-                worker.run(&Job { seed, what: what.clone(), plant: bug, source: "hunt".into(), report: None })?;
+            // A TOML integer cannot hold every seed.
+            scenario.seed.take_if(|seed| i64::try_from(*seed).is_err());
+            let what = ScenarioSource::File(scenario.to_toml());
+            let job = Job { seed, what, plant: Some(bug), source: "hunt".into(), report: None };
+            let response = worker.run(&job)?;
             if let Response::Completed(result) = &response {
                 wall += result.wall;
-                if let Some((guide, (scenario, seed))) = guide.as_mut().zip(guided) {
-                    guide.learn(scenario, seed, &result.passed);
+                if let Some(guide) = &mut guide {
+                    guide.learn(scenario.clone(), seed, &result.passed);
                 }
             }
-            if let Some(promise) = broken(&response).into_iter().next() {
-                // What breaks without the bug too does not show the bug.
-                let sound = worker.run(&Job { seed, what, plant: None, source: "hunt".into(), report: None })?;
-                if broken(&sound).is_empty() {
-                    (hunted.found, hunted.promise, hunted.seed) = (true, Some(promise), Some(seed));
+            // What fails without the bug too does not show the bug.
+            if let Some(reason) = response.reasons().into_iter().min_by_key(|reason| reason.promise.is_none())
+                && worker.run(&Job { plant: None, ..job })?.reasons().is_empty()
+            {
+                let mut reducer = Reducer { worker: &mut worker, bug, reason: reason.clone(), seeds: 1.. };
+                match &self.arguments.store {
+                    Some(folder) if !reducer.store(scenario, folder, self.arguments.shrink_for)? => {
+                        print_stderr(&format!(
+                            "{}: the scenario of seed {seed} shows it too rarely to be stored",
+                            hunted.bug
+                        ));
+                    }
+                    _ => {
+                        (hunted.found, hunted.promise, hunted.seed) =
+                            (true, reason.promise.or(Some(reason.shape)), Some(seed))
+                    }
                 }
             }
             hunted.seeds += 1;
@@ -203,13 +240,6 @@ impl BugResult {
     fn left(&self) -> (u64, u64) {
         (self.from.saturating_add(self.seeds), self.from.saturating_add(self.of - 1))
     }
-}
-
-/// What speaks against a run: the promises that it broke before anything else.
-fn broken(response: &Response) -> Vec<String> {
-    let mut reasons = response.reasons();
-    reasons.sort_by_key(|reason| reason.promise.is_none());
-    reasons.into_iter().map(|reason| reason.promise.unwrap_or(reason.shape)).collect()
 }
 
 fn read_pinned(path: &Path) -> miette::Result<PinnedSeeds> {

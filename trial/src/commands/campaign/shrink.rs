@@ -125,7 +125,7 @@ impl Shrinker {
     }
 }
 
-fn seen(response: Response) -> Seen {
+pub(super) fn seen(response: Response) -> Seen {
     match response {
         Response::Completed(result) => {
             let RunResult { happened, ended, reasons, .. } = *result;

@@ -68,8 +68,8 @@ pub(crate) struct Arguments {
     /// Run for this long instead, such as 10min
     #[arg(long = "for", value_name = "SPAN", value_parser = parse_span)]
     time: Option<Duration>,
-    /// The first seed
-    #[arg(long, value_name = "S", default_value_t = 1)]
+    /// The first seed, or `new` for seeds that no earlier campaign has used
+    #[arg(long, value_name = "S", default_value_t = 1, value_parser = super::parse_first_seed)]
     from: u64,
     /// Run only every Nth seed, starting with the Ith, to spread the work over several machines
     #[arg(long, value_name = "I/N", default_value = "1/1")]
