@@ -5,8 +5,10 @@
 //! the protocol, and nothing about planted bugs.
 
 mod coordinators;
+mod divergence;
 mod logs;
 mod metadata;
+mod symptom;
 
 use std::collections::BTreeMap;
 
@@ -85,6 +87,13 @@ pub struct Link {
     pub is_event: bool,
 }
 
+impl Link {
+    /// Whether the failure only shows here, and was produced somewhere else.
+    pub fn is_symptom(&self) -> bool {
+        symptom::ALL.contains(&self.note.as_str())
+    }
+}
+
 impl Clue {
     /// The time from which the run shows the failure, however it continues.
     pub fn seen(&self) -> Option<Time> {
@@ -123,8 +132,8 @@ impl<'a> Tracer<'a> {
     fn follow(&mut self, clue: &Clue) -> Option<()> {
         match clue {
             Clue::Event(index) => self.event(self.entries.get(usize::try_from(*index).ok()?)?),
-            Clue::Response(time) => self.link_time(*time, "a client gets the response that is wrong"),
-            Clue::Waiting(time) => self.link(self.until(*time).last()?, "the wait begins here"),
+            Clue::Response(time) => self.link_time(*time, symptom::WRONG_RESPONSE),
+            Clue::Waiting(time) => self.link(self.until(*time).last()?, symptom::WAIT),
             Clue::Record { key, offset, seen } => self.record(key, *offset, *seen),
             Clue::Lost { key, offset, node } => self.lost(key, *offset, node.as_ref()),
             Clue::Stalled { partition, node, before } => self.stalled(*partition, node, *before),
@@ -149,9 +158,9 @@ impl<'a> Tracer<'a> {
         }
     }
 
-    /// Most events are decisions of their node. Those below only reveal what happened earlier.
+    /// Some events are decisions of their node. Most only reveal what happened earlier.
     fn event(&mut self, entry: &'a Entry) -> Option<()> {
-        self.link(entry, "the failure shows here");
+        self.link(entry, symptom::SHOWS);
         let event = match &entry.what {
             What::Witnessed(event) => event,
             What::Probed(probe) if matches!(probe.seen, Seen::Confirmed(_)) => {
@@ -169,6 +178,19 @@ impl<'a> Tracer<'a> {
             Event::RecordsCompared { record: Some(ref record), .. } => {
                 self.record(&Key(record.0.as_str().into()), record.1, entry.time)
             }
+            Event::Appended { partition, .. } => self.divergence(partition, entry.index, &entry.node),
+            Event::HighWatermarkAdvanced { partition, .. } => {
+                self.divergence(partition, entry.index, &entry.node).or_else(|| self.decision())
+            }
+            Event::FollowerCounted { partition, follower, .. } => {
+                let name = NodeName(format!("broker {follower}").into());
+                self.divergence(partition, entry.index, &name).or_else(|| self.decision())
+            }
+            Event::Acked { .. }
+            | Event::VoteGranted { .. }
+            | Event::VoteCast { .. }
+            | Event::InSyncProposed { .. }
+            | Event::LogStartAdvanced { .. } => self.decision(),
             Event::LogDamaged { partition } => self.damage(entry, partition),
             Event::Synced { partition, .. } => self.shortened(entry, partition),
             Event::Truncated { partition, to, .. } => self.truncation(entry, partition, to),
@@ -191,6 +213,12 @@ impl<'a> Tracer<'a> {
             Event::DecisionsCompared { .. } => self.state_difference(entry),
             _ => None,
         }
+    }
+
+    /// The event of the last link is itself what its node should not have done.
+    fn decision(&mut self) -> Option<()> {
+        self.chain.last_mut()?.note = "this decision violates the invariant".into();
+        Some(())
     }
 
     fn link(&mut self, entry: &Entry, note: impl Into<String>) -> Option<()> {

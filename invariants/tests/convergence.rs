@@ -4,11 +4,12 @@ use evidence::{Claims, Entry, History, NodeName, What};
 use invariants::{Expectations, Outcome, Verdict, Watch};
 use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionEpoch, PartitionId, Time, TopicId};
 
-const P: PartitionId = PartitionId { topic: TopicId(7), index: 0 };
+const P: PartitionId = PartitionId { topic: TopicId(7), index: 0, entries: Vec::new() };
 
 struct TraceBuilder {
     watch: Watch,
     index: u64,
+    entries: Vec<Entry>,
 }
 
 /// A broker, or the run itself.
@@ -21,7 +22,9 @@ const RUN: i32 = 9;
 impl TraceBuilder {
     fn what(mut self, n: i32, what: What) -> TraceBuilder {
         self.index += 1;
-        self.watch.observe(&Entry { index: self.index, time: Time(self.index * 1000), node: name(n), what });
+        let entry = Entry { index: self.index, time: Time(self.index * 1000), node: name(n), what };
+        self.watch.observe(&entry);
+        self.entries.push(entry);
         self
     }
 
@@ -94,7 +97,7 @@ fn begin() -> TraceBuilder {
         producers_retry: false,
         unavailable_at_most: None,
     };
-    let mut builder = TraceBuilder { watch: Watch::new(expectations), index: 0 };
+    let mut builder = TraceBuilder { watch: Watch::new(expectations), index: 0, entries: Vec::new() };
     builder.watch.name_topic("orders", P.topic);
     for n in 1..=3 {
         builder = builder.what(n, What::NodeStarted).assigns(n, 1, &[1, 2, 3], &[]).state(n, 1, Some(1), 1, &[1, 2, 3]);
@@ -289,4 +292,23 @@ fn a_stall_names_who_holds_it_up() {
         "broker 3 has been a follower since 0.0 s, but stopped at offset 0 of 2",
     );
     is_told(follows(there()), "broker 1 never proposed to add it to the in-sync set");
+}
+
+#[test]
+fn a_follower_with_other_or_more_batches_than_its_leader_is_called_diverged() {
+    for (written, offset) in [(served().appends(3, 0, 6), 0), (served().appends(3, 0, 5).appends(3, 2, 6), 2)] {
+        let follows = Event::BecameFollower {
+            partition: P,
+            epoch: LeaderEpoch(1),
+            leader: BrokerId(1),
+            log_end: Offset(offset + 2),
+        };
+        let builder = written.says(3, follows);
+        let clue = invariants::Clue::Stalled { partition: P, node: name(3), before: Time(u64::MAX) };
+        let cause = invariants::trace_back(&clue, &builder.entries, &[]).pop().unwrap();
+        assert_eq!(cause.event, builder.index);
+        assert!(cause.note.contains(&format!("should now truncate to offset {offset}")), "{cause:?}");
+        let detail = builder.quiet(&[1, 2, 3]).acks(1).applied(3, 2).verdict().detail;
+        assert!(detail.contains("the log of broker 3 has diverged"), "{detail}");
+    }
 }

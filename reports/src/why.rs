@@ -128,6 +128,11 @@ impl Explanation {
         traced.or(self.trigger().map(|jump| jump.event)).unwrap_or(self.failed_at)
     }
 
+    /// False if the chain ends where the failure only shows, so that [`Explanation::cause`] is just a place to start.
+    pub fn is_cause_known(&self) -> bool {
+        self.chain.last().is_some_and(|link| !link.is_symptom())
+    }
+
     /// The last jump, which is the closest to the failure.
     pub fn trigger(&self) -> Option<&Jump> {
         self.jumps.last()
@@ -185,7 +190,7 @@ impl Explanation {
         };
         let mut findings = vec![("failure", self.failure.clone(), None)];
         for (place, link) in self.chain.iter().enumerate() {
-            let label = if place + 1 == self.chain.len() { "cause" } else { "through" };
+            let label = if place + 1 == self.chain.len() && self.is_cause_known() { "cause" } else { "through" };
             let note =
                 names.topics.iter().fold(link.note.clone(), |text, (id, name)| text.replace(&id.to_string(), name));
             if link.is_event {
@@ -195,8 +200,8 @@ impl Explanation {
                 findings.push((label, text, Some(link.event)));
             }
         }
-        if self.chain.is_empty() {
-            findings.push(("cause", "the trace does not show where this failure began".into(), None));
+        if !self.is_cause_known() {
+            findings.push(("cause", "unknown: the trace does not show where this failure began".into(), None));
         }
         for jump in &self.jumps {
             let Jump { later_faults, after, until, from, to, .. } = jump;

@@ -15,6 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
+from explanations import explain
 from simulations import simulate, simulations, test
 from switches import MODULE, Mutant, Position, mutant_at, switch
 
@@ -81,6 +82,7 @@ def main() -> None:
     parser.add_argument("--size", type=int, default=120, help="the number of mutants, including those that do not compile")
     parser.add_argument("--seconds", type=int, default=20, help="how long each mutant is tested with scenarios, on one core")
     parser.add_argument("--also", action="append", default=[], metavar="TEXT", help="add the mutants whose name has this text")
+    parser.add_argument("--why", action="store_true", help="also measure `trial why` on each failure; see docs/debugging.md")
     parser.add_argument("--jobs", type=int, default=os.cpu_count())
     parser.add_argument("--work", type=Path, default=ROOT / "target/mutants", metavar="DIR", help="the folder for the copy and its build")
     arguments = parser.parse_args()
@@ -100,12 +102,19 @@ def main() -> None:
         baseline = list(pool.map(lambda simulation: (simulation, simulate(trial, simulation, None)), suite))
         if failures := [f"{simulation.name} fails without a mutant: {result.failure}" for simulation, result in baseline if result.failure]:
             sys.exit("\n".join(failures))
-        for mutant, (outcome, details) in zip(
+        for mutant, (catcher, details) in zip(
             viable, pool.map(lambda one: test(trial, one.number, baseline, arguments.seconds), viable), strict=True
         ):
+            outcome = "caught" if catcher else "survived"
             outcomes[outcome] += 1
+            if catcher and arguments.why:
+                accuracy, note = explain(trial, catcher, mutant.number)
+                outcomes[accuracy] += 1
+                details += f"\n{'':8} trial why: {accuracy}; {note}"
             print(f"{outcome:8} {mutant.name}\n{'':8} MUTANT={mutant.number}; {details}", flush=True)
     print(f"{outcomes['caught']} caught, {outcomes['survived']} survived, {len(sample) - len(viable)} do not compile")
+    if arguments.why:
+        print("trial why:", ", ".join(f"{outcomes[accuracy]} {accuracy}" for accuracy in ("near", "far", "unknown", "no run")))
 
 
 if __name__ == "__main__":

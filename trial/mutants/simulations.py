@@ -45,11 +45,12 @@ def simulations(tree: Path) -> list[Simulation]:
     ]
 
 
-def simulate(trial: Path, simulation: Simulation, mutant: int | None) -> Result:
+def simulate(trial: Path, simulation: Simulation, mutant: int | None, report: str | None = None) -> Result:
     if isinstance(simulation.input, Path):
         arguments, job = ["conform", str(simulation.input), "--jobs=1"], ""
     else:
-        arguments, job = ["worker"], json.dumps({"run": {"seed": simulation.seed, "what": simulation.input, "source": simulation.name}})
+        request = {"seed": simulation.seed, "what": simulation.input, "source": simulation.name, "report": report}
+        arguments, job = ["worker"], json.dumps({"run": request})
     # A mutant may allocate in an endless loop.
     command = ["sh", "-c", f'ulimit -v {RUN_KIB_MAX}; exec "$0" "$@"', str(trial), *arguments]
     environment, began = os.environ | {"MUTANT": str(mutant)}, time.monotonic()
@@ -80,8 +81,8 @@ def confirmed_goal(trial: Path, simulation: Simulation, mutant: int, goals: set[
     return min(goals, default=None)
 
 
-def test(trial: Path, mutant: int, baseline: list[tuple[Simulation, Result]], seconds: int) -> tuple[str, str]:
-    """The outcome and its details. Short scenarios that reach the mutant often come first."""
+def test(trial: Path, mutant: int, baseline: list[tuple[Simulation, Result]], seconds: int) -> tuple[Simulation | None, str]:
+    """The simulation that catches the mutant, if any, and details. Short scenarios that reach the mutant often come first."""
     reaching = [pair for pair in baseline if pair[1].reached[mutant]]
     programs = [pair for pair in reaching if isinstance(pair[0].input, Path)]
     scenarios = sorted((pair for pair in reaching if pair not in programs), key=lambda pair: pair[1].seconds ** 2 / 2 ** pair[1].reached[mutant])
@@ -91,6 +92,6 @@ def test(trial: Path, mutant: int, baseline: list[tuple[Simulation, Result]], se
     for simulation, unmutated in scenarios + programs:
         result = simulate(trial, simulation, mutant)
         if failure := result.failure or confirmed_goal(trial, simulation, mutant, result.missed_goals):
-            return "caught", f"{simulation.name}: {failure}"
+            return simulation, f"{simulation.name}: {failure}"
         changed += result.digest != unmutated.digest
-    return "survived", f"{changed} of {len(scenarios)} scenarios changed their digest" if reaching else "no simulation reaches it"
+    return None, f"{changed} of {len(scenarios)} scenarios changed their digest" if reaching else "no simulation reaches it"

@@ -20,6 +20,12 @@ mod mutant {
         *SELECTED == Some(number)
     }
 
+    /// Counts as the check of a planted bug, so `trial why --json` lists the events at which the mutant ran.
+    pub(crate) fn act() {
+        let bug = model::Bug::ALL[0];
+        model::Planted::NONE.with(bug).has(bug);
+    }
+
     pub(crate) fn reach(number: usize) {
         if SELECTED.is_none() && (HITS[number].fetch_add(1, Ordering::Relaxed) + 1).is_power_of_two() {
             eprintln!("reached mutant {number}");
@@ -80,9 +86,10 @@ def switch_function(source: str, mutants: list[Mutant]) -> str:
     branches, marks = "", []
     for mutant in mutants:
         first, last = (index(source, position) - start for position in mutant.span)
-        mutated = body[:first] + mutant.replacement + body[last:]
+        at = statement_start(body, first)
+        mutated = f"{body[:at]} crate::mutant::act();{body[at:first]}{mutant.replacement}{body[last:]}"
         branches += f"\n// mutant {mutant.number}\nif crate::mutant::is({mutant.number}) {{{before}{mutated}{after}}} else"
-        marks.append((statement_start(body, first), mutant.number))
+        marks.append((at, mutant.number))
     for at, number in sorted(marks, reverse=True):
         original = f"{original[:at]} crate::mutant::reach({number});{original[at:]}"
     return f"{source[:start]}{branches}\n// mutant none\n{{{before}{original}{after}}}{source[end:]}"

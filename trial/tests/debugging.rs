@@ -94,6 +94,24 @@ fn why_reports_the_cause_when_its_time_runs_out() {
 }
 
 #[test]
+fn why_says_so_when_it_finds_only_a_symptom() {
+    let folder = tempfile::tempdir().unwrap();
+    trial(folder.path(), "run one-election --seed 1 --plant in-sync-never-grows --report runs", 1);
+    let (out, _) = trial(folder.path(), "why runs/one-election-1 --no-forks", 0);
+    assert!(out.contains("through     event") && out.contains("cause       unknown"), "{out}");
+}
+
+#[test]
+fn why_explains_a_shrunk_run_and_saves_it() {
+    let folder = tempfile::tempdir().unwrap();
+    trial(folder.path(), "run leader-loses-power --seed 1 --plant leader-without-new-epoch --report runs", 1);
+    let why = |more: &str| json(folder.path(), &format!("why --no-forks runs/leader-loses-power-1{more}"), 0);
+    let (whole, shrunk) = (why(""), why(" --shrink"));
+    assert!(shrunk["failed_at"].as_u64() < whole["failed_at"].as_u64(), "{shrunk}");
+    assert_eq!(why("/why/failing")["chain"], shrunk["chain"]);
+}
+
+#[test]
 fn inspect_shows_each_kind_of_subject() {
     let folder = tempfile::tempdir().unwrap();
     trial(folder.path(), "run one-transaction --report runs", 0);

@@ -5,7 +5,7 @@ use std::ops::Range;
 use evidence::{Entry, Key, What};
 use model::{Event, ProducerId, StateField, Time};
 
-use super::{Link, StateChange, Tracer, find};
+use super::{Link, StateChange, Tracer, find, symptom};
 
 impl<'a> Tracer<'a> {
     pub(super) fn assignment(&mut self, group: Option<&str>, seen: Time) -> Option<()> {
@@ -51,7 +51,7 @@ impl<'a> Tracer<'a> {
     }
 
     pub(super) fn committed_offset(&mut self, group: &str, key: &Key, seen: Time) -> Option<()> {
-        self.link_time(seen, "a member resumes at the wrong offset");
+        self.link_time(seen, symptom::WRONG_RESUME);
         self.field(&StateField::new(&format!("group {group}"), format!("offset of {}", key.0)), seen)
     }
 

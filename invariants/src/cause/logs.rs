@@ -6,7 +6,7 @@ use evidence::{Entry, Key, NodeName, What};
 use model::Event::{self, Acked, Appended, Recovered, Synced, Truncated};
 use model::{Offset, PartitionId, Time};
 
-use super::{Tracer, find, on};
+use super::{Tracer, find, on, symptom};
 
 impl<'a> Tracer<'a> {
     pub(super) fn recovery(&mut self, entry: &'a Entry, id: PartitionId, log: Range<Offset>) -> Option<()> {
@@ -122,6 +122,9 @@ impl<'a> Tracer<'a> {
     }
 
     pub(super) fn stalled(&mut self, id: PartitionId, node: &NodeName, before: Time) -> Option<()> {
+        if self.divergence(id, self.until(before).last()?.index + 1, node).is_some() {
+            return Some(());
+        }
         let last = on(node, self.until(before)).rfind(|entry| match entry.what {
             What::NodeCrashed | What::PowerLost | What::NodePaused | What::NodeStopped { .. } => true,
             What::Witnessed(Event::LogDirectoryFailed { ref replicas, .. }) => replicas.contains(&id),
@@ -140,7 +143,7 @@ impl<'a> Tracer<'a> {
             ) => partition == id,
             _ => false,
         })?;
-        self.link(last, "the last thing that this replica does");
+        self.link(last, symptom::LAST_STEP);
         let topic = self.entries.iter().find_map(|entry| match &entry.what {
             What::Witnessed(Event::TopicMade { topic, name }) if *topic == id.topic => Some(name),
             _ => None,

@@ -8,7 +8,7 @@ use model::Event::{self, Appended, MetadataApplied, SnapshotTaken};
 use model::{LeaderEpoch, Offset, PartitionId, StateField, Time};
 
 use super::logs::leaders_append;
-use super::{StateChange, Tracer, find, on};
+use super::{StateChange, Tracer, find, on, symptom};
 
 const METADATA: PartitionId = PartitionId::METADATA;
 
@@ -62,7 +62,7 @@ impl<'a> Tracer<'a> {
     pub(super) fn last_decision(&mut self, id: PartitionId) -> Option<()> {
         let last = find!(self.entries.iter().rev(), Event::PartitionChanged { partition, .. } if partition == id)?;
         let first = self.entries.iter().find(|first| first.what == last.what)?;
-        self.link(first, "the partition stays in this state");
+        self.link(first, symptom::UNSETTLED);
         self.controller_decision(first)
     }
 
@@ -116,7 +116,7 @@ impl<'a> Tracer<'a> {
         let (request, id) = orders(self.until(asked)).next_back()?;
         let later = self.after(request.index);
         let Some(done) = later.iter().position(|entry| entry.what == What::OrderDone { id }) else {
-            return self.link(request, "this request is never confirmed");
+            return self.link(request, symptom::UNCONFIRMED);
         };
         let mut soon = later[..done].iter().rev().filter(|entry| entry.time <= asked + DECISION_MAX);
         let written = soon.find_map(|entry| match entry.what {
@@ -142,12 +142,12 @@ impl<'a> Tracer<'a> {
         let is_meant = |request: &Entry| matches!(&request.what, What::Ordered { order, .. } if topic.is_none() || order.topic() == topic);
         let is_done = |id| self.entries.iter().any(|entry| entry.what == What::OrderDone { id });
         let (request, _) = orders(self.entries).find(|(request, id)| is_meant(request) && !is_done(*id))?;
-        self.link(request, "this request is never confirmed")
+        self.link(request, symptom::UNCONFIRMED)
     }
 
     pub(super) fn unfinished_procedure(&mut self) -> Option<()> {
         let joined = find!(self.entries.iter().rev(), Event::QuorumJoined { .. })?;
-        self.link(joined, "the last start of a server before the operator gives up")
+        self.link(joined, symptom::LAST_START)
     }
 }
 

@@ -28,7 +28,12 @@ pub(super) fn of_being_out_of_sync(
             at(led.took_its_part_at)
         ));
     }
-    if replica.end < led.end {
+    if let Some(batch) = replica.divergence_from(led) {
+        return Some(format!(
+            "the log of broker {member} has diverged: it holds {batch}, which broker {leader} does not have"
+        ));
+    }
+    if replica.end != led.end {
         return Some(format!(
             "broker {member} has been a follower since {}, but stopped at offset {} of {} at {}",
             at(replica.took_its_part_at),

@@ -61,6 +61,12 @@ impl Replica {
         !self.compacting.is_empty()
     }
 
+    /// The first of its batches that `leader` does not have.
+    pub(crate) fn divergence_from(&self, leader: &Replica) -> Option<Batch> {
+        let conflict = self.log.conflict(&leader.log, self.start.max(leader.start), self.end).map(|(ours, _)| ours);
+        conflict.or_else(|| self.log.overlapping(leader.end, self.end).next().copied())
+    }
+
     /// What lies below is nobody's to read any more.
     pub(super) fn begins_at(&mut self, start: Offset) {
         self.start = start;

@@ -13,19 +13,25 @@ use miette::miette;
 use model::Time;
 use reports::Explanation;
 use serde_json::json;
-use trial::{Branch, Finished, Fork, Reason};
+use trial::{Branch, Finished, Fork, Options, Reason, ShrinkLimits};
 
 use self::search::{Search, Stop};
 use super::branches::Pool;
+use super::shrink::Shrinker;
+use super::worker::Worker;
+use super::{is_same_failure, without_expectations};
 use crate::commands::run::replay::{Replay, read_saved};
 use crate::commands::run::report::LoadedRun;
-use crate::commands::{Exit, cores, parse_span, print, write_file, write_report};
+use crate::commands::{Exit, cores, parse_span, print, print_stderr, write_file, write_report};
 
 /// A fork may take a quarter longer than the original run to fail, and at least this much. It is ended after that.
 const DELAY_MIN: Duration = Duration::from_secs(5);
 
 /// Forks that are run to their end in search of one that passes.
 const TWINS_MAX: usize = 8;
+
+/// A run with at most this many trace events is forked as it is.
+const SHORT_RUN_EVENTS: usize = 5_000;
 
 #[derive(Args)]
 pub(crate) struct Arguments {
@@ -38,7 +44,13 @@ pub(crate) struct Arguments {
     /// Only trace the failure back through the run, which takes a moment
     #[arg(long, conflicts_with = "forks")]
     no_forks: bool,
-    /// Stop forking after this time, and report what is known by then
+    /// Shrink the scenario first, and explain that run [default: before forking a long run, except with --json]
+    #[arg(long)]
+    shrink: bool,
+    /// Explain the run as it is
+    #[arg(long, conflicts_with = "shrink")]
+    no_shrink: bool,
+    /// Stop shrinking and forking after this time, and report what is known by then
     #[arg(long = "for", value_name = "TIME", default_value = "150s", value_parser = parse_span)]
     time: Duration,
     /// The number of processes [default: one per CPU]
@@ -67,10 +79,25 @@ pub(crate) fn why(arguments: &Arguments) -> miette::Result<Exit> {
     if original.is_as_expected() && !std::mem::take(&mut replay.scenario.expect.broken).is_empty() {
         original = replay.run(&branch);
     }
-    // A goal that was never reached is usually a consequence of the other reasons.
-    let is_goal =
-        |(reason, details): &(Reason, String)| reason.promise.is_none() && !original.run.missed.contains(details);
-    let Some((reason, details)) = original.reasons().into_iter().min_by_key(is_goal) else {
+    let out = arguments.out.clone().unwrap_or(folder.join("why"));
+    // A program that reads the JSON expects the event numbers of the run that it named.
+    let is_worth_shrinking = !arguments.no_forks && !arguments.json && SHORT_RUN_EVENTS < original.run.entries.len();
+    let mut time = arguments.time;
+    if arguments.shrink || is_worth_shrinking && !arguments.no_shrink {
+        #[allow(clippy::disallowed_methods, reason = "--for is real time")]
+        let started = Instant::now();
+        if let Some(shrunk) = shrink(&replay, &original, time / 3, &out)? {
+            let before = original.run.entries.len();
+            (original, replay) = (shrunk.run(&branch), shrunk);
+            let (after, folder) = (original.run.entries.len(), out.join("failing"));
+            print_stderr(&format!(
+                "shrunk from {before} events to {after}; event numbers refer to {}",
+                folder.display()
+            ));
+        }
+        time = time.saturating_sub(started.elapsed());
+    }
+    let Some((reason, details)) = main_reason(&original) else {
         let help = "give a run that failed; if its settings allow a loss, claim more in the scenario's [claims]";
         return Err(miette!(help = help, "the run in {} went as expected", folder.display()));
     };
@@ -86,11 +113,30 @@ pub(crate) fn why(arguments: &Arguments) -> miette::Result<Exit> {
     let mut passing = None;
     if !arguments.no_forks {
         let until = symptom.map(|entry| entry.time + (entry.time.since(original.zero()) / 4).max(DELAY_MIN));
-        passing = Forking { replay, original: &original, reason, until }.explain(&mut explanation, arguments)?;
+        passing = Forking { replay, original: &original, reason, until, time }.explain(&mut explanation, arguments)?;
     }
-    let out = arguments.out.clone().unwrap_or(folder.join("why"));
     present(&explanation, &original, passing.as_ref(), &out, arguments.json)?;
     Ok(Exit::AsExpected)
+}
+
+/// A goal that was never reached is usually a consequence of the other reasons.
+fn main_reason(finished: &Finished) -> Option<(Reason, String)> {
+    let is_goal =
+        |(reason, details): &(Reason, String)| reason.promise.is_none() && !finished.run.missed.contains(details);
+    finished.reasons().into_iter().min_by_key(is_goal)
+}
+
+/// A smaller run with the same failure. None if the failure depends on forks, or on the scenario's bounds and goals.
+fn shrink(replay: &Replay, original: &Finished, time: Duration, out: &Path) -> miette::Result<Option<Replay>> {
+    let Some((reason, _)) = main_reason(original).filter(|_| replay.forks.is_empty()) else { return Ok(None) };
+    let (scenario, plant) = (without_expectations(replay.scenario.clone()), replay.options.plant);
+    let mut shrinker = Shrinker::new(Worker::new(), plant, ShrinkLimits { time, ..ShrinkLimits::default() });
+    let failure = shrinker.failure(&scenario, replay.seed)?.filter(|failure| failure.reason.is_same(&reason));
+    let Some(failure) = failure else { return Ok(None) };
+    let scenario = shrinker.shrink(scenario, failure)?.scenario;
+    let options =
+        Options { source: out.join("failing/scenario.toml").display().to_string(), plant, ..Options::default() };
+    Ok(Some(Replay { seed: scenario.seed.unwrap_or(replay.seed), scenario, options, forks: Vec::new() }))
 }
 
 /// The first event at which an invariant is known to be violated. None if only the end of the run shows the failure.
@@ -108,12 +154,14 @@ struct Forking<'a> {
     reason: Reason,
     /// A fork that has not failed by then is ended.
     until: Option<Time>,
+    /// The limit of the search, in real time.
+    time: Duration,
 }
 
 impl Forking<'_> {
     /// Adds the curves and their jumps. Returns a fork that passes.
     fn explain(&self, explanation: &mut Explanation, arguments: &Arguments) -> miette::Result<Option<Finished>> {
-        let Forking { replay, original, reason, until } = self;
+        let Forking { replay, original, reason, until, time } = self;
         #[allow(clippy::disallowed_methods, reason = "--for is real time")]
         let started = Instant::now();
         let mut pool = Pool::new(replay, arguments.jobs.unwrap_or_else(cores));
@@ -122,14 +170,14 @@ impl Forking<'_> {
             ProgressStyle::with_template("{pos} forks in {elapsed}").unwrap_or(ProgressStyle::default_spinner()),
         );
         let fail = |forks: &[Vec<Fork>]| {
-            if arguments.time <= started.elapsed() {
+            if *time <= started.elapsed() {
                 return Err(Stop::OutOfTime);
             }
             let mut branches: Vec<Branch> = forks.iter().map(|forks| replay.branch(forks)).collect();
             branches.iter_mut().for_each(|branch| branch.until = *until);
             let results = pool.run_all(&branches).map_err(Stop::Error)?;
             progress.inc(results.len() as u64);
-            Ok(results.iter().map(|result| result.reasons.iter().any(|other| is_same(reason, other))).collect())
+            Ok(results.iter().map(|result| result.reasons.iter().any(|other| is_same_failure(reason, other))).collect())
         };
         let before = || original.run.entries.iter().take_while(|entry| entry.index <= explanation.failed_at);
         let start = before().find(|entry| original.zero() <= entry.time).map_or(0, |entry| entry.index);
@@ -142,14 +190,10 @@ impl Forking<'_> {
         let candidates = search.passing_forks(explanation);
         let mut twins = candidates.iter().take(TWINS_MAX).map(|forks| replay.run(&replay.branch(forks)));
         // A fork without the fault misses what the scenario expects of that fault, but violates nothing.
-        Ok(twins
-            .find(|twin| twin.reasons().iter().all(|(other, _)| other.promise.is_none() && !is_same(reason, other))))
+        Ok(twins.find(|twin| {
+            twin.reasons().iter().all(|(other, _)| other.promise.is_none() && !is_same_failure(reason, other))
+        }))
     }
-}
-
-/// The details of a violation depend on the run, so any violation of the same invariant counts.
-fn is_same(reason: &Reason, other: &Reason) -> bool {
-    if reason.promise.is_some() { reason.promise == other.promise } else { reason.is_same(other) }
 }
 
 fn present(
@@ -169,6 +213,7 @@ fn present(
     if as_json {
         let mut object = json!(explanation);
         object["cause"] = json!(cause);
+        object["is_cause_known"] = json!(explanation.is_cause_known());
         object["trigger"] = json!(explanation.trigger().map(|jump| jump.event));
         object["decided_by"] = json!(explanation.trigger().map(reports::Jump::decided_by));
         object["twins"] = json!(passing.map(|_| &twins));
