@@ -230,6 +230,10 @@ impl std::fmt::Display for Goal {
     }
 }
 
+/// Coverage points of earlier releases, each with the point that has replaced it.
+const RENAMED_POINTS: &[(&str, &str)] =
+    &[("a start overlooked what is left of a partition", "a start could not remove what is left of a partition")];
+
 impl std::str::FromStr for Goal {
     type Err = WordError;
 
@@ -237,6 +241,7 @@ impl std::str::FromStr for Goal {
         if let Some(reach) = Reach::ALL.iter().find(|reach| reach.words() == text) {
             return Ok(Goal::Seen(*reach));
         }
+        let text = RENAMED_POINTS.iter().find(|(old, _)| *old == text).map_or(text, |(_, new)| *new);
         let points = model::coverage::names();
         // A program that does not link the broker cannot know its points, so it accepts any sentence.
         let may_be_one = !model::coverage::is_complete() && model::coverage::is_sentence(text);

@@ -20,6 +20,7 @@ mod new;
 mod one_screen;
 mod planted;
 mod random;
+mod releases;
 mod scenario_files;
 mod serve;
 mod sources;

@@ -1,0 +1,8 @@
+//! Programs for each release. `.ci/releases` checks the scenario files and the names in these folders.
+
+#[path = "31770f6/program.rs"]
+mod release_31770f6;
+#[path = "a516b818/program.rs"]
+mod release_a516b818;
+#[path = "ab046af/program.rs"]
+mod release_ab046af;
