@@ -23,7 +23,7 @@ use std::time::Duration;
 
 pub(crate) use damage_limits::may_replace_disk;
 pub(crate) use disk::{restart_after_disk_error, restart_if_failed};
-use evidence::{Recorder, What};
+use evidence::{Effect, Recorder, What};
 use model::Time;
 pub(crate) use node::start_if_allowed;
 use scenarios::{Condition, ExtendedFault, ExtendedKind, Fault, FaultKind, Moment, NodeFault, Selector, Sleep, When};
@@ -620,7 +620,7 @@ impl Faults {
         *has_hit = (*has_hit).max(Some(!targets.is_empty()));
         let names = if targets.is_empty() { NO_TARGET.to_owned() } else { targets.join(", ") };
         nodes.world.note(What::FaultBegan { id, text: format!("{kind}: {names}") });
-        effects::announce(id, effects::of(&kind), &targets, nodes);
+        effects::announce(id, kind.base().map_or(Effect::Unknown, effects::of), &targets, nodes);
         if let Some(job) = job {
             return self.operator.begin(job, nodes);
         }
