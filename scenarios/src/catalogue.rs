@@ -252,6 +252,7 @@ const FILES: &[ScenarioFile] = files![
     "transactions/coordinator-falls-between-the-phases.toml",
     "transactions/coordinator-and-pipeline-fall-together.toml",
     "transactions/coordinator-is-asked-as-it-wakes.toml",
+    "transactions/deposed-leader-misses-a-marker.toml",
     "transactions/client-of-before-kafka-4.toml",
     "transactions/marker-arrives-after-its-retry.toml",
     "quorum/controller-dies.toml",

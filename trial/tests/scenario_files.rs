@@ -233,6 +233,7 @@ tales! {
     coordinator_and_pipeline_fall_together: "transactions/coordinator-and-pipeline-fall-together.toml",
     coordinator_falls_between_the_phases: "transactions/coordinator-falls-between-the-phases.toml",
     coordinator_is_asked_as_it_wakes: "transactions/coordinator-is-asked-as-it-wakes.toml",
+    deposed_leader_misses_a_marker: "transactions/deposed-leader-misses-a-marker.toml",
     leaders_fall_while_transactions_end: "transactions/leaders-fall-while-transactions-end.toml",
     log_hears_late_of_a_decision: "transactions/log-hears-late-of-a-decision.toml",
     pipeline_comes_back_from_the_dead: "transactions/pipeline-comes-back-from-the-dead.toml",

@@ -280,6 +280,10 @@ impl Fatal {
 
     /// Ends the producer if the error is a fatal one. `fenced` describes the producer.
     pub(super) fn note<H: Host>(&self, host: &H, api: ApiKey, code: ErrorCode, fenced: FatalError) {
+        // This producer can abort and continue, but Kafka Streams shuts down.
+        if (api, code) == (ApiKey::Produce, ErrorCode::InvalidTxnState) {
+            fatal::report(host, api, code, fenced);
+        }
         let Some(kind) = fatal::of_transactional(api, code, fenced) else { return };
         let error = match code {
             ErrorCode::ProducerFenced | ErrorCode::InvalidProducerEpoch => TransactionError::Fenced,

@@ -119,7 +119,24 @@ impl<H: Host> Coordinators<H> {
     ) -> impl Future<Output = Outcome<R>> + Send + use<H, R> {
         let shards = self.shards::<R>().map(|shards| shards.0.lock());
         let shard = shards.as_ref().zip(partition).and_then(|(shards, partition)| shards.get(&partition));
-        outcome::<R>(shard.ok_or(CoordinatorError::NotCoordinator).and_then(|shard| shard.send(request, precondition)))
+        let (leadership, needs_confirmation) =
+            (partition.zip(shard.map(Shard::epoch)), R::needs_confirmation(&request));
+        let queued = shard.ok_or(CoordinatorError::NotCoordinator).and_then(|shard| shard.send(request, precondition));
+        let replicas = self.replicas.clone();
+        async move {
+            let outcome = outcome::<R>(queued).await;
+            let may_be_stale = match &outcome {
+                Ok(response) => needs_confirmation(Ok(response)),
+                Err(CoordinatorError::Refused(error)) => needs_confirmation(Err(error)),
+                Err(_) => false,
+            };
+            if let Some(leadership) = leadership.filter(|_| may_be_stale)
+                && !replicas.still_leads(leadership, replicas.config.request_timeout).await
+            {
+                return Err(CoordinatorError::NotCoordinator);
+            }
+            outcome
+        }
     }
 
     /// Queues a request for every shard of one kind on this broker.

@@ -57,6 +57,8 @@ pub(crate) enum Decision<R: Role> {
     Witness(Event),
 }
 
+pub(crate) type ResultFilter<R> = fn(Result<&<R as Role>::Response, &<R as Role>::Error>) -> bool;
+
 pub(crate) trait Role: Send + Sized + 'static {
     const KIND: Kind;
 
@@ -77,6 +79,10 @@ pub(crate) trait Role: Send + Sized + 'static {
 
     /// False if the request can be served while the partition cannot be written.
     fn may_write(request: &Self::Request) -> bool;
+
+    /// The results of this request that a deposed coordinator must not send, above all errors that clients do not
+    /// retry. They wait until its leadership is confirmed.
+    fn needs_confirmation(request: &Self::Request) -> ResultFilter<Self>;
 
     /// The event for deleted topics, if this role keeps state about topics.
     fn topics_deleted(_topics: &[Name]) -> Option<Self::Event> {

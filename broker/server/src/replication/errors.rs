@@ -14,6 +14,8 @@ pub(crate) fn error_code(error: &PartitionError) -> i16 {
         PartitionError::Batch(_) => ErrorCode::CorruptMessage.code(),
         PartitionError::Storage(error) => storage_code(error),
         PartitionError::NoTransaction | PartitionError::InTransaction => ErrorCode::InvalidTxnState.code(),
+        // All clients retry after this error.
+        PartitionError::VerificationOutdated => ErrorCode::NotEnoughReplicas.code(),
         PartitionError::CoordinatorDeposed => ErrorCode::TransactionCoordinatorFenced.code(),
     }
 }

@@ -12,6 +12,7 @@ pub(crate) mod fetcher;
 pub(crate) mod high_watermarks;
 mod isr_updates;
 pub(crate) mod journal;
+pub(crate) mod leadership;
 mod manager;
 mod opening;
 pub(crate) mod partition;

@@ -22,7 +22,6 @@ use protocol::messages::{StrBytes, string};
 use roles::controller::Image;
 use roles::group::{Answer, Ask, CommittedPartition, Groups, Name, Refusal};
 
-pub(super) use self::offset_fetch::is_still_coordinator;
 pub(super) use self::offset_partitions::{OffsetPartitions, TopicKey};
 use crate::api::Services;
 use crate::cluster::Cluster;

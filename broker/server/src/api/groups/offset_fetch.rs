@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use host::{Host, timeout};
-use model::PartitionId;
+use host::Host;
 use protocol::ErrorCode;
 use protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 use protocol::messages::offset_fetch_response::{
@@ -19,7 +18,6 @@ use roles::group::{Answer, Ask, Committed, Groups, Name, OffsetFetch, Refusal};
 use super::{name, wire};
 use crate::api::{Handler, RequestContext, Services};
 use crate::coordinator::errors::group_code;
-use crate::coordinator::{CoordinatorError, GROUPS_TOPIC, partition_of};
 
 /// First version with several groups in one request.
 pub(in crate::api) const BATCHED_SINCE: i16 = 8;
@@ -75,17 +73,10 @@ fn fetch_group<H: Host>(
     let is_member = group.member_id.is_some() || 0 <= group.member_epoch;
     let by = is_member.then(|| (group.member_id.as_ref().map(name).unwrap_or_default(), group.member_epoch));
     let fetch = OffsetFetch { group: name(&group.group_id), by, only_stable, partitions };
-    let partition_of_group = partition_of(&image, GROUPS_TOPIC, &fetch.group);
     let result = services.coordinators.send::<Groups>(Ask::Fetch(fetch));
-    let services = services.clone();
     async move {
         let response = OffsetFetchResponseGroup::default().with_group_id(group.group_id);
-        let mut result = result.await;
-        // Group members resume from these offsets, so they must not come from a stale coordinator.
-        if only_stable && result.is_ok() && !is_still_coordinator(&services, partition_of_group).await {
-            result = Err(CoordinatorError::NotCoordinator);
-        }
-        match (result, group.topics) {
+        match (result.await, group.topics) {
             (Ok(Answer::Offsets(offsets)), Some(topics)) => {
                 let mut found = offsets.into_iter().map(|(_, index, committed)| partition(index, committed));
                 let known = topics.into_iter().map(|topic| {
@@ -130,16 +121,6 @@ fn refuse(topic: OffsetFetchRequestTopics, code: i16) -> OffsetFetchResponseTopi
     let partitions = topic.partition_indexes.iter().map(|&index| partition(index, Ok(None)).with_error_code(code));
     let partitions = partitions.collect();
     respond_to(topic, partitions)
-}
-
-/// True if it is certain that no other broker had become the coordinator when the request arrived.
-pub(in crate::api) async fn is_still_coordinator<H: Host>(
-    services: &Services<H>,
-    partition: Option<PartitionId>,
-) -> bool {
-    let Ok(partition) = services.replicas.local_partition(partition) else { return false };
-    let Ok(certain) = partition.confirm_leadership() else { return false };
-    matches!(timeout(&services.host, services.config.request_timeout, certain).await, Ok(Ok(Ok(_))))
 }
 
 fn by_topic(

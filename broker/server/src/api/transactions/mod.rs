@@ -21,8 +21,7 @@ use roles::transaction::{Answer, Ask, Refusal, Transactions, Writer};
 pub(super) use self::verification::{ClientSupport, verify_partition};
 pub(super) use self::verification_queue::Verifications;
 use super::Services;
-use super::groups::is_still_coordinator;
-use crate::coordinator::{CoordinatorError, TRANSACTIONS_TOPIC, partition_of};
+use crate::coordinator::CoordinatorError;
 
 /// First version with PRODUCER_FENCED (KIP-588). Earlier ones get INVALID_PRODUCER_EPOCH.
 const PRODUCER_FENCED_SINCE: i16 = 2;
@@ -31,26 +30,12 @@ fn writer(id: &TransactionalId, producer: WireProducerId, epoch: i16) -> Writer 
     Writer { id: id.as_str().into(), producer: ProducerId(producer.0), epoch }
 }
 
-/// Queues a producer's request for its coordinator. An error that is fatal for the producer is returned only once it is
-/// certain that this broker was still the coordinator: a deposed one lacks the producer's latest epoch and partitions.
+/// Queues a producer's request for its coordinator.
 fn send<H: Host>(
     services: &Arc<Services<H>>,
     request: Ask,
 ) -> impl Future<Output = Result<Answer, CoordinatorError<Refusal>>> + Send + use<H> {
-    let partition = request.id().and_then(|id| partition_of(&services.cluster.image(), TRANSACTIONS_TOPIC, id));
-    let (reply, services) = (services.coordinators.send::<Transactions>(request), services.clone());
-    async move {
-        let result = reply.await;
-        let may_be_stale = match &result {
-            Ok(Answer::Verified(has)) => has.contains(&false),
-            Err(CoordinatorError::Refused(Refusal::Fenced | Refusal::UnknownProducer | Refusal::InvalidState)) => true,
-            _ => false,
-        };
-        if may_be_stale && !is_still_coordinator(&services, partition).await {
-            return Err(CoordinatorError::NotCoordinator);
-        }
-        result
-    }
+    services.coordinators.send::<Transactions>(request)
 }
 
 /// Sends a request that may need a new producer id, and repeats it with one if it does. Most do not, and these work

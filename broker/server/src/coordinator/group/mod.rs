@@ -3,6 +3,7 @@
 mod consumer_records;
 pub(crate) mod records;
 mod share_records;
+mod stale;
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -16,7 +17,7 @@ use roles::group::share::{ShareSettings, StateChange};
 use roles::group::{self, Answer, Ask, Groups, Input, Name, Output, Refusal};
 use roles::replica::Ticket;
 
-use super::role::{Decision, InternalTopic, Kind, Moment, Role};
+use super::role::{Decision, InternalTopic, Kind, Moment, ResultFilter, Role};
 use super::{Coordinators, GROUPS_TOPIC};
 
 impl Role for Groups {
@@ -84,6 +85,10 @@ impl Role for Groups {
 
     fn may_write(request: &Ask) -> bool {
         request.may_write()
+    }
+
+    fn needs_confirmation(request: &Ask) -> ResultFilter<Self> {
+        stale::needs_confirmation(request)
     }
 
     fn on_request(&mut self, moment: Moment<'_>, ticket: Ticket, request: Box<Ask>, out: &mut Vec<Decision<Groups>>) {

@@ -168,6 +168,7 @@ impl<H: Host, R: Role> Coordinator<H, R> {
             | PartitionError::Storage(_)
             | PartitionError::NoTransaction
             | PartitionError::InTransaction
+            | PartitionError::VerificationOutdated
             | PartitionError::CoordinatorDeposed => Interruption::Reload,
         }
     }

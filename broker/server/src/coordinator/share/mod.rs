@@ -20,7 +20,7 @@ use roles::replica::Ticket;
 use roles::share::{Operation, ShareCoordinator, ShareKey, StateError, StoredState};
 
 pub(super) use self::calls::CallLimits;
-use super::role::{Decision, InternalTopic, Kind, Moment, Role};
+use super::role::{Decision, InternalTopic, Kind, Moment, ResultFilter, Role};
 use super::{Coordinators, SHARE_STATE_TOPIC};
 
 /// The key type of FindCoordinator.
@@ -73,6 +73,10 @@ impl Role for ShareCoordinator {
 
     fn may_write(request: &StateRequest) -> bool {
         request.operation != Operation::Summarize
+    }
+
+    fn needs_confirmation(_: &StateRequest) -> ResultFilter<Self> {
+        |result| result == Err(&StateError::NotInitialized)
     }
 
     fn replay(&mut self, _: &BatchHeader, record: &Record, (): &mut ()) -> Result<(), String> {

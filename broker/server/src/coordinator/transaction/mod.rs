@@ -15,7 +15,7 @@ use roles::group::Name;
 use roles::replica::Ticket;
 use roles::transaction::{self, Answer, Ask, Input, Markers, Output, Refusal, Settings, State, Status, Transactions};
 
-use super::role::{Decision, InternalTopic, Kind, Moment, Role};
+use super::role::{Decision, InternalTopic, Kind, Moment, ResultFilter, Role};
 use super::{Coordinators, TRANSACTIONS_TOPIC};
 
 impl Role for Transactions {
@@ -98,6 +98,15 @@ impl Role for Transactions {
 
     fn may_write(request: &Ask) -> bool {
         request.may_write()
+    }
+
+    /// A deposed coordinator lacks the producer's latest epoch and partitions.
+    fn needs_confirmation(_: &Ask) -> ResultFilter<Self> {
+        |result| match result {
+            Ok(Answer::Verified(has)) => has.contains(&false),
+            Err(Refusal::Fenced | Refusal::UnknownProducer | Refusal::InvalidState) => true,
+            _ => false,
+        }
     }
 
     fn on_request(

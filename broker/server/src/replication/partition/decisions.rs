@@ -85,9 +85,11 @@ impl<H: Host> Partition<H> {
         state.replica.admit(Acks::All).map(|_| ())
     }
 
-    /// Resolves once it is confirmed that no other broker was leader at the time of the call, so this log was complete.
-    pub(crate) fn confirm_leadership(&self) -> Result<PendingAppend, PartitionError> {
+    /// Resolves once it is confirmed that no leader had followed that of `epoch` at the time of the call, so this log was
+    /// complete.
+    pub(crate) fn confirm_leadership(&self, epoch: LeaderEpoch) -> Result<PendingAppend, PartitionError> {
         let mut state = self.state.lock();
+        state.replica.check_leads(epoch)?;
         let (ticket, receiver) = expect_response(&mut state);
         self.step(&mut state, Input::Question { ticket })?;
         state.fetches.notify(Change::LeadershipCheck);

@@ -63,6 +63,8 @@ pub(crate) enum PartitionError {
     Storage(#[from] StorageError),
     #[error("the producer has no ongoing transaction in this partition")]
     NoTransaction,
+    #[error("a transaction marker was written after the batch was verified: retry")]
+    VerificationOutdated,
     #[error("the producer has an ongoing transaction in this partition, so its batches must be transactional")]
     InTransaction,
     #[error("the transaction coordinator is fenced by a newer one")]

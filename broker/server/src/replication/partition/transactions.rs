@@ -21,7 +21,7 @@ pub(crate) enum Transaction {
     /// The log has a later epoch of the producer.
     Fenced,
     /// The coordinator must confirm that the partition is in the transaction. `last_marker` is the producer's last
-    /// marker before that request; a later one has ended the transaction.
+    /// marker before that request; a later one may have ended the transaction.
     Confirmed { last_marker: Option<Offset> },
     /// Confirmed for a producer that bumps its epoch with each transaction. The marker of the previous transaction may
     /// have arrived since; one that ends this transaction has a later epoch.
@@ -67,9 +67,14 @@ impl Transaction {
         let may_write = match (self, known.transactions().open(producer)) {
             (Transaction::None, Some(_)) => return Err(PartitionError::InTransaction),
             (Transaction::None | Transaction::Begun, None) => true,
-            (Transaction::Fenced, _) | (Transaction::Open, None) => false,
+            (Transaction::Fenced, _) => false,
             (_, Some(_)) => may_join(known, producer, epoch, planted),
-            (Transaction::Confirmed { last_marker }, None) => last_marker == last,
+            (Transaction::Confirmed { last_marker }, None) if last_marker == last => true,
+            // Only the coordinator knows whether that marker has ended this transaction, or repeats the previous one.
+            (Transaction::Confirmed { .. } | Transaction::Open, None) => {
+                model::reached!("a marker came between the verification of a batch and its append");
+                return Err(PartitionError::VerificationOutdated);
+            }
         };
         if may_write { Ok(()) } else { Err(PartitionError::NoTransaction) }
     }

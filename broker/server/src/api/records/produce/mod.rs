@@ -25,6 +25,7 @@ use super::repeats::merge_repeats;
 use crate::api::{EagerHandler, Handled, RequestContext, Services, Session};
 use crate::coordinator::is_internal;
 use crate::replication::errors::error_code;
+use crate::replication::leadership::Leadership;
 use crate::replication::partition::{Partition, PartitionError, PendingAppend as PendingAcks, Transaction};
 
 /// First version that identifies topics by id.
@@ -82,6 +83,8 @@ struct Refused {
     /// The records that made the batch fail.
     record_errors: Vec<BatchIndexAndErrorMessage>,
     log_start: Option<Offset>,
+    /// Set if the error may be sent only after this leadership is confirmed.
+    decided_in: Option<Leadership>,
 }
 
 impl Refused {
@@ -90,7 +93,7 @@ impl Refused {
     }
 
     fn with_code(code: i16, message: impl Into<String>) -> Refused {
-        Refused { code, message: Some(message.into()), record_errors: Vec::new(), log_start: None }
+        Refused { code, message: Some(message.into()), record_errors: Vec::new(), log_start: None, decided_in: None }
     }
 
     /// Adds the log start offset to the errors that have it in Kafka. From it the Java client sees whether its records
@@ -100,11 +103,25 @@ impl Refused {
         let without = [CorruptMessage, KafkaStorageError, MessageTooLarge, NotLeaderOrFollower, RecordListTooLarge];
         Refused { log_start: without.iter().all(|error| error.code() != self.code).then_some(log_start), ..self }
     }
+
+    /// Marks the errors that clients do not retry and that depend on the log or the topic's settings. A deposed leader
+    /// may lack a marker or a new setting. With `acks=1` a producer takes the word of such a leader in any case.
+    fn by_leader<H: Host>(self, partition: &Partition<H>, acks: Acks) -> Refused {
+        use ErrorCode::{InvalidRecord, InvalidTimestamp, InvalidTxnState, MessageTooLarge, RecordListTooLarge};
+        let may_be_stale = [InvalidRecord, InvalidTimestamp, InvalidTxnState, MessageTooLarge, RecordListTooLarge];
+        if acks != Acks::All || may_be_stale.iter().all(|error| error.code() != self.code) {
+            return self;
+        }
+        match partition.leads() {
+            Some(epoch) => Refused { decided_in: Some((partition.id, epoch)), ..self },
+            None => ErrorCode::NotLeaderOrFollower.into(),
+        }
+    }
 }
 
 impl From<ErrorCode> for Refused {
     fn from(error: ErrorCode) -> Refused {
-        Refused { code: error.code(), message: None, record_errors: Vec::new(), log_start: None }
+        Refused { code: error.code(), message: None, record_errors: Vec::new(), log_start: None, decided_in: None }
     }
 }
 
@@ -241,7 +258,7 @@ fn prepare<H: Host>(
             // Only the leader's settings and clock may fail a batch for good.
             let refused =
                 partition.admit(acks).map_or_else(|refusal| PartitionError::from(refusal).into(), |()| refused);
-            refused.in_log(partition.log_start())
+            refused.in_log(partition.log_start()).by_leader(partition, acks)
         })?;
     if rewritten_crc.is_some() && services.host.planted().has(Bug::RecompressionStampsTime) {
         let mut stamped = records.to_vec();
@@ -273,7 +290,7 @@ impl<H: Host> Append<H> {
         let log_start = partition.log_start();
         let (pending_acks, append_time) = produced.map_err(|error| {
             services.replicas.handle_error(partition.id, &error);
-            Refused::from(error).in_log(log_start)
+            Refused::from(error).in_log(log_start).by_leader(&partition, acks)
         })?;
         Ok(Appended { id: partition.id, acks, pending_acks, append_time, log_start })
     }

@@ -35,7 +35,7 @@ pub(super) async fn respond<H: Host>(
     };
     let (mut responses, mut hints) = (Vec::with_capacity(topics.len()), LeaderHints::default());
     for TopicOutcome { name, wire_id: topic_id, id, partitions } in topics {
-        let waits = partitions.into_iter().map(|outcome| wait_for_acks(&services.host, outcome, &deadline));
+        let waits = partitions.into_iter().map(|outcome| wait_for_acks(&services, outcome, &deadline));
         let mut partitions = future::join_all(waits).await;
         for partition in &mut partitions {
             if LEADER_HINTS_SINCE <= version
@@ -56,10 +56,11 @@ pub(super) async fn respond<H: Host>(
 }
 
 async fn wait_for_acks<H: Host>(
-    host: &H,
+    services: &Services<H>,
     outcome: PartitionOutcome,
     deadline: impl Fn(PartitionId, Acks) -> Time,
 ) -> PartitionProduceResponse {
+    let host = &services.host;
     let response = PartitionProduceResponse::default().with_index(outcome.index).with_base_offset(-1);
     let appended = match outcome.accepted {
         Ok(Accepted::Now(appended)) => Ok(appended),
@@ -68,7 +69,7 @@ async fn wait_for_acks<H: Host>(
     };
     let Appended { id, acks, pending_acks, append_time, log_start } = match appended {
         Ok(appended) => appended,
-        Err(refused) => return failed(response, refused),
+        Err(refused) => return failed(response, unless_deposed(services, refused, deadline).await),
     };
     let refused = match timeout(host, deadline(id, acks).since(host.now()), pending_acks).await {
         Ok(Ok(Ok(Offset(base)))) => {
@@ -93,6 +94,28 @@ async fn wait_for_acks<H: Host>(
         }
     };
     failed(response, refused)
+}
+
+/// Replaces an error by a retriable one if the leadership that it depends on cannot be confirmed.
+async fn unless_deposed<H: Host>(
+    services: &Services<H>,
+    refused: Refused,
+    deadline: impl Fn(PartitionId, Acks) -> Time,
+) -> Refused {
+    let Some(leadership @ (id, _)) = refused.decided_in else { return refused };
+    let is_unchecked = model::planted!(
+        services.host.planted(),
+        "deposed-leader-fails-batch",
+        missing: "A leader confirms that it still leads before it fails a batch for good.",
+        had: "Trial's broker",
+        breaks: "a leader that missed a marker responds with INVALID_TXN_STATE, which shuts down Kafka Streams",
+    );
+    let wait_max = deadline(id, Acks::All).since(services.host.now());
+    if is_unchecked || services.replicas.still_leads(leadership, wait_max).await {
+        return refused;
+    }
+    model::reached!("a leader that may be deposed withheld a fatal error");
+    ErrorCode::NotLeaderOrFollower.into()
 }
 
 fn failed(response: PartitionProduceResponse, refused: Refused) -> PartitionProduceResponse {
