@@ -166,6 +166,7 @@ pub(crate) fn invariants(expectations: &Expectations) -> Vec<Box<dyn Invariant>>
         Box::<replication::LeadersFailOver>::default(),
         Box::<replication::InSyncSetIsStable>::default(),
         Box::<consumers::ListedOffsetsAreTrue>::default(),
+        Box::<share::WritesAreBounded>::default(),
         Box::<replication::CommitsGoOn>::default(),
         Box::new(requests::WhatWaitsIsAnswered::new(expectations.flush_on_commit)),
     ];

@@ -153,6 +153,7 @@ const PAIRS: &[Pair] = &[
     ("share groups get only committed records", || holding().delivers("b", 2, 1), || holding().delivers("b", 1, 1)),
     ("a share group finishes every record", || holding().stores_start(1), || holding().accepts("a").stores_start(1)),
     ("a share group finishes every record", || holding().has_lag(1), || holding().has_lag(0)),
+    ("bytes written per acknowledgement are bounded", || holding().stores_range(5_000), || holding().stores_range(20)),
     (
         "retention takes only what it may",
         || TraceBuilder::replicated().says(1, deleted(4)),

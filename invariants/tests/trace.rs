@@ -66,6 +66,7 @@ fn an_ordinary_run_keeps_every_trace_invariant() {
         "delivery counts never fall or pass the limit",
         "share groups get only committed records",
         "a share group finishes every record",
+        "bytes written per acknowledgement are bounded",
         "access follows the ACLs",
         "nothing is served without a valid login",
         "quotas hold",

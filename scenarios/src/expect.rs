@@ -307,6 +307,7 @@ pub const INVARIANTS: &[&str] = &[
     "delivery counts never fall or pass the limit",
     "share groups get only committed records",
     "a share group finishes every record",
+    "bytes written per acknowledgement are bounded",
     "producer state equals its rebuild",
     "transactions are what the log tells",
     "a transaction has one decision",

@@ -32,19 +32,20 @@ pub(crate) struct Plan {
 
 /// The nodes with which a scenario starts.
 ///
-/// Release 2 was the newest when scenarios were first published, so a file may set it on one node without setting a
+/// Releases 2 and 4 were each the newest for a time, so a file may set one on a node without setting a
 /// release for the cluster. That cluster must start at a `metadata.version` that the node supports.
 pub(crate) fn plans_of(scenario: &Scenario) -> Vec<Plan> {
     const RELEASE: &str = "release";
-    let second = ConfigValue::Number(2);
-    let sets_second = |fault: &Fault| match &fault.kind {
+    let sets = |fault: &Fault, release: &ConfigValue| match &fault.kind {
         FaultKind::Node(NodeFault::Reconfigure(Reconfigure { with, .. }))
-        | FaultKind::Operator(OperatorFault::Roll(Roll { with, .. })) => with.get(RELEASE) == Some(&second),
+        | FaultKind::Operator(OperatorFault::Roll(Roll { with, .. })) => with.get(RELEASE) == Some(release),
         _ => false,
     };
     let mut cluster = scenario.cluster.clone();
-    if scenario.faults.iter().any(sets_second) {
-        cluster.config.entry(RELEASE.into()).or_insert(second);
+    for release in [2, 4].map(ConfigValue::Number) {
+        if scenario.faults.iter().any(|fault| sets(fault, &release)) {
+            cluster.config.entry(RELEASE.into()).or_insert(release);
+        }
     }
     let mut plans = plans(&cluster);
     if let Some(security) = &scenario.security {

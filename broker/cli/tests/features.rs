@@ -88,20 +88,20 @@ fn a_directory_of_the_first_level_is_read_raised_and_lowered() {
     let (node, address) = single(data);
     let call = |arguments: &[&str]| run(&[arguments, &["--bootstrap", &address]].concat());
     assert_eq!(printed(call(&["consume", "orders"])), "one\ntwo\nthree\n");
-    assert_eq!(printed(call(&["features", "describe"])), "metadata.version is 1\nbroker 1 supports 1 to 4\n");
+    assert_eq!(printed(call(&["features", "describe"])), "metadata.version is 1\nbroker 1 supports 1 to 5\n");
     let told = refused(call(&["quorum", "add", "1"]), 1);
     assert!(told.contains("metadata.version is below 2") && told.contains("broker features upgrade"), "{told}");
 
     let told = refused(call(&["features", "upgrade", "--to", "9"]), 1);
-    assert!(told.contains("the controller supports metadata.version 1 to 4, not 9"), "{told}");
+    assert!(told.contains("the controller supports metadata.version 1 to 5, not 9"), "{told}");
     let told = refused(call(&["features", "downgrade", "--to", "2"]), 1);
     assert!(told.contains("request an upgrade"), "{told}");
     refused(call(&["features", "upgrade", "--to", "0"]), 2);
-    assert_eq!(printed(call(&["features", "upgrade", "--dry-run"])), "metadata.version can be set to 4\n");
-    assert_eq!(printed(call(&["features", "upgrade"])), "metadata.version is 4\n");
+    assert_eq!(printed(call(&["features", "upgrade", "--dry-run"])), "metadata.version can be set to 5\n");
+    assert_eq!(printed(call(&["features", "upgrade"])), "metadata.version is 5\n");
     let told = printed(call(&["features", "describe", "--json"]));
     let told: serde_json::Value = serde_json::from_str(&told).unwrap();
-    assert_eq!((&told["finalized"], &told["brokers"][0]["newest"]), (&4.into(), &4.into()));
+    assert_eq!((&told["finalized"], &told["brokers"][0]["newest"]), (&5.into(), &5.into()));
     node.stop();
     let meta = std::fs::read_to_string(format!("{data}/meta.properties")).unwrap();
     assert!(meta.contains("\ndirectory.id="), "a directory that had no identity is given one: {meta}");
@@ -109,7 +109,7 @@ fn a_directory_of_the_first_level_is_read_raised_and_lowered() {
     let (node, address) = single(data);
     let call = |arguments: &[&str]| run(&[arguments, &["--bootstrap", &address]].concat());
     let told = refused(call(&["features", "upgrade", "--to", "1"]), 1);
-    assert!(told.contains("metadata.version is 4: to lower it to 1, request a downgrade"), "{told}");
+    assert!(told.contains("metadata.version is 5: to lower it to 1, request a downgrade"), "{told}");
     assert_eq!(printed(call(&["features", "downgrade", "--to", "1"])), "metadata.version is 1\n");
     node.stop();
 
@@ -119,7 +119,7 @@ fn a_directory_of_the_first_level_is_read_raised_and_lowered() {
     assert_eq!(names.filter(|name| name.ends_with(".checkpoint")).count(), 1);
     let (_node, address) = single(data);
     let call = |arguments: &[&str]| run(&[arguments, &["--bootstrap", &address]].concat());
-    assert_eq!(printed(call(&["features", "describe"])), "metadata.version is 1\nbroker 1 supports 1 to 4\n");
+    assert_eq!(printed(call(&["features", "describe"])), "metadata.version is 1\nbroker 1 supports 1 to 5\n");
     assert_eq!(printed(call(&["consume", "orders"])), "one\ntwo\nthree\n");
 }
 

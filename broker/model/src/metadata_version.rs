@@ -6,7 +6,8 @@
 //!    a partition that nobody leads remembers who led it last (KIP-966)
 //! 3  a log directory may have a journal, which earlier releases would not replay
 //! 4  ACLs, SCRAM credentials, quotas and dynamic TLS settings; forwarded requests carry their principal
-//! 5  a replica that leaves the in-sync set may still be elected until the leader releases it
+//! 5  a replica that leaves the in-sync set may still be elected until the leader releases it;
+//!    `__share_group_state` may have updates, which earlier releases would skip
 //! ```
 //! A cluster is at one level: the finalized one, a record of its own. Nothing newer is written, or asked of a node, before an operator has
 //! raised it; and it is raised only when every node knows the next one. So nodes may be replaced one at a time by those of the next
@@ -54,6 +55,11 @@ impl MetadataVersion {
     /// Records may have ACLs, users and quotas, and the controller serves Envelope.
     pub fn has_security(self) -> bool {
         MetadataVersion::SECURITY <= self
+    }
+
+    /// A share coordinator may write only what has changed.
+    pub fn has_share_updates(self) -> bool {
+        MetadataVersion(5) <= self
     }
 }
 

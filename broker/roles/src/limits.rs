@@ -78,3 +78,6 @@ pub const SHARE_LOCKS_MAX: i64 = 10_000;
 
 /// Ranges in the stored state of one share-partition: twice what a leader can have. It keeps a record below 1 MB.
 pub const SHARE_STATE_BATCHES_MAX: usize = 4 * SHARE_LOCKS_MAX as usize;
+
+/// Updates of a share-partition between two snapshots. Each has its own key, which the next snapshot must delete.
+pub const SHARE_UPDATES_MAX: u16 = 500;

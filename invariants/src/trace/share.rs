@@ -8,6 +8,7 @@ mod delivery_counts;
 mod every_record_is_finished;
 mod one_holder;
 mod only_committed;
+mod writes_are_bounded;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -20,6 +21,7 @@ use model::{Event, Offset, PartitionId, ShareEvent, ShareProgress};
 pub(super) use one_holder::OneHolder;
 pub(super) use only_committed::OnlyCommitted;
 use rangemap::RangeSet;
+pub(super) use writes_are_bounded::WritesAreBounded;
 
 use super::{Invariant, NodeId, World};
 

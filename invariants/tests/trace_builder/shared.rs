@@ -1,6 +1,10 @@
 //! Traces of a share group on broker 1.
 
-use model::{AcknowledgeType, Event, LeaderEpoch, Offset, ShareEvent, ShareProgress, ShareStep, Time};
+use evidence::{StoredSegment, What};
+use model::{
+    AcknowledgeType, DeliveryState, Event, LeaderEpoch, Offset, ShareEvent, ShareProgress, ShareStep, StateBatch, Time,
+    Timestamp,
+};
 
 use super::{P, TraceBuilder};
 
@@ -36,6 +40,15 @@ impl TraceBuilder {
 
     pub(crate) fn stores_start(self, start: i64) -> TraceBuilder {
         self.shares(ShareStep::Stored { progress: progress(start) })
+    }
+
+    /// Stores one released record, after which the state log has this many bytes.
+    pub(crate) fn stores_range(self, bytes: u64) -> TraceBuilder {
+        let released = StateBatch { offsets: Offset(0)..Offset(1), state: DeliveryState::Available, delivery_count: 1 };
+        let (directory, clock) = ("data/__share_group_state-0".into(), Timestamp(0));
+        let segments = vec![StoredSegment { base: Offset(0), bytes, latest: clock }];
+        self.shares(ShareStep::Stored { progress: ShareProgress { batches: vec![released], ..progress(0) } })
+            .what(1, What::LogKept { directory, topic: None, clock, segments })
     }
 
     pub(crate) fn confirms(self) -> TraceBuilder {

@@ -76,15 +76,17 @@ pub enum StateError {
 
 #[derive(Debug)]
 pub struct ShareCoordinator {
-    states: BTreeMap<ShareKey, StoredState>,
+    pub(super) states: BTreeMap<ShareKey, StoredState>,
+    /// The number of updates since the last snapshot, for the share-partitions that have any.
+    pub(super) updates: BTreeMap<ShareKey, u16>,
     /// Damaged records of the log were skipped.
     has_gaps: bool,
-    planted: Planted,
+    pub(super) planted: Planted,
 }
 
 impl ShareCoordinator {
     pub fn new(planted: Planted) -> ShareCoordinator {
-        ShareCoordinator { states: BTreeMap::new(), has_gaps: false, planted }
+        ShareCoordinator { states: BTreeMap::new(), updates: BTreeMap::new(), has_gaps: false, planted }
     }
 
     /// The record to append, if the operation needs one.
@@ -154,6 +156,7 @@ impl ShareCoordinator {
     }
 
     pub fn apply(&mut self, StateRecord { key, state }: StateRecord) {
+        self.updates.remove(&key);
         match state {
             Some(state) => self.states.insert(key, state),
             None => self.states.remove(&key),

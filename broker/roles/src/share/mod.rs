@@ -12,6 +12,7 @@ mod partition;
 mod progress;
 #[cfg(test)]
 mod tests;
+mod updates;
 mod window;
 
 pub use self::coordinator::{Operation, ShareCoordinator, ShareKey, StateError, StateRecord, StoredState};
@@ -19,3 +20,5 @@ pub use self::offset_reset::OffsetReset;
 pub use self::partition::{
     AcknowledgeError, Acknowledgement, Acquired, Demand, Limits, LogBatch, SharePartition, Version,
 };
+pub use self::progress::changes;
+pub use self::updates::LogRecord;

@@ -21,6 +21,36 @@ pub(super) fn merge(left: &ShareProgress, right: &ShareProgress) -> ShareProgres
     merged
 }
 
+/// The part of `next` that `before` lacks. If `next` is the later state, merging the result into `before` gives it.
+pub fn changes(before: &ShareProgress, next: &ShareProgress) -> ShareProgress {
+    let is_known = |batch: &StateBatch| {
+        let index = before.batches.partition_point(|known| known.offsets.end < batch.offsets.end);
+        before.batches.get(index) == Some(batch)
+    };
+    ShareProgress {
+        start: next.start,
+        batches: next.batches.iter().filter(|batch| !is_known(batch)).cloned().collect(),
+    }
+}
+
+/// Merges the result of [`changes`] in place. It visits only the neighbours of each change, which keeps a replay fast.
+pub(super) fn apply(progress: &mut ShareProgress, changes: &ShareProgress) {
+    progress.start = progress.start.max(changes.start);
+    let ShareProgress { start: Some(start), batches } = progress else { return };
+    batches.drain(..batches.partition_point(|batch| batch.offsets.end <= *start));
+    if let Some(first) = batches.first_mut() {
+        first.offsets.start = first.offsets.start.max(*start);
+    }
+    for change in &changes.batches {
+        let from = batches.partition_point(|batch| batch.offsets.end < change.offsets.start);
+        let to = from + batches[from..].partition_point(|batch| batch.offsets.start <= change.offsets.end);
+        let part = |batches: &[StateBatch]| ShareProgress { start: Some(*start), batches: batches.to_vec() };
+        let merged = merge(&part(&batches[from..to]), &part(std::slice::from_ref(change)));
+        *start = merged.start.unwrap_or(*start);
+        batches.splice(from..to, merged.batches);
+    }
+}
+
 fn state_at(progress: &ShareProgress, offset: Offset) -> Option<(DeliveryState, i16)> {
     let batch = progress.batches.get(progress.batches.partition_point(|batch| batch.offsets.end <= offset))?;
     batch.offsets.contains(&offset).then_some((batch.state, batch.delivery_count))

@@ -207,6 +207,33 @@ proptest! {
     }
 
     #[test]
+    fn a_log_of_updates_gives_the_same_state_however_far_it_is_compacted(
+        steps in prop::collection::vec((0..97_i64, 1..4_i64, 1..4_i8), 60..120),
+        compacted: prop::sample::Index,
+    ) {
+        let key = ShareKey { group: "workers".into(), partition: PartitionId { topic: TopicId(1), index: 0 } };
+        let (mut queue, mut coordinator, mut log) = (Queue::of([(0, 100)]), ShareCoordinator::new(Planted::NONE), Vec::new());
+        for (first, count, code) in steps {
+            queue.take("a", 100);
+            let _or_is_finished = queue.acknowledge("a", &[(first..first + count, AcknowledgeType::from_code(code).unwrap())]);
+            let state = StoredState { progress: queue.store(), ..StoredState::starting_at(1, None) };
+            for record in coordinator.as_update_or_snapshot(StateRecord { key: key.clone(), state: Some(state.clone()) }) {
+                coordinator.apply_logged(record.clone());
+                log.push(record);
+            }
+            prop_assert_eq!(&coordinator.states()[&key], &state);
+        }
+        prop_assert!(log.iter().any(|record| record.update.is_some()));
+        let (end, mut replayed) = (compacted.index(log.len() + 1), ShareCoordinator::new(Planted::NONE));
+        for (index, record) in log.iter().enumerate() {
+            if log[..end].iter().skip(index + 1).all(|later| later.update != record.update) {
+                replayed.apply_logged(record.clone());
+            }
+        }
+        prop_assert_eq!(replayed.states(), coordinator.states());
+    }
+
+    #[test]
     fn no_duration_panics(text in "by_duration:[PpTDHMS0-9.é-]{0,30}") {
         let _either = OffsetReset::parse(&text);
     }

@@ -86,6 +86,11 @@ impl<H: Host> Coordinators<H> {
         self.by_topic.values().for_each(|shards| shards.on_topics_deleted(topics));
     }
 
+    /// The applied metadata has another `metadata.version`.
+    pub(crate) fn on_level_changed(&self) {
+        self.by_topic.values().for_each(|shards| shards.on_level_changed());
+    }
+
     /// Stops all shards. Their tasks refer back to `self`, so dropping it would not.
     pub(crate) fn stop(&self) {
         self.by_topic.values().for_each(|shards| shards.stop());
@@ -170,6 +175,7 @@ struct Shards<R: Role>(Mutex<BTreeMap<PartitionId, Shard<R>>>);
 trait AnyShards<H: Host>: Any + Send + Sync {
     fn on_leadership_change(&self, coordinators: &Arc<Coordinators<H>>, id: PartitionId);
     fn on_topics_deleted(&self, topics: &[Name]);
+    fn on_level_changed(&self);
     fn stop(&self);
 }
 
@@ -193,6 +199,14 @@ impl<H: Host, R: Role> AnyShards<H> for Shards<R> {
     fn on_topics_deleted(&self, topics: &[Name]) {
         for shard in self.0.lock().values() {
             if let Some(event) = R::topics_deleted(topics) {
+                shard.notify(event);
+            }
+        }
+    }
+
+    fn on_level_changed(&self) {
+        for shard in self.0.lock().values() {
+            if let Some(event) = R::level_changed() {
                 shard.notify(event);
             }
         }

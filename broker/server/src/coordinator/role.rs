@@ -89,6 +89,11 @@ pub(crate) trait Role: Send + Sized + 'static {
         None
     }
 
+    /// The event for a new `metadata.version`, if the records of this role depend on it.
+    fn level_changed() -> Option<Self::Event> {
+        None
+    }
+
     /// Applies a record of the log.
     ///
     /// # Errors

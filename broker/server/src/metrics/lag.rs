@@ -10,8 +10,9 @@ use roles::group::{Answer, Ask, Groups, Kind, Reader};
 use roles::share::ShareKey;
 
 use crate::api::Services;
+use crate::coordinator::share::keys_of;
 use crate::replication::end_offsets::EndOffsets;
-use crate::share::offsets::{self, ShareOffset};
+use crate::share::offsets::ShareOffset;
 
 /// A share group whose coordinator takes longer is left out, so that the scrape still gets the others.
 const DESCRIBE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -39,7 +40,7 @@ pub(super) async fn collect<H: Host>(services: &Services<H>) -> GroupOffsets {
     let described =
         listed.into_iter().map(|one| timeout(&services.host, DESCRIBE_TIMEOUT, services.shares.describe(one.group)));
     let share_groups: Vec<_> = join_all(described).await.into_iter().flatten().flatten().collect();
-    let share_offsets = services.shares.offsets(share_groups.iter().flat_map(offsets::keys_of).collect());
+    let share_offsets = services.shares.offsets(share_groups.iter().flat_map(keys_of).collect());
     let consumed = groups.iter().flat_map(|group| &group.offsets).map(|(topic, index, _)| (&**topic, *index)).collect();
     let (ends, share_offsets) =
         futures_util::future::join(EndOffsets::of(&services.replicas, consumed), share_offsets).await;

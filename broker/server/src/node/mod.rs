@@ -147,6 +147,7 @@ pub async fn run<H: Host>(
     let (broker_state, mut broker_state_seen) = watch::channel(BrokerState::Fenced);
     let (stopping, wants_to_stop) = watch::channel(false);
     if config.is_broker {
+        tasks.push(spawn(&host, coordinator::share::lost_state::run(coordinators.clone())));
         let coordinators = coordinators.clone();
         let on_leadership_change = move |partition| coordinators.on_leadership_change(partition);
         tasks.push(spawn(&host, background::run(replicas.clone(), background_tasks, on_leadership_change)));
@@ -314,7 +315,11 @@ async fn apply_metadata<H: Host>(replicas: Arc<ReplicaManager<H>>, coordinators:
             applied = image.clone();
             *cluster.partitions_end.lock() = image.end;
         }
+        let has_new_level = image.metadata_version() != cluster.image().metadata_version();
         cluster.publish(image);
+        if has_new_level {
+            coordinators.on_level_changed();
+        }
         tokio::select! {
             biased;
             changed = images.changed() => if changed.is_err() { return },

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use host::{Host, timeout};
-use model::{Offset, PartitionId};
+use model::Offset;
 use protocol::messages::ReadShareGroupStateSummaryRequest;
 use protocol::share::FINISHED_COUNT;
 use roles::group::share::{ShareDescription, ShareRequest, ShareResponse};
@@ -27,12 +27,6 @@ pub(crate) struct ShareOffset {
     pub(crate) leader_epoch: i32,
     /// `None` without a start offset, or if the partition's leader did not respond.
     pub(crate) lag: Option<i64>,
-}
-
-/// The share-partitions that have state.
-pub(crate) fn keys_of(group: &ShareDescription) -> Vec<ShareKey> {
-    let key = |topic, index| ShareKey { group: group.group.clone(), partition: PartitionId { topic, index } };
-    group.initialized.iter().flat_map(|(&topic, all)| all.iter().map(move |&index| key(topic, index))).collect()
 }
 
 impl<H: Host> Shares<H> {

@@ -8,10 +8,10 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use host::{Host, buggify, timeout};
-use model::{Bug, Offset, ShareStep, Time, Timestamp};
+use model::{Bug, Offset, ShareProgress, ShareStep, Time, Timestamp};
 use protocol::ErrorCode;
 use roles::controller::{GROUP_SETTINGS, SHARE_OFFSET_RESET};
-use roles::share::{Limits, OffsetReset, SharePartition, StoredState};
+use roles::share::{Limits, OffsetReset, SharePartition, StoredState, changes};
 
 use super::leader::Active;
 use super::{ShareLeader, Shares};
@@ -94,6 +94,7 @@ fn initial_offset<H: Host>(shares: &Shares<H>, leader: &ShareLeader<H>) -> Optio
 async fn store_changes<H: Host>(shares: &Shares<H>, leader: &Arc<ShareLeader<H>>) -> Result<(), ErrorCode> {
     let host = &leader.host;
     let mut check_at = host.now() + IDLE_CHECK_INTERVAL;
+    let mut stored = ShareProgress::default();
     loop {
         leader.check_open()?;
         let next = leader.with(|active, now| {
@@ -117,8 +118,13 @@ async fn store_changes<H: Host>(shares: &Shares<H>, leader: &Arc<ShareLeader<H>>
         if buggify!(leader.host, "a leader loaded a share-partition again", 0.02) {
             return Ok(());
         }
-        match shares.coordinators.write_share_state(&leader.key, &state).await {
-            Ok(()) => leader.on_stored(version, ShareStep::Stored { progress: state.progress }),
+        // An idle write has the whole state, in case the coordinator has lost some of it.
+        let progress = if check_at <= host.now() { state.progress.clone() } else { changes(&stored, &state.progress) };
+        match shares.coordinators.write_share_state(&leader.key, &StoredState { progress, ..state }).await {
+            Ok(()) => {
+                stored.clone_from(&state.progress);
+                leader.on_stored(version, ShareStep::Stored { progress: state.progress });
+            }
             Err(error) => back_off(leader, error).await?,
         }
         check_at = host.now() + IDLE_CHECK_INTERVAL;

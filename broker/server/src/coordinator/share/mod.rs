@@ -1,6 +1,7 @@
 //! The share coordinator as a [`Role`], with its state in `__share_group_state`.
 
 mod calls;
+pub(crate) mod lost_state;
 mod records;
 pub(crate) mod wire;
 
@@ -16,8 +17,9 @@ use host::Host;
 use model::{BatchHeader, LeaderEpoch, PartitionId, Planted, StateFields, Time, TopicId};
 use protocol::records::Record;
 use roles::group::Name;
+use roles::group::share::ShareDescription;
 use roles::replica::Ticket;
-use roles::share::{Operation, ShareCoordinator, ShareKey, StateError, StoredState};
+use roles::share::{LogRecord, Operation, ShareCoordinator, ShareKey, StateError, StateRecord, StoredState};
 
 pub(super) use self::calls::CallLimits;
 use super::role::{Decision, InternalTopic, Kind, Moment, ResultFilter, Role};
@@ -32,6 +34,9 @@ pub(crate) struct StateRequest {
     operation: Operation,
 }
 
+/// `metadata.version` was raised or lowered.
+pub(crate) struct LevelChanged;
+
 /// `group:topic id:partition`, as in Kafka.
 fn coordinator_key(ShareKey { group, partition }: &ShareKey) -> Name {
     format!("{group}:{}:{}", URL_SAFE_NO_PAD.encode(partition.topic.0.to_be_bytes()), partition.index).into()
@@ -43,6 +48,12 @@ pub(crate) fn parse_coordinator_key(text: &str) -> Option<ShareKey> {
     let (group, topic) = rest.rsplit_once(':').filter(|(group, _)| !group.trim().is_empty())?;
     let topic = TopicId(u128::from_be_bytes(URL_SAFE_NO_PAD.decode(topic).ok()?.try_into().ok()?));
     Some(ShareKey { group: group.into(), partition: PartitionId { topic, index: index.parse().ok()? } })
+}
+
+/// The share-partitions that have state.
+pub(crate) fn keys_of(group: &ShareDescription) -> Vec<ShareKey> {
+    let key = |topic, index| ShareKey { group: group.group.clone(), partition: PartitionId { topic, index } };
+    group.initialized.iter().flat_map(|(&topic, all)| all.iter().map(move |&index| key(topic, index))).collect()
 }
 
 impl Role for ShareCoordinator {
@@ -59,7 +70,7 @@ impl Role for ShareCoordinator {
     /// The state after the operation.
     type Response = StoredState;
     type Error = StateError;
-    type Event = Infallible;
+    type Event = LevelChanged;
     type Effect = Infallible;
     type ReplayState = ();
 
@@ -80,7 +91,7 @@ impl Role for ShareCoordinator {
     }
 
     fn replay(&mut self, _: &BatchHeader, record: &Record, (): &mut ()) -> Result<(), String> {
-        records::decode(record).map(|record| self.apply(record))
+        records::decode(record).map(|record| self.apply_logged(record))
     }
 
     fn replay_gap(&mut self) {
@@ -111,27 +122,51 @@ impl Role for ShareCoordinator {
         let StateRequest { coordinator_key: of, key, operation } = *request;
         let response = self.decide(&key, &operation).map(|record| {
             if let Some(record) = record {
-                out.push(Decision::Append {
-                    of: of.clone(),
-                    record: records::encode(&record, moment.clock),
-                    writer: None,
-                });
-                self.apply(record);
+                let has_updates = moment.cluster.metadata_version().has_share_updates();
+                let records = if has_updates { self.as_update_or_snapshot(record) } else { self.as_snapshot(record) };
+                append(self, moment, records, out);
             }
             self.states().get(&key).cloned().unwrap_or(StoredState::starting_at(0, None))
         });
         out.push(Decision::Reply { ticket, response, of: Some(of) });
     }
 
-    fn on_event(&mut self, _: Moment<'_>, event: Infallible, _: &mut Vec<Decision<Self>>) {
-        match event {}
+    fn level_changed() -> Option<LevelChanged> {
+        Some(LevelChanged)
+    }
+
+    fn begin(&mut self, moment: Moment<'_>, out: &mut Vec<Decision<Self>>) {
+        self.on_event(moment, LevelChanged, out);
+    }
+
+    /// Before a downgrade, replaces all updates by snapshots, which earlier releases can read.
+    fn on_event(&mut self, moment: Moment<'_>, _: LevelChanged, out: &mut Vec<Decision<Self>>) {
+        if moment.cluster.metadata_version().has_share_updates() {
+            return;
+        }
+        let whole = |key: &ShareKey| StateRecord { key: key.clone(), state: self.states().get(key).cloned() };
+        let records = self.updated().flat_map(|key| self.as_snapshot(whole(key))).collect();
+        append(self, moment, records, out);
     }
 
     fn perform<H: Host>(
         _: Arc<Coordinators<H>>,
         _: LeaderEpoch,
         effect: Infallible,
-    ) -> Pin<Box<dyn Future<Output = Infallible> + Send>> {
+    ) -> Pin<Box<dyn Future<Output = LevelChanged> + Send>> {
         match effect {}
+    }
+}
+
+fn append(
+    coordinator: &mut ShareCoordinator,
+    moment: Moment<'_>,
+    logged: Vec<LogRecord>,
+    out: &mut Vec<Decision<ShareCoordinator>>,
+) {
+    for one in logged {
+        let (of, record) = (coordinator_key(&one.record.key), records::encode(&one, moment.clock));
+        out.push(Decision::Append { of, record, writer: None });
+        coordinator.apply_logged(one);
     }
 }

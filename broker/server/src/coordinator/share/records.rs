@@ -1,7 +1,9 @@
-//! The records of `__share_group_state`. All of them are Kafka's ShareSnapshot; there is no ShareUpdate.
+//! The records of `__share_group_state`. A snapshot is Kafka's ShareSnapshot. An update has the same value, and a
+//! key type of our own: Kafka's ShareUpdate has one key for all updates, of which compaction would keep only the last.
 //!
 //! ```text
-//!   key    type 0, group, topic id, partition
+//!   key    snapshot: type 0, group, topic id, partition
+//!          update: type 10000, group, topic id, partition, number
 //!   value  version 0: snapshot epoch (always 0), state epoch, leader epoch, start offset, creation and write time,
 //!          batches of first offset, last offset, delivery state and delivery count; tag 0: the finished offsets
 //! ```
@@ -9,7 +11,7 @@
 use bytes::{Buf, BufMut, Bytes, TryGetError};
 use model::{LeaderEpoch, PartitionId, ShareProgress, Timestamp, TopicId};
 use protocol::records::Record;
-use roles::share::{ShareKey, StateRecord, StoredState};
+use roles::share::{LogRecord, ShareKey, StateRecord, StoredState};
 
 use super::wire::{start_of, state_batch, wire_start};
 use crate::coordinator::flexible::{
@@ -18,13 +20,15 @@ use crate::coordinator::flexible::{
 use crate::coordinator::group::records::{put_key, text};
 
 const SNAPSHOT: i16 = 0;
+const UPDATE: i16 = 10_000;
 const FINISHED_COUNT: u32 = 0;
 
-pub(super) fn encode(record: &StateRecord, clock: Timestamp) -> Record {
+pub(super) fn encode(LogRecord { update, record, .. }: &LogRecord, clock: Timestamp) -> Record {
     let mut key = Vec::new();
-    put_key(&mut key, SNAPSHOT, &[&record.key.group]);
+    put_key(&mut key, if update.is_some() { UPDATE } else { SNAPSHOT }, &[&record.key.group]);
     key.put_u128(record.key.partition.topic.0);
     key.put_i32(record.key.partition.index);
+    key.extend(update.iter().flat_map(|number| number.to_be_bytes()));
     let value = record.state.as_ref().map(|state| put_state(state, clock).into());
     Record { timestamp: clock, key: Some(key.into()), value, headers: Vec::new() }
 }
@@ -45,15 +49,17 @@ fn put_state(StoredState { state_epoch, leader_epoch, progress }: &StoredState, 
     out
 }
 
-pub(super) fn decode(record: &Record) -> Result<StateRecord, String> {
+pub(super) fn decode(record: &Record) -> Result<LogRecord, String> {
     let mut key = record.key.clone().unwrap_or_default();
     let kind = key.try_get_i16().map_err(truncated)?;
-    if kind != SNAPSHOT {
+    if kind != SNAPSHOT && kind != UPDATE {
         return Err(format!("unsupported share state record type {kind}"));
     }
     let (group, topic) = (text(&mut key)?, TopicId(key.try_get_u128().map_err(truncated)?));
     let partition = PartitionId { topic, index: key.try_get_i32().map_err(truncated)? };
-    Ok(StateRecord { key: ShareKey { group, partition }, state: record.value.clone().map(state).transpose()? })
+    let update = (kind == UPDATE).then(|| key.try_get_u16()).transpose().map_err(truncated)?;
+    let state = record.value.clone().map(state).transpose()?;
+    Ok(LogRecord::new(update, StateRecord { key: ShareKey { group, partition }, state }))
 }
 
 fn state(mut value: Bytes) -> Result<StoredState, String> {
