@@ -16,6 +16,7 @@ mod clock;
 mod confined;
 pub mod digest;
 mod disk;
+mod heap;
 mod hooks;
 mod life;
 mod network;
@@ -38,6 +39,7 @@ pub use digest::{Digest, NodeIndex, Recording};
 pub use disk::{
     DirectoryCopy, DiskChange, DiskExport, DiskImage, DiskState, Operation, Scope, SimDisk, SimFile, SyncDelay,
 };
+pub use heap::{Heaps, count_freed};
 pub use hooks::{Step, StepResult};
 pub use life::Life;
 pub use network::{

@@ -210,7 +210,7 @@ impl Node {
             machine.starts += 1;
             let life = Life::begin();
             let madsim = self.core.madsim.create_node().name(self.name()).build();
-            let crew = self.core.tasks.begin(&madsim, life.clone(), self.end_by_panic(life.clone()));
+            let crew = self.core.tasks.begin(&madsim, self.name(), life.clone(), self.end_by_panic(life.clone()));
             machine.process = Some(Running { id: ProcessId(crew), life: life.clone(), madsim, is_paused: false });
             let entropy = self.core.streams.stream(&format!("entropy/{}/{}", self.name(), machine.starts));
             self.charge(Kind::Started, u64::from(machine.starts));

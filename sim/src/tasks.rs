@@ -23,6 +23,7 @@ use model::Time;
 
 use crate::clock::Clock;
 use crate::confined::Confined;
+use crate::heap::Heaps;
 use crate::life::Life;
 use crate::panics::caught;
 use crate::stalls::Stalls;
@@ -45,6 +46,7 @@ pub(crate) struct Shared {
     /// Tells worlds apart, for wakers that stray into another.
     world: u32,
     clock: Clock,
+    heaps: Heaps,
     state: Confined<State>,
 }
 
@@ -112,15 +114,15 @@ impl Tasks {
         static WORLDS: AtomicU32 = AtomicU32::new(0);
         let world = WORLDS.fetch_add(1, Ordering::Relaxed);
         let state = State { tasks: vec![], crews: vec![], woken: vec![], is_polling: false, polls: 0, chance, stalls };
-        let tasks = Tasks(Arc::new(Shared { world, clock, state: Confined::new(state) }));
+        let tasks = Tasks(Arc::new(Shared { world, clock, heaps: Heaps::default(), state: Confined::new(state) }));
         HERE.set(Some(tasks.clone()));
         tasks
     }
 
     /// A crew that runs on `node` until that is killed. Once `life` has ended it polls nobody any more.
-    pub(crate) fn begin(&self, node: &NodeHandle, life: Life, on_panic: OnPanic) -> Crew {
+    pub(crate) fn begin(&self, node: &NodeHandle, name: &str, life: Life, on_panic: OnPanic) -> Crew {
         let crew = self.0.state.lock().add_crew();
-        node.spawn(Running { tasks: self.clone(), crew, life, on_panic });
+        node.spawn(Running { tasks: self.clone(), name: name.into(), crew, life, on_panic });
         crew
     }
 
@@ -179,6 +181,10 @@ impl Tasks {
     fn waker(&self, birth: u32) -> Waker {
         let number = u64::from(self.0.world) << 32 | u64::from(birth);
         unsafe { Waker::new(without_provenance(number as usize), &BY_NUMBER) }
+    }
+
+    pub(crate) fn heaps(&self) -> &Heaps {
+        &self.0.heaps
     }
 
     pub(crate) fn stop_stalls(&self) {
@@ -324,6 +330,8 @@ pub(crate) type OnPanic = Option<Box<dyn Fn(String) + Send>>;
 /// A crew, as a task of madsim.
 struct Running {
     tasks: Tasks,
+    /// Of its node.
+    name: String,
     crew: Crew,
     life: Life,
     on_panic: OnPanic,
@@ -380,7 +388,7 @@ impl Drop for Running {
         let waker = self.tasks.0.state.lock().crews[self.crew.0].waker.take();
         drop(waker);
         let crew = self.crew.0;
-        self.tasks.drop_tasks(|of| of.0 == crew);
+        self.tasks.heaps().measure(&self.name, || self.tasks.drop_tasks(|of| of.0 == crew));
     }
 }
 

@@ -12,6 +12,7 @@ use model::{PartitionId, Planted, StateFields, Time, Timestamp, coverage};
 use crate::buggify::Buggify;
 use crate::clock::{Clock, Sleep};
 use crate::digest::{Digest, NodeIndex, Recording};
+use crate::heap::Heaps;
 use crate::hooks::{Hooks, Step, StepResult};
 use crate::life::Life;
 use crate::network::{Fabric, Network};
@@ -168,6 +169,11 @@ impl World {
     pub async fn stopped(&self) {
         self.core.trace.stopped().await;
     }
+
+    /// The heap use of this world's processes. The handle stays valid after the run.
+    pub fn heaps(&self) -> Heaps {
+        self.core.tasks.heaps().clone()
+    }
 }
 
 impl Core {
@@ -186,7 +192,7 @@ impl Core {
         let stalls = buggify.then(|| Stalls::new(streams.stream("stalls"))).flatten();
         let buggify = Buggify::new(buggify, streams);
         let tasks = Tasks::new(clock.clone(), streams.stream("tasks"), stalls);
-        let own_tasks = tasks.begin(&keeper, Life::begin(), None);
+        let own_tasks = tasks.begin(&keeper, WORLD, Life::begin(), None);
         Arc::new(Core {
             seed,
             planted,

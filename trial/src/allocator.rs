@@ -39,7 +39,8 @@ unsafe impl GlobalAlloc for Mimalloc {
     }
 
     #[inline]
-    unsafe fn dealloc(&self, block: *mut u8, _layout: Layout) {
+    unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
+        sim::count_freed(layout.size());
         unsafe { mi_free(block.cast()) }
     }
 

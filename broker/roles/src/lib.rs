@@ -3,6 +3,7 @@
 //! Absent from here: sockets, files, clocks, tasks, randomness, wire formats. A role never waits.
 
 pub mod controller;
+pub mod footprint;
 pub mod group;
 pub mod limits;
 pub mod quorum;

@@ -81,3 +81,6 @@ pub const SHARE_STATE_BATCHES_MAX: usize = 4 * SHARE_LOCKS_MAX as usize;
 
 /// Updates of a share-partition between two snapshots. Each has its own key, which the next snapshot must delete.
 pub const SHARE_UPDATES_MAX: u16 = 500;
+
+/// Memory for the settings of all groups, and likewise of client metrics. They need no group, and every node has them.
+pub const NAMED_SETTINGS_BYTES_MAX: usize = 4 << 20;

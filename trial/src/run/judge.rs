@@ -26,10 +26,21 @@ pub(super) fn judge(
     wall: Duration,
 ) -> Finished {
     let (progress, observations) = outcome.value;
-    let Progress { topics, mut missed, clue, workload, readers, has_consumer_slept, last_reader, external, mut branch } =
-        progress;
+    let Progress {
+        topics,
+        mut missed,
+        clue,
+        workload,
+        readers,
+        has_consumer_slept,
+        last_reader,
+        external,
+        mut branch,
+        heaps,
+    } = progress;
     let Observations { mut invariants, mut reached, violation, unexpected_stops, first_stop, restores } = observations;
     missed.extend(unexpected_stops);
+    missed.extend(super::heap::exceeded(scenario, &heaps));
 
     let topic_names = invariants.names_of_topics();
     topics.iter().for_each(|(name, info)| invariants.name_topic(name, info.id));

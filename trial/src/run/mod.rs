@@ -14,6 +14,7 @@ mod degraded;
 pub(crate) mod drive;
 mod forks;
 pub(crate) mod goals;
+mod heap;
 mod judge;
 mod monitor;
 pub(crate) mod recover;
@@ -127,6 +128,7 @@ struct Progress {
     /// What external clients did, if it is known.
     external: Option<History>,
     branch: BranchResults,
+    heaps: sim::Heaps,
 }
 
 /// Runs `steps` in a new simulation and judges the run. An error from them counts as a failed expectation.
@@ -212,6 +214,7 @@ impl Simulation {
         let unmet = unmet_conditions.iter().map(|condition| format!("a fault never began; it waited for: {condition}"));
         self.progress.missed.extend(unmet);
         self.progress.branch = BranchResults { unmet_conditions, ..self.forks.finish() };
+        self.progress.heaps = world.heaps();
         (self.progress, self.monitor.finish())
     }
 }

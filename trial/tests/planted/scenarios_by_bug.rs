@@ -298,5 +298,10 @@ tales! {
     share_aborted_delivered: told(Bug::ShareAbortedDelivered, "workers-read-transactions", 2, &[ISOLATED]),
     share_start_passes_released: told(Bug::ShareStartPassesReleased, "a-record-always-fails", 2, &[FINISHED]),
     share_start_not_stored: told(Bug::ShareStartNotStored, "queue-leaders-fail", 2, &[FINISHED]),
+    deposed_leader_fails_batch: told(named("deposed-leader-fails-batch"), "deposed-leader-misses-a-marker", 3, &["a fatal error has a cause"]),
+    share_state_written_whole: told(named("share-state-written-whole"), "one-record-is-held-for-long", 2, &["bytes written per acknowledgement are bounded"]),
+    lost_share_state_stays_lost: told(named("lost-share-state-stays-lost"), "share-state-is-lost", 2, &[FINISHED]),
+    coordinator_state_unlimited: told(named("coordinator-state-unlimited"), "abandoned-groups-pile-up", 1, &["bytes of heap"]),
+    restart_renews_producers: told(named("restart-renews-producers"), "broker-restarts-every-few-minutes", 1, &["resource use levels off"]),
     share_late_write_wins: told(Bug::ShareLateWriteWins, "share-state-arrives-late", 80, &[FINAL]),
 }

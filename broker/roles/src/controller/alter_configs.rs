@@ -131,6 +131,9 @@ fn alter_named(
     let requested = changed(&before, changes, inherited)?;
     let after = parsed(&before, requested, |setting, value| table.known(setting)?.kind.parse(setting, value))?;
     check_together(&after)?;
+    if before.len() < after.len() {
+        table.check_space(image)?;
+    }
     Ok(differences(&before, &after).map(|(setting, value)| table.record(name, &setting, value)).collect())
 }
 

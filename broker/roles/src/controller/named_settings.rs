@@ -12,6 +12,8 @@ use model::BrokerId;
 use super::record::BrokerConfig;
 use super::setting_values::{INT_MAX, Kind, Syntax, count, milliseconds};
 use super::{BrokerSetting, Image, Record, Refusal};
+use crate::footprint::buffer_bytes;
+use crate::limits::NAMED_SETTINGS_BYTES_MAX;
 
 /// A type of resource that has settings by name.
 #[derive(Debug)]
@@ -124,6 +126,20 @@ impl NamedSettings {
         self.settings.iter().find(|known| known.name == setting).ok_or_else(|| {
             Refusal::InvalidConfig(format!("unknown {} config \"{setting}\": see docs/configuration.md", self.resource))
         })
+    }
+
+    /// Checks that another setting may be added.
+    pub(super) fn check_space(&self, image: &Image) -> Result<(), Refusal> {
+        let all = image.broker_configs_of(Some(self.owner));
+        if all.map(|(key, value)| buffer_bytes(key.len()) + buffer_bytes(value.len())).sum::<usize>()
+            < NAMED_SETTINGS_BYTES_MAX
+        {
+            return Ok(());
+        }
+        let (resource, mebibytes) = (self.resource, NAMED_SETTINGS_BYTES_MAX >> 20);
+        Err(Refusal::InvalidConfig(format!(
+            "all {resource} configs together may take {mebibytes} MiB: delete unused ones"
+        )))
     }
 
     pub(super) fn record(&self, name: &str, setting: &str, value: Option<String>) -> Record {

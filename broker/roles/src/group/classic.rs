@@ -14,6 +14,7 @@
 //! Fault model: members vanish, come back, sleep and wake up in a later generation, say things twice. Time-outs of members are counted anew
 //! by the next coordinator.
 
+mod footprint;
 mod migration;
 mod saved;
 mod static_members;

@@ -12,6 +12,7 @@
 //! come anew with nothing; only an answer that was lost is given again.
 
 pub(super) mod classic_members;
+mod footprint;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -74,6 +75,7 @@ impl Consumers {
             }
             Record::Member { member, said: None, .. } => {
                 self.members.remove(member);
+                self.release_unused();
             }
             Record::Target { member, partitions: Some(partitions), .. } => {
                 self.members.entry(member.clone()).or_default().target = partitions.clone();
@@ -142,6 +144,11 @@ impl Consumers {
     /// There never was such a group, or nothing is left of it.
     pub(super) fn is_nothing(&self) -> bool {
         self.epoch == 0 && self.members.is_empty()
+    }
+
+    /// In a compacted log this record may come before all others of the group.
+    pub(super) fn has_target_epoch(&self) -> bool {
+        self.target_epoch != 0
     }
 
     pub(super) fn size(&self) -> usize {

@@ -22,6 +22,7 @@ mod classic;
 mod consumer;
 mod describe;
 mod fields;
+mod footprint;
 mod offsets;
 mod record;
 pub mod share;
@@ -226,6 +227,25 @@ impl Groups {
 
     /// Takes in a record of the log, in the log's order, before the first step.
     pub fn replay(&mut self, record: Record) {
+        let may_end_group = matches!(
+            record,
+            Record::Offset { committed: None, .. }
+                | Record::Classic { state: None, .. }
+                | Record::Epoch { epoch: None, .. }
+                | Record::TargetEpoch { epoch: None, .. }
+        );
+        let name = may_end_group.then(|| record.group().clone());
+        self.apply(record);
+        // Otherwise a replay would hold every group that the log has ever had.
+        let is_gone = |group: &Group| {
+            group.is_nothing() && group.classic.protocol_type().is_none() && !group.consumers.has_target_epoch()
+        };
+        if let Some(name) = name.filter(|name| self.groups.get(name).is_some_and(is_gone)) {
+            self.groups.remove(&name);
+        }
+    }
+
+    fn apply(&mut self, record: Record) {
         match record {
             Record::Offset { group, topic, partition, committed } => {
                 self.groups.entry(group).or_default().replay_offset(topic, partition, committed);
@@ -500,6 +520,8 @@ impl Groups {
         let group = self.groups.get_mut(name).filter(|_| !is_hidden)?;
         let mut step = Step { settings: &self.settings, moment, group: name, out };
         let done = act(group, &mut step);
+        group.classic.release_unused();
+        group.consumers.release_unused();
         let due = group.deadline();
         if due != group.due {
             if let Some(before) = std::mem::replace(&mut group.due, due) {

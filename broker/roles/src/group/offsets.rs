@@ -11,7 +11,11 @@ use super::{
     Answer, Committed, CommittedPartition, Group, Groups, Moment, Name, OffsetCommit, OffsetFetch, Output, Record,
     Refusal, Settings,
 };
+use crate::footprint::{buffer_bytes, entry_bytes, tree_bytes};
 use crate::limits::NAME_BYTES_MAX;
+
+/// Metadata may grow to this length without counting as growth, so that a group can commit whatever the limit.
+const FREE_METADATA_BYTES: usize = 64;
 
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct Offsets(BTreeMap<Name, BTreeMap<i32, Committed>>);
@@ -44,6 +48,31 @@ impl Offsets {
 
     pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        let of_topic = |(topic, own): (&Name, &BTreeMap<i32, Committed>)| {
+            let metadata: usize = own.values().map(|committed| buffer_bytes(committed.metadata.len())).sum();
+            buffer_bytes(topic.len()) + tree_bytes::<(i32, Committed)>(own.len()) + metadata
+        };
+        Offsets::topics_bytes(self.0.len()) + self.0.iter().map(of_topic).sum::<usize>()
+    }
+
+    fn topics_bytes(count: usize) -> usize {
+        tree_bytes::<(Name, BTreeMap<i32, Committed>)>(count)
+    }
+
+    /// The bytes that a commit would add.
+    pub(super) fn growth(&self, partitions: &[CommittedPartition]) -> usize {
+        let of_partition = |one: &CommittedPartition| match self.get(&one.topic, one.partition) {
+            Some(known) => one.metadata.len().saturating_sub(known.metadata.len().max(FREE_METADATA_BYTES)),
+            None => entry_bytes::<(i32, Committed)>() + buffer_bytes(one.metadata.len()),
+        };
+        let new: BTreeSet<_> =
+            partitions.iter().map(|one| &one.topic).filter(|topic| !self.0.contains_key(*topic)).collect();
+        let of_topics: usize =
+            new.iter().map(|topic| buffer_bytes(topic.len()) + tree_bytes::<(i32, Committed)>(1)).sum();
+        Offsets::topics_bytes(new.len()) + of_topics + partitions.iter().map(of_partition).sum::<usize>()
     }
 }
 

@@ -7,7 +7,10 @@ use std::collections::BTreeMap;
 
 use model::{Bug, Marker, Planted, ProducerId};
 
-use super::{Answer, Committed, Group, Groups, Moment, Name, OffsetCommit, Output, Record, Refusal};
+use super::{
+    Answer, Committed, CommittedPartition, Group, Groups, Moment, Name, OffsetCommit, Output, Record, Refusal,
+};
+use crate::footprint::{buffer_bytes, entry_bytes, release_if_empty, tree_bytes};
 
 /// The offsets of open transactions, by partition and in the order in which they were written.
 #[derive(Debug, Default, PartialEq)]
@@ -50,6 +53,22 @@ impl Staged {
         self.0.is_empty()
     }
 
+    pub(super) fn bytes(&self) -> usize {
+        let metadata = |one: &Pending| one.committed.as_ref().map_or(0, |committed| committed.metadata.len());
+        let all =
+            self.0.iter().flat_map(|((topic, _), all)| all.iter().map(move |one| pending_bytes(topic, metadata(one))));
+        tree_bytes::<Entry>(self.0.len().min(1)) + all.sum::<usize>()
+    }
+
+    /// The bytes that staging these offsets would add.
+    pub(super) fn growth(&self, producer: ProducerId, partitions: &[CommittedPartition]) -> usize {
+        let is_new = |one: &&CommittedPartition| {
+            let mut all = self.0.get(&(one.topic.clone(), one.partition)).into_iter().flatten();
+            all.all(|pending| pending.producer != producer)
+        };
+        partitions.iter().filter(is_new).map(|one| pending_bytes(&one.topic, one.metadata.len())).sum()
+    }
+
     /// Does an open transaction have an offset for this partition?
     pub(super) fn has(&self, topic: &Name, partition: i32) -> bool {
         self.0.contains_key(&(topic.clone(), partition))
@@ -58,6 +77,13 @@ impl Staged {
     pub(super) fn partitions(&self) -> impl Iterator<Item = (&Name, i32)> {
         self.0.keys().map(|(topic, partition)| (topic, *partition))
     }
+}
+
+type Entry = ((Name, i32), Vec<Pending>);
+
+/// A `Vec` has space for at least four elements.
+fn pending_bytes(topic: &Name, metadata: usize) -> usize {
+    entry_bytes::<Entry>() + 4 * size_of::<Pending>() + buffer_bytes(topic.len()) + buffer_bytes(metadata)
 }
 
 impl Group {
@@ -74,6 +100,7 @@ impl Group {
             }
             !pending.is_empty()
         });
+        release_if_empty(&mut self.staged.0);
         had_offsets
     }
 }

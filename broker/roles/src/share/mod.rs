@@ -7,6 +7,7 @@
 //! ```
 
 mod coordinator;
+mod footprint;
 mod offset_reset;
 mod partition;
 mod progress;
@@ -16,6 +17,7 @@ mod updates;
 mod window;
 
 pub use self::coordinator::{Operation, ShareCoordinator, ShareKey, StateError, StateRecord, StoredState};
+pub(crate) use self::footprint::share_partition_bytes;
 pub use self::offset_reset::OffsetReset;
 pub use self::partition::{
     AcknowledgeError, Acknowledgement, Acquired, Demand, Limits, LogBatch, SharePartition, Version,

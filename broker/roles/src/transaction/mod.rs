@@ -18,6 +18,7 @@
 mod ask;
 mod end;
 mod fields;
+mod footprint;
 mod gaps;
 mod init;
 mod record;

@@ -2,6 +2,7 @@
 
 use protocol::ErrorCode;
 use protocol::messages::{StrBytes, error_message};
+use roles::footprint::StateKind;
 use roles::share::StateError;
 use roles::{group, transaction};
 
@@ -13,6 +14,8 @@ pub(crate) enum CoordinatorError<E = group::Refusal> {
     Loading,
     /// The coordinator cannot write now, for example because too few replicas are in sync.
     Unavailable,
+    /// The request would take this kind of state past its memory limit.
+    Full(StateKind),
     Refused(E),
 }
 
@@ -21,7 +24,7 @@ impl<E> CoordinatorError<E> {
         match self {
             CoordinatorError::NotCoordinator => ErrorCode::NotCoordinator.code(),
             CoordinatorError::Loading => ErrorCode::CoordinatorLoadInProgress.code(),
-            CoordinatorError::Unavailable => ErrorCode::CoordinatorNotAvailable.code(),
+            CoordinatorError::Unavailable | CoordinatorError::Full(_) => ErrorCode::CoordinatorNotAvailable.code(),
             CoordinatorError::Refused(refusal) => refusal_code(refusal),
         }
     }
@@ -34,7 +37,11 @@ impl CoordinatorError {
 
     /// The error message for a response, if there is more to say than the code.
     pub(crate) fn message(&self) -> Option<StrBytes> {
-        if let CoordinatorError::Refused(refusal) = self { Some(error_message(&refusal.to_string())) } else { None }
+        match self {
+            CoordinatorError::Refused(refusal) => Some(error_message(&refusal.to_string())),
+            CoordinatorError::Full(kind) => Some(error_message(&super::limits::message(*kind))),
+            CoordinatorError::NotCoordinator | CoordinatorError::Loading | CoordinatorError::Unavailable => None,
+        }
     }
 }
 

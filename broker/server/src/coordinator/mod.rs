@@ -11,6 +11,7 @@
 pub(crate) mod errors;
 mod flexible;
 pub(crate) mod group;
+mod limits;
 mod role;
 mod shard;
 pub(crate) mod share;
@@ -32,6 +33,7 @@ use roles::transaction::Transactions;
 use tokio::sync::oneshot;
 
 pub(crate) use self::errors::CoordinatorError;
+use self::limits::StateLimits;
 use self::role::Role;
 pub(crate) use self::role::{InternalTopic, Kind};
 use self::shard::{Outcome, Precondition, Shard};
@@ -68,12 +70,22 @@ pub(crate) struct Coordinators<H: Host> {
     replicas: Arc<ReplicaManager<H>>,
     by_topic: BTreeMap<&'static str, Box<dyn AnyShards<H>>>,
     share_calls: share::CallLimits,
+    pub(crate) limits: Arc<StateLimits>,
 }
 
 impl<H: Host> Coordinators<H> {
     pub(crate) fn new(replicas: Arc<ReplicaManager<H>>) -> Coordinators<H> {
         let (config, host, cluster) = (replicas.config.clone(), replicas.host.clone(), replicas.cluster.clone());
-        Coordinators { config, host, cluster, replicas, by_topic: shards_by_topic(), share_calls: Default::default() }
+        let limits = Arc::new(StateLimits::new(config.memory_bytes_max));
+        Coordinators {
+            config,
+            host,
+            cluster,
+            replicas,
+            by_topic: shards_by_topic(),
+            share_calls: Default::default(),
+            limits,
+        }
     }
 
     /// Starts or stops the shard of a partition, according to whether this broker leads it.

@@ -8,6 +8,7 @@ use host::Host;
 use model::{BatchHeader, Event, LeaderEpoch, Marker, Planted, ProducerId, StateField, StateFields, Time, Timestamp};
 use protocol::records::Record;
 use roles::controller::Image;
+use roles::footprint::{Footprint, Growth};
 use roles::group::Name;
 use roles::replica::Ticket;
 
@@ -110,6 +111,12 @@ pub(crate) trait Role: Send + Sized + 'static {
 
     /// True if this state equals that of `replayed`, which was built from the log alone.
     fn matches_replay(&self, replayed: &Self) -> bool;
+
+    /// An estimate of the memory that the state takes.
+    fn footprint(&self) -> Footprint;
+
+    /// What a request that may write would add to that.
+    fn growth(&self, cluster: &Image, request: &Self::Request) -> Growth;
 
     /// The state as text.
     fn fields(&self) -> StateFields;

@@ -14,9 +14,9 @@ const SHORT_EXPIRATION: Duration = Duration::from_secs(15 * 60);
 /// How long a refused first batch has to come again before the batches behind it may overtake it.
 const RETRY_TIME: Duration = Duration::from_secs(30);
 
-/// Whether a producer has expired that this process has seen `idle` for so long, and whose last record has the timestamp `last`.
+/// Whether a producer has expired that has been `idle` for at least so long, and whose last record has the timestamp `last`.
 ///
-/// The timestamp counts too, or a broker that restarts more often than `expiration` would keep every producer for ever. It does not count
+/// The timestamp counts too, because a new replica does not know how long the producer was idle before. It does not count
 /// alone, because a producer of old events may still be retrying.
 pub(crate) fn has_expired(idle: Duration, last: Timestamp, now: Timestamp, expiration: Duration) -> bool {
     let age = Duration::from_millis(u64::try_from(now.0.saturating_sub(last.0)).unwrap_or(0));

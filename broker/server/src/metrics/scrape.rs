@@ -11,6 +11,7 @@ use prometheus_client::metrics::MetricType;
 use prometheus_client::registry::Registry;
 use protocol::SUPPORTED;
 use roles::controller::{Image, Partition};
+use roles::footprint::StateKind;
 
 use super::Sources;
 use super::lag::GroupOffsets;
@@ -120,6 +121,16 @@ fn memory<H: Host>(page: &mut Page<'_>, services: &Services<H>, connections: &Co
         "memory used by producer state and aborted transactions",
         state,
     )?;
+    let mut by_kind = |name, help, bytes: &dyn Fn(StateKind) -> usize| {
+        let mut family = page.0.encode_descriptor(name, help, None, MetricType::Gauge)?;
+        StateKind::all()
+            .try_for_each(|kind| family.encode_family(&[("kind", kind.name())])?.encode_gauge(&(bytes(kind) as i64)))
+    };
+    let (used, budget) = (services.coordinators.limits.used(), services.config.memory_bytes_max);
+    by_kind("kafka_server_memory_coordinator_used_bytes", "memory used by coordinators", &|kind| used[kind])?;
+    by_kind("kafka_server_memory_coordinator_limit_bytes", "memory that coordinators may use", &|kind| {
+        kind.bytes_max(budget)
+    })?;
     page.gauge("kafka_server_memory_waiting_connections", "connections waiting for memory", waiting)?;
     let help = "times a connection had to wait for memory";
     encode_count(&mut page.0.encode_descriptor("kafka_server_memory_waits", help, None, MetricType::Counter)?, waits)?;

@@ -29,6 +29,7 @@ use crate::memory::Memory;
 use crate::network::admission::Admission;
 use crate::network::limits::{self, Connections};
 use crate::network::listener;
+use crate::replication::producer_expiry::ProducerExpiry;
 use crate::replication::{
     ReplicaManager, background, cleaner, directory_assignments, failed_replicas, fetcher, high_watermarks, journal,
     retention,
@@ -146,6 +147,7 @@ pub async fn run<H: Host>(
     tasks.push(spawn(&host, retention::watch_free_space(replicas.clone())));
     let (broker_state, mut broker_state_seen) = watch::channel(BrokerState::Fenced);
     let (stopping, wants_to_stop) = watch::channel(false);
+    let producer_expiry = Arc::new(ProducerExpiry::new(replicas.clone(), memory.clone()));
     if config.is_broker {
         tasks.push(spawn(&host, coordinator::share::lost_state::run(coordinators.clone())));
         let coordinators = coordinators.clone();
@@ -155,6 +157,7 @@ pub async fn run<H: Host>(
             tasks.push(spawn(&host, journal::run(replicas.clone(), directory)));
         }
         tasks.push(spawn(&host, background::tick(replicas.clone(), memory)));
+        tasks.push(spawn(&host, producer_expiry.clone().run()));
         tasks.push(spawn(&host, retention::run(replicas.clone())));
         tasks.push(spawn(&host, cleaner::run(replicas.clone())));
         tasks.push(spawn(&host, high_watermarks::run(replicas.clone())));
@@ -220,6 +223,7 @@ pub async fn run<H: Host>(
         None => {
             let metadata_is_safe = cluster.metadata.close().await;
             high_watermarks::write(&replicas).await;
+            producer_expiry.check().await;
             replicas.close(metadata_is_safe).await;
             Ok(())
         }

@@ -118,9 +118,8 @@ pub(crate) async fn tick<H: Host>(replicas: Arc<ReplicaManager<H>>, memory: Arc<
             .sleep(if buggify!(replicas.host, "time passed late for partitions") { 4 * TICK } else { TICK })
             .await;
         let (mut now, mut state) = ((0, 0), StateBytes::default());
-        let expiration = memory.producers.expiration(replicas.cluster.current_config().producer_silence_max);
         for partition in replicas.partitions() {
-            let result = partition.drop_abandoned_responses().and_then(|()| partition.tick(expiration));
+            let result = partition.drop_abandoned_responses().and_then(|()| partition.tick());
             if let Err(error) = result {
                 replicas.handle_error(partition.id, &error);
             }

@@ -16,9 +16,11 @@ pub(crate) mod leadership;
 mod manager;
 mod opening;
 pub(crate) mod partition;
+pub(crate) mod producer_expiry;
 mod removing;
 pub(crate) mod retention;
 mod strays;
 pub(crate) mod throttle;
+mod write_times;
 
 pub(crate) use self::manager::ReplicaManager;

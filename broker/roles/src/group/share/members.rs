@@ -4,6 +4,7 @@ use super::{
     ChangeKind, ShareAssignment, ShareGroup, ShareHeartbeat, ShareMember, ShareRecord, ShareResponse, Step, assignor,
 };
 use crate::controller::{GROUP_SETTINGS, SHARE_SESSION_TIMEOUT};
+use crate::footprint::release_if_empty;
 use crate::group::{Name, Refusal};
 
 impl Step<'_> {
@@ -86,6 +87,7 @@ impl Step<'_> {
 
     pub(super) fn remove_member(&mut self, id: &Name) {
         self.end_session(id);
+        release_if_empty(&mut self.group().session_ends);
         self.append(ShareRecord::Assignment(id.clone(), None));
         self.append(ShareRecord::Member(id.clone(), None));
         self.bump_epoch();

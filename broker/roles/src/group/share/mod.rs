@@ -5,6 +5,7 @@
 //! has one at a time. Its epoch is higher than that of all earlier ones, so a delayed copy has no effect.
 
 mod assignor;
+mod footprint;
 mod members;
 mod messages;
 mod topics;
@@ -19,6 +20,7 @@ pub use self::messages::{
     ShareResponse, ShareTopics, StateChange,
 };
 use super::{Answer, Ask, Kind, Listed, Moment, Name, Output, Partitions, Record, Refusal, State, fields};
+use crate::footprint::release_if_empty;
 use crate::replica::Ticket;
 
 /// The broker's configuration of share groups.
@@ -85,6 +87,7 @@ impl ShareGroups {
                 Some(value) => map.insert(key, value),
                 None => map.remove(&key),
             };
+            release_if_empty(map);
         }
         let ShareGroup { logged, target, .. } = self.groups.entry(name.clone()).or_default();
         match record {

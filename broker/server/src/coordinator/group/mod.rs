@@ -13,6 +13,8 @@ use config::groups::GroupConfig;
 use host::Host;
 use model::{BatchHeader, LeaderEpoch, Marker, Planted, ProducerId, StateField, StateFields, Time};
 use protocol::records::Record;
+use roles::controller::Image;
+use roles::footprint::{Footprint, Growth};
 use roles::group::share::{ShareSettings, StateChange};
 use roles::group::{self, Answer, Ask, Groups, Input, Name, Output, Refusal};
 use roles::replica::Ticket;
@@ -105,6 +107,14 @@ impl Role for Groups {
 
     fn matches_replay(&self, replayed: &Groups) -> bool {
         self.is_as_told(replayed)
+    }
+
+    fn footprint(&self) -> Footprint {
+        self.footprint()
+    }
+
+    fn growth(&self, cluster: &Image, request: &Ask) -> Growth {
+        self.growth(cluster, request)
     }
 
     fn fields(&self) -> StateFields {

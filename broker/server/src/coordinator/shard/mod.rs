@@ -29,6 +29,7 @@ use roles::replica::Ticket;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use self::loading::Damage;
+use super::limits::Reservation;
 use super::role::{Decision, Moment, Role};
 use super::{CoordinatorError, Coordinators};
 use crate::replication::partition::{self, Partition, PartitionError};
@@ -178,6 +179,7 @@ impl<H: Host, R: Role> Coordinator<H, R> {
 struct ActiveCoordinator<'a, H: Host, R: Role> {
     coordinator: &'a Coordinator<H, R>,
     role: R,
+    memory: Reservation,
     /// Records of the log were skipped, so the role cannot be compared with it.
     has_gaps: bool,
     replies: BTreeMap<Ticket, Reply<R>>,
@@ -209,6 +211,7 @@ impl<'a, H: Host, R: Role> ActiveCoordinator<'a, H, R> {
     fn new(coordinator: &'a Coordinator<H, R>, role: R, has_gaps: bool) -> ActiveCoordinator<'a, H, R> {
         ActiveCoordinator {
             coordinator,
+            memory: Reservation::new(coordinator.coordinators.limits.clone(), role.footprint()),
             role,
             has_gaps,
             replies: BTreeMap::new(),
@@ -235,6 +238,10 @@ impl<'a, H: Host, R: Role> ActiveCoordinator<'a, H, R> {
             return interruption;
         }
         loop {
+            if self.memory.needs_measurement(self.coordinator.host.now()) {
+                self.memory.set(self.role.footprint());
+            }
+            let measure_at = self.memory.deadline();
             let deadline = self.role.deadline().map(|deadline| deadline.max(not_before));
             let result = tokio::select! {
                 biased;
@@ -244,6 +251,7 @@ impl<'a, H: Host, R: Role> ActiveCoordinator<'a, H, R> {
                     Some(call) => self.on_calls(call, calls),
                     None => return Interruption::NotLeader,
                 },
+                () = self.coordinator.host.sleep_until(measure_at.unwrap_or_default()), if measure_at.is_some() => continue,
                 () = self.coordinator.host.sleep_until(deadline.unwrap_or_default()), if deadline.is_some() => {
                     match self.coordinator.partition.check_can_append(self.coordinator.epoch) {
                         Ok(()) => {
@@ -334,6 +342,11 @@ impl<'a, H: Host, R: Role> ActiveCoordinator<'a, H, R> {
             let _client_gone = reply.send(Err(CoordinatorError::Unavailable));
             return Ok(());
         }
+        if let Err(error) = self.reserve_memory(&request) {
+            model::reached!("a coordinator had no memory for a request");
+            let _client_gone = reply.send(Err(error));
+            return Ok(());
+        }
         let (ticket, before) = (Ticket(self.next_ticket), self.decisions.len());
         self.next_ticket += 1;
         self.replies.insert(ticket, reply);
@@ -344,12 +357,29 @@ impl<'a, H: Host, R: Role> ActiveCoordinator<'a, H, R> {
         if self.decisions[before..].iter().any(is_transactional) { self.append() } else { Ok(()) }
     }
 
+    fn reserve_memory(&mut self, request: &R::Request) -> Result<(), CoordinatorError<R::Error>> {
+        let Coordinator { host, cluster, .. } = self.coordinator;
+        let is_unlimited = model::planted!(
+            host.planted(),
+            "coordinator-state-unlimited",
+            missing: "A coordinator refuses a request that would take its state past the memory limit.",
+            had: "Trial's broker",
+            breaks: "abandoned groups and transactional ids pile up until the broker runs out of memory",
+        );
+        if is_unlimited || !R::may_write(request) {
+            return Ok(());
+        }
+        let cluster = cluster.borrow().clone();
+        self.memory.grow(host.now(), self.role.growth(&cluster, request)).map_err(CoordinatorError::Full)
+    }
+
     fn step(&mut self, act: impl FnOnce(&mut R, Moment<'_>, &mut Vec<Decision<R>>)) {
         let host = &self.coordinator.host;
         let chance = u128::from(host.entropy()) << 64 | u128::from(host.entropy());
         let cluster = self.coordinator.cluster.borrow().clone();
         let moment = Moment { now: host.now(), clock: host.wall_clock(), chance, cluster: &cluster };
         act(&mut self.role, moment, &mut self.decisions);
+        self.memory.changed(moment.now);
         host.publish_state(self.coordinator.partition.id, &|| self.role.fields());
     }
 

@@ -16,6 +16,8 @@ use config::shares::ShareConfig;
 use host::Host;
 use model::{BatchHeader, LeaderEpoch, PartitionId, Planted, StateFields, Time, TopicId};
 use protocol::records::Record;
+use roles::controller::Image;
+use roles::footprint::{Footprint, Growth};
 use roles::group::Name;
 use roles::group::share::ShareDescription;
 use roles::replica::Ticket;
@@ -106,6 +108,14 @@ impl Role for ShareCoordinator {
 
     fn matches_replay(&self, replayed: &ShareCoordinator) -> bool {
         self.states() == replayed.states()
+    }
+
+    fn footprint(&self) -> Footprint {
+        self.footprint()
+    }
+
+    fn growth(&self, _: &Image, request: &StateRequest) -> Growth {
+        self.growth(&request.key, &request.operation)
     }
 
     fn fields(&self) -> StateFields {

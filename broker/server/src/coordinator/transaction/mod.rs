@@ -11,6 +11,8 @@ use config::transactions::TransactionConfig;
 use host::Host;
 use model::{BatchHeader, Event, LeaderEpoch, Planted, Time};
 use protocol::records::Record;
+use roles::controller::Image;
+use roles::footprint::{Footprint, Growth};
 use roles::group::Name;
 use roles::replica::Ticket;
 use roles::transaction::{self, Answer, Ask, Input, Markers, Output, Refusal, Settings, State, Status, Transactions};
@@ -129,6 +131,14 @@ impl Role for Transactions {
 
     fn matches_replay(&self, replayed: &Transactions) -> bool {
         self.is_as_told(replayed)
+    }
+
+    fn footprint(&self) -> Footprint {
+        self.footprint()
+    }
+
+    fn growth(&self, _: &Image, request: &Ask) -> Growth {
+        self.growth(request)
     }
 
     fn fields(&self) -> model::StateFields {

@@ -20,15 +20,14 @@ mod watchers;
 use std::collections::BTreeMap;
 use std::pin::Pin;
 use std::sync::{Arc, Weak};
-use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use config::FlushPolicy;
 use host::{Disk, Host, buggify};
 use model::{
     Admission, BATCH_HEADER_LENGTH, BatchError, BatchHeader, Bug, Event, KeySent, LeaderEpoch, LogStartReason, Offset,
-    PartitionEpoch, PartitionId, Planted, ProducerId, ProducerStamp, Time, Timestamp, batch_checksum, batches,
-    patch_append_time, patch_batch,
+    PartitionEpoch, PartitionId, Planted, ProducerStamp, Timestamp, batch_checksum, batches, patch_append_time,
+    patch_batch,
 };
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use roles::replica::{Acks, Assignment, InSyncProposal, Input, LogView, Output, Refusal, Replica, Ticket};
@@ -163,9 +162,6 @@ struct State<H: Host> {
     /// Set while the log is being reset.
     reset: Option<Reset>,
     saving: Saving,
-    /// For each producer, the end offset of its last batch at the last check, and since when that is unchanged.
-    producer_activity: BTreeMap<ProducerId, (Offset, Time)>,
-    producers_checked: Time,
     unknown_producers: UnknownProducers,
     /// Followers' fetches that wait for the log to grow, and consumers' for more to be committed.
     fetches: Fetches,
@@ -213,8 +209,6 @@ impl<H: Host> Partition<H> {
             is_deleting_segments: false,
             reset: None,
             saving: Saving::Idle,
-            producer_activity: BTreeMap::new(),
-            producers_checked: host.now(),
             fetches: Fetches::default(),
             start_watchers: Vec::new(),
             outputs: Vec::new(),
@@ -401,10 +395,9 @@ impl<H: Host> Partition<H> {
         Ok(())
     }
 
-    /// Advances time. A producer that writes nothing for `producer_expiration` is expired.
-    pub(crate) fn tick(&self, producer_expiration: Duration) -> Result<(), PartitionError> {
+    /// Advances time.
+    pub(crate) fn tick(&self) -> Result<(), PartitionError> {
         let mut state = self.state.lock();
-        self.expire_producers(&mut state, producer_expiration);
         self.step(&mut state, Input::Tick)?;
         self.sync_if_needed(&mut state);
         Ok(())

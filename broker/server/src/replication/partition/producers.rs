@@ -1,19 +1,14 @@
 //! The producer state of a partition: sequence checks, duplicate detection and expiration.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use host::{Disk, Host};
-use model::{
-    Admission, Bug, Event, Offset, ProducerId, ProducerStamp, ProducerSummary, Producers, SequenceError, Time,
-};
+use model::{Admission, Bug, Event, LeaderEpoch, ProducerId, ProducerStamp, ProducerSummary, Producers, SequenceError};
 use storage::Log;
 
 use super::{Partition, State, Transaction};
 use crate::memory::{StateBytes, has_expired};
-
-/// How often producers are checked for expiration (`producer.id.expiration.check.interval.ms` in Kafka).
-const PRODUCERS_CHECK_INTERVAL: Duration = Duration::from_secs(600);
+use crate::replication::write_times::{Mark, WriteTimes};
 
 impl<H: Host> Partition<H> {
     /// What is known of the producers of its log.
@@ -28,9 +23,8 @@ impl<H: Host> Partition<H> {
     /// An estimate of the memory that its producer state takes.
     pub(crate) fn state_bytes(&self) -> StateBytes {
         let state = self.state.lock();
-        let (known, activity) = (state.log.producers(), state.producer_activity.len());
-        let producers = known.memory_bytes() + 2 * activity * size_of::<(ProducerId, Offset, Time)>();
-        let producers = producers + state.unknown_producers.memory_bytes();
+        let known = state.log.producers();
+        let producers = known.memory_bytes() + state.unknown_producers.memory_bytes();
         StateBytes { producers, aborted: known.transactions().aborted_memory_bytes() }
     }
 
@@ -44,32 +38,26 @@ impl<H: Host> Partition<H> {
     }
 
     /// Expires the producers that wrote nothing for `expiration`.
-    pub(super) fn expire_producers(&self, state: &mut State<H>, expiration: Duration) {
-        let now = self.host.now();
-        if now < state.producers_checked + PRODUCERS_CHECK_INTERVAL.min(expiration) {
-            return;
-        }
-        state.producers_checked = now;
-        state.unknown_producers.expire(state.log.producers(), now);
-        let mut activity = BTreeMap::new();
-        for (id, end) in state.log.producers().ends() {
-            let before = state.producer_activity.get(&id).filter(|(known, _)| *known == end);
-            activity.insert(id, before.copied().unwrap_or((end, now)));
-        }
-        let is_writing = |id: &ProducerId| state.log.producers().transactions().open(*id).is_some();
-        let clock = self.host.wall_clock();
-        let expired: Vec<ProducerId> = (state.log.producers().iter().zip(activity.values()))
-            .filter(|((_, known), (_, since))| has_expired(now.since(*since), known.last_timestamp, clock, expiration))
+    pub(in crate::replication) fn expire_producers(&self, times: &mut WriteTimes, expiration: Duration) {
+        let State { log, unknown_producers, .. } = &mut *self.state.lock();
+        let (now, clock, known) = (self.host.now(), self.host.wall_clock(), log.producers());
+        unknown_producers.expire(known, now);
+        times.retain(|&Mark { end, epoch, .. }| {
+            end <= log.start() || end <= log.end() && log.epochs().epoch_at(end.plus(-1)) == Some(epoch)
+        });
+        let epoch = log.epochs().epoch_at(log.end().plus(-1)).unwrap_or(LeaderEpoch::NONE);
+        times.add(Mark { end: log.end(), epoch, clock }, now, clock);
+        let expired: Vec<ProducerId> = (known.iter().zip(known.ends()))
+            .filter(|((_, one), (_, end))| has_expired(times.age(*end, now), one.last_timestamp, clock, expiration))
             .map(|((id, _), _)| id)
-            .filter(|id| !is_writing(id))
+            .filter(|id| known.transactions().open(*id).is_none())
             .collect();
         for producer in expired {
             model::reached!("a producer was silent for so long that it was forgotten");
-            state.log.forget_producer(producer);
-            activity.remove(&producer);
+            log.forget_producer(producer);
             self.host.witness(Event::ProducerForgotten { partition: self.id, producer });
         }
-        state.producer_activity = activity;
+        times.keep_for(log.producers().ends().map(|(_, end)| end), now, expiration);
     }
 
     /// Whether a producer's batch is new, a duplicate, or out of sequence.

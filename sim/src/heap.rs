@@ -1,0 +1,36 @@
+//! The real heap use of simulated processes, measured as the bytes that are freed when a process is killed.
+//!
+//! That happens at each crash and at the end of the run. The program's allocator must call [`count_freed`]; otherwise
+//! every measurement is zero. So measurements are in neither the trace nor the digest.
+
+use std::cell::Cell;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+thread_local! {
+    static FREED: Cell<usize> = const { Cell::new(0) };
+}
+
+/// For a global allocator: it has freed a block of this size. Does not allocate.
+#[inline]
+pub fn count_freed(bytes: usize) {
+    FREED.set(FREED.get().wrapping_add(bytes));
+}
+
+/// The measurements of one run. They are complete once the run has returned. Cheap to clone.
+#[derive(Clone, Debug, Default)]
+pub struct Heaps(Arc<Mutex<BTreeMap<String, usize>>>);
+
+impl Heaps {
+    /// The largest measurement of a node, in bytes.
+    pub fn largest(&self, node: &str) -> usize {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(node).copied().unwrap_or(0)
+    }
+
+    pub(crate) fn measure(&self, node: &str, drop_process: impl FnOnce()) {
+        let before = FREED.get();
+        drop_process();
+        let largest = FREED.get().wrapping_sub(before).max(self.largest(node));
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(node.into(), largest);
+    }
+}
