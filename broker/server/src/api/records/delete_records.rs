@@ -18,13 +18,17 @@ use crate::api::older_codes::code_for_version;
 use crate::api::{Handler, RequestContext, Services};
 use crate::coordinator::is_internal;
 use crate::replication::errors::refusal_code;
+use crate::replication::leadership::Leadership;
 use crate::replication::partition::Partition;
 
 /// One partition of the request: the offset to delete up to, or an error code.
 struct Deletion<H: Host> {
     index: i32,
-    admitted: Result<(Arc<Partition<H>>, Offset), i16>,
+    admitted: Result<(Arc<Partition<H>>, Offset), Refused>,
 }
+
+/// An error code, and the leadership that must be confirmed before it is sent.
+type Refused = (i16, Option<Leadership>);
 
 impl Handler for DeleteRecordsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> DeleteRecordsResponse {
@@ -58,18 +62,23 @@ fn admit<H: Host>(
     services: &Services<H>,
     topic: &str,
     request: &DeleteRecordsPartition,
-) -> Result<(Arc<Partition<H>>, Offset), i16> {
+) -> Result<(Arc<Partition<H>>, Offset), Refused> {
     if is_internal(topic) {
-        return Err(ErrorCode::InvalidTopicException.code());
+        return Err((ErrorCode::InvalidTopicException.code(), None));
     }
     let topic = services.cluster.applied.borrow().topic_ids.get(topic).copied();
     let id = topic.map(|topic| PartitionId { topic, index: request.partition_index });
-    let partition = services.replicas.local_partition(id).map_err(|error| error.code())?;
+    let partition = services.replicas.local_partition(id).map_err(|error| (error.code(), None))?;
+    let leadership = partition.confirmable_leadership();
     let policy = partition.settings().log.cleanup_policy;
     if policy.compacts() && !policy.deletes() {
-        return Err(partition.admit(Acks::Leader).map_or_else(refusal_code, |()| ErrorCode::PolicyViolation.code()));
+        return Err((
+            partition.admit(Acks::Leader).map_or_else(refusal_code, |()| ErrorCode::PolicyViolation.code()),
+            leadership,
+        ));
     }
-    let below = partition.admit_deletion(Offset(request.offset)).map_err(refusal_code)?;
+    let below =
+        partition.admit_deletion(Offset(request.offset)).map_err(|refusal| (refusal_code(refusal), leadership))?;
     Ok((partition, below))
 }
 
@@ -83,7 +92,14 @@ async fn finish<H: Host>(
     let response = DeleteRecordsPartitionResult::default().with_partition_index(deletion.index).with_low_watermark(-1);
     let (partition, below) = match deletion.admitted {
         Ok(admitted) => admitted,
-        Err(code) => return response.with_error_code(code),
+        Err((code, None)) => return response.with_error_code(code),
+        Err((code, Some(leadership))) => {
+            let still_leads = services
+                .replicas
+                .still_leads(leadership, wait_max(services, leadership.0, Acks::All, timeout_ms))
+                .await;
+            return response.with_error_code(if still_leads { code } else { ErrorCode::NotLeaderOrFollower.code() });
+        }
     };
     let (host, deadline) = (&services.host, began + wait_max(services, partition.id, Acks::All, timeout_ms));
     let changed = Arc::new(Notify::new());

@@ -10,6 +10,7 @@ use storage::Records;
 
 use super::watchers::{Change, Changes, Watcher};
 use super::{Partition, PartitionError, PendingAppend, expect_response};
+use crate::replication::leadership::Leadership;
 
 impl<H: Host> Partition<H> {
     /// The leader epoch, if this broker is the leader.
@@ -83,6 +84,11 @@ impl<H: Host> Partition<H> {
         let state = self.state.lock();
         state.replica.check_leads(epoch)?;
         state.replica.admit(Acks::All).map(|_| ())
+    }
+
+    /// The present leadership, if enough replicas are in sync to confirm it.
+    pub(crate) fn confirmable_leadership(&self) -> Option<Leadership> {
+        Some((self.id, self.state.lock().replica.admit(Acks::All).ok()?))
     }
 
     /// Resolves once it is confirmed that no leader had followed that of `epoch` at the time of the call, so this log was

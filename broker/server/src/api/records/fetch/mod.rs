@@ -1,5 +1,6 @@
 //! Fetch: consumers read committed batches, followers read all batches. Both may wait for more data.
 
+mod beyond_end;
 mod failed_send;
 mod partition_response;
 
@@ -131,7 +132,11 @@ impl EagerHandler for FetchRequest {
             charge: context.session.account.charge(0),
             is_urgent: false,
         };
-        if fetch.read_all(&mut reads) || fetch.deadline <= now {
+        let is_ready = fetch.read_all(&mut reads) || fetch.deadline <= now;
+        let beyond_end = fetch.beyond_end(&reads);
+        if !beyond_end.is_empty() {
+            Handled::later(fetch.respond_unless_deposed(reads, beyond_end))
+        } else if is_ready {
             Handled::now(fetch.respond(reads))
         } else {
             Handled::later(fetch.wait_for_data(reads))
