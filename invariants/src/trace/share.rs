@@ -1,7 +1,7 @@
 //! Invariants of share groups. Each is a [`Rule`] about one share-partition in one state epoch, since a reset makes all
 //! records new.
 //!
-//! A partition is not judged after an allowed unclean election: its offsets then stand for other records.
+//! After an allowed unclean election only the lag of a partition is judged: its offsets then stand for other records.
 
 mod confirmed_is_final;
 mod delivery_counts;
@@ -67,7 +67,8 @@ impl<R: Rule> Invariant for PerSharePartition<R> {
             }
             _ => return Ok(()),
         };
-        if world.partition(partition).is_none_or(|known| !known.has_given_up()) {
+        let is_lag = matches!(entry.what, What::Witnessed(Event::ShareLagMeasured { .. }));
+        if is_lag || world.partition(partition).is_none_or(|known| !known.has_given_up()) {
             self.judged +=
                 u64::from(result.map_err(|why| format!("{}, share group {group}: {why}", world.words(partition)))?);
         }

@@ -77,13 +77,11 @@ fn worker() -> impl Strategy<Value = Worker> {
 }
 
 pub(super) fn add_to(scenario: &mut Scenario, workers: Option<Workers>) {
-    // As in Kafka, a share group does not notice that its partition has lost records.
-    let loses_records = scenario.claims.unclean_election == Some(true);
     let is_kept = |topic: &&String| !scenario.changes.iter().any(|one| one.loses_topic() && one.topic() == Some(topic));
     let transactional = scenario.jobs.iter().map(|job| &job.topic).chain(scenario.pipelines.iter().map(|one| &one.to));
     let topic = transactional.chain(scenario.topics.iter().map(|topic| &topic.name)).find(is_kept).cloned();
     let Some((Workers { workers, fault, settings }, topic)) = workers.zip(topic) else { return };
-    if !loses_records && !super::has_earlier_release(scenario) {
+    if !super::has_earlier_release(scenario) {
         scenario.workers.extend(workers.map(|worker| Worker { topic: topic.clone(), ..worker }));
         scenario.faults.extend(fault);
         scenario.cluster.config.extend(knobs(&settings));

@@ -31,6 +31,8 @@ use crate::nodes::ClientStatus;
 const KEYS: u64 = 10;
 /// For a record, and for a transaction.
 const TIMEOUT: Duration = Duration::from_secs(10);
+/// A few times as long as a leader takes to verify and append a record.
+const EARLY_ABORT_MS_MAX: u64 = 50;
 /// Enough to join the group and to read a small topic.
 const READING_MAX: Duration = Duration::from_secs(5);
 
@@ -45,6 +47,7 @@ pub(crate) fn start_all(world: &World, scenario: &Scenario, context: &WorkloadCo
             topic: plan.topic.as_str().into(),
             stream: world.stream(&format!("workload/{name}")),
             last_value: i64::from(producers + place) * VALUES_MAX,
+            may_abort_early: scenario.cluster.buggify,
         };
         tasks::start(world, &name, move |host| job.clone().run(host, end))
     };
@@ -67,6 +70,8 @@ struct Job {
     topic: Arc<str>,
     stream: Stream,
     last_value: i64,
+    /// Some aborts race with their own records.
+    may_abort_early: bool,
 }
 
 /// A record to send.
@@ -130,6 +135,16 @@ impl Job {
             identity.invoke(host, asked.clone());
             let send = |record: &Chosen| producer.send(&self.topic, Some(record.partition), record.message.clone());
             let sent: Vec<_> = records.iter().map(send).collect();
+            if self.may_abort_early && self.plan.aborts.is_some_and(|aborts| self.stream.chance(aborts.as_f64() / 2.0))
+            {
+                host.sleep(Duration::from_millis(self.stream.below(EARLY_ABORT_MS_MAX))).await;
+                let aborted = producer.abort_at_once().await;
+                identity.fail(host, asked, "the client aborted the transaction");
+                match aborted {
+                    Ok(()) => continue,
+                    Err(_) => return,
+                }
+            }
             let sent: Vec<Sent> = join_all(sent).await.into_iter().flatten().collect();
             let is_whole = sent.len() == records.len() && producer.send_offsets(&group, "", -1, &offsets).await.is_ok();
             if let Some(works) = self.plan.works {

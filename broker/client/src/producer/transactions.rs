@@ -234,6 +234,17 @@ impl<H: Host> TransactionalProducer<H> {
         self.end(false).await
     }
 
+    /// Aborts without first waiting for the records that are in flight.
+    ///
+    /// # Errors
+    /// As [`commit`](TransactionalProducer::commit).
+    pub async fn abort_at_once(&mut self) -> Result<(), TransactionError> {
+        if self.is_open {
+            self.producer.buffer.note_failure();
+        }
+        self.end(false).await
+    }
+
     async fn end(&mut self, is_commit: bool) -> Result<(), TransactionError> {
         if !self.is_open {
             return Ok(());
@@ -251,6 +262,10 @@ impl<H: Host> TransactionalProducer<H> {
             if was_not_open { NO_ERROR } else { answer.error_code }
         };
         let answer = requester.ask(&mut self.coordinator, &request, code).await?;
+        if self.producer.buffer.has_failed() {
+            // No record of this transaction may get the next epoch.
+            self.producer.flush().await;
+        }
         if !keeps_epoch {
             self.go_on_as(Identity { id: ProducerId(answer.producer_id.0), epoch: answer.producer_epoch });
         } else if self.producer.buffer.has_failed() {

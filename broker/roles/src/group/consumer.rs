@@ -19,7 +19,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
 use assignors::Candidate;
-use model::{Bug, Planted, Time, TopicId};
+use model::{Bug, Planted, Time, Timestamp, TopicId};
 use regex_lite::Regex;
 
 use super::assignors::{Assignor, Partitions};
@@ -36,6 +36,8 @@ pub(super) struct Consumers {
     epoch: i32,
     /// Of the topics that its members want, as they were in this epoch.
     topics_hash: u64,
+    /// When this epoch began. For an empty group, that is when its last member left.
+    pub(super) since: Timestamp,
     target_epoch: i32,
     members: BTreeMap<Name, Member>,
     /// Whoever has a partition, or has not said yet that it gave it up.
@@ -502,6 +504,7 @@ impl Consumers {
     }
 
     fn next_epoch(&mut self, step: &mut Step<'_>, topics_hash: u64) {
+        self.since = step.moment.clock;
         let epoch = super::GroupEpoch { epoch: self.epoch + 1, topics_hash };
         let record = Record::Epoch { group: step.group.clone(), epoch: Some(epoch) };
         if step.settings.planted.has(Bug::GroupEpochNotWritten) {

@@ -245,6 +245,14 @@ impl Groups {
         }
     }
 
+    /// As [`Groups::replay`], for a record that was written at `at`.
+    pub fn replay_at(&mut self, record: Record, at: Timestamp) {
+        if let Record::Epoch { group, epoch: Some(_) } = &record {
+            self.groups.entry(group.clone()).or_default().consumers.since = at;
+        }
+        self.replay(record);
+    }
+
     fn apply(&mut self, record: Record) {
         match record {
             Record::Offset { group, topic, partition, committed } => {

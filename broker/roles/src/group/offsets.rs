@@ -252,9 +252,17 @@ impl Groups {
 
     pub(super) fn expire_offsets(&mut self, moment: Moment<'_>, out: &mut Vec<Output>) {
         let retention = i64::try_from(self.settings.offsets_retention.as_millis()).unwrap_or(i64::MAX);
+        let counts_from_commit = model::planted!(
+            self.settings.planted,
+            "offsets-expire-with-last-member",
+            missing: "The retention of a consumer group's offsets begins when its last member leaves.",
+            had: "Trial's broker",
+            breaks: "a group on a quiet topic loses its offsets while its members restart",
+        );
         let mut ended = Vec::new();
         for (name, group) in &mut self.groups {
             let (is_empty, since) = (group.is_empty(), group.classic.since());
+            let since = if counts_from_commit { since } else { since.max(group.consumers.since) };
             let is_expired = |topic: &Name, committed: &Committed| {
                 let idle_since = if is_empty { committed.at.max(since) } else { committed.at };
                 let at = committed.expires_at.unwrap_or(Timestamp(idle_since.0.saturating_add(retention)));

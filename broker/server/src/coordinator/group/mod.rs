@@ -56,7 +56,7 @@ impl Role for Groups {
     fn replay(&mut self, batch: &BatchHeader, record: &Record, names: &mut records::Names) -> Result<(), String> {
         match records::decode(record, names)? {
             Some(record) if batch.is_transactional() => self.replay_staged(ProducerId(batch.producer_id), record),
-            Some(record) => self.replay(record),
+            Some(decoded) => self.replay_at(decoded, record.timestamp),
             None => {}
         }
         Ok(())

@@ -73,7 +73,14 @@ impl Transaction {
             // Only the coordinator knows whether that marker has ended this transaction, or repeats the previous one.
             (Transaction::Confirmed { .. } | Transaction::Open, None) => {
                 model::reached!("a marker came between the verification of a batch and its append");
-                return Err(PartitionError::VerificationOutdated);
+                let is_ignored = model::planted!(
+                    planted,
+                    "marker-after-verification-ignored",
+                    missing: "A leader refuses a batch if a marker of its producer has arrived since its verification.",
+                    had: "prevented by the verification guard of KIP-890",
+                    breaks: "records follow their own abort marker, and hang or are committed with the next transaction",
+                );
+                return if is_ignored { Ok(()) } else { Err(PartitionError::VerificationOutdated) };
             }
         };
         if may_write { Ok(()) } else { Err(PartitionError::NoTransaction) }
