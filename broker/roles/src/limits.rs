@@ -84,3 +84,7 @@ pub const SHARE_UPDATES_MAX: u16 = 500;
 
 /// Memory for the settings of all groups, and likewise of client metrics. They need no group, and every node has them.
 pub const NAMED_SETTINGS_BYTES_MAX: usize = 4 << 20;
+
+/// A new coordinator looks for expired offsets and transactional ids after this time, so that they expire even if it never
+/// runs for a whole check interval. Until then, clients that were kept out by an outage can return.
+pub const FIRST_EXPIRY_CHECK: Duration = Duration::from_secs(60);

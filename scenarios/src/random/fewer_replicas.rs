@@ -1,4 +1,4 @@
-//! In a few random scenarios a topic goes from three replicas to two.
+//! In a few random scenarios a topic goes from three replicas to two, or to one if `min.insync.replicas` allows it.
 
 use proptest::prelude::*;
 
@@ -23,6 +23,7 @@ pub(super) fn add_to(scenario: &mut Scenario, drawn: Option<(Range, Vec<u32>)>) 
     let is_changed = |topic: &str| scenario.changes.iter().any(|change| change.topic() == Some(topic));
     let topic = scenario.topics.iter().find(|topic| topic.replicas == 3 && !is_changed(&topic.name));
     if let Some(((at, to), topic)) = drawn.zip(topic).filter(|_| !unregisters) {
+        let to = to.into_iter().take(topic.min_insync_replicas as usize).collect();
         let reassign = Reassign { topic: topic.name.clone(), to, throttle: None };
         scenario.changes.push(Change { at, kind: ChangeKind::Reassign(reassign) });
     }

@@ -30,6 +30,7 @@
 //!   programs          clients that send generated raw requests
 //!   failed_syncs      syncs of one broker fail, and then its power
 //!   fewer_replicas    a reassignment lowers the replication factor
+//!   coordinators      missed markers, early aborts, expiring offsets, lost share state, abandoned groups
 //!   steady            the profile of that name, which uses none of the above but `old`
 //! ```
 //! A correct cluster must survive every generated scenario: disks sync before a response, and no machine is lost
@@ -41,6 +42,7 @@ mod changes;
 mod clients;
 mod cluster;
 mod compression;
+mod coordinators;
 mod disks;
 mod exclusions;
 mod extra_consumers;
@@ -130,7 +132,11 @@ fn sample<S: Strategy>(seed: u64, label: &[u8; 8], strategy: S) -> S::Value {
 
 /// Scenarios of a profile, for property tests of one's own: `proptest! { fn holds(scenario in scenarios(Profile::Standard)) { … } }`.
 pub fn scenarios(profile: Profile) -> impl Strategy<Value = Scenario> {
-    if profile == Profile::Steady { steady::scenarios().boxed() } else { short_scenarios(profile).boxed() }
+    if profile == Profile::Steady {
+        return steady::scenarios().boxed();
+    }
+    let drawn = (short_scenarios(profile), coordinators::situation(profile));
+    drawn.prop_map(|(scenario, situation)| coordinators::add_to(scenario, situation)).boxed()
 }
 
 /// Scenarios of a minute at most.
@@ -358,8 +364,10 @@ mod tests {
     fn a_long_run_is_a_standard_one_of_twice_the_time() {
         for seed in 0..100 {
             let (short, long) = (random(seed, Profile::Standard), random(seed, Profile::Long));
-            // Only the standard profile has slow transactions.
-            if short.pipelines.iter().any(|pipeline| pipeline.name == "reporter") {
+            // Only the standard profile has slow transactions and the situations of `coordinators`.
+            if short.pipelines.iter().any(|pipeline| pipeline.name == "reporter")
+                || short.topics.iter().any(|topic| topic.name == coordinators::TOPIC)
+            {
                 continue;
             }
             assert_eq!(long.length() - short.length(), Duration::from_secs(30), "some start a little later");

@@ -65,37 +65,39 @@ pub(super) fn scenarios() -> impl Strategy<Value = Scenario> {
     let varied: Vec<_> = VARIED.iter().map(|(key, values)| (Just(*key), select(*values))).collect();
     let jobs: Vec<_> = TOPICS.iter().map(|(topic, _)| job(topic)).collect();
     let old = prop_oneof![Just(Old::default()), old::any_past()];
-    (varied, jobs, 1..=2_u32, vec(fault(), 1..=2), old).prop_map(|(varied, jobs, partitions, faults, old)| {
-        let topic = |(name, _): (&str, _)| Topic { name: name.into(), partitions, replicas: 3, min_insync_replicas: 2 };
-        let policy = |(name, policy)| told(name, Range::exactly(TOLD_AT), [("cleanup.policy", policy)]);
-        Scenario {
-            format: Format,
-            title: "A random scenario of the steady profile".into(),
-            teaches: "Under a constant workload, nothing grows without bound.".into(),
-            seed: None,
-            cluster: Cluster {
-                duration: Some(Span(LENGTH)),
-                config: knobs(&[FIXED, &varied].concat()),
-                ..Cluster::default()
-            },
-            // With so many of them, the first measurements would hide any growth.
-            old: Old { aborted_transactions: None, ..old },
-            phases: Vec::new(),
-            topics: TOPICS.map(topic).into(),
-            producers: vec![lasting_producer()],
-            consumers: Vec::new(),
-            pipelines: Vec::new(),
-            workers: Vec::new(),
-            jobs,
-            groups: Vec::new(),
-            security: None,
-            faults,
-            changes: TOPICS.map(policy).into(),
-            claims: Claims::default(),
-            quiet: Quiet { leave: Vec::new(), within: Some(Span(minutes(10))) },
-            expect: Expect { levels_off: true, ..Expect::default() },
-        }
-    })
+    (varied, jobs, 1..=2_u32, prop_oneof![4 => vec(fault(), 1..=2), 1 => Just(vec![frequent_restarts()])], old)
+        .prop_map(|(varied, jobs, partitions, faults, old)| {
+            let topic =
+                |(name, _): (&str, _)| Topic { name: name.into(), partitions, replicas: 3, min_insync_replicas: 2 };
+            let policy = |(name, policy)| told(name, Range::exactly(TOLD_AT), [("cleanup.policy", policy)]);
+            Scenario {
+                format: Format,
+                title: "A random scenario of the steady profile".into(),
+                teaches: "Under a constant workload, nothing grows without bound.".into(),
+                seed: None,
+                cluster: Cluster {
+                    duration: Some(Span(LENGTH)),
+                    config: knobs(&[FIXED, &varied].concat()),
+                    ..Cluster::default()
+                },
+                // With so many of them, the first measurements would hide any growth.
+                old: Old { aborted_transactions: None, ..old },
+                phases: Vec::new(),
+                topics: TOPICS.map(topic).into(),
+                producers: vec![lasting_producer()],
+                consumers: Vec::new(),
+                pipelines: Vec::new(),
+                workers: Vec::new(),
+                jobs,
+                groups: Vec::new(),
+                security: None,
+                faults,
+                changes: TOPICS.map(policy).into(),
+                claims: Claims::default(),
+                quiet: Quiet { leave: Vec::new(), within: Some(Span(minutes(10))) },
+                expect: Expect { levels_off: true, ..Expect::default() },
+            }
+        })
 }
 
 fn job(topic: &'static str) -> impl Strategy<Value = Job> {
@@ -132,6 +134,17 @@ fn lasting_producer() -> Producer {
         compression: None,
         large: Some(Chance::percent(0)),
         count: 1,
+    }
+}
+
+/// One broker never runs for as long as anything takes to expire.
+fn frequent_restarts() -> Fault {
+    Fault {
+        when: When::Every { every: Range::between(minutes(10), minutes(14)), between: None },
+        moment: None,
+        kind: FaultKind::Node(NodeFault::Restart(Selector::Broker(1))),
+        lasts: Some(Range::exactly(Duration::from_secs(1))),
+        during: None,
     }
 }
 

@@ -52,7 +52,7 @@ pub(super) fn workers(profile: Profile) -> BoxedStrategy<Option<Workers>> {
     weighted(0.3, drawn).boxed()
 }
 
-fn worker() -> impl Strategy<Value = Worker> {
+pub(super) fn worker() -> impl Strategy<Value = Worker> {
     let chance = |percent| weighted(0.5, Just(Chance::percent(percent)));
     let pace = (weighted(0.6, select(&[1, 5, 40][..])), span(10, 150), any::<bool>(), 1..=2_u32);
     (pace, chance(10), chance(20), chance(5)).prop_map(

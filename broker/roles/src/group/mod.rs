@@ -56,6 +56,7 @@ pub use self::record::{
 use self::share::{ShareGroups, ShareSettings, StateChange};
 use self::staged::Staged;
 use crate::controller::{CONSUMER_SESSION_TIMEOUT, GROUP_SETTINGS, Image};
+use crate::limits::FIRST_EXPIRY_CHECK;
 use crate::replica::Ticket;
 
 /// The name of a group, a member, a protocol or a topic.
@@ -210,7 +211,7 @@ impl Step<'_> {
 
 impl Groups {
     pub fn new(settings: Settings, now: Time) -> Groups {
-        let check_offsets_at = now + settings.offsets_check_interval;
+        let check_offsets_at = now + settings.offsets_check_interval.min(FIRST_EXPIRY_CHECK);
         Groups {
             settings,
             groups: BTreeMap::new(),

@@ -33,13 +33,14 @@ use model::{Bug, Event, FenceReason, Planted, ProducerId, Time, Timestamp};
 pub use self::ask::{Answer, Ask, Described, Listed, Refusal, Writer};
 pub use self::record::{Record, State, Status};
 use crate::group::Name;
+use crate::limits::FIRST_EXPIRY_CHECK;
 use crate::replica::Ticket;
 
 /// The last epoch that a client is given; the next one is left for an abort.
 const EPOCH_MAX: i16 = i16::MAX - 1;
 /// How long somebody waits at most for the markers of the transaction before.
 const HOLD_MAX: Duration = Duration::from_secs(1);
-/// How often transactional ids are looked for that nobody uses any more.
+/// How often transactional ids are looked for that nobody uses any more, unless they expire sooner.
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(3600);
 
 #[derive(Clone, Debug)]
@@ -128,7 +129,7 @@ impl Transactions {
             settings,
             by_id: BTreeMap::new(),
             due: BTreeSet::new(),
-            expire_at: now + EXPIRY_INTERVAL,
+            expire_at: now + FIRST_EXPIRY_CHECK,
             in_doubt: BTreeSet::new(),
         }
     }
@@ -292,7 +293,7 @@ impl Transactions {
             self.look_at_again(&id);
         }
         if self.expire_at <= moment.now {
-            self.expire_at = moment.now + EXPIRY_INTERVAL;
+            self.expire_at = moment.now + self.settings.expiration.clamp(FIRST_EXPIRY_CHECK, EXPIRY_INTERVAL);
             self.expire(moment, out);
         }
     }

@@ -1,0 +1,182 @@
+//! Situations of groups and transactions that independent faults and clients hardly ever bring about. One scenario of the
+//! standard profile in six has one of them, on a topic of its own.
+
+use std::time::Duration;
+
+use proptest::option::weighted;
+use proptest::prelude::*;
+use proptest::sample::select;
+
+use super::pace::{once, repeated, span};
+use super::{Profile, knobs, workers};
+use crate::client::{Consumer, Producer, ReadFrom};
+use crate::cluster::{ConfigValue, Topic};
+use crate::expect::Expect;
+use crate::fault::{Atlas, Clients, Cut, Direction, DiskFault, Fault, FaultKind, NetworkFault, Wiped};
+use crate::group::{Commits, Group, GroupProtocol};
+use crate::job::Job;
+use crate::scenario::Scenario;
+use crate::words::{Chance, PartitionName, Range, Rate, Selector, Span};
+use crate::worker::Worker;
+
+pub(super) const TOPIC: &str = "tasks";
+
+#[derive(Clone, Debug)]
+pub(super) enum Situation {
+    /// A leader is cut off from the controller in the middle of a transaction, and misses its marker.
+    MissedMarker { cut: Box<Fault>, works: Range },
+    /// Aborts overtake their own records, in this transaction version.
+    EarlyAborts(u8),
+    /// The offsets of one group expire, while another group keeps equally old ones through a restart.
+    OffsetExpiry(GroupProtocol),
+    /// One worker holds the oldest record while this one finishes many.
+    HeldRecord(Box<Worker>),
+    /// A broker loses the only copy of some share state.
+    LostShareState { worker: Box<Worker>, at_seconds: u64 },
+    /// Jobs leave more groups and transactional ids than the brokers have memory for.
+    AbandonedGroups,
+}
+
+pub(super) fn situation(profile: Profile) -> BoxedStrategy<Option<Situation>> {
+    if profile != Profile::Standard {
+        return Just(None).boxed();
+    }
+    let split = Selector::LeaderOf(PartitionName { topic: TOPIC.into(), index: 0 });
+    let cut = Cut { split, from: Some(Selector::Controller), direction: Direction::Both, clients: Clients::ReachBoth };
+    let cut = repeated(Just(FaultKind::Network(NetworkFault::Partition(cut))), (5_000, (2_000, 4_000)));
+    let protocols = [GroupProtocol::Classic, GroupProtocol::Consumer];
+    let worker =
+        || workers::worker().prop_map(|one| Box::new(Worker { group: TOPIC.into(), topic: TOPIC.into(), ..one }));
+    let situation = prop_oneof![
+        3 => (cut, span(1_000, 2_500)).prop_map(|(cut, works)| Situation::MissedMarker { cut: cut.into(), works }),
+        4 => select(&[1, 1, 2][..]).prop_map(Situation::EarlyAborts),
+        3 => select(protocols.to_vec()).prop_map(Situation::OffsetExpiry),
+        2 => worker().prop_map(Situation::HeldRecord),
+        2 => (worker(), 4..20_u64).prop_map(|(worker, at_seconds)| Situation::LostShareState { worker, at_seconds }),
+        1 => Just(Situation::AbandonedGroups),
+    ];
+    weighted(0.25, situation).boxed()
+}
+
+pub(super) fn add_to(mut scenario: Scenario, situation: Option<Situation>) -> Scenario {
+    // These scenarios are about one procedure, or expect something of all their clients.
+    let is_special = scenario.operator_faults().next().is_some() || scenario.expect != Expect::default();
+    if let Some(situation) = situation.filter(|_| !is_special)
+        && !super::has_earlier_release(&scenario)
+        && !super::has_small_budget(&scenario)
+    {
+        let partitions = if matches!(situation, Situation::LostShareState { .. }) { 4 } else { 1 };
+        scenario.topics.push(Topic { name: TOPIC.into(), partitions, replicas: 3, min_insync_replicas: 2 });
+        situation.add_to(&mut scenario);
+    }
+    scenario
+}
+
+impl Situation {
+    fn add_to(self, scenario: &mut Scenario) {
+        let config = &mut scenario.cluster.config;
+        match self {
+            Situation::MissedMarker { cut, works } => {
+                config.extend(knobs(&[("broker.heartbeat.interval.ms", 100), ("broker.session.timeout.ms", 600)]));
+                scenario.faults.push(*cut);
+                scenario.jobs.extend([4, 8].map(|count| Job { works: Some(works), ..job(count) }));
+            }
+            Situation::EarlyAborts(version) => {
+                scenario.cluster.buggify = true;
+                scenario.jobs.push(Job {
+                    transaction_version: Some(version),
+                    aborts: Some(Chance::percent(80)),
+                    ..job(20)
+                });
+            }
+            Situation::OffsetExpiry(protocol) => expire_offsets(scenario, protocol),
+            Situation::HeldRecord(worker) => {
+                let slow =
+                    Worker { takes: Some(1), works: Some(seconds(20)), renews: true, oversleeps: None, ..*worker };
+                scenario.workers.push(Worker { works: None, rejects: Some(Chance::percent(50)), ..slow.clone() });
+                scenario.workers.push(slow);
+                add_producer(scenario, 20);
+            }
+            Situation::LostShareState { worker, at_seconds } => {
+                config.extend(knobs(&[
+                    ("share.coordinator.state.topic.replication.factor", 1),
+                    ("share.coordinator.state.topic.min.isr", 1),
+                ]));
+                config.insert("unclean.leader.election.enable".into(), ConfigValue::Bool(true));
+                scenario.claims.unclean_election = Some(true);
+                // Beside other faults, this disk could have the last copy of any other partition too.
+                let wiped = DiskFault::Wiped(Wiped { of: Selector::RandomBroker, log_dir: None, atlas: Atlas::Off });
+                scenario.faults =
+                    vec![once(FaultKind::Disk(wiped), Duration::from_secs(at_seconds), Duration::from_secs(1))];
+                scenario.workers.push(*worker);
+                add_producer(scenario, 25);
+            }
+            Situation::AbandonedGroups => {
+                config.extend(knobs(&[("memory.budget.bytes", 1 << 20), ("offsets.topic.num.partitions", 1)]));
+                let every = Range::exactly(Duration::from_millis(1));
+                scenario.jobs.extend(vec![Job { every, new_names: true, ..job(1) }; 2]);
+            }
+        }
+    }
+}
+
+fn expire_offsets(scenario: &mut Scenario, protocol: GroupProtocol) {
+    scenario
+        .cluster
+        .config
+        .extend(knobs(&[("offsets.retention.minutes", 1), ("offsets.retention.check.interval.ms", 1_000)]));
+    scenario.cluster.duration = Some(Span(Duration::from_secs(95)));
+    add_producer(scenario, 5);
+    let group = |name: &str| Group { name: name.into(), protocol, commits: Commits::After, static_members: false };
+    scenario.groups.extend(["visitors", "residents"].map(group));
+    let member = |(group, starts, lasts): (&str, Option<u64>, Option<u64>)| Consumer {
+        group: Some(group.into()),
+        topics: vec![TOPIC.into()],
+        starts: starts.map(seconds),
+        lasts: lasts.map(seconds),
+        from: ReadFrom::Earliest,
+        count: 1,
+        protocol: None,
+        works: None,
+        rack: None,
+        during: None,
+        sleeps: None,
+        fetch_bytes: None,
+        looks: None,
+    };
+    let members = [("visitors", None, Some(8)), ("residents", None, Some(75)), ("residents", Some(90), None)];
+    scenario.consumers.extend(members.map(member));
+}
+
+fn job(transactions: u32) -> Job {
+    Job {
+        topic: TOPIC.into(),
+        every: Range::between(Duration::from_millis(100), Duration::from_millis(500)),
+        transactions: Some(transactions),
+        transaction_version: None,
+        works: None,
+        aborts: None,
+        reads: None,
+        new_names: false,
+    }
+}
+
+/// It has the settings of the first one, from which the scenario's claims follow.
+fn add_producer(scenario: &mut Scenario, lasts_seconds: u64) {
+    let Some(first) = scenario.producers.first().cloned() else { return };
+    let (rate, lasts) = (Rate::per_second(30), Some(seconds(lasts_seconds)));
+    scenario.producers.push(Producer {
+        topic: TOPIC.into(),
+        rate,
+        lasts,
+        keys: None,
+        tombstones: None,
+        partition: None,
+        count: 1,
+        ..first
+    });
+}
+
+fn seconds(count: u64) -> Range {
+    Range::exactly(Duration::from_secs(count))
+}
