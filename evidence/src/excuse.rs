@@ -102,6 +102,8 @@ excuses! {
         NoUncleanCompaction = "no-unclean-compaction", covers: "one scenario";
         /// One response to extreme or generated requests can exceed a whole small memory budget.
         NoExtremesInSmallBudget = "no-extremes-in-small-budget", covers: "one scenario";
+        /// A broker at a memory limit refuses new producers or groups, so clients that need them and must finish are left out.
+        NoClientsPastLimits = "no-clients-past-limits", covers: "one scenario";
         /// Releases at an old `metadata.version` may lack transactions, so pipelines and old clusters are left out.
         OldRelease = "old-release", covers: "one scenario";
         /// A topic with keys gets no partitions, and one that is deleted gets no other change.

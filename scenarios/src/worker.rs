@@ -8,6 +8,9 @@ use crate::cluster::one;
 use crate::expect::Isolation;
 use crate::words::{Chance, Range};
 
+/// The brokers create it for the first worker.
+pub(crate) const STATE_TOPIC: &str = "__share_group_state";
+
 /// A member of a share group. It acquires records, processes them one by one, and acknowledges them. After the run it
 /// works without delay until its group has finished every record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -5,6 +5,7 @@
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
+use std::ops::Deref;
 use std::sync::{Arc, Mutex, PoisonError};
 
 thread_local! {
@@ -32,5 +33,30 @@ impl Heaps {
         drop_process();
         let largest = FREED.get().wrapping_sub(before).max(self.largest(node));
         self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(node.into(), largest);
+    }
+}
+
+/// A part of the simulated machine to which a process may hold the last reference, such as a file of a wiped disk.
+pub(crate) struct Uncounted<T>(Option<T>);
+
+impl<T> Uncounted<T> {
+    pub(crate) fn new(value: T) -> Uncounted<T> {
+        Uncounted(Some(value))
+    }
+}
+
+impl<T> Deref for Uncounted<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        self.0.as_ref().unwrap_or_else(|| unreachable!("only `drop` takes the value"))
+    }
+}
+
+impl<T> Drop for Uncounted<T> {
+    fn drop(&mut self) {
+        let before = FREED.get();
+        self.0 = None;
+        FREED.set(before);
     }
 }

@@ -1,7 +1,7 @@
 //! Invariants of share groups. Each is a [`Rule`] about one share-partition in one state epoch, since a reset makes all
 //! records new.
 //!
-//! After an allowed unclean election only the lag of a partition is judged: its offsets then stand for other records.
+//! An unclean election that loses records or share state excuses all of them, except that the group must catch up.
 
 mod confirmed_is_final;
 mod delivery_counts;
@@ -24,6 +24,8 @@ use rangemap::RangeSet;
 pub(super) use writes_are_bounded::WritesAreBounded;
 
 use super::{Invariant, NodeId, World};
+
+const STATE_TOPIC: &str = "__share_group_state";
 
 pub(super) trait Rule: Clone + Default + Send + 'static {
     const NAME: &'static str;
@@ -68,9 +70,11 @@ impl<R: Rule> Invariant for PerSharePartition<R> {
             _ => return Ok(()),
         };
         let is_lag = matches!(entry.what, What::Witnessed(Event::ShareLagMeasured { .. }));
-        if is_lag || world.partition(partition).is_none_or(|known| !known.has_given_up()) {
-            self.judged +=
-                u64::from(result.map_err(|why| format!("{}, share group {group}: {why}", world.words(partition)))?);
+        let has_lost_state = |id| world.words(id).starts_with(STATE_TOPIC) && world.excuses_loss(node, id);
+        match result {
+            Ok(is_judged) => self.judged += u64::from(is_judged),
+            Err(_) if !is_lag && (world.excuses_loss(node, partition) || world.partitions().any(has_lost_state)) => {}
+            Err(why) => return Err(format!("{}, share group {group}: {why}", world.words(partition))),
         }
         Ok(())
     }

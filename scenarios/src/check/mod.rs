@@ -143,6 +143,13 @@ fn change(scenario: &Scenario, place: usize, change: &Change) -> Checked {
         ChangeKind::UnregisterBroker(broker) => return is_broker(scenario, here("unregister_broker"), *broker),
     };
     let Some(topic) = change.topic() else { return Ok(()) };
+    if matches!(change.kind, ChangeKind::ElectUnclean(_))
+        && topic == crate::worker::STATE_TOPIC
+        && !scenario.workers.is_empty()
+        && scenario.claims.unclean_election == Some(true)
+    {
+        return Ok(());
+    }
     let Some(declared) = scenario.topic(topic) else {
         let names = words(scenario.topics.iter().map(|topic| topic.name.as_str()));
         return wrong(here(key), format!("there is no topic \"{topic}\""), format!("the topics are: {names}"));

@@ -3,23 +3,27 @@
 
 use std::time::Duration;
 
+use evidence::Excuse;
 use proptest::option::weighted;
 use proptest::prelude::*;
 use proptest::sample::select;
 
+use super::exclusions::{excluded, keep_faults};
 use super::pace::{once, repeated, span};
 use super::{Profile, knobs, workers};
+use crate::change::{Change, ChangeKind};
 use crate::client::{Consumer, Producer, ReadFrom};
-use crate::cluster::{ConfigValue, Topic};
+use crate::cluster::Topic;
 use crate::expect::Expect;
 use crate::fault::{Atlas, Clients, Cut, Direction, DiskFault, Fault, FaultKind, NetworkFault, Wiped};
 use crate::group::{Commits, Group, GroupProtocol};
 use crate::job::Job;
 use crate::scenario::Scenario;
 use crate::words::{Chance, PartitionName, Range, Rate, Selector, Span};
-use crate::worker::Worker;
+use crate::worker::{STATE_TOPIC, Worker};
 
 pub(super) const TOPIC: &str = "tasks";
+const SHORT_SESSIONS: &[(&str, i64)] = &[("broker.heartbeat.interval.ms", 100), ("broker.session.timeout.ms", 600)];
 
 #[derive(Clone, Debug)]
 pub(super) enum Situation {
@@ -53,17 +57,17 @@ pub(super) fn situation(profile: Profile) -> BoxedStrategy<Option<Situation>> {
         3 => select(protocols.to_vec()).prop_map(Situation::OffsetExpiry),
         2 => worker().prop_map(Situation::HeldRecord),
         2 => (worker(), 4..20_u64).prop_map(|(worker, at_seconds)| Situation::LostShareState { worker, at_seconds }),
-        1 => Just(Situation::AbandonedGroups),
+        4 => Just(Situation::AbandonedGroups),
     ];
-    weighted(0.25, situation).boxed()
+    weighted(0.3, situation).boxed()
 }
 
 pub(super) fn add_to(mut scenario: Scenario, situation: Option<Situation>) -> Scenario {
     // These scenarios are about one procedure, or expect something of all their clients.
     let is_special = scenario.operator_faults().next().is_some() || scenario.expect != Expect::default();
     if let Some(situation) = situation.filter(|_| !is_special)
-        && !super::has_earlier_release(&scenario)
-        && !super::has_small_budget(&scenario)
+        && !excluded(Excuse::OldRelease, super::has_earlier_release(&scenario))
+        && !excluded(Excuse::NoClientsPastLimits, situation.would_keep_clients_out(&scenario))
     {
         let partitions = if matches!(situation, Situation::LostShareState { .. }) { 4 } else { 1 };
         scenario.topics.push(Topic { name: TOPIC.into(), partitions, replicas: 3, min_insync_replicas: 2 });
@@ -73,11 +77,20 @@ pub(super) fn add_to(mut scenario: Scenario, situation: Option<Situation>) -> Sc
 }
 
 impl Situation {
+    fn would_keep_clients_out(&self, scenario: &Scenario) -> bool {
+        let Scenario { groups, pipelines, workers, changes, security, .. } = scenario;
+        let uses_groups =
+            |change: &Change| matches!(change.kind, ChangeKind::ExtremeRequests(_) | ChangeKind::RunProgram(_));
+        let needs_coordinators =
+            0 < groups.len() + pipelines.len() + workers.len() || security.is_some() || changes.iter().any(uses_groups);
+        super::has_small_budget(scenario) || matches!(self, Situation::AbandonedGroups) && needs_coordinators
+    }
+
     fn add_to(self, scenario: &mut Scenario) {
         let config = &mut scenario.cluster.config;
         match self {
             Situation::MissedMarker { cut, works } => {
-                config.extend(knobs(&[("broker.heartbeat.interval.ms", 100), ("broker.session.timeout.ms", 600)]));
+                config.extend(knobs(SHORT_SESSIONS));
                 scenario.faults.push(*cut);
                 scenario.jobs.extend([4, 8].map(|count| Job { works: Some(works), ..job(count) }));
             }
@@ -102,19 +115,31 @@ impl Situation {
                     ("share.coordinator.state.topic.replication.factor", 1),
                     ("share.coordinator.state.topic.min.isr", 1),
                 ]));
-                config.insert("unclean.leader.election.enable".into(), ConfigValue::Bool(true));
+                config.extend(knobs(SHORT_SESSIONS));
+                let election = ChangeKind::ElectUnclean(STATE_TOPIC.into());
+                scenario.changes.push(Change { at: seconds(at_seconds + 8), kind: election });
                 scenario.claims.unclean_election = Some(true);
                 // Beside other faults, this disk could have the last copy of any other partition too.
                 let wiped = DiskFault::Wiped(Wiped { of: Selector::RandomBroker, log_dir: None, atlas: Atlas::Off });
-                scenario.faults =
-                    vec![once(FaultKind::Disk(wiped), Duration::from_secs(at_seconds), Duration::from_secs(1))];
+                keep_faults(scenario, 0);
+                scenario.faults.push(once(
+                    FaultKind::Disk(wiped),
+                    Duration::from_secs(at_seconds),
+                    Duration::from_secs(1),
+                ));
                 scenario.workers.push(*worker);
                 add_producer(scenario, 25);
             }
             Situation::AbandonedGroups => {
                 config.extend(knobs(&[("memory.budget.bytes", 1 << 20), ("offsets.topic.num.partitions", 1)]));
+                // Otherwise the limit on producers would stop the jobs first. A retry may then be written twice.
+                config.extend(knobs(&[("producer.id.expiration.ms", 1_000)]));
+                scenario
+                    .producers
+                    .iter_mut()
+                    .for_each(|producer| (producer.idempotent, producer.retries) = (false, None));
                 let every = Range::exactly(Duration::from_millis(1));
-                scenario.jobs.extend(vec![Job { every, new_names: true, ..job(1) }; 2]);
+                scenario.jobs.extend(vec![Job { every, new_names: true, ..job(1) }; 4]);
             }
         }
     }

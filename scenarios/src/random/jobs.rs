@@ -1,10 +1,12 @@
 //! Random jobs: in some of the scenarios that compact a topic, transactions write to it. Pipelines cannot, because their results have no keys.
 
+use evidence::Excuse;
 use proptest::option::weighted;
 use proptest::prelude::*;
 use proptest::sample::select;
 
 use super::Profile;
+use super::exclusions::excluded;
 use super::pace::span;
 use crate::change::Change;
 use crate::job::Job;
@@ -36,7 +38,10 @@ pub(super) fn add_to(scenario: &mut Scenario, job: Option<Job>) {
     let mut compacted = changes().filter(|change| change.compacts_topic()).filter_map(Change::topic);
     let topic = compacted.find(|topic| !is_lost(topic)).map(str::to_owned);
     // Each run is a new producer, and a small budget refuses those.
-    if !super::has_earlier_release(scenario) && !super::has_small_budget(scenario) {
-        scenario.jobs.extend(job.zip(topic).map(|(job, topic)| Job { topic, ..job }));
+    if let Some((job, topic)) = job.zip(topic)
+        && !excluded(Excuse::OldRelease, super::has_earlier_release(scenario))
+        && !excluded(Excuse::NoClientsPastLimits, super::has_small_budget(scenario))
+    {
+        scenario.jobs.push(Job { topic, ..job });
     }
 }

@@ -2,10 +2,12 @@
 
 use std::time::Duration;
 
+use evidence::Excuse;
 use proptest::option::weighted;
 use proptest::prelude::*;
 use proptest::sample::select;
 
+use super::exclusions::excluded;
 use super::pace::{repeated, span};
 use super::{Profile, knobs};
 use crate::client::ReadFrom;
@@ -81,7 +83,7 @@ pub(super) fn add_to(scenario: &mut Scenario, workers: Option<Workers>) {
     let transactional = scenario.jobs.iter().map(|job| &job.topic).chain(scenario.pipelines.iter().map(|one| &one.to));
     let topic = transactional.chain(scenario.topics.iter().map(|topic| &topic.name)).find(is_kept).cloned();
     let Some((Workers { workers, fault, settings }, topic)) = workers.zip(topic) else { return };
-    if !super::has_earlier_release(scenario) {
+    if !excluded(Excuse::OldRelease, super::has_earlier_release(scenario)) {
         scenario.workers.extend(workers.map(|worker| Worker { topic: topic.clone(), ..worker }));
         scenario.faults.extend(fault);
         scenario.cluster.config.extend(knobs(&settings));

@@ -8,6 +8,7 @@ use host::FileRange;
 use super::content::{SECTOR, SyncId};
 use super::{Inode, Operation, SimDisk};
 use crate::digest::Kind;
+use crate::heap::Uncounted;
 use crate::hooks::Step;
 
 /// An open file of one process. Cheap to clone.
@@ -18,7 +19,7 @@ struct Opened {
     disk: SimDisk,
     /// As it was called when it was opened.
     path: String,
-    inode: Inode,
+    inode: Uncounted<Inode>,
 }
 
 /// A sync that is running. Dropped before its end, it has made nothing safe.
@@ -35,7 +36,7 @@ impl Drop for Running<'_> {
 
 impl SimFile {
     pub(super) fn new(disk: SimDisk, path: &str, inode: Inode) -> SimFile {
-        SimFile(Arc::new(Opened { disk, path: path.to_owned(), inode }))
+        SimFile(Arc::new(Opened { disk, path: path.to_owned(), inode: Uncounted::new(inode) }))
     }
 }
 

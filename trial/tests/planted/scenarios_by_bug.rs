@@ -303,7 +303,7 @@ tales! {
     lost_share_state_stays_lost: told(named("lost-share-state-stays-lost"), "share-state-is-lost", 2, &[FINISHED]),
     coordinator_state_unlimited: told(named("coordinator-state-unlimited"), "abandoned-groups-pile-up", 1, &["bytes of heap"]),
     restart_renews_producers: told(named("restart-renews-producers"), "broker-restarts-every-few-minutes", 1, &["resource use levels off"]),
-    marker_after_verification_ignored: told(named("marker-after-verification-ignored"), "records-race-with-their-abort", 10, &[OWN_RECORDS]),
+    marker_after_verification_ignored: told(named("marker-after-verification-ignored"), "records-race-with-their-abort", 20, &["a fatal error has a cause"]),
     offsets_expire_with_last_member: told(named("offsets-expire-with-last-member"), "group-restarts-on-a-quiet-topic", 1, &[GOES_ON]),
     share_late_write_wins: told(Bug::ShareLateWriteWins, "share-state-arrives-late", 80, &[FINAL]),
 }

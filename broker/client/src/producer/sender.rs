@@ -453,6 +453,10 @@ impl<H: Host> Sender<H> {
     fn try_again(&mut self, mut batch: Batch, reason: &Reason, now: Time) {
         if let (Some(transactions), Reason::Refused(code), Some(stamp)) = (&self.transactions, reason, batch.stamp) {
             transactions.fatal.note(self.cluster.host(), ApiKey::Produce, *code, stamp.identity.fenced());
+            // After a failure the producer itself may have aborted the transaction.
+            if *code == ErrorCode::InvalidTxnState && !self.buffer.has_failed() {
+                transactions.fatal.report_invalid_state(self.cluster.host(), stamp.identity);
+            }
         }
         let breaks_transaction = matches!(reason, Reason::Refused(code) if breaks_sequences(*code));
         if self.transactions.is_some() && breaks_transaction {

@@ -6,6 +6,7 @@
 //! Each transaction has an epoch of its own, so that nothing late falls into the next one. [`TransactionVersion::One`] is how it was before.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -262,6 +263,7 @@ impl<H: Host> TransactionalProducer<H> {
             if was_not_open { NO_ERROR } else { answer.error_code }
         };
         let answer = requester.ask(&mut self.coordinator, &request, code).await?;
+        self.fatal.has_lost_requests.store(keeps_epoch && self.coordinator.has_lost_requests(), Ordering::Relaxed);
         if self.producer.buffer.has_failed() {
             // No record of this transaction may get the next epoch.
             self.producer.flush().await;
@@ -286,19 +288,26 @@ impl<H: Host> TransactionalProducer<H> {
 
 /// The error that has ended a transactional producer, shared with its tasks.
 #[derive(Clone, Default)]
-pub(super) struct Fatal(Arc<OnceLock<TransactionError>>);
+pub(super) struct Fatal {
+    error: Arc<OnceLock<TransactionError>>,
+    /// An EndTxn of transaction version 1 got no response, and may yet end a later transaction.
+    has_lost_requests: Arc<AtomicBool>,
+}
 
 impl Fatal {
     fn check(&self) -> Result<(), TransactionError> {
-        self.0.get().cloned().map_or(Ok(()), Err)
+        self.error.get().cloned().map_or(Ok(()), Err)
+    }
+
+    /// Reports INVALID_TXN_STATE for a batch. This producer can abort and continue, but Kafka Streams shuts down.
+    pub(super) fn report_invalid_state<H: Host>(&self, host: &H, Identity { id: producer, epoch }: Identity) {
+        let has_lost_requests = self.has_lost_requests.load(Ordering::Relaxed);
+        let kind = FatalError::Fenced { producer, epoch, is_recovering: false, has_lost_requests };
+        fatal::report(host, ApiKey::Produce, ErrorCode::InvalidTxnState, kind);
     }
 
     /// Ends the producer if the error is a fatal one. `fenced` describes the producer.
     pub(super) fn note<H: Host>(&self, host: &H, api: ApiKey, code: ErrorCode, fenced: FatalError) {
-        // This producer can abort and continue, but Kafka Streams shuts down.
-        if (api, code) == (ApiKey::Produce, ErrorCode::InvalidTxnState) {
-            fatal::report(host, api, code, fenced);
-        }
         let Some(kind) = fatal::of_transactional(api, code, fenced) else { return };
         let error = match code {
             ErrorCode::ProducerFenced | ErrorCode::InvalidProducerEpoch => TransactionError::Fenced,
@@ -306,7 +315,7 @@ impl Fatal {
             ErrorCode::InvalidTxnState if api == ApiKey::EndTxn => TransactionError::Fenced,
             code => ClientError::Refused { code, message: None }.into(),
         };
-        if self.0.set(error).is_ok() {
+        if self.error.set(error).is_ok() {
             fatal::report(host, api, code, kind);
         }
     }

@@ -98,7 +98,7 @@ impl<H: Host> ReplicaManager<H> {
             failed: FailedReplicas::default(),
             throttles: Throttles::default(),
             high_watermarks: HighWatermarks::default(),
-            recent: Arc::new(RecentBatches::new(RECENT_BYTES_MAX)),
+            recent: Arc::new(RecentBatches::new(RECENT_BYTES_MAX.min(config.memory_bytes_max / 8))),
             opening: Arc::default(),
             removing: directories.logs.iter().map(|_| Arc::default()).collect(),
             warned: Mutex::new(None),

@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use evidence::{Entry, What};
 use model::{Event, MetadataVersion, PartitionId, ShareEvent, ShareStep, StateBatch};
 
+use super::STATE_TOPIC;
 use crate::trace::{Invariant, NodeId, World};
 
-const TOPIC: &str = "__share_group_state";
 /// A batch header, a key, a state of a few ranges, and a tombstone.
 const WRITE_BYTES: u64 = 400;
 /// A range takes 20 bytes, in an update and in its part of later snapshots.
@@ -44,14 +44,18 @@ impl WritesAreBounded {
         let Some(name_bytes) = self.stored.keys().map(|(_, group)| group.len() as u64).max() else { return Ok(()) };
         self.judged += 1;
         let bytes = *self.on_disk.entry(node).and_modify(|bytes| *bytes += more_bytes).or_insert(more_bytes);
-        let writes: u64 =
-            self.writes.iter().filter(|(id, _)| world.words(**id).starts_with(TOPIC)).map(|(_, count)| count).sum();
+        let writes: u64 = self
+            .writes
+            .iter()
+            .filter(|(id, _)| world.words(**id).starts_with(STATE_TOPIC))
+            .map(|(_, count)| count)
+            .sum();
         let (ranges, bound) = (self.ranges, writes * (WRITE_BYTES + 2 * name_bytes) + self.ranges * RANGE_BYTES);
         if bytes <= bound {
             return Ok(());
         }
         Err(format!(
-            "{} has {bytes} bytes of {TOPIC}, but {writes} writes that change {ranges} ranges need at most {bound}",
+            "{} has {bytes} bytes of {STATE_TOPIC}, but {writes} writes that change {ranges} ranges need at most {bound}",
             world.name(node)
         ))
     }
@@ -75,7 +79,7 @@ impl Invariant for WritesAreBounded {
                 *self.writes.entry(*partition).or_default() +=
                     keys.iter().filter(|key| !key.is_tombstone).count() as u64;
             }
-            What::LogKept { directory, segments, .. } if directory.contains(TOPIC) => {
+            What::LogKept { directory, segments, .. } if directory.contains(STATE_TOPIC) => {
                 return self.check(node, segments.iter().map(|segment| segment.bytes).sum(), before);
             }
             _ => {}

@@ -78,7 +78,7 @@ impl Transaction {
                     "marker-after-verification-ignored",
                     missing: "A leader refuses a batch if a marker of its producer has arrived since its verification.",
                     had: "prevented by the verification guard of KIP-890",
-                    breaks: "records follow their own abort marker, and hang or are committed with the next transaction",
+                    breaks: "records follow their own abort marker, and leave a transaction open that blocks the next one",
                 );
                 return if is_ignored { Ok(()) } else { Err(PartitionError::VerificationOutdated) };
             }
