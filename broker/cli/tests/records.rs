@@ -1,5 +1,6 @@
 //! Produce, Fetch and the offset lookups on a real broker. The expected values are those of Apache Kafka 4.2.
 
+mod deposed;
 mod fetch;
 mod leader_change;
 mod offsets;

@@ -2,6 +2,7 @@
 
 mod extremes;
 mod fields;
+mod limits;
 mod memory;
 mod values;
 
