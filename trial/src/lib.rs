@@ -38,6 +38,8 @@ mod workload;
 pub use assert::{assert_random, assert_scenario, assert_scenario_seeds, assert_scenario_with};
 pub use audit;
 pub use fork::{Branch, Fork, StepFault};
+#[doc(hidden)]
+pub use nodes::start_server;
 pub use results::Finished;
 pub use results::branch::{BranchResults, Placements};
 pub use results::lesson::{is_green, shows_surprise};

@@ -8,6 +8,7 @@ mod campaign;
 mod conform;
 mod course;
 mod coverage;
+mod damage;
 mod debugging;
 mod dependencies;
 mod determinism;

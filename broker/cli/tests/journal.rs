@@ -5,7 +5,7 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use crate::support::{Running, printed, run, run_with, single};
+use crate::support::{Running, printed, refused, run, run_with, single};
 
 const SEGMENT: &str = "orders-0/00000000000000000000.log";
 
@@ -43,6 +43,7 @@ fn a_start_restores_records_from_the_journal_and_a_clean_shutdown_removes_it() {
     lose_power(node, data, synced);
     let findings = String::from_utf8(run(&["doctor", "--data", data.to_str().unwrap()]).stdout).unwrap();
     assert!(findings.contains("[unclean-stop]") && !findings.contains("journal"), "{findings}");
+    assert!(printed(run(&["log", "dump", "--records", data.join("orders-0").to_str().unwrap()])).contains("four"));
 
     let (node, address) = single(data.to_str().unwrap());
     produce(&address, &["five", "six"]);
@@ -64,12 +65,16 @@ fn the_last_replica_with_a_damaged_journal_leads_only_after_an_unclean_election(
     // In the second frame, which has "three".
     let journal = OpenOptions::new().write(true).open(data.join("journal/0.frames")).unwrap();
     journal.write_all_at(b"rot", 2 * 4096 + 40).unwrap();
+    let findings = String::from_utf8(run(&["doctor", "--data", data.to_str().unwrap()]).stdout).unwrap();
+    for expected in ["[damaged-journal]", "[incomplete-logs]", "offsets 2 to 2 are lost"] {
+        assert!(findings.contains(expected), "{findings}");
+    }
 
     let (_node, address) = single(data.to_str().unwrap());
     let topic = call(&address, &["topic", "describe", "orders"]);
     assert!(topic.contains("leader none"), "{topic}");
     call(&address, &["elect", "orders", "--unclean"]);
-    assert_eq!(call(&address, &["consume", "orders"]), "one\ntwo\n");
+    assert_eq!(call(&address, &["consume", "orders"]), "one\ntwo\nfour\n");
 }
 
 #[test]
@@ -91,4 +96,25 @@ fn the_journal_exists_only_from_metadata_version_3() {
     produce(&address, &["seven", "eight"]);
     assert!(journal.exists());
     assert_eq!(call(&address, &["consume", "orders"]).lines().count(), 8);
+}
+
+#[test]
+fn offline_commands_recover_the_records_after_a_damaged_batch_from_the_journal() {
+    let directory = tempfile::tempdir().unwrap();
+    let (node, _, synced) = start_with_records(directory.path());
+    lose_power(node, directory.path(), synced - 3);
+    let data = directory.path().to_str().unwrap();
+
+    let other = tempfile::tempdir().unwrap();
+    let (_other, address) = single(other.path().to_str().unwrap());
+    call(&address, &["topic", "create", "orders"]);
+    call(&address, &["set-aside", "replay", &format!("{data}/orders-0"), "--to", "orders", "--skip-damaged"]);
+    assert_eq!(call(&address, &["consume", "orders"]), "two\nthree\nfour\n");
+
+    assert!(refused(run(&["log", "repair", "orders-1", "--data", data]), 1).contains("no partition orders-1"));
+    for mode in [&["--dry-run"][..], &[]] {
+        let steps = printed(run(&[&["log", "repair", "orders-0", "--data", data], mode].concat()));
+        assert!(steps.contains("offsets 0 to 0 are lost"), "{steps}");
+    }
+    assert!(printed(run(&["log", "dump", "--records", &format!("{data}/orders-0")])).contains("four"));
 }

@@ -4,12 +4,14 @@ use std::collections::BTreeMap;
 use std::io;
 
 use host::Disk;
-use model::{BrokerId, TopicId};
+use model::{BrokerId, Offset, TopicId};
+use storage::journal::ReplayedDisk;
+use storage::repair::{BadSectors, Loss, Survey};
 
 use crate::cluster::metadata::{LOG_NAME, stored};
 pub use crate::disks::data_directory::Identity;
 use crate::disks::set_aside::{self, SetAside};
-use crate::disks::{data_directory, partition_directories};
+use crate::disks::{data_directory, directory_epochs, incomplete, partition_directories};
 
 /// A node's copy of the metadata. Its last records may not be committed, and the cluster may have gone on since.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -93,4 +95,48 @@ pub fn metadata<D: Disk>(disk: &D, data_directory: &str) -> Metadata {
     });
     let brokers = image.brokers.keys().copied().collect();
     Metadata { is_empty: image.end.0 == 0, faults, brokers, topics: topics.collect() }
+}
+
+/// What the next start will find in a data directory.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Forecast {
+    /// What is wrong with the journal.
+    pub journal_fault: Option<String>,
+    /// Partitions, such as `orders-0`, that will not count as in sync because they may lack records at their end.
+    pub incomplete: Vec<String>,
+    /// The synced records that are lost, by the name of their log.
+    pub losses: BTreeMap<String, Vec<Loss>>,
+}
+
+/// Reads the journal and every log in full, with the code that a start and a repair use.
+pub fn forecast<D: Disk>(disk: &D, data_directory: &str, metadata_directory: &str) -> Forecast {
+    let mut forecast = Forecast::default();
+    let replayed = ReplayedDisk::new(disk, data_directory).unwrap_or_else(|error| {
+        forecast.journal_fault = Some(format!("{error}; the node will not use this directory"));
+        ReplayedDisk::without_journal(disk)
+    });
+    if let Some((file, position)) = replayed.damage() {
+        forecast.journal_fault = Some(format!("{file} is damaged or missing from byte {position} on"));
+        forecast.incomplete = incomplete::journaled(disk, data_directory).unwrap_or_default();
+    }
+    let is_rolled_back = is_rolled_back(disk, data_directory, metadata_directory).unwrap_or(false);
+    for name in partition_directories::partitions(disk, data_directory).unwrap_or_default() {
+        let path = format!("{data_directory}/{name}");
+        if is_rolled_back && name != LOG_NAME || incomplete::is_marked(disk, &path) {
+            forecast.incomplete.push(name.clone());
+        }
+        let losses = Survey::of(&replayed, &path, Offset::ZERO, BadSectors::Skip).map(|survey| survey.losses());
+        forecast.losses.extend(losses.ok().filter(|losses| !losses.is_empty()).map(|losses| (name, losses)));
+    }
+    forecast.incomplete.sort_unstable();
+    forecast.incomplete.dedup();
+    forecast
+}
+
+fn is_rolled_back<D: Disk>(disk: &D, data_directory: &str, metadata_directory: &str) -> Option<bool> {
+    let Identity { node, directory, .. } = identity(disk, data_directory).ok()??;
+    let image = stored::read(disk, metadata_directory).image;
+    let (_, known) = image.brokers.get(&node)?.directory_epochs.iter().find(|(id, _)| Some(*id) == directory)?;
+    Some(directory_epochs::read_one(disk, data_directory)? < *known)
 }

@@ -7,12 +7,15 @@ use std::io;
 
 use config::Config;
 use host::{Disk, Host};
-use model::{Event, PartitionId};
+use model::{Event, Offset, PartitionId};
 use storage::StorageError;
+use storage::journal::ReplayedDisk;
+use storage::repair::{BadSectors, Survey};
 use thiserror::Error;
 
-use crate::cluster::metadata::{CommitMark, LOG_NAME, repair};
+use crate::cluster::metadata::{CommitMark, LOG_NAME, repair, stored};
 use crate::disks::data_directory::{self, DataDirectoryError, Locked};
+use crate::disks::log_repair::ClosedLog;
 pub use crate::disks::set_aside::SetAside;
 use crate::disks::{journal_replay, partition_directories, set_aside};
 
@@ -115,6 +118,44 @@ pub async fn reset_metadata<H: Host>(config: &Config, host: &H, mode: Mode) -> R
     );
     if mode == Mode::Apply {
         repair::forget_history(config, disk).await?;
+    }
+    Ok(steps)
+}
+
+/// Gives up the damaged and unreadable batches of the partition `name`, such as `orders-0` (`broker log repair`).
+///
+/// # Errors
+/// If the node is running, or has no such partition.
+pub async fn repair_log<H: Host>(
+    config: &Config,
+    host: &H,
+    name: &str,
+    mode: Mode,
+) -> Result<Vec<String>, OfflineError> {
+    let (disk, _locked) = (host.disk(), lock_with_metadata(config, host)?);
+    let image = stored::read(disk, config.metadata_directory()).image;
+    let topic = name.rsplit_once('-').and_then(|(topic, _)| image.topic_ids.get(topic).copied());
+    let id = topic.zip(partition_directories::index_of(name)).map(|(topic, index)| PartitionId { topic, index });
+    let directory = config.log_directories.iter().find(|directory| disk.list(&format!("{directory}/{name}")).is_ok());
+    let (Some(topic), Some(state), Some(directory)) = (topic, id.and_then(|id| image.partition(id)), directory) else {
+        return Err(OfflineError::Refused(format!(
+            "this node has no partition {name}: specify TOPIC-NUMBER, such as orders-0"
+        )));
+    };
+    let log = ClosedLog { disk: disk.clone(), log_directory: directory.clone(), name: name.into(), topic };
+    let (path, failed) = (log.path(), |error| StorageError::of(directory, &error));
+    let losses = Survey::of(&ReplayedDisk::new(disk, directory)?, &path, Offset::ZERO, BadSectors::Skip)?.losses();
+    let mut steps: Vec<String> = losses.iter().map(|loss| format!("set aside {loss}")).collect();
+    steps.push(format!("rewrite the checkpoints of {path}"));
+    let has_other_replicas = 1 < state.replicas.len();
+    if has_other_replicas && !losses.is_empty() {
+        steps.push("mark the log as damaged, so that the node replaces it once another replica is in sync".into());
+    }
+    if mode == Mode::Apply {
+        disk.sync_names_below(directory).await.map_err(failed)?;
+        journal_replay::run(host, directory).await.map_err(failed)?;
+        let survey = Survey::of(disk, &path, Offset::ZERO, BadSectors::Skip)?;
+        log.repair(survey, state.replicas.len()).await?;
     }
     Ok(steps)
 }

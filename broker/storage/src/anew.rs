@@ -68,6 +68,7 @@ impl<D: Disk> Log<D> {
         self.is_settled = false;
         self.truncations += 1;
         self.remove_markers(|_| true)?;
+        self.remove_sync_marker(|_| true)?;
         self.forget_compaction_from(Offset::ZERO)?;
         if self.recovery_point.take().is_some() {
             self.remove(&format!("{}/{}", self.directory, recovery_point::FILE_NAME))?;
@@ -158,7 +159,7 @@ pub(crate) fn recover<D: Disk>(disk: &D, directory: &str) -> Result<Option<Offse
     let Some(to) = log_start::read_file(disk, directory, FILE_NAME)? else { return Ok(None) };
     model::reached!("a start found a log that was given up");
     let failed = |error| StorageError::of(directory, &error);
-    for name in disk.list(directory).map_err(failed)?.iter().filter(|name| is_of_the_log(name)) {
+    for name in crate::files::list(disk, directory).map_err(failed)?.iter().filter(|name| is_of_the_log(name)) {
         disk.remove(&format!("{directory}/{name}")).map_err(failed)?;
     }
     Ok(Some(to))
@@ -168,5 +169,8 @@ pub(crate) fn recover<D: Disk>(disk: &D, directory: &str) -> Result<Option<Offse
 fn is_of_the_log(name: &str) -> bool {
     let checkpoints = [recovery_point::FILE_NAME, epoch_checkpoint::FILE_NAME, compaction::CHECKPOINT];
     let is_of_a_segment = recovery::base_of(name).is_some() || index_file::base_of(name).is_some();
-    is_of_a_segment || producer_snapshot::offset_of(name).is_some() || checkpoints.contains(&name)
+    is_of_a_segment
+        || producer_snapshot::offset_of(name).is_some()
+        || checkpoints.contains(&name)
+        || crate::withheld::offsets_of(name).is_some()
 }

@@ -19,7 +19,7 @@ pub enum StorageError {
     #[error("cannot read {file} at byte {position} ({reason})")]
     Unreadable { file: String, position: u64, reason: String },
     /// Bytes that were safe are damaged. Cutting them off would lose what others were promised.
-    #[error("{file} is damaged at byte {position} ({reason}): another replica can restore this log")]
+    #[error("{file} is damaged at byte {position} ({reason})")]
     Corrupt { file: String, position: u64, reason: String },
     /// Whoever wrote it could, and consumers may: the log stays as it is.
     #[error("cannot compact {file}: the batch at byte {position} has invalid records ({reason})")]
@@ -58,6 +58,14 @@ impl StorageError {
     /// True if there was no room, or no file to be had: nothing is in doubt, and a later attempt may get it.
     pub fn is_for_want(&self) -> bool {
         matches!(self, StorageError::Full { .. } | StorageError::TooManyFiles { .. })
+    }
+
+    /// The error of reading a small file in a directory that could be listed. It concerns only that file's log.
+    pub fn of_read(file: &str, error: &io::Error) -> StorageError {
+        match StorageError::of(file, error) {
+            StorageError::Failed { file, reason } => StorageError::Unreadable { file, position: 0, reason },
+            other => other,
+        }
     }
 
     /// The error of a step that the log does not survive, unless it only was [for want](StorageError::is_for_want) of something.

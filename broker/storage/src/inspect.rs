@@ -187,6 +187,17 @@ impl<'a, F: File> Batches<'a, F> {
         Ok(Some(FoundBatch { position, header, has_valid_checksum }))
     }
 
+    /// Moves on to the next batch that can be read and has a valid checksum, or to the end of the file.
+    pub fn skip_damage(&mut self) {
+        loop {
+            match self.walk.peek() {
+                Ok(None) => return,
+                Ok(Some(header)) if self.checksum(self.walk.position(), &header).ok() == Some(header.crc) => return,
+                Ok(Some(_)) | Err(_) => self.walk.skip_byte(),
+            }
+        }
+    }
+
     /// The bytes of a batch that was found here.
     ///
     /// # Errors

@@ -7,6 +7,7 @@
 //!             00000000000000184213.index   where its batches stand, and how late they are
 //!             00000000000000184213.snapshot which producers wrote what lies before: where a segment begins, and the recovery point is
 //!             ….log.<id>.journal.tmp       the [journal] of the parent directory may have bytes of this segment
+//!             ….log.<…>.synced.tmp         how far this segment is synced beyond the recovery point
 //!             leader-epoch-checkpoint      which epoch wrote which stretch
 //!             recovery-point-checkpoint    how far the files are known to be synced: what recovery need not check
 //!             log-start-offset-checkpoint  records below are gone
@@ -20,10 +21,10 @@
 //! Fault model. A crash of the process keeps all that was written. A loss of power keeps what was synced and any subset of
 //! the sectors that were not; creations, renames and removals in one directory happen in their order, up to some point.
 //! Whatever a log called synced, it has after either. What it did not call synced may be gone, and is never half there: a
-//! torn tail is cut at its first bad batch. Damage *below* the recovery point is not a torn tail but rot: a named error,
-//! because only another replica can heal it. Bytes that the device lost after a failed sync while the page cache still shows
+//! torn tail is cut at its first bad batch. Damage *below* the recovery point or the sync marker is a named error: another
+//! replica restores the log, or it needs a [repair]. Bytes that the device lost after a failed sync while the page cache still shows
 //! them are written again when the log is opened: no later sync would. Whatever is read is checked before it is given to
-//! anybody: checksum, offset and epoch of each batch. Not told from a torn tail, and so cut: rot above the recovery point, and
+//! anybody: checksum, offset and epoch of each batch. Not told from a torn tail, and so cut: rot above both, and
 //! what a device that says "synced" never wrote. Such a replica is short, and must not count as in sync.
 //!
 //! Three rules make that hold:
@@ -45,6 +46,7 @@ mod config;
 mod consumed;
 mod epoch_checkpoint;
 mod error;
+mod files;
 mod index;
 mod index_file;
 pub mod inspect;
@@ -61,6 +63,7 @@ mod records;
 mod recovery;
 mod recovery_point;
 mod removal;
+pub mod repair;
 mod retention;
 mod salvage;
 mod scan;
@@ -69,13 +72,16 @@ mod sent;
 mod start;
 pub mod stocktaking;
 mod sync;
+mod sync_marker;
 mod timestamps;
 mod walk;
+mod withheld;
 
 pub use anew::{AnewKept, PendingAnew, PendingSettling, Settled, give_up, kept_start};
 pub use compaction::{Compaction, Due, KeptCompaction, PendingSwap, RewrittenBatch, Step, Swap, fit_to_end};
 pub use config::{CleanupPolicy, LogConfig};
 pub use error::StorageError;
+pub use files::is_log_file;
 pub use log::Log;
 pub use recent::RecentBatches;
 pub use recovery::Recovery;

@@ -37,6 +37,7 @@ impl<D: Disk> Log<D> {
         below: Offset,
         limits: ReadLimits,
     ) -> Result<Records, StorageError> {
+        let below = self.readable_below(from, below)?;
         let in_file = || self.records_in_file(from, below, limits.bytes_max);
         within(limits, |bytes_max| self.read_records(from, below, bytes_max), in_file)
     }

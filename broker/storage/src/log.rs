@@ -16,6 +16,7 @@ use crate::recovery::{self, Recovered, segment_path};
 use crate::recovery_point::{self, RecoveryPoint};
 use crate::segment::Segment;
 use crate::sent::Records;
+use crate::sync_marker::SyncMarker;
 use crate::{LogConfig, Recovery, StorageError, index_file, timestamps};
 
 /// The log of one replica. Its owner keeps it under a lock: nothing but [`Log::open`] and a [`PendingSync`](crate::PendingSync)
@@ -46,6 +47,9 @@ pub struct Log<D: Disk> {
     /// The last segment takes no more: the next append begins a new one.
     pub(crate) is_sealed: bool,
     pub(crate) recovery_point: Option<RecoveryPoint>,
+    pub(crate) sync_marker: Option<SyncMarker>,
+    /// In order.
+    pub(crate) withheld: Vec<Range<Offset>>,
     /// Rises with every file that is made or removed; what `directory_synced` has reached is safe.
     pub(crate) directory_changes: u64,
     pub(crate) directory_synced: u64,
@@ -80,10 +84,21 @@ impl<D: Disk> Log<D> {
     /// life named, renamed and removed there must be safe before ([`Disk::sync_names_below`]).
     ///
     /// # Errors
-    /// `Corrupt` if bytes below the recovery point are damaged: they are left as they are; others as the disk gives them.
+    /// `Corrupt` if bytes that are known to have been synced are damaged: they are left as they are; others as the disk gives them.
     pub async fn open(disk: &D, directory: &str, config: LogConfig) -> Result<(Log<D>, Recovery), StorageError> {
         let Recovered {
-            start, segments, epochs, producers, snapshots, point, kept_epochs, compacted, recovery, ..
+            start,
+            segments,
+            epochs,
+            producers,
+            snapshots,
+            point,
+            sync_marker,
+            withheld,
+            kept_epochs,
+            compacted,
+            recovery,
+            ..
         } = recovery::recover(disk, directory, &config).await?;
         let mut log = Log {
             disk: disk.clone(),
@@ -102,6 +117,8 @@ impl<D: Disk> Log<D> {
             markers: Vec::new(),
             is_sealed: false,
             recovery_point: point,
+            sync_marker,
+            withheld,
             directory_changes: 0,
             directory_synced: 0,
             truncations: 0,
@@ -315,6 +332,7 @@ impl<D: Disk> Log<D> {
             self.recovery_point = None;
             self.remove(&format!("{}/{}", self.directory, recovery_point::FILE_NAME))?;
         }
+        self.remove_sync_marker(|point| position < point.synced_bytes(base))?;
         self.remove_snapshots_beyond(end)?;
         self.forget_compaction_from(end)?;
         // Their names go to other files.

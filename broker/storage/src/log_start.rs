@@ -32,7 +32,7 @@ pub(crate) fn from_text(text: &str) -> Option<Offset> {
 pub(crate) fn read_file<D: Disk>(disk: &D, directory: &str, name: &str) -> Result<Option<Offset>, StorageError> {
     let file = format!("{directory}/{name}");
     let read = checkpoint::read_file(disk, &file);
-    let Some(bytes) = read.map_err(|error| StorageError::of(&file, &error))? else { return Ok(None) };
+    let Some(bytes) = read.map_err(|error| StorageError::of_read(&file, &error))? else { return Ok(None) };
     match std::str::from_utf8(&bytes).ok().and_then(from_text) {
         Some(start) => Ok(Some(start)),
         None => Err(StorageError::Corrupt { file, position: 0, reason: "checksum mismatch".into() }),

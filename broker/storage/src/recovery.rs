@@ -2,7 +2,7 @@
 //!
 //! A segment ends where the next one begins, even if its file goes on: the next file was begun by a truncation. Where a batch
 //! is not whole, its checksum is wrong or its offset is not the next one, the log's end was torn, and everything from there on
-//! goes, later segments too. Unless it lies below the recovery point: those bytes were safe, and losing them is not ours to
+//! goes, later segments too. Unless it lies below the recovery point or the sync marker: those bytes were safe, and losing them is not ours to
 //! decide.
 //!
 //! Of what lies below the recovery point nothing is read but the last block of each index, and the checkpoint of the leader epochs. Where these
@@ -16,7 +16,11 @@ use crate::producer_snapshot::{self, Snapshot};
 use crate::recovery_point::{self, RecoveryPoint};
 use crate::scan::{Damage, Known, Scan};
 use crate::segment::Segment;
-use crate::{LogConfig, StorageError, anew, checkpoint, compaction, epoch_checkpoint, index_file, journal, log_start};
+use crate::sync_marker::SyncMarker;
+use crate::{
+    LogConfig, StorageError, anew, checkpoint, compaction, epoch_checkpoint, files, index_file, journal, log_start,
+    withheld,
+};
 
 /// What opening a log found and did.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -41,6 +45,8 @@ pub(crate) struct Recovered<F: File> {
     pub(crate) told_to: Option<Offset>,
     pub(crate) snapshots: Vec<Snapshot>,
     pub(crate) point: Option<RecoveryPoint>,
+    pub(crate) sync_marker: Option<SyncMarker>,
+    pub(crate) withheld: Vec<std::ops::Range<Offset>>,
     /// What the checkpoint of the leader epochs says, if it can be read.
     pub(crate) kept_epochs: Option<Epochs>,
     pub(crate) compacted: Option<Offset>,
@@ -74,7 +80,7 @@ pub(crate) async fn recover<D: Disk>(
     config: &LogConfig,
 ) -> Result<Recovered<D::File>, StorageError> {
     let failed = |error| StorageError::of(directory, &error);
-    let names = match disk.list(directory) {
+    let names = match files::list(disk, directory) {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
             checkpoint::create_directory(disk, directory).await.map_err(failed)?;
             Vec::new()
@@ -83,7 +89,7 @@ pub(crate) async fn recover<D: Disk>(
     };
     let recovered = recover_from(disk, directory, config, &names).await;
     // What was made or removed here, if only by an attempt that failed: whoever comes next goes by the names that he finds.
-    if names != disk.list(directory).map_err(failed)? {
+    if names != files::list(disk, directory).map_err(failed)? {
         disk.sync_directory(directory).await.map_err(failed)?;
     }
     recovered
@@ -96,8 +102,9 @@ async fn recover_from<D: Disk>(
     names: &[String],
 ) -> Result<Recovered<D::File>, StorageError> {
     let failed = |error| StorageError::of(directory, &error);
-    let (markers, others): (Vec<_>, Vec<_>) = names.iter().partition(|name| journal::is_marker(name));
-    for leftover in others.iter().filter(|name| name.ends_with(".tmp") || name.ends_with(compaction::UNFINISHED)) {
+    let unreadable = |name: &str, error| StorageError::of_read(&format!("{directory}/{name}"), &error);
+    let markers = names.iter().filter(|name| journal::is_marker(name) || SyncMarker::of(name).is_some());
+    for leftover in names.iter().filter(|name| files::is_unfinished(name)) {
         model::reached!("a half-written file was left by a crash");
         disk.remove(&format!("{directory}/{leftover}")).map_err(failed)?;
     }
@@ -112,25 +119,19 @@ async fn recover_from<D: Disk>(
         model::reached!("a start removed a segment below the log's start");
         disk.remove(&segment_path(directory, base)).map_err(failed)?;
     }
+    let point = RecoveryPoint::read(disk, directory).map_err(|error| unreadable(recovery_point::FILE_NAME, error))?;
+    let ignores_marker = model::planted!(config.planted, "damage-cut-as-torn-write",
+        missing: "Recovery takes all damage above the recovery point for a torn write, even in bytes that were synced.",
+        had: "Trial's broker", breaks: "the intact records after the damage are cut, and their offsets are reused");
+    let sync_marker = SyncMarker::last(names).filter(|_| !ignores_marker);
+    let durable = point.max(sync_marker.map(|marker| marker.point));
+    // Before any index is changed: a repair learns from them which offsets are missing.
+    check_nothing_is_missing(disk, directory, &bases, start, durable)?;
     let indexed: Vec<_> = names.iter().filter_map(|name| Some((name, index_file::base_of(name)?))).collect();
     for (orphan, _) in indexed.iter().filter(|(_, base)| bases.binary_search(base).is_err()) {
         disk.remove(&format!("{directory}/{orphan}")).map_err(failed)?;
     }
 
-    let point = RecoveryPoint::read(disk, directory).map_err(failed)?;
-    let missing = |base| {
-        let file = segment_path(directory, base);
-        Err(StorageError::Corrupt { file, position: 0, reason: "the file is missing".into() })
-    };
-    match (bases.first(), point) {
-        (Some(&first), _) if start < first => return missing(start),
-        (first, Some(point))
-            if first.is_none_or(|&first| first <= point.segment) && !bases.contains(&point.segment) =>
-        {
-            return missing(point.segment);
-        }
-        _ => {}
-    }
     // A segment that retention took may have had the recovery point in it: the next one was not synced yet.
     let is_gone = |point: RecoveryPoint| !bases.contains(&point.segment);
     let point = match point {
@@ -143,10 +144,11 @@ async fn recover_from<D: Disk>(
         other => other,
     };
 
-    let kept_epochs = epoch_checkpoint::read(disk, directory).map_err(failed)?;
+    let kept_epochs =
+        epoch_checkpoint::read(disk, directory).map_err(|error| unreadable(epoch_checkpoint::FILE_NAME, error))?;
     let known = point.and_then(|point| kept_epochs.clone().map(|epochs| Known { epochs, point }));
     let has_snapshots = names.iter().any(|name| producer_snapshot::offset_of(name).is_some());
-    let scan = Scan { disk, directory, config, point, start, has_snapshots };
+    let scan = Scan { disk, directory, config, point, durable, start, has_snapshots };
     let gathered = match known {
         Some(known) => match scan.run(&bases, Some(&known)) {
             Err(Damage::Epochs) => {
@@ -159,13 +161,14 @@ async fn recover_from<D: Disk>(
     };
     let mut recovered = gathered.map_err(Damage::into_error)?;
     recovered.recovery.begun_anew = anew;
+    recovered.withheld = names.iter().filter_map(|name| withheld::offsets_of(name)).collect();
     recovered.kept_epochs = kept_epochs;
     // Before anything is cut: where that finds damage the log stays as it is.
     find_producers(disk, directory, config, names, &mut recovered)?;
     recovered.recovery.cut_bytes = cut(disk, directory, &bases, &mut recovered)?;
     if recovered.segments.last().is_none_or(|last| last.end < start) {
         begin_at(disk, directory, config, start, &mut recovered)?;
-        find_producers(disk, directory, config, &disk.list(directory).map_err(failed)?, &mut recovered)?;
+        find_producers(disk, directory, config, &files::list(disk, directory).map_err(failed)?, &mut recovered)?;
     }
     recovered.epochs.start_at(start);
     recovered.epochs.truncate_to(recovered.segments.last().map_or(start, |last| last.end));
@@ -178,13 +181,44 @@ async fn recover_from<D: Disk>(
             segment.has_surplus = false;
         }
     }
+    let has_segment = |marker: &SyncMarker| recovered.segments.iter().any(|one| one.base == marker.point.segment);
+    recovered.sync_marker = sync_marker.filter(has_segment);
     // Only now: if this process had the log open before, the journal may have had the only durable copy of its end.
-    for marker in markers {
+    for marker in markers.filter(|name| recovered.sync_marker.is_none() || SyncMarker::of(name) != sync_marker) {
         disk.remove(&format!("{directory}/{marker}")).map_err(failed)?;
     }
     let end = recovered.segments.last().map_or(start, |last| last.end);
-    recovered.compacted = compaction::read_checkpoint(disk, directory, start, end).map_err(failed)?;
+    recovered.compacted = compaction::read_checkpoint(disk, directory, start, end)
+        .map_err(|error| unreadable(compaction::CHECKPOINT, error))?;
     Ok(recovered)
+}
+
+/// Checks that the files reach from `start` to the `durable` point. The scan finds gaps between them.
+fn check_nothing_is_missing<D: Disk>(
+    disk: &D,
+    directory: &str,
+    bases: &[Offset],
+    start: Offset,
+    durable: Option<RecoveryPoint>,
+) -> Result<(), StorageError> {
+    let corrupt =
+        |base, position, reason| Err(StorageError::Corrupt { file: segment_path(directory, base), position, reason });
+    if bases.first().is_some_and(|&first| start < first) {
+        return corrupt(start, 0, "the file is missing".into());
+    }
+    let Some(RecoveryPoint { segment, position }) = durable else { return Ok(()) };
+    if bases.first().is_none_or(|&first| first <= segment) && !bases.contains(&segment) {
+        return corrupt(segment, 0, "the file is missing".into());
+    }
+    if bases.last() == Some(&segment) {
+        let path = segment_path(directory, segment);
+        let length =
+            disk.open(&path).and_then(|file| file.length()).map_err(|error| StorageError::of(&path, &error))?;
+        if length < position {
+            return corrupt(segment, length, format!("the file ends before byte {position}"));
+        }
+    }
+    Ok(())
 }
 
 /// What the segments and the snapshots beside them tell of producers.

@@ -16,6 +16,8 @@ pub(crate) struct Scan<'a, D: Disk> {
     pub(crate) directory: &'a str,
     pub(crate) config: &'a LogConfig,
     pub(crate) point: Option<RecoveryPoint>,
+    /// How far the log was synced, by the recovery point or the sync marker. Below it there is no torn write.
+    pub(crate) durable: Option<RecoveryPoint>,
     pub(crate) start: Offset,
     /// There is a snapshot of producers, whatever it is of.
     pub(crate) has_snapshots: bool,
@@ -69,6 +71,8 @@ impl<D: Disk> Scan<'_, D> {
             producers: Producers::default(),
             snapshots: Vec::new(),
             point: self.point,
+            sync_marker: None,
+            withheld: Vec::new(),
             kept_epochs: None,
             told_to: None,
             compacted: None,
@@ -185,9 +189,6 @@ impl<D: Disk> Scan<'_, D> {
             let header = match walk.peek() {
                 Ok(Some(header)) => header,
                 Ok(None) if next_base.is_some() => break format!("the file ends before offset {expected}"),
-                Ok(None) if position < synced_bytes && synced_bytes != u64::MAX => {
-                    break format!("the file ends before byte {synced_bytes}");
-                }
                 Ok(None) => return Ok(false),
                 Err(WalkError::Damage(error)) => break error.to_string(),
                 Err(error) => return Err(segment.refused(position, error).into()),
@@ -224,7 +225,7 @@ impl<D: Disk> Scan<'_, D> {
             walk.step(&header);
             expected = header.end_offset();
         };
-        if walk.position() < synced_bytes {
+        if self.durable.is_some_and(|durable| walk.position() < durable.synced_bytes(segment.base)) {
             let (file, position) = (segment.path.clone(), walk.position());
             return Err(StorageError::Corrupt { file, position, reason: damage }.into());
         }

@@ -106,6 +106,7 @@ impl<D: Disk> Log<D> {
         let below = self.segments[..self.segments.len() - 1].partition_point(|segment| segment.end <= self.start);
         let first = self.segments[below].base;
         self.remove_markers(|base| base < first)?;
+        self.remove_sync_marker(|point| point.segment < first)?;
         let gone = self.segments.drain(..below).collect();
         Ok(self.removal(gone, first))
     }
@@ -117,6 +118,7 @@ impl<D: Disk> Log<D> {
         model::reached!("a log was begun anew beyond its end");
         self.truncations += 1;
         self.remove_markers(|_| true)?;
+        self.remove_sync_marker(|_| true)?;
         self.forget_compaction_from(Offset::ZERO)?;
         if self.recovery_point.take().is_some() {
             self.remove(&format!("{}/{}", self.directory, recovery_point::FILE_NAME))?;

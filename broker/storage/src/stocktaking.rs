@@ -54,7 +54,7 @@ pub struct Flaw {
 /// # Errors
 /// Those of the disk.
 pub fn take_stock<D: Disk>(disk: &D, directory: &str) -> io::Result<Option<Stock>> {
-    let names = disk.list(directory)?;
+    let names = crate::files::list(disk, directory)?;
     if names.iter().any(|name| name == anew::FILE_NAME) {
         return Ok(None);
     }

@@ -11,6 +11,7 @@ use crate::index_file::IndexFile;
 use crate::journal::Entry;
 use crate::recovery_point::{self, RecoveryPoint};
 use crate::segment::Segment;
+use crate::sync_marker::SyncMarker;
 use crate::{Log, StorageError, checkpoint, epoch_checkpoint, index_file, producer_snapshot};
 
 /// The recovery point follows at the latest when so many bytes more are synced: a start writes about so much again.
@@ -183,7 +184,7 @@ impl<D: Disk> Log<D> {
             done.lengths.into_iter().for_each(|(base, length)| self.journaled(base, length, done.end));
             return self.synced();
         }
-        for (base, length) in done.lengths {
+        for &(base, length) in &done.lengths {
             let found = self.segments.binary_search_by_key(&base, |segment| segment.base);
             if let Ok(index) = found {
                 let segment = &mut self.segments[index];
@@ -202,6 +203,11 @@ impl<D: Disk> Log<D> {
             Some(checkpoint) if is_of_use(&checkpoint) => self.put_in_place(*checkpoint),
             unused => self.discard(unused.as_deref()),
         }
+        if let Some(&(segment, position)) = done.lengths.last() {
+            self.advance_sync_marker(SyncMarker { point: RecoveryPoint { segment, position }, end: done.end });
+        }
+        let recovery_point = self.recovery_point;
+        let _failed = self.remove_sync_marker(|point| Some(point) <= recovery_point);
         self.assert_invariants();
         self.synced()
     }
@@ -338,6 +344,10 @@ impl<D: Disk> Log<D> {
     /// Cuts files to what the log has of them, once the files that follow them are safe.
     fn drop_surplus(&mut self) {
         if self.directory_synced < self.directory_changes || self.surplus_dropped == self.truncations {
+            return;
+        }
+        // No later file bounds it yet, so a replay of its entries would leave a hole that looks like damage.
+        if self.active().has_surplus && !self.markers.is_empty() {
             return;
         }
         self.surplus_dropped = self.truncations;

@@ -84,6 +84,12 @@ impl<'a, F: File> Walk<'a, F> {
         assert!(self.position <= self.end, "a verified batch must end within the file");
     }
 
+    /// For a search after damage. The walk must not be at its end.
+    pub(crate) fn skip_byte(&mut self) {
+        self.position += 1;
+        self.is_sparse = false;
+    }
+
     /// `length` bytes from the walk's position on, or as many as there are.
     fn bytes(&mut self, length: usize) -> Result<&[u8], WalkError> {
         let skip = self.position - self.buffer_position;

@@ -484,6 +484,13 @@ impl Nodes {
     }
 }
 
+/// Runs a server on `node` until `stop` is true. For this crate's tests, which would otherwise compile it again.
+#[doc(hidden)]
+#[inline(never)]
+pub fn start_server(node: &Node, config: Config, stop: watch::Receiver<bool>) {
+    node.start(move |host| serve(config.clone(), host, stop.clone()));
+}
+
 async fn serve(config: Config, host: SimHost, mut stopping: watch::Receiver<bool>) -> Result<(), String> {
     let stop = async move {
         let _told = stopping.wait_for(|stop| *stop).await;

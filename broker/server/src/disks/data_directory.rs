@@ -15,7 +15,7 @@ use host::{Disk, Host};
 use model::{BrokerEpoch, BrokerId, Bug, ClusterId, DirectoryId};
 use thiserror::Error;
 
-use super::{journal_replay, partition_directories};
+use super::{journal_replay, meta_backup, partition_directories};
 
 const FILE: &str = "meta.properties";
 
@@ -51,7 +51,8 @@ pub enum DataDirectoryError {
     )]
     OtherNode { directory: String, found: BrokerId, expected: BrokerId },
     #[error(
-        "cannot parse {directory}/{FILE}: found {line:?}, expected version=1, cluster.id=…, node.id=… or directory.id=…"
+        "cannot parse {directory}/{FILE}: found {line:?}, expected version=1, cluster.id=…, node.id=… or directory.id=…; \
+         correct the file, or restore it from a backup"
     )]
     Malformed { directory: String, line: String },
     #[error(
@@ -152,12 +153,17 @@ pub(crate) async fn open<H: Host>(config: &Config, host: &H) -> Result<DataDirec
         }
         let id = meta.as_ref().and_then(|(_, id)| *id);
         let next = id.or_else(|| needs_id.then(|| new_directory_id(host)));
-        if meta.is_none() || next != id {
-            let text = text(config.node_id, &cluster_id, next);
+        let text = text(config.node_id, &cluster_id, next);
+        let is_damaged = backup_if_damaged(host.disk(), path).is_some_and(|backup| backup == text);
+        if is_damaged {
+            tracing::warn!(directory = path, "{FILE} is missing or damaged; restoring it from meta-checkpoint");
+        }
+        if meta.is_none() || next != id || is_damaged {
             let written =
                 storage::checkpoint::replace_file(host.disk(), &format!("{path}/{FILE}"), text.as_bytes()).await;
             written.map_err(|source| DataDirectoryError::Disk { directory: path.into(), source })?;
         }
+        meta_backup::update(host.disk(), path, &text).await;
         if let Some(next) = next {
             if let Some((one, _)) = ids.iter().find(|(_, known)| **known == next) {
                 return Err(DataDirectoryError::Copy { one: (*one).into(), other: path.into() });
@@ -224,7 +230,19 @@ fn lock_one<D: Disk>(disk: &D, directory: &str) -> Result<Box<dyn Send + Sync>, 
     })
 }
 
+/// The last good content of a `meta.properties` that is missing or damaged.
+fn backup_if_damaged<D: Disk>(disk: &D, directory: &str) -> Option<String> {
+    let backup = meta_backup::read(disk, directory)?;
+    let found = storage::checkpoint::read_file(disk, &format!("{directory}/{FILE}")).ok().flatten().unwrap_or_default();
+    // A later release may have other keys or another version, which must not be overwritten.
+    let is_text = found.iter().all(|byte| !byte.is_ascii_control() || byte.is_ascii_whitespace());
+    (!is_text || meta_backup::is_damaged_form(&found, backup.as_bytes())).then_some(backup)
+}
+
 fn read_meta<D: Disk>(config: &Config, disk: &D, directory: &str) -> Result<Option<Meta>, DataDirectoryError> {
+    if let Some(meta) = backup_if_damaged(disk, directory).and_then(|backup| check(config, directory, &backup).ok()) {
+        return Ok(Some(meta));
+    }
     let bytes = storage::checkpoint::read_file(disk, &format!("{directory}/{FILE}"))
         .map_err(|source| DataDirectoryError::Disk { directory: directory.into(), source })?;
     bytes.map(|bytes| check(config, directory, &String::from_utf8_lossy(&bytes))).transpose()
@@ -297,6 +315,10 @@ fn new_cluster_id<H: Host>(config: &Config, host: &H) -> Result<ClusterId, DataD
 }
 
 pub(crate) fn identity<D: Disk>(disk: &D, directory: &str) -> std::io::Result<Option<Identity>> {
+    if backup_if_damaged(disk, directory).is_some() {
+        let reason = format!("{directory}/{FILE} differs from meta-checkpoint, from which the next start restores it");
+        return Err(std::io::Error::new(std::io::ErrorKind::InvalidData, reason));
+    }
     let bytes = storage::checkpoint::read_file(disk, &format!("{directory}/{FILE}"))?;
     let identity = bytes.map(|bytes| parse(directory, &String::from_utf8_lossy(&bytes))).transpose();
     identity.map_err(|error| std::io::Error::new(std::io::ErrorKind::InvalidData, error))

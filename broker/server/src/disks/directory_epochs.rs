@@ -26,12 +26,8 @@ const NEVER_USED: BrokerEpoch = BrokerEpoch(-1);
 
 /// The epochs of the usable log directories. One whose file is damaged is left out, since damage is no evidence of a rollback.
 pub(crate) fn read(disk: &impl Disk, directories: &LogDirectories) -> DirectoryEpochs {
-    let epochs = files(directories).filter_map(|(_, id, path)| {
-        let epoch = match read_file(disk, &path) {
-            Ok(None) => Some(NEVER_USED),
-            Ok(Some(bytes)) => unseal(&bytes).and_then(|bytes| bytes.try_into().ok()).map(epoch_from),
-            Err(_) => None,
-        };
+    let epochs = files(directories).filter_map(|(number, id, path)| {
+        let epoch = read_one(disk, directories.path(number));
         if epoch.is_none() {
             tracing::warn!(
                 path,
@@ -41,6 +37,12 @@ pub(crate) fn read(disk: &impl Disk, directories: &LogDirectories) -> DirectoryE
         Some((id, epoch?))
     });
     epochs.collect()
+}
+
+/// None if the file is damaged.
+pub(crate) fn read_one(disk: &impl Disk, directory: &str) -> Option<BrokerEpoch> {
+    let Some(bytes) = read_file(disk, &format!("{directory}/{FILE}")).ok()? else { return Some(NEVER_USED) };
+    unseal(&bytes)?.try_into().ok().map(epoch_from)
 }
 
 /// Writes `epoch` to every usable log directory and updates `epochs`. A directory that cannot be written keeps its older entry.
@@ -69,14 +71,6 @@ pub(crate) async fn write(
                 );
             }
         }
-    }
-}
-
-/// Durably makes a directory that is not in use yet look older than every registration.
-pub(super) async fn mark_rolled_back(disk: &impl Disk, directory: &str) -> std::io::Result<()> {
-    match disk.remove(&format!("{directory}/{FILE}")) {
-        Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(error),
-        _ => disk.sync_directory(directory).await,
     }
 }
 

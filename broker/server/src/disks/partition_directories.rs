@@ -12,8 +12,10 @@ use std::io;
 use std::time::Duration;
 
 use host::{Disk, Host};
-use model::TopicId;
-use storage::checkpoint::{create_directory, read_file, replace_file};
+use model::{Planted, TopicId};
+use storage::checkpoint::{create_directory, read_file, replace_file, seal};
+
+use super::incomplete;
 
 const METADATA_FILE: &str = "partition.metadata";
 const DELETE_SUFFIX: &str = "-delete";
@@ -33,22 +35,53 @@ pub(crate) fn index_of(name: &str) -> Option<i32> {
     digits.parse().ok().filter(|index: &i32| is_topic && index.to_string() == digits)
 }
 
-/// The topic that owns the directory; none if it is unclaimed.
-pub(crate) fn owner<D: Disk>(disk: &D, directory: &str) -> io::Result<Option<TopicId>> {
-    Ok(read_claim(disk, directory)?.map(|(topic, _)| topic))
+/// The content of `partition.metadata`.
+struct Claim {
+    topic: TopicId,
+    /// The name that the directory had then. Data formats before 4 do not have it.
+    name: Option<String>,
+    /// None before data format 7.
+    has_valid_checksum: Option<bool>,
 }
 
-/// The topic that claimed a directory, and the name that the directory had then. Data formats before 4 do not have the name.
-fn read_claim<D: Disk>(disk: &D, directory: &str) -> io::Result<Option<(TopicId, Option<String>)>> {
+/// The topic that owns the directory; none if it is unclaimed. The error is `InvalidData` if the file is damaged.
+pub(crate) fn owner<D: Disk>(disk: &D, directory: &str) -> io::Result<Option<TopicId>> {
+    Ok(read_claim(disk, directory, Planted::NONE)?.map(|claim| claim.topic))
+}
+
+pub(crate) fn is_claim_damaged<D: Disk>(disk: &D, directory: &str) -> bool {
+    owner(disk, directory).is_err_and(|error| error.kind() == io::ErrorKind::InvalidData)
+}
+
+/// True if the topic id has no checksum, and so may be wrong.
+pub(crate) fn is_claim_unverified<D: Disk>(disk: &D, directory: &str) -> bool {
+    matches!(read_claim(disk, directory, Planted::NONE), Ok(Some(Claim { has_valid_checksum: None, .. })))
+}
+
+fn read_claim<D: Disk>(disk: &D, directory: &str, planted: Planted) -> io::Result<Option<Claim>> {
     let path = format!("{directory}/{METADATA_FILE}");
     let Some(bytes) = read_file(disk, &path)? else { return Ok(None) };
     let text = String::from_utf8_lossy(&bytes);
     let field = |key| text.lines().find_map(|line| line.strip_prefix(key));
-    let id = field("topic_id: ").and_then(|id| u128::from_str_radix(id, 16).ok()).ok_or_else(|| {
-        let why = format!("{path} has no valid topic id; if the partition has other replicas, remove its directory");
-        io::Error::new(io::ErrorKind::InvalidData, why)
-    })?;
-    Ok(Some((TopicId(id), field("directory: ").map(str::to_owned))))
+    let id = field("topic_id: ").filter(|id| id.len() == 32).and_then(|id| u128::from_str_radix(id, 16).ok());
+    let claim = id.map(TopicId).map(|topic| Claim {
+        topic,
+        name: field("directory: ").map(str::to_owned),
+        has_valid_checksum: field("checksum: ").map(|found| found == checksum(topic)),
+    });
+    let is_valid = |claim: &Claim| {
+        claim.has_valid_checksum != Some(false)
+            || model::planted!(planted, "topic-id-unchecked",
+                missing: "A start believes the topic id in `partition.metadata` without a checksum.",
+                had: "Trial's broker", breaks: "one flipped bit deletes the partition, as if its topic had been deleted")
+    };
+    let invalid = || io::Error::new(io::ErrorKind::InvalidData, format!("{path} has no valid topic id"));
+    claim.filter(is_valid).map(Some).ok_or_else(invalid)
+}
+
+/// The CRC-32C of a topic id, in hexadecimal.
+fn checksum(topic: TopicId) -> String {
+    seal(&topic.0.to_be_bytes())[..4].iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// True if the directory exists and belongs to this topic or to none.
@@ -64,8 +97,13 @@ pub(crate) fn is_owned_or_unclaimed<D: Disk>(disk: &D, directory: &str, topic: T
 pub(crate) async fn claim<D: Disk>(disk: &D, directory: &str, topic: TopicId) -> io::Result<()> {
     create_directory(disk, directory).await?;
     let name = directory.rsplit('/').next().unwrap_or(directory);
-    let text = format!("version: 0\ntopic_id: {:032x}\ndirectory: {name}\n", topic.0);
+    let text = format!("version: 0\ntopic_id: {:032x}\ndirectory: {name}\nchecksum: {}\n", topic.0, checksum(topic));
     replace_file(disk, &format!("{directory}/{METADATA_FILE}"), text.as_bytes()).await
+}
+
+/// Replaces a claim that is damaged or unreadable. A valid one of another topic stays.
+pub(crate) async fn renew_claim<D: Disk>(disk: &D, directory: &str, topic: TopicId) -> io::Result<()> {
+    if owner(disk, directory).is_err() { claim(disk, directory, topic).await } else { Ok(()) }
 }
 
 /// Durably renames a directory for deletion, and returns its new path.
@@ -104,10 +142,15 @@ pub(crate) async fn remove_in_steps<H: Host, E>(host: &H, mut step: impl FnMut()
     }
 }
 
-/// Deletes a directory that was renamed for deletion, a few files at a time.
+/// Deletes a directory that was renamed for deletion, a few files at a time. If it has files that no broker created,
+/// they stay, and it is renamed to `…-kept`.
 pub(crate) async fn remove<H: Host>(host: &H, renamed: &str) -> io::Result<()> {
     let disk = host.disk();
-    let mut names = disk.list(renamed)?.into_iter();
+    let is_own = |name: &String| {
+        storage::is_log_file(name) || [METADATA_FILE, incomplete::FILE].contains(&name.trim_end_matches(".tmp"))
+    };
+    let (own, foreign): (Vec<_>, Vec<_>) = disk.list(renamed)?.into_iter().partition(is_own);
+    let mut names = own.into_iter();
     let step = || {
         let Some(name) = names.next() else { return Ok(false) };
         match disk.remove(&format!("{renamed}/{name}")) {
@@ -119,7 +162,12 @@ pub(crate) async fn remove<H: Host>(host: &H, renamed: &str) -> io::Result<()> {
         }
     };
     remove_in_steps(host, step).await?;
-    disk.remove_directory(renamed)
+    if foreign.is_empty() {
+        return disk.remove_directory(renamed);
+    }
+    let kept = format!("{}.{}-kept", renamed.trim_end_matches(DELETE_SUFFIX), host.wall_clock().0);
+    tracing::warn!(directory = kept, "a deleted partition had files that the broker did not create; they were kept");
+    disk.rename(renamed, &kept)
 }
 
 /// The directories that an earlier process renamed for deletion and did not finish deleting.
@@ -141,9 +189,18 @@ pub(crate) fn partitions<D: Disk>(disk: &D, log_directory: &str) -> io::Result<V
 
 /// Every directory that a broker made for a partition, with its topic. Copies under other names are left out.
 pub(crate) fn owned<D: Disk>(disk: &D, log_directory: &str) -> io::Result<Vec<(String, TopicId)>> {
+    owned_with(disk, log_directory, Planted::NONE)
+}
+
+pub(crate) fn owned_with<D: Disk>(
+    disk: &D,
+    log_directory: &str,
+    planted: Planted,
+) -> io::Result<Vec<(String, TopicId)>> {
     let mut owned = Vec::new();
     for name in partitions(disk, log_directory)? {
-        if let Ok(Some((topic, original))) = read_claim(disk, &format!("{log_directory}/{name}"))
+        if let Ok(Some(Claim { topic, name: original, .. })) =
+            read_claim(disk, &format!("{log_directory}/{name}"), planted)
             && original.is_none_or(|original| original.eq_ignore_ascii_case(&name))
         {
             owned.push((name, topic));

@@ -115,9 +115,14 @@ pub(crate) fn list<D: Disk>(disk: &D, data_directory: &str) -> io::Result<Vec<Se
     let mut entries = Vec::new();
     for number in numbers(disk, &parent)? {
         let path = format!("{parent}/{number}");
+        if disk.list(&path).is_err_and(|error| error.kind() == io::ErrorKind::NotADirectory) {
+            continue;
+        }
         let reason = read_file(disk, &format!("{path}/{REASON_FILE}"))?.unwrap_or_default();
         let mut logs = Vec::new();
-        for name in partition_directories::partitions(disk, &path)? {
+        let is_log =
+            |name: &String| partition_directories::index_of(name).is_some() || name == storage::journal::DIRECTORY;
+        for name in disk.list(&path)?.into_iter().filter(is_log) {
             let files = disk.list(&format!("{path}/{name}"))?;
             let sizes = files.iter().filter_map(|file| disk.open(&format!("{path}/{name}/{file}")).ok()?.length().ok());
             let bytes = sizes.sum();

@@ -157,7 +157,11 @@ async fn send_heartbeats<H: Host>(
             .with_broker_epoch(epoch.0)
             .with_current_metadata_offset(replicas.cluster.partitions_end.lock().0)
             // The broker stays fenced until the controller knows which replicas are missing.
-            .with_want_fence(!has_written_epochs || !replicas.directories.missing().is_empty())
+            .with_want_fence(
+                !has_written_epochs
+                    || !replicas.directories.missing().is_empty()
+                    || !replicas.failed.unreported().is_empty(),
+            )
             .with_want_shut_down(wants_to_stop)
             .with_offline_log_dirs(lost)
             .with_unknown_tagged_fields(directory_epochs::to_tagged_fields(epochs));

@@ -329,6 +329,7 @@ async fn apply_metadata<H: Host>(replicas: Arc<ReplicaManager<H>>, coordinators:
             changed = images.changed() => if changed.is_err() { return },
             // The registration may have reached the metadata before its response reached this node.
             () = cluster.registered.notified() => {}
+            () = replicas.failed.needs_repair.notified() => {}
             () = host.sleep(RETRY_INTERVAL), if replicas.has_unfinished() => {}
         }
     }

@@ -23,8 +23,10 @@ impl<H: Host> ReplicaManager<H> {
         if is_first {
             for directory in self.directories.online() {
                 self.clear_strays(directory, image).await;
+                self.find_incomplete_logs(directory, image).await;
             }
         }
+        self.release_incomplete_logs(image).await;
         let gone = before.topics.values().filter(|topic| !image.topics.contains_key(&topic.id));
         let notices = !self.host.planted().has(Bug::DeletedTopicsStay);
         self.remove_all(gone.flat_map(|topic| replicas(topic, |_| notices))).await;
@@ -81,6 +83,7 @@ impl<H: Host> ReplicaManager<H> {
         }
         self.remove_leftovers(image).await;
         self.reset_damaged_logs(image).await;
+        self.repair_last_copies(image).await;
     }
 
     /// Counts what changed since the `previous` image, for a partition that this broker leads.

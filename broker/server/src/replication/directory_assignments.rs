@@ -54,7 +54,8 @@ pub(crate) async fn run<H: Host>(replicas: Arc<ReplicaManager<H>>) {
     }
     warn_of_missing(&replicas, &replicas.cluster.image());
     let mut assignments = Assignments::default();
-    let mut has_reported_rollback = false;
+    // Incomplete logs count as rolled back too, and were logged with their own cause.
+    let mut has_reported_rollback = !replicas.failed.incomplete().is_empty();
     loop {
         applied.mark_unchanged();
         failures.mark_unchanged();
@@ -111,11 +112,15 @@ impl Assignments {
         if !missing.is_empty() {
             return missing.into_iter().take(REPLICAS_MAX).map(|id| (LOST, id)).collect();
         }
+        let incomplete = replicas.failed.unreported();
+        if !incomplete.is_empty() {
+            return incomplete.into_iter().take(REPLICAS_MAX).map(|id| (ROLLED_BACK, id)).collect();
+        }
         self.refused.retain(|id, epoch| image.partition(*id).is_some_and(|known| known.partition_epoch == *epoch));
         let is_reported = |topic: &Arc<Topic>| {
             self.reported.topics.get(&topic.id).is_some_and(|reported| Arc::ptr_eq(reported, topic))
         };
-        let mut unreported = Vec::new();
+        let (mut unreported, mut are_all_open) = (Vec::new(), true);
         for topic in image.topics.values().filter(|topic| !is_reported(topic)) {
             for (index, replica) in (0..).zip(&topic.partitions) {
                 let id = PartitionId { topic: topic.id, index };
@@ -124,7 +129,10 @@ impl Assignments {
                 }
                 let actual =
                     || replicas.partition(id).and_then(|partition| replicas.directories.id(partition.directory));
-                let Some(directory) = replicas.directories.lost(id).or_else(actual) else { continue };
+                let Some(directory) = replicas.directories.lost(id).or_else(actual) else {
+                    are_all_open = false;
+                    continue;
+                };
                 if replica.directories.get(&own) != Some(&directory) {
                     unreported.push((directory, id));
                 }
@@ -133,7 +141,7 @@ impl Assignments {
                 }
             }
         }
-        if unreported.is_empty() {
+        if unreported.is_empty() && are_all_open {
             self.reported = image;
         }
         unreported.sort_unstable();

@@ -9,7 +9,8 @@
 //! A replica removes itself from the set with AlterPartition, even if it is the leader; another replica then leads. It
 //! resets a damaged log only once the metadata shows it out of the set in a leader epoch in which it never fetched: its
 //! earlier fetches are void by then, and cannot bring it back in. The last in-sync replica stays, and serves as much of
-//! its log as can be read and written. So does every replica while the controller runs a release that does not support
+//! its log as can be read and written, or repairs it (`last_copies`). So does
+//! every replica while the controller runs a release that does not support
 //! this request.
 
 use std::collections::BTreeMap;
@@ -24,7 +25,7 @@ use protocol::{ErrorCode, NO_ERROR};
 use roles::controller::{self, Image, Topic};
 use roles::replica::InSyncProposal;
 use storage::StorageError;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 
 use super::ReplicaManager;
 use super::isr_updates::{self, ALTER_PARTITION_VERSION};
@@ -44,25 +45,38 @@ pub(crate) struct FailedReplicas {
     known: Mutex<BTreeMap<PartitionId, FailedReplica>>,
     /// Wakes [`leave_in_sync_sets`] when a replica fails.
     failures: watch::Sender<()>,
+    /// Wakes the task that applies metadata, which also repairs logs.
+    pub(crate) needs_repair: Notify,
 }
 
 struct FailedReplica {
     /// The index of its log directory.
     directory: usize,
     cause: Cause,
+    /// Its bytes were read and are wrong, as opposed to a read error.
+    is_corrupt: bool,
+    repair_not_before: Option<Time>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Cause {
     /// It may have fetched in leader epochs up to this one, and in none after it.
     Damaged { fetched_in: LeaderEpoch },
+    /// See `incomplete_logs`. Its log is not open.
+    Incomplete { is_reported: bool },
     /// A write failed because the disk is full.
     Full { since: Time },
 }
 
+impl FailedReplica {
+    fn new(directory: usize, cause: Cause) -> FailedReplica {
+        FailedReplica { directory, cause, is_corrupt: false, repair_not_before: None }
+    }
+}
+
 impl Cause {
     fn is_damage(self) -> bool {
-        matches!(self, Cause::Damaged { .. })
+        matches!(self, Cause::Damaged { .. } | Cause::Incomplete { .. })
     }
 
     /// True if the log is damaged, the replica is certainly out of the in-sync set, and another replica has the
@@ -80,6 +94,7 @@ impl Cause {
     fn must_leave(self, own: BrokerId, state: &controller::Partition, eligible: &[BrokerId], now: Time) -> bool {
         match self {
             Cause::Damaged { .. } => !self.may_reset(own, state, eligible),
+            Cause::Incomplete { .. } => false,
             Cause::Full { since } => state.in_sync.contains(&own) && DISK_FULL_TIMEOUT <= now.since(since),
         }
     }
@@ -87,7 +102,7 @@ impl Cause {
 
 impl Default for FailedReplicas {
     fn default() -> FailedReplicas {
-        FailedReplicas { known: Mutex::default(), failures: watch::Sender::new(()) }
+        FailedReplicas { known: Mutex::default(), failures: watch::Sender::new(()), needs_repair: Notify::new() }
     }
 }
 
@@ -99,6 +114,48 @@ impl FailedReplicas {
 
     pub(crate) fn is_damaged(&self, id: PartitionId) -> bool {
         self.known.lock().get(&id).is_some_and(|failed| failed.cause.is_damage())
+    }
+
+    /// The logs with known damage, each with its log directory.
+    pub(super) fn damaged(&self) -> Vec<(PartitionId, usize)> {
+        let known = self.known.lock();
+        let damaged = known.iter().filter(|(_, failed)| matches!(failed.cause, Cause::Damaged { .. }));
+        damaged.map(|(&id, failed)| (id, failed.directory)).collect()
+    }
+
+    pub(super) fn is_corrupt(&self, id: PartitionId) -> bool {
+        self.known.lock().get(&id).is_some_and(|failed| failed.is_corrupt)
+    }
+
+    pub(super) fn is_due(&self, id: PartitionId, now: Time) -> bool {
+        self.known.lock().get(&id).is_some_and(|failed| failed.repair_not_before <= Some(now))
+    }
+
+    pub(super) fn postpone(&self, id: PartitionId, until: Time) {
+        self.known.lock().entry(id).and_modify(|failed| failed.repair_not_before = Some(until));
+    }
+
+    pub(super) fn add_incomplete(&self, id: PartitionId, directory: usize) {
+        self.add(id, directory, Cause::Incomplete { is_reported: false });
+    }
+
+    pub(super) fn set_reported(&self, id: PartitionId) {
+        self.known.lock().entry(id).and_modify(|failed| failed.cause = Cause::Incomplete { is_reported: true });
+    }
+
+    /// The incomplete logs, each with its log directory and whether the controller knows of it.
+    pub(super) fn incomplete(&self) -> Vec<(PartitionId, usize, bool)> {
+        let known = self.known.lock();
+        let incomplete = known.iter().filter_map(|(&id, failed)| match failed.cause {
+            Cause::Incomplete { is_reported } => Some((id, failed.directory, is_reported)),
+            Cause::Damaged { .. } | Cause::Full { .. } => None,
+        });
+        incomplete.collect()
+    }
+
+    /// The incomplete logs that the controller would still elect.
+    pub(crate) fn unreported(&self) -> Vec<PartitionId> {
+        self.incomplete().into_iter().filter(|(_, _, is_reported)| !is_reported).map(|(id, ..)| id).collect()
     }
 
     fn has_full(&self) -> bool {
@@ -117,7 +174,7 @@ impl FailedReplicas {
     }
 
     fn add(&self, id: PartitionId, directory: usize, cause: Cause) {
-        self.known.lock().insert(id, FailedReplica { directory, cause });
+        self.known.lock().insert(id, FailedReplica::new(directory, cause));
         self.failures.send_replace(());
     }
 
@@ -212,6 +269,11 @@ impl<H: Host> ReplicaManager<H> {
         );
         let fetched_in = self.partition(id).map_or(LeaderEpoch::NONE, |partition| partition.pause_fetching());
         self.failed.add(id, directory, Cause::Damaged { fetched_in });
+        let is_corrupt = !matches!(error, StorageError::Unreadable { .. });
+        self.failed.known.lock().entry(id).and_modify(|failed| failed.is_corrupt = is_corrupt);
+        if self.needs_repair(&self.cluster.image(), id) {
+            self.failed.needs_repair.notify_one();
+        }
     }
 
     /// Handles a write to `directory` that failed because the disk is full.
@@ -227,7 +289,7 @@ impl<H: Host> ReplicaManager<H> {
             if !self.host.planted().has(Bug::FullDiskKeepsLeading) {
                 partition.pause_fetching();
             }
-            known.insert(id, FailedReplica { directory, cause: Cause::Full { since: self.host.now() } });
+            known.insert(id, FailedReplica::new(directory, Cause::Full { since: self.host.now() }));
         }
         self.host.witness(Event::NoRoom { partition: id });
         self.failed.failures.send_replace(());
@@ -279,28 +341,27 @@ impl<H: Host> ReplicaManager<H> {
         state: &controller::Partition,
         image: &Image,
     ) -> Result<bool, PartitionError> {
-        if let Some(partition) = self.partition(id) {
-            partition.abandon();
-            if partition.is_changing_log_start() {
-                model::reached!("a damaged log was about to begin elsewhere when it was given up");
-                return Ok(false);
-            }
-            self.remove_partition(id);
-            partition.remove().await;
+        if let Some(partition) = self.partition(id)
+            && self.close_damaged(&partition).await.is_none()
+        {
+            return Ok(false);
         }
-        let path = partition_directories::directory_of(self.directories.path(directory), &topic.name, id.index);
+        let log = self.closed_log(directory, id, &topic.name);
+        let path = log.path();
         let to = storage::kept_start(self.host.disk(), &path);
         self.host.witness(Event::DamagedLogGivenUp { partition: id, leader_epoch: state.leader_epoch, to });
         storage::give_up(self.host.disk(), &path, to).await?;
+        // The only other copy may be damaged too, in another place.
+        if state.in_sync.len() < 2
+            && let Err(error) = log.save_segments().await
+        {
+            tracing::warn!(path, %error, "cannot set the damaged log aside; deleting it");
+        }
+        let renewed = partition_directories::renew_claim(&log.disk, &path, id.topic).await;
+        renewed.map_err(|error| StorageError::of(&path, &error))?;
         let settings = TopicSettings::of(image, topic, &self.config.topic_defaults);
         let partition = self.open(directory, id, &topic.name, settings).await?;
-        self.failed.forget(id);
-        if !self.directories.is_online(directory) {
-            self.mark_lost(id, self.directories.id(directory));
-            return Ok(true);
-        }
-        let partition = self.add_partition(partition);
         model::reached!("a damaged log began anew, and its replica follows");
-        self.assign(&partition, image, true, settings).map(|()| true)
+        self.resume(partition, image, settings).map(|()| true)
     }
 }

@@ -1,8 +1,8 @@
 //! `high-watermark-checkpoint`: the high watermarks of the replicas in a log directory, written every few seconds and
 //! at a clean shutdown.
 //!
-//! It only decides whether a follower saves records before it truncates them (`partition/saving.rs`). Nothing is served
-//! or truncated based on it, so a stale, missing or damaged file is safe. Partitions with one replica have no entry.
+//! It decides whether a follower saves records before it truncates them (`partition/saving.rs`), and shows that a
+//! missing log had records. Nothing is served or truncated based on it, so a stale, missing or damaged file is safe.
 //!
 //! After a CRC-32C come 28 bytes for each replica, big-endian: topic id, partition index, offset.
 
@@ -78,16 +78,12 @@ pub(crate) async fn write<H: Host>(replicas: &ReplicaManager<H>) {
         return;
     }
     replicas.partitions().iter().for_each(|partition| checkpoints.update(partition));
-    let is_replicated = |id: PartitionId| {
-        image
-            .partition(id)
-            .is_some_and(|state| 1 < state.replicas.len() && state.replicas.contains(&replicas.config.node_id))
-    };
+    let is_assigned = |id| image.partition(id).is_some_and(|state| state.replicas.contains(&replicas.config.node_id));
     for directory in replicas.directories.online() {
         let offsets = {
             let mut known = checkpoints.known.lock();
             let offsets = known.entry(directory).or_default();
-            offsets.retain(|&id, offset| Offset::ZERO < *offset && is_replicated(id));
+            offsets.retain(|&id, offset| Offset::ZERO < *offset && is_assigned(id));
             offsets.clone()
         };
         let mut written = checkpoints.written.clone().lock_owned().await;
@@ -108,6 +104,12 @@ pub(crate) async fn write<H: Host>(replicas: &ReplicaManager<H>) {
             }
         }
     }
+}
+
+/// The checkpoint of a log directory; empty if it cannot be read.
+pub(crate) fn read(disk: &impl host::Disk, log_directory: &str) -> Offsets {
+    let bytes = read_file(disk, &format!("{log_directory}/{FILE}")).ok().flatten();
+    bytes.and_then(|bytes| decode(&bytes)).unwrap_or_default()
 }
 
 fn path<H: Host>(replicas: &ReplicaManager<H>, directory: usize) -> String {

@@ -2,6 +2,7 @@
 //! disk's threads, so that it delays no requests.
 
 use std::collections::BTreeSet;
+use std::io::ErrorKind;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -34,6 +35,8 @@ struct Opening<'a> {
     id: PartitionId,
     topic: &'a str,
     settings: TopicSettings,
+    /// No other replica is known to have the records that an earlier process wrote here.
+    is_last_copy: bool,
 }
 
 impl<H: Host> ReplicaManager<H> {
@@ -60,17 +63,16 @@ impl<H: Host> ReplicaManager<H> {
                         self.directories.mark_missing(id);
                     }
                     self.directories.add_replica(directory);
-                    opening.push(Opening { directory, id, topic: &topic.name, settings: *settings });
+                    let is_old = is_first || self.unopened.lock().contains(&id);
+                    let is_last_copy = is_old && state.in_sync == [self.config.node_id];
+                    opening.push(Opening { directory, id, topic: &topic.name, settings: *settings, is_last_copy });
                 }
             }
         }
         self.refuse_too_many(&mut opening).await;
         self.mark_directories(opening.iter().map(|one| one.directory).collect()).await;
         self.refuse_case_collisions(image, &mut opening).await;
-        let opening: Vec<_> = opening
-            .into_iter()
-            .map(|Opening { directory, id, topic, settings }| self.open_on_disk_thread(directory, id, topic, settings))
-            .collect();
+        let opening: Vec<_> = opening.into_iter().map(|one| self.open_on_disk_thread(one)).collect();
         let mut open = BTreeSet::new();
         let opened: Vec<_> = stream::iter(opening).buffered(LOGS_OPENED_AT_ONCE).collect().await;
         for (id, directory, opened) in opened {
@@ -81,13 +83,14 @@ impl<H: Host> ReplicaManager<H> {
             match opened {
                 Ok(partition) if self.directories.is_online(directory) => {
                     self.insert(partition);
+                    self.fail_if_withholding(id);
                     self.unopened.lock().remove(&id);
                     open.insert(id);
                     continue;
                 }
                 // Others of the directory may have failed meanwhile, and that is the end of all of it.
                 _ if !self.directories.is_online(directory) => self.mark_lost(id, self.directories.id(directory)),
-                _ if self.failed.is_damaged(id) => {}
+                _ if self.failed.is_damaged(id) => _ = self.unopened.lock().remove(&id),
                 _ => {
                     self.unopened.lock().insert(id);
                 }
@@ -136,18 +139,17 @@ impl<H: Host> ReplicaManager<H> {
         }
     }
 
-    /// Are there partitions that are to be opened or removed, and could not be?
+    /// Are there partitions that are to be opened, repaired or removed, and could not be?
     pub(crate) fn has_unfinished(&self) -> bool {
-        !self.unopened.lock().is_empty() || !self.leftovers.lock().is_empty()
+        !self.unopened.lock().is_empty()
+            || !self.leftovers.lock().is_empty()
+            || self.failed.damaged().into_iter().any(|(id, _)| self.needs_repair(&self.cluster.image(), id))
     }
 
     /// Opens a log on its disk's threads. That continues if this future is dropped, and a clean shutdown waits for it.
     async fn open_on_disk_thread(
         self: &Arc<Self>,
-        directory: usize,
-        id: PartitionId,
-        topic: &str,
-        settings: TopicSettings,
+        Opening { directory, id, topic, settings, is_last_copy }: Opening<'_>,
     ) -> (PartitionId, usize, Result<Partition<H>, StorageError>) {
         let (replicas, topic) = (self.clone(), topic.to_owned());
         let open = self.opening.clone().read_owned().await;
@@ -159,6 +161,10 @@ impl<H: Host> ReplicaManager<H> {
                     file: format!("{topic}-{}", id.index),
                     reason: TooManyFiles { limit },
                 });
+            }
+            let log = replicas.closed_log(directory, id, &topic);
+            if is_last_copy && replicas.cluster.clean_shutdown_epoch.is_none() && log.disk.list(&log.path()).is_ok() {
+                log.save_torn_tail().await?;
             }
             match replicas.open(directory, id, &topic, settings).await {
                 Err(StorageError::Full { .. }) => {
@@ -181,7 +187,17 @@ impl<H: Host> ReplicaManager<H> {
     ) -> Result<(), StorageError> {
         let failed = |error: std::io::Error| StorageError::of(directory, &error);
         let disk = self.host.disk();
-        match partition_directories::owner(disk, directory).map_err(failed)? {
+        let owner = partition_directories::owner(disk, directory).map_err(|error| match error.kind() {
+            ErrorKind::InvalidData => {
+                StorageError::Corrupt { file: directory.into(), position: 0, reason: error.to_string() }
+            }
+            // The log directory works, so only this partition is affected.
+            kind if kind == ErrorKind::NotADirectory || disk.list(directory).is_ok() => {
+                StorageError::of_read(directory, &error)
+            }
+            _ => failed(error),
+        });
+        match owner? {
             Some(owner) if owner == topic || self.host.planted().has(Bug::StaleDirectory) => Ok(()),
             Some(other) => {
                 model::reached!("a topic that was made again found the directory of the one before");
@@ -227,7 +243,7 @@ impl<H: Host> ReplicaManager<H> {
                 // What a topic of this name left there that is gone has nothing to do with this one.
                 Ok(Some(other)) if other != id.topic => {}
                 Ok(_) => return Some(directory),
-                Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
+                Err(error) if error.kind() == ErrorKind::NotFound => {}
                 Err(error) => self.handle_storage_error(directory, id, &StorageError::of(&path, &error)),
             }
         }
@@ -258,6 +274,7 @@ impl<H: Host> ReplicaManager<H> {
         let sent_bytes_min = if are_sent { 1 } else { settings.log.sent_bytes_min };
         let config = LogConfig { segment_bytes, checkpoint_bytes, sent_bytes_min, planted, ..settings.log };
         let (mut log, recovery) = Log::open(self.host.disk(), &directory, config).await?;
+        log.mark_recovered();
         log.keep_in(self.recent.clone());
         if let Some(journal) = self.journals.get(directory_number) {
             log.use_journal(journal.clone());

@@ -66,6 +66,7 @@ impl<H: Host> ReplicaManager<H> {
             async move { (partition_directories::rename_for_deletion(&disk, &path, &name, topic).await, name) };
         match on_disk(&self.host, log_directory, renaming).await {
             (Ok(renamed), _) => self.remove_later(directory, renamed, delay),
+            (Err(error), _) if error.kind() == std::io::ErrorKind::NotFound => {}
             (Err(error), name) => {
                 if let storage::StorageError::Full { .. } = storage::StorageError::of(&name, &error) {
                     self.free_space[directory].mark_full();

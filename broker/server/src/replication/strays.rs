@@ -22,14 +22,16 @@ impl<H: Host> ReplicaManager<H> {
     pub(super) async fn clear_strays(&self, directory: usize, image: &Image) {
         let log_directory = self.directories.path(directory);
         let (disk, path) = (self.host.disk().clone(), log_directory.to_owned());
+        let planted = self.host.planted();
         let scanning = async move {
             io::Result::Ok((
                 partition_directories::pending_deletions(&disk, &path)?,
-                partition_directories::owned(&disk, &path)?,
+                partition_directories::owned_with(&disk, &path, planted)?,
+                partition_directories::partitions(&disk, &path)?,
                 CommitMark::read(&disk, &path),
             ))
         };
-        let (pending, mut strays, mark) = match on_disk(&self.host, log_directory, scanning).await {
+        let (pending, mut strays, mut nameless, mark) = match on_disk(&self.host, log_directory, scanning).await {
             Ok(found) => found,
             Err(error) => return tracing::error!(log_directory, %error, "cannot scan for stray partitions"),
         };
@@ -37,7 +39,19 @@ impl<H: Host> ReplicaManager<H> {
             model::reached!("a start found a directory that a crash had left to remove");
             self.remove_later(directory, renamed, Duration::ZERO);
         }
-        let planted = self.host.planted();
+        let (disk, path_of) = (self.host.disk(), |name: &str| format!("{log_directory}/{name}"));
+        // A later topic of this name would take such a directory for its own.
+        nameless.retain(|name| {
+            !self.is_name_assigned_here(image, name) && partition_directories::is_claim_damaged(disk, &path_of(name))
+        });
+        if !nameless.is_empty() {
+            let names: Vec<&str> = nameless.iter().map(String::as_str).collect();
+            report_set_aside(
+                log_directory,
+                names.len(),
+                &set_aside::move_in(disk, log_directory, &names, NO_PROOF).await,
+            );
+        }
         strays.retain(|(name, topic)| {
             !self.is_assigned_here(image, name, *topic)
                 && !is_copy(image, name, *topic)
@@ -48,14 +62,24 @@ impl<H: Host> ReplicaManager<H> {
             Some(mark) => self.cluster.metadata.contains(mark).await,
             None => false,
         };
-        if is_proven {
-            for (name, topic) in strays {
-                self.delete_stray(directory, name, topic).await;
-            }
-        } else if !strays.is_empty() && self.set_aside(directory, strays).await.is_err() {
+        // Without a checksum, a flipped bit in the topic id looks like a topic that was deleted and created again.
+        let may_be_current = |name: &str| {
+            self.is_name_assigned_here(image, name) && partition_directories::is_claim_unverified(disk, &path_of(name))
+        };
+        let (deleted, strays): (Vec<_>, Vec<_>) =
+            strays.into_iter().partition(|(name, _)| is_proven && !may_be_current(name));
+        for (name, topic) in deleted {
+            self.delete_stray(directory, name, topic).await;
+        }
+        if !strays.is_empty() && self.set_aside(directory, strays).await.is_err() {
             return;
         }
         self.cleared.lock().insert(directory);
+    }
+
+    fn is_name_assigned_here(&self, image: &Image, name: &str) -> bool {
+        let topic = name.rsplit_once('-').and_then(|(topic, _)| image.topic_ids.get(topic));
+        topic.is_some_and(|&topic| self.is_assigned_here(image, name, topic))
     }
 
     async fn delete_stray(&self, directory: usize, name: String, topic: TopicId) {
@@ -76,19 +100,7 @@ impl<H: Host> ReplicaManager<H> {
         let (host, path, count) = (self.host.clone(), log_directory.to_owned(), partitions.len());
         let moving = async move { set_aside::move_partitions(&host, &path, &partitions, NO_PROOF).await };
         let moved = on_disk(&self.host, log_directory, moving).await;
-        match &moved {
-            Ok(entry) => {
-                tracing::warn!(directory = entry, count, "set partitions aside: {NO_PROOF}; see `broker set-aside`")
-            }
-            Err(error) => {
-                tracing::error!(
-                    log_directory,
-                    count,
-                    %error,
-                    "cannot set stray partitions aside; leaving them in place"
-                )
-            }
-        }
+        report_set_aside(log_directory, count, &moved);
         moved.map(drop)
     }
 
@@ -141,6 +153,17 @@ impl<H: Host> ReplicaManager<H> {
             Err(error) => tracing::error!(partition = %id, topic, %error, "cannot create the directory of a partition"),
         }
         false
+    }
+}
+
+fn report_set_aside(log_directory: &str, count: usize, moved: &io::Result<String>) {
+    match moved {
+        Ok(entry) => {
+            tracing::warn!(directory = entry, count, "set partitions aside: {NO_PROOF}; see `broker set-aside`")
+        }
+        Err(error) => {
+            tracing::error!(log_directory, count, %error, "cannot set stray partitions aside; leaving them in place")
+        }
     }
 }
 

@@ -36,6 +36,7 @@ use model::{BatchHeader, Bug, Epochs, Offset, Timestamp};
 pub use checkpoint::KeptCompaction;
 pub(crate) use checkpoint::{FILE_NAME as CHECKPOINT, read as read_checkpoint};
 pub use due::Due;
+pub(crate) use placeholder::Placeholder;
 pub use placeholder::fit_to_end;
 pub use rewrite::RewrittenBatch;
 pub(crate) use rewrite::SUFFIX as UNFINISHED;

@@ -8,16 +8,16 @@ use bytes::{Bytes, BytesMut};
 use model::{BatchHeader, LeaderEpoch, Offset, Timestamp};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Placeholder {
-    pub(super) base: Offset,
-    pub(super) end: Offset,
-    pub(super) epoch: LeaderEpoch,
+pub(crate) struct Placeholder {
+    pub(crate) base: Offset,
+    pub(crate) end: Offset,
+    pub(crate) epoch: LeaderEpoch,
     /// The latest of what it stands for: it grows old as that would have.
-    pub(super) latest: Timestamp,
+    pub(crate) latest: Timestamp,
 }
 
 impl Placeholder {
-    pub(super) fn of(header: &BatchHeader) -> Placeholder {
+    pub(crate) fn of(header: &BatchHeader) -> Placeholder {
         Placeholder {
             base: header.base_offset,
             end: header.end_offset(),
@@ -27,12 +27,12 @@ impl Placeholder {
     }
 
     /// One for this and for `next`, which begins where this one ends, if there can be.
-    pub(super) fn joined(&self, next: &Placeholder) -> Option<Placeholder> {
+    pub(crate) fn joined(&self, next: &Placeholder) -> Option<Placeholder> {
         let fits = self.epoch == next.epoch && next.end.0 - self.base.0 <= i64::from(i32::MAX);
         fits.then(|| Placeholder { end: next.end, latest: self.latest.max(next.latest), ..*self })
     }
 
-    pub(super) fn encode(&self) -> Vec<u8> {
+    pub(crate) fn encode(&self) -> Vec<u8> {
         let header = BatchHeader {
             base_offset: self.base,
             size: 0,

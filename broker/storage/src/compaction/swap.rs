@@ -98,6 +98,7 @@ impl<D: Disk> Log<D> {
         if let Some(marker) = last_removed_marker {
             self.remove_snapshots_below(marker.plus(1))?;
         }
+        self.remove_sync_marker(|point| point.segment < segment.end)?;
         self.remove_indexes_of(range.clone())?;
         self.directory_changes += 1;
         self.rewrites += 1;

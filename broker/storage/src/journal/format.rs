@@ -13,6 +13,9 @@ use bytes::{Buf, BufMut};
 
 use super::DIRECTORY;
 use crate::checkpoint::{seal, unseal};
+use crate::recovery::base_of;
+use crate::recovery_point::RecoveryPoint;
+use crate::sync_marker::SyncMarker;
 
 /// Whole pages are written: to change part of a page that is not cached, the kernel would read it first.
 pub(super) const BLOCK: u64 = 4 << 10;
@@ -52,6 +55,17 @@ pub(super) struct Entry<'a> {
     pub(super) path: &'a str,
     pub(super) position: u64,
     pub(super) bytes: &'a [u8],
+}
+
+impl Entry<'_> {
+    /// An entry is written only when all earlier bytes of its log are durable, so it proves that of them.
+    pub(super) fn sync_marker(&self) -> Option<SyncMarker> {
+        let segment = base_of(self.path.rsplit('/').next()?)?;
+        let (last, _) = model::batches(self.bytes).map_while(Result::ok).last()?;
+        let end = last.base_offset.0.checked_add(i64::from(last.last_offset_delta) + 1)?;
+        let point = RecoveryPoint { segment, position: self.position + self.bytes.len() as u64 };
+        Some(SyncMarker { point, end: model::Offset(end) })
+    }
 }
 
 /// None unless the frame is intact.

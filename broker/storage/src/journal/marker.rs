@@ -4,6 +4,8 @@
 //! applied. So a segment has entries only while it has a *marker*: an empty file beside it, whose name contains the id
 //! that the entries carry. The marker is durable before the first entry, and is removed before the segment is replaced.
 //! Changes in one directory reach the disk in order, so that needs no sync and no free space.
+//!
+//! Each marker has a twin without the suffix `.tmp`, which backup tools often leave out. Either of them is enough.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,11 +15,11 @@ use model::{Bug, Offset};
 
 use super::{Entry, Journal, Source};
 use crate::segment::Segment;
-use crate::{Log, StorageError};
+use crate::{Log, StorageError, files, recovery};
 
-/// A release without a journal removes `.tmp` files when it opens a log. That invalidates the entries before it can
-/// replace a segment.
+/// A release without a journal removes `.tmp` files when it opens a log.
 const SUFFIX: &str = ".journal.tmp";
+const TWIN_SUFFIX: &str = ".journal";
 
 /// More new bytes go straight to the segment: writing them twice would take longer than a sync of their own.
 const ENTRY_BYTES_MAX: u64 = 256 << 10;
@@ -37,8 +39,13 @@ pub(super) fn path(segment: &str, id: u64) -> String {
     format!("{segment}.{id:016x}{SUFFIX}")
 }
 
+pub(super) fn twin_path(segment: &str, id: u64) -> String {
+    format!("{segment}.{id:016x}{TWIN_SUFFIX}")
+}
+
 pub(crate) fn is_marker(name: &str) -> bool {
-    name.ends_with(SUFFIX)
+    let stem = name.strip_suffix(SUFFIX).or_else(|| name.strip_suffix(TWIN_SUFFIX));
+    stem.and_then(|stem| stem.rsplit_once('.')).is_some_and(|(segment, _id)| recovery::base_of(segment).is_some())
 }
 
 impl<D: Disk> Drop for Marker<D> {
@@ -106,8 +113,9 @@ impl<D: Disk> Log<D> {
     /// Invalidates the entries of the segments whose base offsets are chosen.
     pub(crate) fn remove_markers(&mut self, is_chosen: impl Fn(Offset) -> bool) -> Result<(), StorageError> {
         for marker in self.markers.extract_if(.., |marker| is_chosen(marker.base)) {
-            let path = path(&marker.source.path, marker.source.id);
-            self.disk.remove(&path).map_err(|error| self.failure.note(&path, &error))?;
+            for path in [twin_path, path].map(|path| path(&marker.source.path, marker.source.id)) {
+                files::remove_if_present(&self.disk, &path).map_err(|error| self.failure.note(&path, &error))?;
+            }
             marker.source.synced_length.store(u64::MAX, Ordering::Release);
         }
         Ok(())
@@ -123,6 +131,7 @@ impl<D: Disk> Log<D> {
         if self.disk.create(&path(&active.path, id)).is_err() {
             return;
         }
+        let _one_is_enough = self.disk.create(&twin_path(&active.path, id));
         let source = Source {
             id,
             path: active.path.clone(),

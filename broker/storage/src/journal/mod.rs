@@ -9,7 +9,9 @@
 //! marker    the file beside a segment that says which entries belong to it
 //! writer    writes frames, and alternates between the two files
 //! scan      reads the entries, and tells a torn frame from damage
+//! lengths   shows that a file was removed or shortened
 //! replay    applies them at a start
+//! view      shows the result of a replay without changing anything
 //! ```
 //!
 //! Entries need no order and are never cancelled. A position of a segment file is written only once, so an entry can
@@ -19,9 +21,11 @@
 //! invalid frame before a valid one is damage.
 
 mod format;
+mod lengths;
 mod marker;
 mod replay;
 mod scan;
+mod view;
 mod writer;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -38,6 +42,7 @@ use tokio::sync::{Notify, oneshot};
 pub(crate) use self::marker::{Marker, is_marker};
 pub use self::replay::{Replayed, replay};
 pub use self::scan::for_each_entry;
+pub use self::view::{ReplayedDisk, ReplayedFile};
 use crate::StorageError;
 use crate::error::Failure;
 
@@ -238,11 +243,29 @@ impl<D: Disk> Entry<D> {
 /// Those of the disk.
 pub async fn remove<D: Disk>(disk: &D, log_directory: &str) -> Result<(), StorageError> {
     let directory = format!("{log_directory}/{DIRECTORY}");
-    match disk.remove_directory(&directory) {
+    lengths::remove(disk, log_directory).await?;
+    let refused = |error| StorageError::of(&directory, &error);
+    let names = match disk.list(&directory) {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(()),
-        removed => removed.map_err(|error| StorageError::of(&directory, &error))?,
-    }
-    disk.sync_directory(log_directory).await.map_err(|error| failed(log_directory, &error))
+        names => names.map_err(refused)?,
+    };
+    let own = [0, 1].map(|number| format::path(log_directory, number));
+    let changed = if names.iter().all(|name| own.contains(&format!("{directory}/{name}"))) {
+        disk.remove_directory(&directory).map_err(refused)?;
+        log_directory
+    } else {
+        own.iter().try_for_each(|path| crate::files::remove_if_present(disk, path)).map_err(refused)?;
+        &directory
+    };
+    disk.sync_directory(changed).await.map_err(|error| failed(changed, &error))
+}
+
+/// True if the log in `directory` has a marker, so that some of its records may be only in the journal.
+///
+/// # Errors
+/// Those of the disk.
+pub fn is_used_by<D: Disk>(disk: &D, directory: &str) -> std::io::Result<bool> {
+    Ok(disk.list(directory)?.iter().any(|name| is_marker(name)))
 }
 
 /// A failed sync is final, even if the cause is a full disk.

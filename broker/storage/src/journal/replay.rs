@@ -7,17 +7,18 @@ use host::{Disk, File};
 use model::{Bug, Planted};
 
 use super::format::Entry;
-use super::scan::{has_marker, open, scan};
+use super::scan::{Flaws, Marked, open, scan};
 use super::{SYNCS_AT_ONCE, failed};
 use crate::StorageError;
+use crate::sync_marker::SyncMarker;
 
 /// What [`replay`] did.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Replayed {
     pub segments: usize,
     pub bytes: u64,
-    /// The file and position of the first frame that was durable and is now invalid. Any log of the directory may lack
-    /// records then. All other frames were applied.
+    /// The file and position of the first frame that was durable and is now invalid or missing. Any log that
+    /// [uses](super::is_used_by) the journal may lack records then. All other frames were applied.
     pub damage: Option<(String, u64)>,
 }
 
@@ -25,9 +26,18 @@ struct Replay<'a, D: Disk> {
     disk: &'a D,
     log_directory: &'a str,
     planted: Planted,
-    /// By marker id. None if the marker or the segment is gone.
-    segments: BTreeMap<u64, Option<(String, D::File)>>,
+    /// By marker id. None if the marker is gone.
+    segments: BTreeMap<u64, Option<Target<D::File>>>,
     replayed: Replayed,
+}
+
+/// A segment that has entries.
+struct Target<F> {
+    path: String,
+    file: F,
+    marked: Marked,
+    /// The end of its last entry.
+    synced: Option<SyncMarker>,
 }
 
 /// Applies the journal of `log_directory`, if it has one, and syncs the segments. The journal can then be
@@ -37,12 +47,29 @@ struct Replay<'a, D: Disk> {
 /// Those of the disk. The journal is unchanged, and can be replayed again.
 pub async fn replay<D: Disk>(disk: &D, log_directory: &str, planted: Planted) -> Result<Replayed, StorageError> {
     let mut replay = Replay { disk, log_directory, planted, segments: BTreeMap::new(), replayed: Replayed::default() };
-    replay.replayed.damage = scan(disk, log_directory, |entry| replay.apply(entry))?;
+    let Flaws { damage, torn } = scan(disk, log_directory, |entry| replay.apply(entry))?;
+    if let Some((file, position)) = torn {
+        tracing::warn!(
+            file,
+            position,
+            "ignoring the invalid last frame of the journal; a power loss during a write leaves that"
+        );
+    }
+    replay.replayed.damage = damage;
     let segments = replay.segments.values().flatten();
-    let syncs: Vec<_> = segments.map(|(path, file)| file.sync().map_err(|error| failed(path, &error))).collect();
+    let syncs: Vec<_> =
+        segments.map(|Target { path, file, .. }| file.sync().map_err(|error| failed(path, &error))).collect();
     replay.replayed.segments = syncs.len();
     if !planted.has(Bug::JournalDroppedEarly) {
         stream::iter(syncs).buffer_unordered(SYNCS_AT_ONCE).try_collect::<()>().await?;
+    }
+    for Target { path, synced, .. } in replay.segments.values().flatten() {
+        if let Some((marker, (directory, _))) = synced.zip(path.rsplit_once('/')) {
+            let _a_sync_marker_may_lag = disk.create(&marker.path(directory));
+        }
+    }
+    if 0 < replay.replayed.segments {
+        disk.sync_names_below(log_directory).await.map_err(|error| failed(log_directory, &error))?;
     }
     Ok(replay.replayed)
 }
@@ -53,7 +80,13 @@ impl<D: Disk> Replay<'_, D> {
             let segment = self.open_segment(entry)?;
             self.segments.insert(entry.marker, segment);
         }
-        let Some(Some((path, file))) = self.segments.get(&entry.marker) else { return Ok(()) };
+        let Some(Some(Target { path, file, marked, synced })) = self.segments.get_mut(&entry.marker) else {
+            return Ok(());
+        };
+        if !marked.admits(self.disk, path, entry) {
+            return Ok(());
+        }
+        *synced = entry.sync_marker().max(*synced);
         // Even if the file has these bytes: after a failed sync, they may be in the page cache only.
         match file.write_at(entry.position, entry.bytes) {
             Ok(()) => self.replayed.bytes += entry.bytes.len() as u64,
@@ -64,14 +97,21 @@ impl<D: Disk> Replay<'_, D> {
         Ok(())
     }
 
-    fn open_segment(&self, entry: &Entry<'_>) -> Result<Option<(String, D::File)>, StorageError> {
+    fn open_segment(&self, entry: &Entry<'_>) -> Result<Option<Target<D::File>>, StorageError> {
         let path = format!("{}/{}", self.log_directory, entry.path);
-        if !has_marker(self.disk, &path, entry.marker)? {
+        let marked = Marked::of(self.disk, &path, entry.marker)?;
+        if marked == Marked::No {
             model::reached!("a start skipped journal entries whose marker was gone");
-            if !self.planted.has(Bug::StaleJournalEntries) {
-                return Ok(None);
-            }
+            let file = if self.planted.has(Bug::StaleJournalEntries) { open(self.disk, &path)? } else { None };
+            return Ok(file.map(|file| Target { path, file, marked: Marked::Yes, synced: None }));
         }
-        Ok(open(self.disk, &path)?.map(|file| (path, file)))
+        let file = match open(self.disk, &path)? {
+            // The segment was lost. Recovery reports the part that the journal does not have.
+            None if marked == Marked::Yes => {
+                Some(self.disk.create(&path).map_err(|error| StorageError::of(&path, &error))?)
+            }
+            file => file,
+        };
+        Ok(file.map(|file| Target { path, file, marked, synced: None }))
     }
 }

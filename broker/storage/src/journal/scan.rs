@@ -5,8 +5,29 @@ use std::io::{self, ErrorKind};
 use host::{Disk, File};
 
 use super::format::{self, BLOCK, Entry, FRAME_BYTES_MAX, FRAME_HEADER_BYTES, HEADER_BYTES, VERSION};
-use super::marker;
+use super::{lengths, marker};
 use crate::StorageError;
+
+/// How often a read must fail before its sector counts as lost.
+const READ_ATTEMPTS: usize = 8;
+
+/// What is wrong with a journal, each as a file and a position.
+#[derive(Default)]
+pub(super) struct Flaws {
+    /// The first place where durable frames are or may be missing.
+    pub(super) damage: Option<(String, u64)>,
+    /// An invalid last frame.
+    pub(super) torn: Option<(String, u64)>,
+}
+
+/// Which marker files an entry has.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Marked {
+    Yes,
+    /// A copy left out the `.tmp` file, or a release without a journal removed it and may have replaced the segment.
+    TwinOnly,
+    No,
+}
 
 /// Calls `visit` with the segment's path and the batches of each entry that a start would apply.
 ///
@@ -19,7 +40,7 @@ pub fn for_each_entry<D: Disk>(
 ) -> Result<(), StorageError> {
     let visit_if_marked = |entry: &Entry<'_>| {
         let path = format!("{log_directory}/{}", entry.path);
-        if has_marker(disk, &path, entry.marker)? {
+        if Marked::of(disk, &path, entry.marker)?.admits(disk, &path, entry) {
             visit(&path, entry.bytes);
         }
         Ok(())
@@ -27,73 +48,109 @@ pub fn for_each_entry<D: Disk>(
     scan(disk, log_directory, visit_if_marked).map(drop)
 }
 
-/// Visits the entries of all valid frames. Returns the file and position of the first damage.
+/// Visits the entries of all valid frames.
 pub(super) fn scan<D: Disk>(
     disk: &D,
     log_directory: &str,
     mut visit: impl FnMut(&Entry<'_>) -> Result<(), StorageError>,
-) -> Result<Option<(String, u64)>, StorageError> {
-    let mut damage = None;
+) -> Result<Flaws, StorageError> {
+    let recorded = lengths::read(disk, log_directory)?;
+    let mut flaws = Flaws::default();
     for number in 0..2 {
         let path = format::path(log_directory, number);
-        if let Some(file) = open(disk, &path)?
-            && let Some(position) = scan_file(&path, &file, &mut visit)?
-        {
-            damage.get_or_insert((path, position));
-        }
+        let length_min = recorded.iter().find(|(of, _)| *of == number).map_or(0, |(_, length)| *length);
+        let found = match open(disk, &path)? {
+            Some(file) => scan_file(&path, &file, length_min, &mut visit)?,
+            None => Flaws { damage: (0 < length_min).then_some((path, 0)), torn: None },
+        };
+        flaws = Flaws { damage: flaws.damage.or(found.damage), torn: flaws.torn.or(found.torn) };
     }
-    Ok(damage)
+    Ok(flaws)
 }
 
 fn scan_file(
     path: &str,
     file: &impl File,
+    length_min: u64,
     mut visit: impl FnMut(&Entry<'_>) -> Result<(), StorageError>,
-) -> Result<Option<u64>, StorageError> {
-    let unreadable = |position, reason| StorageError::Unreadable { file: path.into(), position, reason };
-    let read = |position, buffer: &mut [u8]| {
-        let read = file.read_at(position, buffer).map_err(|error| unreadable(position, error.to_string()))?;
-        buffer[read..].fill(0);
-        Ok::<_, StorageError>(())
-    };
-    let length = file.length().map_err(|error| unreadable(0, error.to_string()))?;
+) -> Result<Flaws, StorageError> {
+    let length = file.length().map_err(|error| unreadable(path, 0, &error))?;
     let mut header = [0; HEADER_BYTES];
-    read(0, &mut header)?;
-    let mut lap = match format::decode_header(&header) {
+    let is_readable = read(path, file, 0, &mut header)?;
+    let lap = match format::decode_header(&header) {
         Some((VERSION, lap)) => Some(lap),
-        Some((version, _)) => return Err(unreadable(0, format!("version {version} is of a later release"))),
+        Some((version, _)) => return Err(unreadable(path, 0, &format!("version {version} is of a later release"))),
         None => None,
     };
     // The end of the frames, unless a valid one follows.
     let mut first_invalid = lap.is_none().then_some(0);
-    let (mut position, mut frame, mut damage) = (BLOCK, Vec::new(), None);
+    let mut damage = first_invalid.filter(|_| 0 < length_min || !is_readable);
+    let (mut position, mut frame, mut torn) = (BLOCK, Vec::new(), None);
     while position < length {
         let mut frame_header = [0; FRAME_HEADER_BYTES];
-        read(position, &mut frame_header)?;
+        let mut is_readable = read(path, file, position, &mut frame_header)?;
         let (frame_lap, frame_length) = format::decode_frame_header(&frame_header);
         let mut entries = None;
-        if *lap.get_or_insert(frame_lap) == frame_lap && frame_length <= FRAME_BYTES_MAX.min(length - position) {
+        // Without a header the frames of all laps are applied, which does no harm.
+        if lap.is_none_or(|lap| lap == frame_lap) && frame_length <= FRAME_BYTES_MAX.min(length - position) {
             frame.resize(frame_length as usize, 0);
-            read(position, &mut frame)?;
+            is_readable &= read(path, file, position, &mut frame)?;
             entries = format::decode_frame(&frame).filter(|entries| !entries.is_empty());
-            if entries.is_none() && frame_lap != 0 {
-                model::reached!("a start found a torn frame in the journal");
-            }
         }
         let Some(entries) = entries else {
-            first_invalid.get_or_insert(position);
+            if lap == Some(frame_lap) {
+                model::reached!("a start found a torn frame in the journal");
+                torn = Some(position);
+            }
+            if *first_invalid.get_or_insert(position) == position && !is_readable {
+                damage = first_invalid;
+            }
             position += BLOCK;
             continue;
         };
-        damage = first_invalid;
+        (damage, torn) = (first_invalid, None);
         entries.iter().try_for_each(&mut visit)?;
         position += frame_length.next_multiple_of(BLOCK);
     }
-    Ok(damage)
+    let place = |position| (path.to_owned(), position);
+    Ok(Flaws { damage: damage.or((length < length_min).then_some(length)).map(place), torn: torn.map(place) })
 }
 
-pub(super) fn has_marker<D: Disk>(disk: &D, segment: &str, id: u64) -> Result<bool, StorageError> {
-    Ok(open(disk, &marker::path(segment, id))?.is_some())
+/// False if a sector is lost. An error that does not repeat is returned, since a later start may read everything.
+fn read(path: &str, file: &impl File, position: u64, buffer: &mut [u8]) -> Result<bool, StorageError> {
+    let read = match file.read_at(position, buffer) {
+        Ok(read) => Some(read),
+        Err(_) if (1..READ_ATTEMPTS).all(|_| file.read_at(position, buffer).is_err()) => None,
+        Err(error) => return Err(unreadable(path, position, &error)),
+    };
+    buffer[read.unwrap_or(0)..].fill(0);
+    Ok(read.is_some())
+}
+
+fn unreadable(path: &str, position: u64, reason: &impl ToString) -> StorageError {
+    StorageError::Unreadable { file: path.into(), position, reason: reason.to_string() }
+}
+
+impl Marked {
+    pub(super) fn of<D: Disk>(disk: &D, segment: &str, id: u64) -> Result<Marked, StorageError> {
+        Ok(if open(disk, &marker::path(segment, id))?.is_some() {
+            Marked::Yes
+        } else if open(disk, &marker::twin_path(segment, id))?.is_some() {
+            Marked::TwinOnly
+        } else {
+            Marked::No
+        })
+    }
+
+    /// True if the entry belongs to the file at `segment`. In doubt it may only fill in what is missing.
+    pub(super) fn admits<D: Disk>(self, disk: &D, segment: &str, entry: &Entry<'_>) -> bool {
+        if self != Marked::TwinOnly {
+            return self == Marked::Yes;
+        }
+        let mut found = vec![0; entry.bytes.len()];
+        disk.open(segment).and_then(|file| file.read_at(entry.position, &mut found)).is_ok()
+            && found.iter().zip(entry.bytes).all(|(found, written)| found == written || *found == 0)
+    }
 }
 
 pub(super) fn open<D: Disk>(disk: &D, path: &str) -> Result<Option<D::File>, StorageError> {

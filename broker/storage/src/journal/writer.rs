@@ -12,7 +12,7 @@ use host::{Disk, File};
 use model::Bug;
 
 use super::format::{self, BLOCK, FRAME_BYTES_MAX, FRAME_HEADER_BYTES, Frame};
-use super::{DIRECTORY, Journal, Request, Source, failed};
+use super::{DIRECTORY, Journal, Request, Source, failed, lengths};
 use crate::StorageError;
 
 /// In its first lap a file doubles, by at most this much at a time. So an idle broker has a small journal, and few
@@ -39,6 +39,8 @@ struct JournalFile<F> {
     file: F,
     /// How much of it has been written in any lap.
     length: u64,
+    /// See [`lengths`].
+    recorded_length: u64,
 }
 
 impl<D: Disk> Journal<D> {
@@ -120,7 +122,7 @@ impl<D: Disk> Writer<'_, D> {
     }
 
     async fn write_header(&mut self, number: usize, lap: u64) -> Result<(), StorageError> {
-        let JournalFile { path, file, length } = match &mut self.files[number] {
+        let JournalFile { path, file, length, .. } = match &mut self.files[number] {
             Some(known) => {
                 model::reached!("the journal reused a file");
                 known
@@ -178,7 +180,7 @@ impl<D: Disk> Writer<'_, D> {
     }
 
     async fn write_and_sync(&mut self) -> Result<(), StorageError> {
-        let Some(JournalFile { path, file, length }) = &mut self.files[self.number] else {
+        let Some(JournalFile { path, file, length, recorded_length }) = &mut self.files[self.number] else {
             unreachable!("a frame is written only after a lap has begun");
         };
         let end = self.position + self.frame.length().next_multiple_of(BLOCK);
@@ -191,7 +193,7 @@ impl<D: Disk> Writer<'_, D> {
             _ => {}
         }
         (self.position, *length) = (end, written_end.max(*length));
-        Ok(())
+        lengths::raise(&self.journal.disk, &self.journal.log_directory, self.number, recorded_length, *length).await
     }
 }
 
@@ -213,7 +215,7 @@ async fn create<D: Disk>(journal: &Journal<D>, number: usize) -> Result<JournalF
             disk.sync_directory(directory).await.map_err(|error| failed(directory, &error))?;
         }
     }
-    Ok(JournalFile { path, file, length: 0 })
+    Ok(JournalFile { path, file, length: 0, recorded_length: 0 })
 }
 
 /// Lets the tasks run that are ready.

@@ -2,6 +2,7 @@
 
 use futures_util::FutureExt;
 use model::{Bug, Offset, Planted, ProducerId};
+use storage::repair::{BadSectors, Survey, TornTail};
 use storage::{Log, LogConfig, StorageError};
 
 use crate::batch::{NO_PRODUCER, Recipe, batch, batch_of};
@@ -342,4 +343,57 @@ fn a_log_that_is_damaged_stays_as_it_is_though_its_tail_is_torn() {
     let opened = try_open(&disk, small()).map(|_| ());
     assert!(matches!(opened, Err(StorageError::Corrupt { .. })), "{opened:?}");
     assert!(segments().eq(before), "what was damaged was cut");
+}
+
+/// Repairs the log, and returns its end and the batches that have records.
+fn repaired(disk: &MemoryDisk) -> Result<(Offset, Vec<u8>), StorageError> {
+    Survey::of(disk, DIRECTORY, Offset::ZERO, BadSectors::Fail)?.repair().now_or_never().unwrap()?;
+    disk.die_after(None);
+    let (log, _) = try_open(disk, large())?;
+    let all = everything(&log);
+    let batches = model::batches(&all).map(Result::unwrap).filter(|(header, _)| !header.is_placeholder());
+    Ok((log.end(), batches.flat_map(|(_, bytes)| bytes).copied().collect()))
+}
+
+#[test]
+fn a_repair_loses_only_damaged_batches_and_no_offsets_even_if_it_is_interrupted() {
+    let (all, ends) = five(&MemoryDisk::default());
+    for position in 0..all.len() {
+        let before = ends.iter().copied().rfind(|end| *end <= position).unwrap();
+        let after = ends.iter().copied().find(|end| position < *end).unwrap();
+        let mut flipped = all.clone();
+        flipped[position] ^= 0x55;
+        for (bytes, rest) in [(flipped, &all[after..]), (all[..position].to_vec(), &[])] {
+            let disk = MemoryDisk::default();
+            five(&disk);
+            close(&disk);
+            disk.overwrite(FIRST_SEGMENT, bytes);
+            disk.die_after(Some(position % 40));
+            let _interrupted = repaired(&disk);
+            disk.die_after(None);
+            assert_eq!(repaired(&disk), Ok((Offset(10), [&all[..before], rest].concat())), "byte {position}");
+        }
+    }
+}
+
+#[test]
+fn damage_to_synced_bytes_above_the_recovery_point_is_not_a_torn_write() {
+    let disk = MemoryDisk::default();
+    let (mut log, _) = try_open(&disk, large()).unwrap();
+    log.append(&batch(0, 1, 2, 10)).unwrap();
+    sync(&mut log);
+    disk.overwrite(FIRST_SEGMENT, vec![0; log.bytes() as usize]);
+    assert!(matches!(try_open(&disk, large()), Err(StorageError::Corrupt { .. })));
+    assert_eq!(repaired(&disk), Ok((Offset(2), Vec::new())));
+}
+
+#[test]
+fn intact_batches_after_a_torn_write_can_be_saved() {
+    let disk = MemoryDisk::default();
+    let (mut all, ends) = five(&disk);
+    assert!(TornTail::find(&disk, DIRECTORY).unwrap().is_none());
+    all[ends[1]..ends[2]].fill(0);
+    disk.overwrite(FIRST_SEGMENT, all.clone());
+    TornTail::find(&disk, DIRECTORY).unwrap().unwrap().save("saved").now_or_never().unwrap().unwrap();
+    assert_eq!(disk.content("saved/00000000000000000004.log"), all[ends[2]..]);
 }

@@ -1,7 +1,6 @@
 //! The checks of a stopped node's data directories, and the facts that they are made on.
 
 mod gather;
-mod read_only_disk;
 #[cfg(test)]
 mod tests;
 
@@ -9,7 +8,7 @@ use std::collections::BTreeMap;
 
 use host::Space;
 use model::{BrokerId, ClusterId, TopicId};
-use server::inventory::{Entry, Identity, Metadata};
+use server::inventory::{Entry, Forecast, Identity, Metadata};
 
 pub(super) use self::gather::gather;
 use super::finding::{Finding, Report, joined, low_space};
@@ -39,6 +38,7 @@ struct Directory {
     subdirectories: Vec<Subdirectory>,
     /// Each entry with the reason.
     set_aside: Vec<String>,
+    forecast: Forecast,
 }
 
 struct Subdirectory {
@@ -101,7 +101,12 @@ pub(super) fn check(facts: &Facts) -> Report {
     if let Some(running) = running.about(facts.in_use.iter().cloned()) {
         return Report::new("nothing".into(), vec![running]);
     }
-    let found = identities(facts).into_iter().chain(placement(facts)).chain(damage(facts)).chain(leftovers(facts));
+    let found = identities(facts)
+        .into_iter()
+        .chain(placement(facts))
+        .chain(damage(facts))
+        .chain(incomplete(facts))
+        .chain(leftovers(facts));
     let spaces = facts.directories.iter().map(|one| low_space(&one.path, one.space?));
     let partitions = facts.subdirectories().filter(|(_, one)| matches!(one.entry, Entry::Partition { .. })).count();
     let paths = joined(facts.directories.iter().map(|one| &one.path));
@@ -154,7 +159,8 @@ fn identities(facts: &Facts) -> [Option<Finding>; 4] {
         Finding::critical(
             "bad-meta-properties",
             "meta.properties is missing or damaged, so the node and cluster that own the logs are unknown",
-            "restore the file from a backup of this directory. Never copy it from another directory",
+            "a start restores the file from meta-checkpoint; without that, restore it from a backup of this directory. \
+             Never copy it from another directory",
         )
         .about(unnamed),
         Finding::critical(
@@ -219,7 +225,8 @@ fn placement(facts: &Facts) -> [Option<Finding>; 6] {
         Finding::critical(
             "missing-partitions",
             "replicas that are assigned to this node are missing from its directories",
-            format!("{mount}. If the disk is lost, the node copies the partitions from other replicas"),
+            format!("{mount}. If the disk is lost, the node copies the partitions from other in-sync replicas; without one, a \
+                 partition needs `broker elect TOPIC --unclean`"),
         )
         .about(missing),
         Finding::critical(
@@ -232,7 +239,7 @@ fn placement(facts: &Facts) -> [Option<Finding>; 6] {
         Finding::critical(
             "bad-partition-metadata",
             "partition.metadata is missing or damaged, so the topic id of these logs is unknown",
-            "copy the file from another replica of the partition, or from a backup",
+            "start the node: it copies such a log from another in-sync replica, or else assigns it to the topic of that name",
         )
         .about(unclaimed.into_values()),
         Finding::critical(
@@ -261,6 +268,14 @@ fn damage(facts: &Facts) -> [Option<Finding>; 4] {
             unclean.push(directory.path.clone());
         }
         for one in directory.subdirectories.iter().filter(|one| !facts.is_foreign(one)) {
+            for loss in directory.forecast.losses.get(&one.name).into_iter().flatten() {
+                if one.entry == Entry::MetadataLog {
+                    metadata.push(loss.to_string());
+                } else {
+                    logs.push(loss.to_string());
+                    dumps.push(format!("broker log dump {}/{}", directory.path, one.name));
+                }
+            }
             // An index that differs from a damaged segment is a consequence.
             let is_intact = one.flaws.iter().all(|(harm, _)| *harm == Harm::Derived);
             for (harm, flaw) in one.flaws.iter().cloned() {
@@ -277,12 +292,14 @@ fn damage(facts: &Facts) -> [Option<Finding>; 4] {
             }
         }
     }
+    dumps.dedup();
     [
         Finding::critical(
             "damaged-log",
             "logs are damaged: some of their records cannot be read on this node",
             "check the disk. A running node copies the log from another in-sync replica when it detects the damage; \
-             if there is none, restore a backup. To see what is still readable, run",
+             if there is none, it serves the intact records, and only a backup has the others. To see \
+             what is still readable, run",
         )
         .run(dumps)
         .about(logs),
@@ -290,7 +307,8 @@ fn damage(facts: &Facts) -> [Option<Finding>; 4] {
             "damaged-metadata",
             "the node's copy of the metadata is damaged",
             "check the disk. If a majority of the voters is intact, start the node and watch its log: the quorum has \
-             the metadata. Otherwise restore a backup, and run `broker restore --config FILE`",
+             the metadata. A start also replaces a damaged quorum-state. Otherwise \
+             restore a backup, and run `broker restore --config FILE`",
         )
         .about(metadata),
         Finding::warning(
@@ -306,6 +324,30 @@ fn damage(facts: &Facts) -> [Option<Finding>; 4] {
             "start the node to recover the logs. Stop it with SIGTERM before you copy its files",
         )
         .about(unclean),
+    ]
+}
+
+fn incomplete(facts: &Facts) -> [Option<Finding>; 2] {
+    let logs = facts
+        .directories
+        .iter()
+        .flat_map(|one| one.forecast.incomplete.iter().map(|name| format!("{}/{name}", one.path)));
+    [
+        Finding::critical(
+            "damaged-journal",
+            "a journal is damaged or missing; after a power loss it has the only copy of the latest records",
+            "if this is a copy, copy the directory again, with all its files and from one moment. Otherwise check the \
+             disk. A start applies the intact entries",
+        )
+        .about(facts.directories.iter().filter_map(|one| one.forecast.journal_fault.clone())),
+        Finding::critical(
+            "incomplete-logs",
+            "logs may lack acknowledged records, because their journal is damaged or broker-epoch-checkpoint shows a \
+             rollback",
+            "after a start they catch up with other in-sync replicas. A partition without one stays offline until \
+             `broker elect TOPIC --unclean`",
+        )
+        .about(logs),
     ]
 }
 

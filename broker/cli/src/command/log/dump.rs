@@ -11,13 +11,14 @@ use storage::checkpoint::FILE_BYTES_MAX;
 use storage::inspect::{Batches, FoundBatch, LogFile, content};
 
 use super::lines::{Form, of_batch, of_content, of_record, title};
-use super::read_only::ReadOnly;
+use super::replayed::{LogReader, ReplayedLog};
 use crate::failure::Failure;
 
 /// Print the contents of log files: batches, indexes, producer state and checkpoints
 ///
 /// Changes nothing, so the broker may be running. If a file is incomplete or damaged, prints
-/// everything that can be read and the position of the damage, and exits with 1.
+/// everything that can be read and the position of the damage, and exits with 1. After a power loss,
+/// segments are shown with the records that a start will restore from the journal.
 ///
 ///     broker log dump data/orders-0
 ///     broker log dump data/orders-0/00000000000000000000.log --records
@@ -58,9 +59,10 @@ impl Dump {
         let files = files(&self.path)?;
         let form = if self.json { Form::Json } else { Form::Text };
         let mut printer = Printer { output: BufWriter::new(stdout()), form, with_records: self.records };
-        let mut damage = Vec::new();
+        let log = ReplayedLog::at(&self.path);
+        let mut damage = Vec::from_iter(log.journal_fault.clone());
         for (path, file) in files {
-            match printer.print_file(&path, file) {
+            match printer.print_file(&log, &path, file) {
                 Ok(()) => {}
                 Err(Stop::File(why)) => damage.push(format!("{}: {why}", path.display())),
                 Err(Stop::Output(error)) => return not_printed(&error),
@@ -110,10 +112,10 @@ pub(crate) fn files(path: &Path) -> Result<Vec<(PathBuf, LogFile)>, Failure> {
 }
 
 impl Printer {
-    fn print_file(&mut self, path: &Path, file: LogFile) -> Result<(), Stop> {
+    fn print_file(&mut self, log: &ReplayedLog, path: &Path, file: LogFile) -> Result<(), Stop> {
         let unreadable = |error: std::io::Error| Stop::File(format!("cannot be read: {error}"));
         let name = path.display().to_string();
-        let opened = ReadOnly::open(path).map_err(unreadable)?;
+        let opened = log.open(path).map_err(unreadable)?;
         if self.form == Form::Text {
             writeln!(self.output, "{}", title(&name, file))?;
         }
@@ -135,7 +137,7 @@ impl Printer {
         Ok(())
     }
 
-    fn print_segment(&mut self, name: &str, file: &ReadOnly) -> Result<(), Stop> {
+    fn print_segment(&mut self, name: &str, file: &LogReader) -> Result<(), Stop> {
         let stop = |error: storage::inspect::InspectError| Stop::File(error.to_string());
         let mut batches = Batches::of(file).map_err(|error| Stop::File(format!("cannot be read: {error}")))?;
         let mut damage = None;
@@ -163,7 +165,7 @@ impl Printer {
     }
 }
 
-fn records(batches: &Batches<'_, ReadOnly>, batch: &FoundBatch) -> Result<Vec<StoredRecord>, String> {
+fn records(batches: &Batches<'_, LogReader>, batch: &FoundBatch) -> Result<Vec<StoredRecord>, String> {
     let bytes = batches.bytes(batch).map_err(|error| error.to_string())?;
     let mut records = Vec::new();
     batch_records_within(&batch.header, bytes, STORED_BYTES_MAX, &mut records).map_err(|error| error.to_string())?;

@@ -14,7 +14,10 @@ use protocol::records::{Record, batch_records_within, record_size};
 use storage::inspect::{Batches, Content, LogFile, content};
 
 use crate::command::cluster_access::{ClusterAccess, find_topic};
-use crate::command::log::{files, read_only::ReadOnly};
+use crate::command::log::{
+    files,
+    replayed::{LogReader, ReplayedLog},
+};
 use crate::command::print;
 use crate::failure::Failure;
 
@@ -40,12 +43,19 @@ pub(crate) struct Replay {
     /// Count the records, and write nothing.
     #[arg(long)]
     dry_run: bool,
+    /// Pass over damaged batches instead of failing. A lost marker may change which transactions count as committed.
+    #[arg(long)]
+    skip_damaged: bool,
     #[command(flatten)]
     cluster: ClusterAccess,
 }
 
+type NextBatch = fn(&mut Batches<'_, LogReader>, &Path) -> Result<Option<(BatchHeader, Bytes)>, Failure>;
+
 /// The part of a log that a `read_committed` consumer would get.
 struct Committed {
+    next_batch: NextBatch,
+    files: ReplayedLog,
     segments: Vec<PathBuf>,
     start: Offset,
     /// The base offsets of the transactional batches to leave out.
@@ -61,7 +71,7 @@ impl Replay {
                 self.log.display()
             ))
         })?;
-        let committed = Committed::of(&self.log)?;
+        let committed = Committed::of(&self.log, if self.skip_damaged { next_intact_batch } else { next_batch })?;
         self.cluster.clone().run(|host, config| self.replay(host, config, partition, committed))
     }
 
@@ -80,9 +90,9 @@ impl Replay {
         let (mut in_flight, mut in_flight_bytes, mut count) = (VecDeque::new(), 0, 0_u64);
         let failed = |error: SendError| Failure::failed(format!("replay stopped partway: a record was {error}"));
         for segment in &log.segments {
-            let file = open(segment)?;
+            let file = log.open(segment)?;
             let mut batches = Batches::of(&file).map_err(|error| unreadable(segment, error))?;
-            while let Some((header, bytes)) = next_batch(&mut batches, segment)? {
+            while let Some((header, bytes)) = (log.next_batch)(&mut batches, segment)? {
                 if header.is_control() || log.left_out.contains(&header.base_offset) {
                     continue;
                 }
@@ -123,8 +133,15 @@ impl Replay {
 
 impl Committed {
     /// Reads the whole log once, so that damage is found before anything is written.
-    fn of(directory: &Path) -> Result<Committed, Failure> {
-        let mut log = Committed { segments: Vec::new(), start: Offset::ZERO, left_out: BTreeSet::new() };
+    fn of(directory: &Path, next_batch: NextBatch) -> Result<Committed, Failure> {
+        let mut log = Committed {
+            next_batch,
+            files: ReplayedLog::at(directory),
+            segments: Vec::new(),
+            start: Offset::ZERO,
+            left_out: BTreeSet::new(),
+        };
+        log.files.journal_fault.iter().for_each(|fault| eprintln!("warning: {fault}"));
         let mut open_batches: BTreeMap<i64, Vec<Offset>> = BTreeMap::new();
         for (path, kind) in files(directory)? {
             if kind == LogFile::LogStart {
@@ -137,7 +154,7 @@ impl Committed {
                 }
             }
             let LogFile::Segment(_) = kind else { continue };
-            let file = open(&path)?;
+            let file = log.open(&path)?;
             let mut batches = Batches::of(&file).map_err(|error| unreadable(&path, error))?;
             while let Some((header, bytes)) = next_batch(&mut batches, &path)? {
                 if let Some(marker) = Marker::of(&header, &bytes) {
@@ -152,13 +169,13 @@ impl Committed {
         log.left_out.extend(open_batches.into_values().flatten());
         Ok(log)
     }
+
+    fn open(&self, path: &Path) -> Result<LogReader, Failure> {
+        self.files.open(path).map_err(|error| unreadable(path, error))
+    }
 }
 
-fn open(path: &Path) -> Result<ReadOnly, Failure> {
-    ReadOnly::open(path).map_err(|error| unreadable(path, error))
-}
-
-fn next_batch(batches: &mut Batches<'_, ReadOnly>, path: &Path) -> Result<Option<(BatchHeader, Bytes)>, Failure> {
+fn next_batch(batches: &mut Batches<'_, LogReader>, path: &Path) -> Result<Option<(BatchHeader, Bytes)>, Failure> {
     let Some(batch) = batches.next_batch().map_err(|error| unreadable(path, error))? else { return Ok(None) };
     if !batch.has_valid_checksum {
         return Err(unreadable(path, format!("damaged at byte {}: batch checksum mismatch", batch.position)));
@@ -166,9 +183,17 @@ fn next_batch(batches: &mut Batches<'_, ReadOnly>, path: &Path) -> Result<Option
     Ok(Some((batch.header, batches.bytes(&batch).map_err(|error| unreadable(path, error))?)))
 }
 
+fn next_intact_batch(
+    batches: &mut Batches<'_, LogReader>,
+    path: &Path,
+) -> Result<Option<(BatchHeader, Bytes)>, Failure> {
+    batches.skip_damage();
+    next_batch(batches, path)
+}
+
 fn unreadable(path: &Path, why: impl std::fmt::Display) -> Failure {
     Failure::failed(format!(
-        "{}: {why}. To replay the records before the damage, truncate a copy of the file there",
+        "{}: {why}. To replay the intact records of a damaged segment, add --skip-damaged",
         path.display()
     ))
 }

@@ -68,13 +68,14 @@ impl<H: Host> MetadataLog<H> {
         let newest = config.metadata_version_max;
         let segment_bytes = config.metadata_segment_bytes;
         let config = LogConfig { segment_bytes, planted: host.planted(), ..LogConfig::default() };
-        let (log, recovery) = match Log::open(host.disk(), &directory, config).await {
+        let (mut log, recovery) = match Log::open(host.disk(), &directory, config).await {
             Err(StorageError::Full { .. }) => {
                 free_space.release();
                 Log::open(host.disk(), &directory, config).await?
             }
             opened => opened?,
         };
+        log.mark_recovered();
         Ok((MetadataLog { host: host.clone(), directory, log, newest, free_space }, recovery))
     }
 

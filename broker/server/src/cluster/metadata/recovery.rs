@@ -16,7 +16,7 @@ use super::snapshot::Content;
 use super::snapshots::Snapshots;
 use super::state_file;
 use crate::disks::free_space::FreeSpace;
-use crate::disks::{partition_directories, set_aside};
+use crate::disks::{data_directory, partition_directories, set_aside};
 
 /// With fewer voters each of them has every committed record, so one that lost its log may go on voting.
 const VOTERS_FOR_ABSTENTION_MIN: usize = 3;
@@ -130,7 +130,16 @@ pub(super) async fn find<H: Host>(
         if !has_other_voters {
             check_no_partitions(config, disk)?;
         }
+        let state = state_file::read(disk, &state_file::path(config.metadata_directory())).unwrap_or_default();
+        if has_other_voters && state != QuorumState::default() && !state.lacks_records {
+            tracing::warn!(
+                directory = config.metadata_directory(),
+                "the metadata log is missing; fetching it from the quorum"
+            );
+            abstain(config, disk, state, &known_voters).await?;
+        }
     }
+    discard_damaged_state(config, host, &known_voters).await?;
     let stored = match open_repeatedly(config, host, free_space, has_other_voters).await {
         Err(error) if error.is_damage() && !has_other_voters => return Err(OpenError::OnlyCopyDamaged(error.into())),
         Err(error) if error.is_damage() && !host.planted().has(Bug::DamagedMetadataStopsNode) => {
@@ -170,6 +179,32 @@ pub(super) async fn find<H: Host>(
     }
     let voters = VoterHistory::recovered(configured, recorded, stored.voter_records.clone());
     Ok(Found { stored, state, voters, checkpoint })
+}
+
+/// A voter that does not know how it voted starts like one with an empty disk, and asks the others for their epochs.
+/// Where no majority can form without this node, or it does not vote, the epoch of its log is enough.
+async fn discard_damaged_state<H: Host>(config: &Config, host: &H, voters: &VoterSet) -> Result<(), StorageError> {
+    let (disk, directory) = (host.disk(), config.metadata_directory());
+    let (path, failed) = (state_file::path(directory), |error| StorageError::of(directory, &error));
+    let is_lost = |_| match state_file::read(disk, &path) {
+        // Not if the whole disk fails its reads.
+        Err(OpenError::State { source, .. }) => {
+            source.kind() != std::io::ErrorKind::PermissionDenied && data_directory::identity(disk, directory).is_ok()
+        }
+        read => read.is_err(),
+    };
+    if !(0..DAMAGE_ATTEMPTS).all(is_lost) {
+        return Ok(());
+    }
+    model::reached!("a start found the quorum state damaged");
+    tracing::error!(path, "the quorum state is damaged and is discarded; check the disk");
+    if voters.contains(config.node_id) && VOTERS_FOR_ABSTENTION_MIN <= voters.len() && has_log(disk, directory) {
+        let entry =
+            set_aside::move_in(disk, directory, &[log::NAME], "the quorum state was damaged").await.map_err(failed)?;
+        host.witness(Event::ReplicaSetAside { partition: PartitionId::METADATA });
+        tracing::warn!(directory = entry, "the metadata log was set aside; fetching it from the quorum");
+    }
+    state_file::remove(disk, directory, &path).await.map_err(failed)
 }
 
 /// Reports damage only if every attempt fails in the same way. A voter that sets its log aside abstains, so a disk that
@@ -221,13 +256,24 @@ pub(super) async fn set_log_aside<D: Disk>(
     voters: &VoterSet,
     reason: &str,
 ) -> Result<String, StorageError> {
+    abstain(config, disk, state, voters).await?;
+    let directory = config.metadata_directory();
+    set_aside::move_in(disk, directory, &[log::NAME], reason).await.map_err(|error| StorageError::of(directory, &error))
+}
+
+async fn abstain<D: Disk>(
+    config: &Config,
+    disk: &D,
+    state: QuorumState,
+    voters: &VoterSet,
+) -> Result<(), StorageError> {
     let directory = config.metadata_directory();
     let failed = |error| StorageError::of(directory, &error);
     if voters.contains(config.node_id) && VOTERS_FOR_ABSTENTION_MIN <= voters.len() {
         let state = QuorumState { epoch: state.epoch.next(), lacks_records: true, ..QuorumState::default() };
         state_file::write(disk.clone(), state_file::path(directory), state).await.map_err(failed)?;
     }
-    set_aside::move_in(disk, directory, &[log::NAME], reason).await.map_err(failed)
+    Ok(())
 }
 
 fn has_log<D: Disk>(disk: &D, directory: &str) -> bool {

@@ -125,7 +125,8 @@ impl<H: Host> Snapshots<H> {
         let failed = |error: io::Error| StorageError::of(&self.directory, &error);
         let mut newest = None;
         for snapshot in log_snapshot::list(disk, &self.directory).map_err(failed)? {
-            let bytes = log_snapshot::read(disk, &self.directory, snapshot).map_err(failed)?;
+            let bytes = log_snapshot::read(disk, &self.directory, snapshot)
+                .map_err(|error| StorageError::of_read(&self.directory, &error))?;
             match snapshot::decode(&bytes, snapshot, self.newest) {
                 Ok(content) => {
                     self.kept.push(Kept { snapshot, bytes: bytes.len() as u64, latest: content.latest });

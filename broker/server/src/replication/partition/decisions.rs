@@ -34,7 +34,7 @@ impl<H: Host> Partition<H> {
         if end <= from {
             return Ok(Records::default());
         }
-        let log = &state.log;
+        let (log, end) = (&state.log, state.log.readable_below(from, end)?);
         Ok(if is_checked { log.read(from, end, bytes_max)?.into() } else { log.read_to_send(from, end, bytes_max)? })
     }
 

@@ -108,6 +108,11 @@ impl<H: Host> Partition<H> {
         Ok(Read { is_settled, ..read })
     }
 
+    /// See [`Log::withheld`].
+    pub(crate) fn withheld(&self) -> Option<StorageError> {
+        self.state.lock().log.withheld()
+    }
+
     /// The partition's offsets, without records.
     pub(crate) fn offsets(&self) -> Read {
         found(&self.state.lock(), Records::default())

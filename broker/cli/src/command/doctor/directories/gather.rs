@@ -5,14 +5,15 @@ use std::path::Path;
 
 use host::Disk;
 use server::Config;
-use server::inventory::{self, Entry};
+use server::inventory::{self, Entry, Forecast};
 use server::offline::SetAside;
 use storage::checkpoint::read_file;
 use storage::inspect::{Content, LogFile, content};
+use storage::journal::ReplayedDisk;
 use storage::stocktaking::{Flaw, take_stock};
 
-use super::read_only_disk::ReadOnlyDisk;
 use super::{Directory, Facts, Harm, Subdirectory};
+use crate::command::log::read_only_disk::ReadOnlyDisk;
 use crate::failure::Failure;
 
 /// The file system's own, at the top of a disk.
@@ -42,6 +43,9 @@ pub(in crate::command::doctor) fn gather(config: &Config, file: Option<&Path>) -
     let found = facts.directories.iter().find(|one| one.has_metadata_log()).filter(|_| file.is_none());
     facts.metadata_directory = found.map_or(config.metadata_directory(), |one| &one.path).to_owned();
     facts.metadata = inventory::metadata(&ReadOnlyDisk, &facts.metadata_directory);
+    for directory in facts.directories.iter_mut().filter(|one| one.failure.is_none()) {
+        directory.forecast = inventory::forecast(&ReadOnlyDisk, &directory.path, &facts.metadata_directory);
+    }
     // A node may have started meanwhile.
     facts.in_use = in_use();
     Ok(facts)
@@ -50,6 +54,7 @@ pub(in crate::command::doctor) fn gather(config: &Config, file: Option<&Path>) -
 fn directory(path: &str, is_log_directory: bool) -> Directory {
     let disk = &ReadOnlyDisk;
     let names = disk.list(path);
+    let replayed = ReplayedDisk::new(disk, path).unwrap_or_else(|_| ReplayedDisk::without_journal(disk));
     let is_known = |name: &str| [LOST_AND_FOUND, storage::journal::DIRECTORY].contains(&name);
     let subdirectories = names.iter().flatten().filter(|name| !is_known(name) && Path::new(path).join(name).is_dir());
     Directory {
@@ -58,8 +63,9 @@ fn directory(path: &str, is_log_directory: bool) -> Directory {
         identity: inventory::identity(disk, path).map_err(|error| error.to_string()),
         is_stopped_cleanly: storage::clean_shutdown::is_left(disk, path),
         space: disk.space(path).ok(),
-        subdirectories: subdirectories.map(|name| subdirectory(path, name)).collect(),
+        subdirectories: subdirectories.map(|name| subdirectory(&replayed, path, name)).collect(),
         set_aside: set_aside(path),
+        forecast: Forecast::default(),
         failure: names.err().map(|error| error.to_string()),
     }
 }
@@ -74,7 +80,7 @@ fn set_aside(path: &str) -> Vec<String> {
     }
 }
 
-fn subdirectory(parent: &str, name: &str) -> Subdirectory {
+fn subdirectory(replayed: &impl Disk, parent: &str, name: &str) -> Subdirectory {
     let path = format!("{parent}/{name}");
     let mut entry = inventory::entry(&ReadOnlyDisk, parent, name);
     if entry == Entry::Unclaimed
@@ -86,16 +92,15 @@ fn subdirectory(parent: &str, name: &str) -> Subdirectory {
         entry = if is_unfinished { Entry::Retired } else { Entry::Foreign };
     }
     let flaws = match entry {
-        Entry::MetadataLog | Entry::Partition { .. } | Entry::Unclaimed => {
-            flaws(&path).unwrap_or_else(|error| vec![(Harm::Records, format!("{path} cannot be read: {error}"))])
-        }
+        Entry::MetadataLog | Entry::Partition { .. } | Entry::Unclaimed => flaws(replayed, &path)
+            .unwrap_or_else(|error| vec![(Harm::Records, format!("{path} cannot be read: {error}"))]),
         Entry::Retired | Entry::Foreign => Vec::new(),
     };
     Subdirectory { name: name.to_owned(), entry, flaws }
 }
 
-fn flaws(log: &str) -> io::Result<Vec<(Harm, String)>> {
-    let Some(stock) = take_stock(&ReadOnlyDisk, log)? else { return Ok(Vec::new()) };
+fn flaws(replayed: &impl Disk, log: &str) -> io::Result<Vec<(Harm, String)>> {
+    let Some(stock) = take_stock(replayed, log)? else { return Ok(Vec::new()) };
     let point = read_file(&ReadOnlyDisk, &format!("{log}/recovery-point-checkpoint"))?;
     let synced = match point.map(|bytes| content(LogFile::RecoveryPoint, &bytes)) {
         Some(Ok(Some(Content::RecoveryPoint(segment, position)))) => Some((segment, position)),

@@ -25,6 +25,7 @@ fn directory(path: &str, id: u128, subdirectory: Subdirectory) -> Directory {
         space: None,
         subdirectories: vec![subdirectory],
         set_aside: Vec::new(),
+        forecast: Forecast::default(),
     }
 }
 

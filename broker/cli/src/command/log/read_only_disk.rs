@@ -9,12 +9,12 @@ use host::{Disk, Space};
 use crate::command::log::read_only::ReadOnly;
 
 #[derive(Clone)]
-pub(super) struct ReadOnlyDisk;
+pub(crate) struct ReadOnlyDisk;
 
 impl ReadOnlyDisk {
     /// Whether a process holds the lock at `path`. The shared lock that finds this out is released at once.
     #[allow(clippy::disallowed_methods, reason = "the file is the operator's, and no broker runs in this process")]
-    pub(super) fn is_locked(path: &str) -> bool {
+    pub(crate) fn is_locked(path: &str) -> bool {
         std::fs::File::open(path).is_ok_and(|file| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)))
     }
 }

@@ -1,0 +1,99 @@
+//! Keeps what is left of a damaged log: repairs it in place (`storage/repair`), or sets its records aside.
+
+use host::Disk;
+use model::TopicId;
+use storage::StorageError;
+use storage::inspect::LogFile;
+use storage::repair::{Survey, TornTail};
+
+use super::{partition_directories, set_aside};
+
+/// The directory of a partition whose log is not open.
+#[derive(Clone)]
+pub(crate) struct ClosedLog<D> {
+    pub(crate) disk: D,
+    pub(crate) log_directory: String,
+    pub(crate) name: String,
+    pub(crate) topic: TopicId,
+}
+
+impl<D: Disk> ClosedLog<D> {
+    pub(crate) fn path(&self) -> String {
+        format!("{}/{}", self.log_directory, self.name)
+    }
+
+    /// Sets the damaged bytes aside, which also leaves a record of the loss, and repairs the log. If the partition has
+    /// several `replicas`, the lost offsets are withheld from consumers.
+    pub(crate) async fn repair(&self, survey: Survey<D>, replicas: usize) -> Result<(), StorageError> {
+        let mut findings: Vec<String> = survey.losses().iter().map(ToString::to_string).collect();
+        findings.extend(survey.has_torn_tail().then(|| "intact batches followed an incomplete write".into()));
+        let reason = format!("{} was damaged: {}", self.name, findings.join("; "));
+        // An earlier attempt may have failed after this step.
+        let entries = set_aside::list(&self.disk, &self.log_directory).unwrap_or_default();
+        if !findings.is_empty() && (survey.has_torn_tail() || entries.iter().all(|entry| entry.reason != reason)) {
+            let directory = self.new_entry(&reason).await?;
+            survey.save(&directory).await.inspect_err(|_| self.discard(&directory))?;
+            tracing::error!(
+                directory,
+                "{reason}. The intact records are served, and the rest was set aside; see `broker set-aside list`"
+            );
+        }
+        let failed = |error| StorageError::of(&self.path(), &error);
+        partition_directories::renew_claim(&self.disk, &self.path(), self.topic).await.map_err(failed)?;
+        if 1 < replicas { survey.withhold_losses() } else { survey.accept_losses() }.map_err(failed)?;
+        survey.repair().await
+    }
+
+    /// Sets aside the intact batches that opening the log will cut.
+    pub(crate) async fn save_torn_tail(&self) -> Result<(), StorageError> {
+        let Some(tail) = TornTail::find(&self.disk, &self.path())? else { return Ok(()) };
+        model::reached!("intact batches after a torn write were set aside");
+        let reason = format!(
+            "these batches followed invalid bytes at the end of {}. A power loss leaves that of unsynced writes; if \
+             the disk is damaged instead, they may have been acknowledged",
+            self.name
+        );
+        let directory = self.new_entry(&reason).await?;
+        tail.save(&directory).await.inspect_err(|_| self.discard(&directory))?;
+        tracing::warn!(directory, "{reason}. They were set aside: `broker set-aside replay` writes them to a topic");
+        Ok(())
+    }
+
+    /// Sets aside the segments of a log that is being reset, unless the disk could then not hold the new copy.
+    pub(crate) async fn save_segments(&self) -> Result<(), StorageError> {
+        let (disk, path) = (&self.disk, self.path());
+        let failed = |error| StorageError::of(&path, &error);
+        let mut names = disk.list(&path).map_err(failed)?;
+        names.retain(|name| matches!(LogFile::of(name), Some(LogFile::Segment(_))));
+        let length = |name: &String| host::File::length(&disk.open(&format!("{path}/{name}"))?);
+        let bytes = names.iter().map(length).sum::<Result<u64, _>>().map_err(failed)?;
+        if bytes == 0 {
+            return Ok(());
+        }
+        if disk.space(&self.log_directory).is_ok_and(|space| 0 < space.total && space.free / 2 < bytes) {
+            return Err(StorageError::Full { file: path });
+        }
+        let reason = format!("{} was damaged, and was replaced by a copy of the only in-sync replica", self.name);
+        let directory = self.new_entry(&reason).await?;
+        for name in &names {
+            disk.rename(&format!("{path}/{name}"), &format!("{directory}/{name}")).map_err(failed)?;
+        }
+        disk.sync_directory(&directory).await.map_err(failed)?;
+        tracing::warn!(
+            directory,
+            "{reason}. If that one is damaged too, `broker set-aside replay` recovers records from here; otherwise \
+             delete this directory"
+        );
+        Ok(())
+    }
+
+    async fn new_entry(&self, reason: &str) -> Result<String, StorageError> {
+        let created = set_aside::create(&self.disk, &self.log_directory, &self.name, self.topic, reason).await;
+        created.map_err(|error| StorageError::of(&self.log_directory, &error))
+    }
+
+    /// Removes an incomplete copy. The log still has all of it.
+    fn discard(&self, directory: &str) {
+        let _is_left = self.disk.remove_directory(directory.rsplit_once('/').map_or(directory, |(entry, _)| entry));
+    }
+}

@@ -1,0 +1,78 @@
+//! Logs that may lack an unknown number of acknowledged records: their journal was damaged, or their files are gone.
+//!
+//! Such a replica counts as rolled back (`roles/controller/rollback`), and the broker stays fenced until the metadata
+//! says so. The log is opened once the partition has a leader: another in-sync replica, or any replica after an unclean
+//! election. Until then an operator can still restore the files.
+
+use std::collections::BTreeMap;
+
+use host::{Host, on_disk};
+use model::{Event, PartitionId};
+use roles::controller::{Image, ROLLED_BACK, TopicSetting};
+
+use super::{ReplicaManager, high_watermarks};
+use crate::disks::{incomplete, partition_directories};
+
+impl<H: Host> ReplicaManager<H> {
+    /// Finds them at a start, before any log is opened.
+    pub(super) async fn find_incomplete_logs(&self, directory: usize, image: &Image) {
+        let (own, log_directory) = (self.config.node_id, self.directories.path(directory));
+        let mut assigned = BTreeMap::new();
+        for (id, state) in image.partitions().filter(|(_, state)| state.replicas.contains(&own)) {
+            let is_electable = state.in_sync.contains(&own) || image.eligible_replicas(id).contains(&own);
+            let is_expected = is_electable && state.directories.get(&own).copied() == self.directories.id(directory);
+            assigned.insert(id, (image.topics[&id.topic].name.clone(), is_expected));
+        }
+        let (disk, here, all) =
+            (self.host.disk().clone(), log_directory.to_owned(), self.config.log_directories.clone());
+        let finding = async move {
+            let committed = high_watermarks::read(&disk, &here);
+            assigned.retain(|id, (topic, is_expected)| {
+                let path = |parent| partition_directories::directory_of(parent, topic, id.index);
+                let is_gone = || all.iter().all(|parent| incomplete::is_gone(&disk, &path(parent)));
+                incomplete::is_marked(&disk, &path(&here)) || *is_expected && committed.contains_key(id) && is_gone()
+            });
+            assigned
+        };
+        for (id, (topic, _)) in on_disk(&self.host, log_directory, finding).await {
+            model::reached!("a start found a log that may lack acknowledged records");
+            tracing::error!(
+                partition = format!("{topic}-{}", id.index),
+                "the log may lack acknowledged records, because its files are missing or the journal was damaged. It \
+                 will catch up with another in-sync replica. If there is none, `broker elect {topic} --unclean` \
+                 accepts the loss, and the offsets of lost records are then reused"
+            );
+            self.host.witness(Event::StorageFailed { partition: id });
+            self.failed.add_incomplete(id, directory);
+        }
+    }
+
+    /// Notes which of them the controller knows of, and releases those that can be opened.
+    pub(super) async fn release_incomplete_logs(&self, image: &Image) {
+        let own = self.config.node_id;
+        for (id, directory, was_reported) in self.failed.incomplete() {
+            let Some(state) = image.partition(id).filter(|state| state.replicas.contains(&own)) else { continue };
+            let accepts_loss = state.in_sync == [own] && self.elects_unclean(image, id);
+            if !was_reported {
+                if !accepts_loss && state.directories.get(&own) != Some(&ROLLED_BACK) {
+                    continue;
+                }
+                let path = self.closed_log(directory, id, &image.topics[&id.topic].name).path();
+                if let Err(error) = incomplete::unmark(self.host.disk(), &path).await {
+                    tracing::warn!(path, %error, "cannot remove partition.incomplete; the next start will report the log again");
+                }
+                self.failed.set_reported(id);
+            }
+            if accepts_loss || state.leader.is_some() {
+                self.failed.forget(id);
+                self.unopened.lock().insert(id);
+            }
+        }
+    }
+
+    fn elects_unclean(&self, image: &Image, id: PartitionId) -> bool {
+        let Some(setting) = TopicSetting::of_topic("unclean.leader.election.enable") else { return false };
+        let topic = image.topics.get(&id.topic).map(|topic| &**topic);
+        setting.sources(image, topic, &self.config.topic_defaults).first().is_some_and(|(_, value)| *value == "true")
+    }
+}

@@ -1,0 +1,152 @@
+//! Brings back a damaged log whose replica is the last one in sync, by repairing it in place.
+//!
+//! | the partition has | the log is repaired when | consumers of the lost offsets |
+//! |---|---|---|
+//! | no other replica | it cannot be opened, or a read finds damage | pass over them |
+//! | others that are out of sync | it cannot be opened | get an error until one of those has caught up and leads |
+//!
+//! A read error may pass, so it causes only another attempt. `broker log repair` gives up unreadable sectors.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use host::{Host, on_disk};
+use model::{Offset, PartitionId};
+use roles::controller::{self, Image, Topic};
+use storage::StorageError;
+use storage::repair::{BadSectors, Survey};
+
+use super::ReplicaManager;
+use super::partition::{Partition, PartitionError};
+use crate::disks::log_repair::ClosedLog;
+use crate::topic_settings::TopicSettings;
+
+/// Each attempt may read the whole log.
+const RETRY_INTERVAL: Duration = Duration::from_secs(10);
+
+impl<H: Host> ReplicaManager<H> {
+    /// True if this damaged replica is one that [`ReplicaManager::repair_last_copies`] works on.
+    pub(super) fn needs_repair(&self, image: &Image, id: PartitionId) -> bool {
+        let own = [self.config.node_id];
+        image.partition(id).is_some_and(|state| match self.partition(id) {
+            // A coordinator skips damage by itself, and reports which groups or transactions that concerns.
+            Some(open) => state.replicas == own && open.internal_topic.is_none() && self.failed.is_corrupt(id),
+            None => state.in_sync == own,
+        })
+    }
+
+    pub(super) async fn repair_last_copies(&self, image: &Image) {
+        for (id, directory) in self.failed.damaged() {
+            let Some((topic, state)) = image.topics.get(&id.topic).zip(image.partition(id)) else { continue };
+            if !self.needs_repair(image, id)
+                || !self.failed.is_due(id, self.host.now())
+                || model::planted!(self.host.planted(), "last-copy-stays-closed",
+                    missing: "The last in-sync replica does not repair a log that damage keeps it from opening.",
+                    had: "Trial's broker", breaks: "none of the partition's intact records can be read")
+            {
+                continue;
+            }
+            let began = self.host.now();
+            let Err(error) = self.reopen(directory, id, topic, state, image).await else { continue };
+            tracing::error!(
+                partition = format!("{}-{}", topic.name, id.index),
+                %error,
+                "cannot repair the last in-sync replica; will retry. If sectors stay unreadable, stop the node and run \
+                 `broker log repair`"
+            );
+            // Metadata waits during an attempt, so attempts take at most a tenth of the time.
+            self.failed.postpone(id, self.host.now() + RETRY_INTERVAL.max(self.host.now().since(began) * 10));
+            if let PartitionError::Storage(error) = &error {
+                self.handle_storage_error(directory, id, error);
+            }
+        }
+    }
+
+    async fn reopen(
+        &self,
+        directory: usize,
+        id: PartitionId,
+        topic: &Topic,
+        state: &controller::Partition,
+        image: &Image,
+    ) -> Result<(), PartitionError> {
+        let settings = TopicSettings::of(image, topic, &self.config.topic_defaults);
+        let log = self.closed_log(directory, id, &topic.name);
+        if let Some(partition) = self.partition(id) {
+            let Some(end) = self.close_damaged(&partition).await else { return Ok(()) };
+            // Even if this fails, the log is opened again and serves what it can.
+            if let Err(error) = self.repair(log.clone(), state, end).await {
+                self.resume(self.open(directory, id, &topic.name, settings).await?, image, settings)?;
+                self.on_log_damaged(directory, id, &error);
+                return Err(error.into());
+            }
+        }
+        let partition = match self.open(directory, id, &topic.name, settings).await {
+            Err(StorageError::Corrupt { .. }) => {
+                self.repair(log, state, Offset::ZERO).await?;
+                self.open(directory, id, &topic.name, settings).await?
+            }
+            opened => opened?,
+        };
+        self.resume(partition, image, settings)
+    }
+
+    async fn repair(
+        &self,
+        log: ClosedLog<H::Disk>,
+        state: &controller::Partition,
+        end: Offset,
+    ) -> Result<(), StorageError> {
+        let (replicas, log_directory) = (state.replicas.len(), log.log_directory.clone());
+        let open = self.opening.clone().read_owned().await;
+        let repairing = async move {
+            let _open = open;
+            log.repair(Survey::of(&log.disk, &log.path(), end, BadSectors::Fail)?, replicas).await
+        };
+        on_disk(&self.host, &log_directory, repairing).await?;
+        model::reached!("the last in-sync replica repaired its log");
+        Ok(())
+    }
+
+    /// Closes a damaged log and returns its end. None if a change of its start offset must finish first.
+    pub(super) async fn close_damaged(&self, partition: &Arc<Partition<H>>) -> Option<Offset> {
+        partition.abandon();
+        if partition.is_changing_log_start() {
+            model::reached!("a damaged log was about to begin elsewhere when it was given up");
+            return None;
+        }
+        self.remove_partition(partition.id);
+        partition.remove().await;
+        Some(partition.log_status().end)
+    }
+
+    /// Puts a log that was reset or repaired back into service.
+    pub(super) fn resume(
+        &self,
+        partition: Partition<H>,
+        image: &Image,
+        settings: TopicSettings,
+    ) -> Result<(), PartitionError> {
+        let (id, directory) = (partition.id, partition.directory);
+        self.failed.forget(id);
+        if !self.directories.is_online(directory) {
+            self.mark_lost(id, self.directories.id(directory));
+            return Ok(());
+        }
+        let partition = self.add_partition(partition);
+        self.fail_if_withholding(id);
+        self.assign(&partition, image, true, settings)
+    }
+
+    /// A repaired log stays a damaged one while another replica may have its lost records.
+    pub(super) fn fail_if_withholding(&self, id: PartitionId) {
+        if let Some(error) = self.partition(id).and_then(|partition| partition.withheld()) {
+            self.handle_error(id, &error.into());
+        }
+    }
+
+    pub(super) fn closed_log(&self, directory: usize, id: PartitionId, topic: &str) -> ClosedLog<H::Disk> {
+        let (disk, log_directory) = (self.host.disk().clone(), self.directories.path(directory).to_owned());
+        ClosedLog { disk, log_directory, name: format!("{topic}-{}", id.index), topic: id.topic }
+    }
+}

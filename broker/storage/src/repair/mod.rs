@@ -1,0 +1,281 @@
+//! Repairs a damaged log of which no other replica has a copy.
+//!
+//! Every intact batch keeps its offsets. Lost batches are replaced by placeholders, as if compaction had removed them,
+//! so consumers pass over them and their offsets are not reused. A [`Survey`] only reads. Its owner first
+//! [saves](Survey::save) what will leave the log, and then [repairs](Survey::repair) it. Each segment is replaced
+//! atomically, and an interrupted repair can be repeated.
+
+mod extent;
+mod reader;
+mod survey;
+
+use std::fmt;
+use std::ops::Range;
+
+use host::{Disk, File};
+use model::{EpochStart, Epochs, LeaderEpoch, Offset, Timestamp};
+
+use self::extent::Extent;
+use self::reader::{Reader, append};
+use crate::checkpoint::{TEMPORARY, discard, replace_file};
+use crate::compaction::{self, Placeholder};
+use crate::recovery::{numbered, segment_path};
+use crate::recovery_point::{self, RecoveryPoint};
+use crate::sync_marker::SyncMarker;
+use crate::{StorageError, epoch_checkpoint, files, index_file, journal, log_start, withheld};
+
+/// What to do about a read error.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum BadSectors {
+    /// Return it: the disk may recover.
+    Fail,
+    /// Count the sector as lost.
+    Skip,
+}
+
+/// Records that were synced and are gone.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Loss {
+    pub file: String,
+    pub position: u64,
+    /// Empty if the end of the log is lost and nothing says how many records it had.
+    pub offsets: Range<Offset>,
+}
+
+/// What is left of a log that is not open.
+pub struct Survey<D> {
+    disk: D,
+    directory: String,
+    bad_sectors: BadSectors,
+    extent: Extent,
+    /// The log, in order.
+    spans: Vec<Span>,
+    /// The segment with the first invalid bytes that are not known to have been synced.
+    torn_segment: Option<Offset>,
+    /// The intact batches after those bytes.
+    tail: Vec<Span>,
+}
+
+/// Adjacent batches of one leader epoch in one segment.
+#[derive(Clone)]
+struct Span {
+    segment: Offset,
+    bytes: Range<u64>,
+    offsets: Range<Offset>,
+    epoch: LeaderEpoch,
+    latest: Timestamp,
+    /// Zero if they are lost.
+    batches: u64,
+}
+
+impl Span {
+    fn is_lost(&self) -> bool {
+        self.batches == 0
+    }
+}
+
+impl fmt::Display for Loss {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Loss { file, position, offsets: Range { start, end } } = self;
+        write!(formatter, "{file} at byte {position}: ")?;
+        if start < end {
+            write!(formatter, "offsets {start} to {} are lost", end.plus(-1))
+        } else {
+            write!(formatter, "any records from offset {start} on are lost, and their offsets will be reused")
+        }
+    }
+}
+
+/// The intact batches that recovery is about to cut with a torn write. Damage that follows a power loss can look like
+/// one, and then they were acknowledged.
+pub struct TornTail<D>(Survey<D>);
+
+impl<D: Disk> TornTail<D> {
+    /// None if there are no such batches. Reads only what is not known to be synced.
+    ///
+    /// # Errors
+    /// Those of the disk.
+    pub fn find(disk: &D, directory: &str) -> Result<Option<TornTail<D>>, StorageError> {
+        let mut survey = Survey::unread(disk, directory, BadSectors::Fail)?;
+        let point = survey.extent.durable.unwrap_or(RecoveryPoint { segment: Offset::ZERO, position: 0 });
+        let (position, offset) =
+            survey.extent.durable_offset.map_or((0, point.segment), |offset| (point.position, offset));
+        // Recovery goes by positions alone.
+        survey.extent.end_min = Offset::ZERO;
+        survey.read_from(point.segment, position, offset)?;
+        Ok((!survey.tail.is_empty()).then_some(TornTail(survey)))
+    }
+
+    /// Durably copies them to segment files in `target`.
+    ///
+    /// # Errors
+    /// Those of the disk.
+    pub async fn save(&self, target: &str) -> Result<(), StorageError> {
+        self.0.save(target).await
+    }
+}
+
+impl<D: Disk> Survey<D> {
+    /// Reads the whole log in `directory`. The caller knows that it had all offsets below `end_min`.
+    ///
+    /// # Errors
+    /// Those of the disk.
+    pub fn of(disk: &D, directory: &str, end_min: Offset, bad_sectors: BadSectors) -> Result<Survey<D>, StorageError> {
+        let mut survey = Survey::unread(disk, directory, bad_sectors)?;
+        survey.extent.end_min = survey.extent.end_min.max(end_min);
+        survey.read_from(Offset::ZERO, 0, Offset::ZERO)?;
+        Ok(survey)
+    }
+
+    fn unread(disk: &D, directory: &str, bad_sectors: BadSectors) -> Result<Survey<D>, StorageError> {
+        let (extent, disk, directory) =
+            (Extent::read(disk, directory, bad_sectors)?, disk.clone(), directory.to_owned());
+        Ok(Survey { disk, directory, bad_sectors, extent, spans: Vec::new(), torn_segment: None, tail: Vec::new() })
+    }
+
+    pub fn losses(&self) -> Vec<Loss> {
+        let loss = |span: &Span| Loss {
+            file: segment_path(&self.directory, span.segment),
+            position: span.bytes.start,
+            offsets: span.offsets.clone(),
+        };
+        self.spans.iter().filter(|span| span.is_lost()).map(loss).collect()
+    }
+
+    /// True if intact batches follow a torn write, and will be cut with it.
+    pub fn has_torn_tail(&self) -> bool {
+        !self.tail.is_empty()
+    }
+
+    /// Durably copies what a repair takes out to `target`: damaged bytes as `<offset>.damaged`, and the intact batches
+    /// of a torn tail as segments.
+    ///
+    /// # Errors
+    /// Those of the disk.
+    pub async fn save(&self, target: &str) -> Result<(), StorageError> {
+        let leaving: Vec<&Span> = self.spans.iter().filter(|span| span.is_lost()).chain(&self.tail).collect();
+        for span in leaving {
+            let path = numbered(target, span.offsets.start, if span.is_lost() { ".damaged" } else { ".log" });
+            let file = self.disk.create(&path).map_err(|error| StorageError::of(&path, &error))?;
+            self.reader(span.segment)?.copy(&span.bytes, &file, &path)?;
+            file.sync().await.map_err(|error| StorageError::of(&path, &error))?;
+        }
+        self.disk.sync_directory(target).await.map_err(|error| StorageError::of(target, &error))
+    }
+
+    /// Keeps consumers from passing over the lost offsets, because another replica may have them. Call it before
+    /// [`Survey::repair`], which makes it durable.
+    ///
+    /// # Errors
+    /// Those of the disk.
+    pub fn withhold_losses(&self) -> std::io::Result<()> {
+        let mut paths = self.losses().into_iter().map(|loss| withheld::path(&self.directory, &loss.offsets));
+        paths.try_for_each(|path| self.disk.open(&path).or_else(|_| self.disk.create(&path)).map(drop))
+    }
+
+    /// Undoes [`Survey::withhold_losses`] of earlier repairs.
+    ///
+    /// # Errors
+    /// Those of the disk.
+    pub fn accept_losses(&self) -> std::io::Result<()> {
+        let mut names =
+            self.disk.list(&self.directory)?.into_iter().filter(|name| withheld::offsets_of(name).is_some());
+        names.try_for_each(|name| self.disk.remove(&format!("{}/{name}", self.directory)))
+    }
+
+    /// Rewrites the damaged segments and the checkpoints, after which the log can be opened.
+    ///
+    /// # Errors
+    /// Those of the disk. It needs free space for a copy of one segment.
+    pub async fn repair(self) -> Result<(), StorageError> {
+        let Survey { disk, directory, extent, .. } = &self;
+        let Some(last) = self.torn_segment.or(extent.bases.last().copied()) else { return Ok(()) };
+        let failed = |error| StorageError::of(directory, &error);
+        // The index that knows where the log ended is removed before its segment is replaced.
+        if let Some(path) =
+            extent.durable.zip(extent.durable_offset).map(|(point, end)| SyncMarker { point, end }.path(directory))
+        {
+            disk.open(&path).or_else(|_| disk.create(&path)).map_err(failed)?;
+        }
+        let names = files::list(disk, directory).map_err(failed)?;
+        let remove = |name: &String| disk.remove(&format!("{directory}/{name}"));
+        // Journal entries must not reach a rewritten file, so the old files must do without them first.
+        for name in &names {
+            if crate::recovery::base_of(name).is_some_and(|base| !self.is_checkpointed(base)) {
+                disk.open(&format!("{directory}/{name}")).map_err(failed)?.sync().await.map_err(failed)?;
+            }
+        }
+        names.iter().filter(|name| journal::is_marker(name)).try_for_each(remove).map_err(failed)?;
+
+        let mut point = RecoveryPoint { segment: last, position: 0 };
+        for &base in &extent.bases[..extent.bases.partition_point(|base| *base <= last)] {
+            point.position = self.repair_segment(base).await?;
+        }
+        let spans = self.spans.iter().filter(|span| !span.offsets.is_empty());
+        let epochs =
+            Epochs::from_entries(spans.map(|span| EpochStart { epoch: span.epoch, start: span.offsets.start }));
+        let checkpoints = [
+            (log_start::FILE_NAME, log_start::to_text(extent.start)),
+            (epoch_checkpoint::FILE_NAME, epoch_checkpoint::to_text(&epochs)),
+            (recovery_point::FILE_NAME, point.to_text()),
+        ];
+        for (name, text) in checkpoints {
+            replace_file(disk, &format!("{directory}/{name}"), text.as_bytes()).await.map_err(failed)?;
+        }
+        let is_stale = |name: &&String| SyncMarker::of(name).is_some() || *name == compaction::CHECKPOINT;
+        names.iter().filter(is_stale).try_for_each(remove).map_err(failed)?;
+        disk.sync_directory(directory).await.map_err(failed)
+    }
+
+    /// Returns the length of its valid part. Recovery cuts the rest.
+    async fn repair_segment(&self, base: Offset) -> Result<u64, StorageError> {
+        let (disk, path) = (&self.disk, segment_path(&self.directory, base));
+        let failed = |error| StorageError::of(&path, &error);
+        let spans = &self.spans[self.spans.partition_point(|span| span.segment < base)..];
+        let spans = &spans[..spans.partition_point(|span| span.segment == base)];
+        if let Some(last) = spans.last().filter(|_| !spans.iter().any(Span::is_lost)) {
+            if !self.is_checkpointed(base) {
+                index_file::remove(disk, &self.directory, base).map_err(failed)?;
+            }
+            return Ok(last.bytes.end);
+        }
+        let temporary = format!("{path}{TEMPORARY}");
+        let length = self.rewrite(base, spans, &temporary).await.inspect_err(|_| discard(disk, &temporary))?;
+        index_file::remove(disk, &self.directory, base)
+            .and_then(|()| disk.rename(&temporary, &path))
+            .map_err(failed)?;
+        Ok(length)
+    }
+
+    async fn rewrite(&self, base: Offset, spans: &[Span], path: &str) -> Result<u64, StorageError> {
+        let failed = |error| StorageError::of(path, &error);
+        let file = files::remove_if_present(&self.disk, path).and_then(|()| self.disk.create(path)).map_err(failed)?;
+        let mut reader = self.reader(base)?;
+        for span in spans {
+            if !span.is_lost() {
+                reader.copy(&span.bytes, &file, path)?;
+                continue;
+            }
+            for first in (span.offsets.start.0..span.offsets.end.0).step_by(i32::MAX as usize) {
+                let end = span.offsets.end.min(Offset(first.saturating_add(i32::MAX.into())));
+                append(
+                    &file,
+                    path,
+                    &Placeholder { base: Offset(first), end, epoch: span.epoch, latest: span.latest }.encode(),
+                )?;
+            }
+        }
+        file.sync().await.and_then(|()| file.length()).map_err(failed)
+    }
+
+    /// True if the whole segment lies below the recovery point.
+    fn is_checkpointed(&self, base: Offset) -> bool {
+        self.extent.recovery_point.is_some_and(|point| base < point.segment)
+    }
+
+    fn reader(&self, base: Offset) -> Result<Reader<D::File>, StorageError> {
+        Reader::open(&self.disk, segment_path(&self.directory, base), self.bad_sectors)
+    }
+}

@@ -1,0 +1,124 @@
+//! Divides the segments of a log into intact batches, lost ones and a torn tail.
+
+use host::{Disk, File};
+use model::{BatchHeader, LeaderEpoch, Offset, Timestamp};
+
+use super::reader::Reader;
+use super::{Span, Survey};
+use crate::StorageError;
+
+/// A batch that claims to be further ahead than this is not believed: its offset has no checksum.
+const GAP_OFFSETS_MAX: i64 = 1 << 40;
+
+/// The part of a segment that is read.
+struct Part {
+    segment: Offset,
+    position: u64,
+    offset: Offset,
+    next_segment: Option<Offset>,
+    length: u64,
+}
+
+impl<D: Disk> Survey<D> {
+    /// Reads the segments from `first` on, and that one from `position`, where it has `offset`.
+    pub(super) fn read_from(&mut self, first: Offset, position: u64, offset: Offset) -> Result<(), StorageError> {
+        let (mut parts, mut intact) = (Vec::new(), Vec::new());
+        let bases = &self.extent.bases;
+        for (index, &segment) in bases.iter().enumerate().filter(|(_, base)| first <= **base) {
+            let mut reader = self.reader(segment)?;
+            let (position, offset) = if segment == first { (position, offset) } else { (0, segment) };
+            let part =
+                Part { segment, position, offset, next_segment: bases.get(index + 1).copied(), length: reader.length };
+            self.find_intact(&mut reader, &part, &mut intact)?;
+            parts.push(part);
+        }
+        let mut rest = &intact[..];
+        for part in &parts {
+            if !self.take_segment(part, &mut rest) {
+                self.torn_segment = Some(part.segment);
+                break;
+            }
+        }
+        self.tail = rest.to_vec();
+        Ok(())
+    }
+
+    fn find_intact(
+        &self,
+        reader: &mut Reader<impl File>,
+        part: &Part,
+        intact: &mut Vec<Span>,
+    ) -> Result<(), StorageError> {
+        let (mut position, mut expected) = (part.position, part.offset);
+        let end = part.next_segment.unwrap_or(Offset(i64::MAX));
+        while expected < end {
+            let gap = |header: &BatchHeader| header.base_offset.0.saturating_sub(expected.0);
+            let is_within =
+                |header: &BatchHeader| header.base_offset.0.saturating_add(header.last_offset_delta.into()) < end.0;
+            let found = match reader.batch(position, |header| gap(header) == 0 && is_within(header))? {
+                Some(header) => Some((position, header)),
+                None => reader
+                    .search(position, |header| (1..GAP_OFFSETS_MAX).contains(&gap(header)) && is_within(header))?,
+            };
+            let Some((at, header)) = found else { break };
+            (position, expected) = (at + header.size as u64, header.end_offset());
+            let is_checkpointed = self.extent.recovery_point.is_some_and(|point| at < point.synced_bytes(part.segment));
+            let known = self.checkpointed_epoch(header.base_offset).filter(|_| is_checkpointed);
+            if known.is_none_or(|known| known == header.leader_epoch) {
+                let (bytes, offsets) = (at..position, header.base_offset..expected);
+                let (epoch, latest) = (header.leader_epoch, header.max_timestamp);
+                push_batch(intact, Span { segment: part.segment, bytes, offsets, epoch, latest, batches: 1 });
+            }
+        }
+        Ok(())
+    }
+
+    /// Moves the segment's spans from `intact` to the log, with the gaps between them. False if it ends in a torn write.
+    fn take_segment(&mut self, part: &Part, intact: &mut &[Span]) -> bool {
+        let Part { segment, mut position, mut offset, next_segment, length } = *part;
+        let durable_bytes = self.extent.durable_bytes(segment);
+        loop {
+            let next = intact.first().filter(|span| span.segment == segment);
+            let end = next.map(|span| span.offsets.start).or(next_segment).unwrap_or(self.extent.end_min.max(offset));
+            let is_log_end = next.is_none() && next_segment.is_none();
+            if offset < end || is_log_end && position < length.max(durable_bytes) {
+                if durable_bytes <= position && self.extent.end_min <= offset {
+                    return false;
+                }
+                let bytes = position..next.map_or(length, |span| span.bytes.start);
+                let (before, after) = (self.spans.last(), intact.first());
+                let epoch = self.checkpointed_epoch(offset).max(before.map(|span| span.epoch)).unwrap_or_default();
+                let epoch = after.map_or(epoch, |span| span.epoch.min(epoch));
+                let latest = before.or(after).map_or(Timestamp(-1), |span| span.latest);
+                self.spans.push(Span { segment, bytes, offsets: offset..end, epoch, latest, batches: 0 });
+            }
+            let Some(span) = next else { return true };
+            (position, offset) = (span.bytes.end, span.offsets.end);
+            self.spans.push(span.clone());
+            *intact = &intact[1..];
+        }
+    }
+
+    fn checkpointed_epoch(&self, offset: Offset) -> Option<LeaderEpoch> {
+        self.extent.epochs.as_ref()?.epoch_at(offset)
+    }
+}
+
+/// A leader epoch has no checksum. If it decreases, this batch is damaged, or the previous one stands out and is.
+fn push_batch(intact: &mut Vec<Span>, batch: Span) {
+    if let [earlier @ .., last] = &intact[..]
+        && batch.epoch < last.epoch
+    {
+        if 1 < last.batches || batch.epoch < earlier.last().map_or(LeaderEpoch(0), |span| span.epoch) {
+            return;
+        }
+        intact.pop();
+    }
+    match intact.last_mut() {
+        Some(last) if (last.segment, last.bytes.end, last.epoch) == (batch.segment, batch.bytes.start, batch.epoch) => {
+            (last.bytes.end, last.offsets.end) = (batch.bytes.end, batch.offsets.end);
+            (last.latest, last.batches) = (last.latest.max(batch.latest), last.batches + 1);
+        }
+        _ => intact.push(batch),
+    }
+}
