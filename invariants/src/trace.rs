@@ -121,6 +121,7 @@ pub(crate) fn invariants(expectations: &Expectations) -> Vec<Box<dyn Invariant>>
         Box::<storage::IndexesEqualAScan>::default(),
         Box::<storage::DisksHoldWhatLogsSay>::default(),
         Box::<storage::DamageStaysWithItsLog>::default(),
+        Box::<storage::NoLossIsSilent>::default(),
         Box::<storage::RetentionTakesWhatItMay>::default(),
         Box::new(transactions::ProducerStateIsItsRebuild::new(expectations.flush_on_commit)),
         Box::<storage::CompactionKeepsTheLast>::default(),

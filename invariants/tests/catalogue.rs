@@ -84,6 +84,11 @@ const PAIRS: &[Pair] = &[
     ),
     ("offsets keep their order", || TraceBuilder::replicated().syncs(2, 6), || TraceBuilder::replicated().syncs(2, 4)),
     (
+        "no loss is silent",
+        || with_damaged_file().recovers(1, 2),
+        || with_damaged_file().says(1, Event::LogDamaged { partition: P }).recovers(1, 2),
+    ),
+    (
         "damage stays with its log",
         || damaged_by_one().what(1, What::NodeStopped { error: Some("one byte is wrong".into()) }),
         || {
@@ -317,6 +322,11 @@ fn read_compacted(records: u64, to: i64) -> Event {
 /// Broker 1 finds its log of the partition damaged, which the world has hurt.
 fn damaged_by_one() -> TraceBuilder {
     TraceBuilder::replicated().hurts(1, Harm::Rotted, "orders-0").says(1, Event::LogDamaged { partition: P })
+}
+
+fn with_damaged_file() -> TraceBuilder {
+    let damaged = TraceBuilder::replicated().loses_power(1).hurts(1, Harm::Rotted, "orders-0");
+    damaged.what(1, What::Operator(OperatorStep::DisksInspected { logs: Vec::new() }))
 }
 
 fn committed_by_one() -> TraceBuilder {

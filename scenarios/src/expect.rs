@@ -294,6 +294,7 @@ pub const INVARIANTS: &[&str] = &[
     "indexes equal a scan",
     "disks hold what logs say",
     "damage stays with its log",
+    "no loss is silent",
     "retention takes only what it may",
     "compaction keeps the last value of each key",
     "readers get past what compaction took",

@@ -301,7 +301,7 @@ impl ClusterView {
         id.is_some_and(|id| logs.get(node).is_some_and(|logs| logs.contains(&id)))
     }
 
-    fn id(&self, name: &PartitionName) -> Option<PartitionId> {
+    pub(crate) fn id(&self, name: &PartitionName) -> Option<PartitionId> {
         let topic = *self.topics.get(&name.topic)?;
         Some(PartitionId { topic, index: i32::try_from(name.index).ok()? })
     }

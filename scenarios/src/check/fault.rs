@@ -55,6 +55,11 @@ pub(super) fn fault(scenario: &Scenario, place: usize, fault: &ExtendedFault) ->
         ExtendedKind::Base(FaultKind::Node(fault)) => node(here(key), fault),
         ExtendedKind::Base(FaultKind::Network(fault)) => network(scenario, here(key), fault),
         ExtendedKind::Base(FaultKind::Disk(fault)) => disk(scenario, here(key), fault),
+        ExtendedKind::DamagedFile(damaged) if damaged.of.means_clients() => no_disk(here(key), &damaged.of),
+        ExtendedKind::DamagedFile(_) if fault.lasts.is_none() => {
+            wrong(here(key), "`damaged_file` needs to know when the node starts again", "add for = \"1s\"")
+        }
+        ExtendedKind::DamagedFile(_) => Ok(()),
         ExtendedKind::Base(FaultKind::Clock(fault)) => clock(here(key), fault),
         ExtendedKind::Base(FaultKind::Operator(fault)) => super::operator::operator(scenario, here(key), fault),
     }

@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Fault, FaultFile, FaultKind, Moment, Trigger, When};
+use super::{DamagedFile, Fault, FaultFile, FaultKind, Moment, Trigger, When};
 use crate::words::{Range, Selector};
 
 /// A fault of any kind. Its timing is that of a [`Fault`].
@@ -26,6 +26,7 @@ pub struct ExtendedFault {
 #[non_exhaustive]
 pub enum ExtendedKind {
     Base(FaultKind),
+    DamagedFile(DamagedFile),
 }
 
 impl ExtendedFault {
@@ -51,6 +52,7 @@ impl ExtendedKind {
     pub fn base(&self) -> Option<&FaultKind> {
         match self {
             ExtendedKind::Base(kind) => Some(kind),
+            ExtendedKind::DamagedFile(_) => None,
         }
     }
 
@@ -58,6 +60,7 @@ impl ExtendedKind {
     pub fn selectors(&self) -> Vec<(Option<&'static str>, &Selector)> {
         match self {
             ExtendedKind::Base(kind) => kind.selectors(),
+            ExtendedKind::DamagedFile(fault) => vec![(Some("of"), &fault.of)],
         }
     }
 
@@ -71,6 +74,7 @@ impl fmt::Display for ExtendedKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             ExtendedKind::Base(kind) => kind.fmt(f),
+            ExtendedKind::DamagedFile(fault) => fault.fmt(f),
         }
     }
 }

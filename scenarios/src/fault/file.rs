@@ -4,10 +4,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Backup, Bandwidth, Clock, ClockFault, Condition, Connections, Cut, DeadDisk, DiskError, DiskFault, ExtendedFault,
-    ExtendedKind, Fault, FaultKind, Flap, Lies, Lossy, LostVoters, Misconfigure, Moment, NetworkFault, NodeFault,
-    OldDisk, OperatorFault, Reconfigure, Requests, Roll, Sectors, Slow, SlowDisk, Swizzle, Trigger, Unmounted, When,
-    Wiped,
+    Backup, Bandwidth, Clock, ClockFault, Condition, Connections, Cut, DamagedFile, DeadDisk, DiskError, DiskFault,
+    ExtendedFault, ExtendedKind, Fault, FaultKind, Flap, Lies, Lossy, LostVoters, Misconfigure, Moment, NetworkFault,
+    NodeFault, OldDisk, OperatorFault, Reconfigure, Requests, Roll, Sectors, Slow, SlowDisk, Swizzle, Trigger,
+    Unmounted, When, Wiped,
 };
 use crate::words::{Range, Selector, WordError};
 
@@ -196,6 +196,8 @@ kinds! {
     /// A node starts once with a configuration that it must refuse.
     misconfigure: Misconfigure => Operator(OperatorFault::Misconfigure),
     ;
+    /// Nodes go down, and one file of each is damaged before it starts again.
+    damaged_file: DamagedFile => DamagedFile,
 }
 
 impl TryFrom<FaultFile> for Fault {

@@ -16,6 +16,7 @@
 //! A new kind is a variant of [`ExtendedKind`] and a line at the end of the list in `file.rs`.
 
 mod clock;
+mod damaged_file;
 mod disk;
 mod extended;
 mod file;
@@ -30,6 +31,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 pub use clock::{Clock, ClockFault};
+pub use damaged_file::{DamagedFile, FileDamage, StopKind};
 pub use disk::{Atlas, DeadDisk, DiskError, DiskFault, Lies, Operation, Sectors, SlowDisk, Wiped};
 pub use extended::{ExtendedFault, ExtendedKind};
 use file::FaultFile;

@@ -43,6 +43,7 @@ mod clients;
 mod cluster;
 mod compression;
 mod coordinators;
+mod damaged_files;
 mod disks;
 mod exclusions;
 mod extra_consumers;
@@ -116,7 +117,9 @@ pub fn random(seed: u64, profile: Profile) -> Scenario {
 impl ExtendedScenario {
     /// The scenario that campaigns run for a seed: that of [`random`], and what only this type can hold.
     pub fn random(seed: u64, profile: Profile) -> ExtendedScenario {
-        random(seed, profile).into()
+        let mut scenario = random(seed, profile).into();
+        damaged_files::add_to(&mut scenario, seed, profile);
+        scenario
     }
 }
 

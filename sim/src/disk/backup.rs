@@ -20,6 +20,16 @@ impl DirectoryCopy {
     pub fn directories(&self) -> &[String] {
         &self.directories
     }
+
+    /// The paths and contents of all files, to be changed before the copy is put back.
+    pub fn files_mut(&mut self) -> &mut Vec<(String, Vec<u8>)> {
+        &mut self.files
+    }
+
+    /// Its parent must be in the copy.
+    pub fn add_directory(&mut self, path: String) {
+        self.directories.push(path);
+    }
 }
 
 impl DiskState {
@@ -40,6 +50,11 @@ impl DiskState {
             copy.files.push((file, bytes));
         }
         copy
+    }
+
+    /// Makes all creations, renames and removals durable, as a file system does every few seconds.
+    pub fn commit_names(&self) {
+        self.0.state.lock().names.finish_sync_below("", u64::MAX);
     }
 
     /// A separate disk with a copy of a directory, or none if its files have more than `bytes_max` bytes. Unlike with

@@ -7,8 +7,10 @@
 
 mod clock;
 mod damage_limits;
+mod damaged_file;
 mod disk;
 pub(crate) mod effects;
+pub(crate) mod intact_records;
 mod network;
 mod node;
 pub(crate) mod operator;
@@ -143,6 +145,7 @@ enum Undo {
     Node(node::Undo),
     Network(network::Undo),
     Disk(disk::Undo),
+    DamagedFile(damaged_file::Undo),
     Clock(clock::Undo),
 }
 
@@ -354,6 +357,7 @@ impl Faults {
                     match self.active.get_mut(&id) {
                         // A server that is on its way down is given no more time.
                         Some((_, Undo::Node(undo))) => undo.finish_now(nodes, &self.recorder),
+                        Some((_, Undo::DamagedFile(undo))) => undo.finish_now(nodes),
                         Some((_, Undo::Network(undo))) => undo.finish_now(nodes),
                         _ => {}
                     }
@@ -613,6 +617,7 @@ impl Faults {
                 job = Some(Job { id: self.next_id, fault: fault.clone(), members, lasts, stream });
                 Injected { targets, undo: Undo::Nothing }
             }
+            ExtendedKind::DamagedFile(fault) => damaged_file::begin(fault, context),
             other => unreachable!("the simulator cannot inject {other}"),
         };
         let id = self.next_id;
@@ -620,7 +625,11 @@ impl Faults {
         *has_hit = (*has_hit).max(Some(!targets.is_empty()));
         let names = if targets.is_empty() { NO_TARGET.to_owned() } else { targets.join(", ") };
         nodes.world.note(What::FaultBegan { id, text: format!("{kind}: {names}") });
-        effects::announce(id, kind.base().map_or(Effect::Unknown, effects::of), &targets, nodes);
+        let effect = match &kind {
+            ExtendedKind::DamagedFile(_) => Effect::Disk,
+            other => other.base().map_or(Effect::Unknown, effects::of),
+        };
+        effects::announce(id, effect, &targets, nodes);
         if let Some(job) = job {
             return self.operator.begin(job, nodes);
         }
@@ -657,6 +666,9 @@ impl Faults {
                 rest.map(|(wait, rest)| (wait, Undo::Network(rest)))
             }
             Undo::Disk(undo) => undo.undo(nodes, view).map(|rest| (STOP_POLL, Undo::Disk(rest))),
+            Undo::DamagedFile(undo) => {
+                undo.undo(nodes, view, &mut self.faults[index].stream).map(|rest| (STOP_POLL, Undo::DamagedFile(rest)))
+            }
             Undo::Clock(undo) => {
                 undo.undo(nodes);
                 None

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use evidence::history::{Detail, Kind, Row};
 use evidence::{Entry, Harm, NodeName, OperatorStep, Outcome, Process, Table, What};
-use model::{Event, LogStartReason};
+use model::{Event, LogStartReason, PartitionId};
 use scenarios::Reach;
 
 use crate::view::Transition;
@@ -16,6 +16,8 @@ pub(crate) struct Reached {
     counting: bool,
     /// Clients that died and are not back yet.
     dead: BTreeSet<NodeName>,
+    /// The logs that each node has opened since its start.
+    opened: BTreeSet<(NodeName, PartitionId)>,
 }
 
 impl Reached {
@@ -46,15 +48,23 @@ impl Reached {
                 self.dead.insert(entry.node.clone());
             }
             What::NodeStarted if self.dead.remove(&entry.node) => self.note(Reach::ClientReturned),
+            What::NodeStarted => self.opened.retain(|(node, _)| *node != entry.node),
             What::NodeResumed if is_client(&entry.node) => self.note(Reach::ClientReturned),
             What::Witnessed(Event::BrokerFenced { .. }) => self.note(Reach::BrokerFenced),
             What::Witnessed(Event::MemoryUsed { waits: 1.., .. }) => self.note(Reach::WaitedForMemory),
             What::Witnessed(Event::Truncated { from, to, .. }) if to < from => self.note(Reach::LogTruncated),
-            What::Witnessed(Event::Recovered { cut_bytes, .. }) => {
+            What::Witnessed(Event::Recovered { partition, cut_bytes, .. }) => {
+                self.opened.insert((entry.node.clone(), *partition));
                 self.note(Reach::LogRecovered);
                 if *cut_bytes > 0 {
                     self.note(Reach::TornTailCut);
                 }
+            }
+            // Recovery once cut such a log as torn, and released scenario files have that goal.
+            What::Witnessed(Event::DamagedLogGivenUp { partition, .. })
+                if !self.opened.contains(&(entry.node.clone(), *partition)) =>
+            {
+                self.note(Reach::TornTailCut)
             }
             What::Witnessed(Event::LogBegunAnew { .. }) => self.note(Reach::LogGivenUp),
             What::Witnessed(Event::LogStartAdvanced { reason, .. }) => self.note(match reason {

@@ -12,12 +12,12 @@ use evidence::{NodeName, What};
 use invariants::Clue;
 use model::Time;
 use parking_lot::Mutex;
-use scenarios::{Change, ChangeKind, Scenario};
+use scenarios::{Change, ChangeKind, ExtendedKind, Scenario};
 
 use super::Simulation;
 use super::degraded::{self, Conditions};
 use super::drive::Workload;
-use crate::faults::{operator, restart_if_failed};
+use crate::faults::{intact_records, operator, restart_if_failed};
 use crate::nodes::{Role, stored_logs};
 use crate::workload::tasks::{self, Probed, ReadAll, end_offsets, probe, read_all};
 use crate::workload::{clients, job, worker};
@@ -68,6 +68,8 @@ pub(crate) async fn recover(simulation: &mut Simulation, mut workload: Workload)
 
     if simulation.scenario.operator_faults().next().is_some() {
         workload.operator.inspect(&workload.nodes);
+    } else if simulation.scenario.all_faults().iter().any(|fault| matches!(fault.kind, ExtendedKind::DamagedFile(_))) {
+        simulation.world.note(intact_records::inspect(&workload.nodes, &simulation.monitor.view()));
     }
     let topics = simulation.monitor.topics();
     stored_logs::record_all(&workload.nodes, |name| topics.get(name).copied());

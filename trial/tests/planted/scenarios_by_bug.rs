@@ -51,6 +51,7 @@ macro_rules! tales {
     };
 }
 
+const SILENT_LOSS: &str = "no loss is silent";
 const DAMAGE: &str = "damage stays with its log";
 const BUDGET: &str = "accounted memory stays within its budget";
 const SPARED: &str = "throttles spare those in sync";
@@ -113,6 +114,10 @@ tales! {
     session_without_epoch: told(Bug::SessionWithoutEpoch, "follower-of-an-older-epoch", 3, &[COUNT]),
     zombie_leader: told(Bug::ZombieLeader, "follower-of-an-older-epoch", 3, &[COUNT]),
     follower_serves_uncommitted: told(Bug::FollowerServesUncommitted, "follower-shows-what-is-committed", 3, &[READ]),
+    topic_id_unchecked: told(named("topic-id-unchecked"), "topic-id-is-damaged", 3, &[SILENT_LOSS, "acknowledged records are never deleted without an order"]),
+    damage_cut_as_torn_write: told(named("damage-cut-as-torn-write"), "only-copy-is-damaged", 3, &[SILENT_LOSS]),
+    last_copy_stays_closed: told(named("last-copy-stays-closed"), "only-copy-is-damaged", 3, &["the cluster converges after healing"]),
+    journal_loss_unnoticed: told(named("journal-loss-unnoticed"), "journal-is-lost", 5, &[SILENT_LOSS]),
     damage_stops_node: told(Bug::DamageStopsNode, "bits-rot", 3, &[DAMAGE]),
     requests_ignore_budget: told(Bug::RequestsIgnoreBudget, "memory-runs-short", 16, &[BUDGET]),
     fetches_ignore_budget: told(Bug::FetchesIgnoreBudget, "memory-runs-short", 3, &[BUDGET]),

@@ -1,0 +1,76 @@
+//! Damage to the files of a stopped node: beside the other faults of a scenario, or to the only copy of a single node.
+
+use std::time::Duration;
+
+use proptest::prelude::*;
+use proptest::sample::select;
+
+use super::{Profile, sample};
+use crate::cluster::{ConfigValue, FlushPolicy};
+use crate::extended::ExtendedScenario;
+use crate::fault::{Atlas, DamagedFile, ExtendedFault, ExtendedKind, FaultKind, FileDamage, StopKind, When};
+use crate::words::{Range, Selector};
+
+/// Gives the cluster, the workload, and the invariants that a real loss must violate.
+const SINGLE_NODE: &str = include_str!("../../storage/only-copy-is-damaged.toml");
+
+const FILES: &[&str] = &[
+    "orders-*.log",
+    "orders-*.log",
+    "orders-*/partition.metadata",
+    "orders-*/",
+    "journal/",
+    "/meta",
+    "__cluster_metadata-0/*.log",
+];
+
+pub(super) fn add_to(scenario: &mut ExtendedScenario, seed: u64, profile: Profile) {
+    if !matches!(profile, Profile::Standard | Profile::Disk) {
+        return;
+    }
+    // The limits of other disk faults do not know of this damage, and could take the last intact copy.
+    let has_spare_copies = scenario.cluster.flush_policy == FlushPolicy::Commit
+        && scenario.faults.iter().all(|fault| !matches!(fault.kind, FaultKind::Disk(_) | FaultKind::Operator(_)));
+    let has_time = scenario.expect.unavailable_at_most.is_none() && !scenario.faults.is_empty();
+    match sample(seed, b"damaged?", 0..16) {
+        0 => *scenario = single_node(scenario, seed),
+        1..6 if has_spare_copies && has_time => {
+            let fault = sample(seed, b"damaged ", fault(FILES, Atlas::On));
+            scenario.set_faults(scenario.all_faults().into_iter().chain([fault]));
+        }
+        _ => {}
+    }
+}
+
+fn single_node(drawn: &ExtendedScenario, seed: u64) -> ExtendedScenario {
+    let parsed = ExtendedScenario::parse("only-copy-is-damaged.toml", SINGLE_NODE);
+    let mut scenario = parsed.unwrap_or_else(|error| unreachable!("the catalogue is tested: {error}"));
+    let base = &mut scenario.base;
+    (base.title, base.teaches, base.seed) = (drawn.title.clone(), drawn.teaches.clone(), drawn.seed);
+    base.expect.reach.clear();
+    // The only voter refuses to start without its metadata log.
+    let fault = fault(&FILES[..FILES.len() - 1], Atlas::Off);
+    let (fault, segment_bytes) = sample(seed, b"damaged ", (fault, select(&[4_096, 1 << 20][..])));
+    base.cluster.config.insert("log.segment.bytes".into(), ConfigValue::Number(segment_bytes));
+    scenario.set_faults([fault]);
+    scenario
+}
+
+fn fault(files: &'static [&'static str], atlas: Atlas) -> impl Strategy<Value = ExtendedFault> {
+    use FileDamage::{Empty, Flip, Foreign, Remove, Shorten, Zero};
+    let damages = select(&[Flip, Flip, Flip, Zero, Shorten, Empty, Remove, Foreign][..]);
+    let stops = select(&[StopKind::Clean, StopKind::Crash, StopKind::PowerLoss][..]);
+    (select(files), damages, stops, 2_000..5_000_u64, 10..3_000_u64).prop_map(move |(file, damage, stop, at, lasts)| {
+        // A clean stop leaves no journal.
+        let stop = if file == "journal/" && stop == StopKind::Clean { StopKind::PowerLoss } else { stop };
+        let kind = ExtendedKind::DamagedFile(DamagedFile {
+            of: Selector::RandomBroker,
+            file: file.into(),
+            damage,
+            stop,
+            atlas,
+        });
+        let [at, lasts] = [at, lasts].map(|ms| Range::exactly(Duration::from_millis(ms)));
+        ExtendedFault { lasts: Some(lasts), ..ExtendedFault::new(When::At(at), kind) }
+    })
+}

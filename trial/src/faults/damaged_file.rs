@@ -1,0 +1,135 @@
+//! `damaged_file`: stops a node, damages one of its files for good, and starts it at once, even if it can be elected.
+//!
+//! Fault model. The damage always leaves evidence: the last frame of a journal is spared, because damage there looks
+//! like a torn write, and the power fails only after the file system has committed its names, sync markers included.
+
+use evidence::{Excuse, Harm, What};
+use scenarios::{Atlas, DamagedFile, FileDamage, StopKind};
+use sim::{DirectoryCopy, Scope, Stream};
+use storage::journal;
+
+use super::effects::avoid;
+use super::{FaultContext, Injected, damage_limits, intact_records};
+use crate::nodes::Nodes;
+use crate::view::ClusterView;
+
+const SECTOR: usize = 512;
+const JOURNAL_BLOCK: usize = 4096;
+
+pub(super) struct Undo {
+    fault: DamagedFile,
+    members: Vec<usize>,
+}
+
+pub(super) fn begin(fault: &DamagedFile, mut context: FaultContext<'_>) -> Injected {
+    let mut members = context.choose(&fault.of);
+    let (nodes, recorder) = (&*context.nodes, context.recorder);
+    members.retain(|&member| nodes.is_up(member) && !nodes.roles()[member].is_client());
+    for &member in &members {
+        match fault.stop {
+            StopKind::Clean => nodes.stop(member, recorder),
+            StopKind::Crash => nodes.crash(member, recorder),
+            StopKind::PowerLoss => {
+                nodes.node(member).disk().commit_names();
+                nodes.power_loss(member, recorder);
+            }
+            other => unreachable!("the simulator has no stop {other:?}"),
+        }
+    }
+    Injected {
+        targets: context.names(&members),
+        undo: super::Undo::DamagedFile(Undo { fault: fault.clone(), members }),
+    }
+}
+
+impl Undo {
+    /// Returns what is left: the nodes that are still shutting down.
+    pub(super) fn undo(mut self, nodes: &mut Nodes, view: &ClusterView, stream: &mut Stream) -> Option<Undo> {
+        let stopped: Vec<usize> = self.members.extract_if(.., |member| !nodes.is_running(*member)).collect();
+        for member in stopped {
+            damage(&self.fault, member, nodes, view, stream);
+            nodes.start_if_down(member);
+        }
+        (!self.members.is_empty()).then_some(self)
+    }
+
+    /// The faults end, so these nodes get no more time, and no damage.
+    pub(super) fn finish_now(&mut self, nodes: &Nodes) {
+        self.members.drain(..).for_each(|member| nodes.node(member).crash());
+    }
+}
+
+fn damage(fault: &DamagedFile, member: usize, nodes: &mut Nodes, view: &ClusterView, stream: &mut Stream) {
+    let node = nodes.node(member).clone();
+    let spared = if fault.atlas == Atlas::On { spared(member, nodes, view) } else { Vec::new() };
+    let mut copies: Vec<_> =
+        nodes.log_dirs(member).into_iter().map(|root| (node.disk().copy_directory(&root), root)).collect();
+    let mut candidates = Vec::new();
+    for (number, (copy, _)) in copies.iter_mut().enumerate() {
+        for (index, (path, bytes)) in copy.files_mut().iter().enumerate() {
+            if fault.matches(path) && !bytes.is_empty() && !spared.iter().any(|part| path.contains(part)) {
+                candidates.push((number, index, path.clone()));
+            }
+        }
+    }
+    let Some((number, index, path)) = stream.pick(&candidates) else { return };
+    let (copy, root) = &mut copies[*number];
+    let position = change(copy, *index, fault.damage, stream);
+    node.disk().replace_directory(root, copy);
+    if let Some(position) = position {
+        let harm = if fault.damage == FileDamage::Flip { Harm::Rotted } else { Harm::Lost };
+        let is_journaled =
+            |log: &&String| path.ends_with(".frames") && journal::is_used_by(&node.disk().look(), log).unwrap_or(false);
+        let journaled = copy.directories().iter().filter(is_journaled).map(|log| format!("{log}/"));
+        for file in std::iter::once(path.clone()).chain(journaled) {
+            node.note(What::DiskHurt { harm, file, position: position as u64, length: 1 });
+        }
+    }
+    node.note(intact_records::inspect(nodes, view));
+}
+
+/// Parts of the paths of files that the cluster cannot do without.
+fn spared(member: usize, nodes: &mut Nodes, view: &ClusterView) -> Vec<String> {
+    let Scope::Directories(allowed) = damage_limits::scope(member, nodes, view) else { return Vec::new() };
+    let logs = view.partitions().map(|(name, _)| nodes.log_directory(member, &name));
+    let last_copies = logs.filter(|log| !allowed.contains(log) && nodes.node(member).disk().has_directory(log));
+    let mut spared: Vec<String> = last_copies.map(|log| format!("{log}/")).collect();
+    if !spared.is_empty() {
+        spared.extend(["/journal/", "/broker-epoch-checkpoint"].map(String::from));
+    }
+    if !nodes.may_lose_quorum_state(member, view) {
+        avoid(Excuse::VoterDiskSpared, member, nodes);
+        spared.extend(["/__cluster_metadata-0/", "/quorum-state"].map(String::from));
+    }
+    spared
+}
+
+/// Returns where the damage begins, if the file has any.
+fn change(copy: &mut DirectoryCopy, index: usize, damage: FileDamage, stream: &mut Stream) -> Option<usize> {
+    let (path, bytes) = &mut copy.files_mut()[index];
+    let end = if path.ends_with(".frames") { last_frame(bytes) } else { bytes.len() };
+    // Most of a journal is padding.
+    let used: Vec<usize> = (0..end).filter(|&at| bytes[at] != 0 || end == bytes.len()).collect();
+    let at = *stream.pick(&used)?;
+    match damage {
+        FileDamage::Flip => bytes[at] ^= 1 << stream.below(8),
+        FileDamage::Zero => bytes[at..end.min(at + SECTOR)].fill(0),
+        FileDamage::Shorten => bytes.truncate(at),
+        FileDamage::Empty => bytes.clear(),
+        FileDamage::Remove => _ = copy.files_mut().remove(index),
+        FileDamage::Foreign => {
+            let name = format!("{}/notes.{}", path.rsplit_once('/')?.0, stream.bits());
+            copy.files_mut().push((format!("{name}.tmp"), b"notes".to_vec()));
+            copy.add_directory(format!("{name}.d.tmp"));
+            return None;
+        }
+        other => unreachable!("the simulator has no damage {other:?}"),
+    }
+    Some(if matches!(damage, FileDamage::Empty | FileDamage::Remove) { 0 } else { at })
+}
+
+/// The position of the last complete frame of a journal file's current lap, or the one before: the last may be torn.
+fn last_frame(bytes: &[u8]) -> usize {
+    let frames = (0..bytes.len()).step_by(JOURNAL_BLOCK).filter(|at| bytes.get(at + 4..at + 12) == bytes.get(8..16));
+    frames.rev().nth(1).unwrap_or(JOURNAL_BLOCK.min(bytes.len()))
+}
