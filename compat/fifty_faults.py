@@ -2,7 +2,8 @@
 
 Producers (librdkafka, idempotent, acks=all) and readers (kafka-python) write down what they ask and what they are told, in the form that
 docs/histories.md describes. Meanwhile brokers get SIGKILL and come again, or SIGSTOP and go on as if nothing had been, one, two or all three
-at a time. The members of a group read and commit all the while. When it is over somebody reads every partition to its end, the group has
+at a time. Three times all are killed, and only two return until they lead every partition.
+The members of a group read and commit all the while. When it is over somebody reads every partition to its end, the group has
 committed all, and `trial check` judges.
 """
 
@@ -13,6 +14,7 @@ import json
 import pathlib
 import random
 import signal
+import socket
 import subprocess
 import sys
 import threading
@@ -225,6 +227,25 @@ class Faults:
             self.told["kill -9" if kill else "SIGSTOP"] += 1
             self.until[node] = time.monotonic() + self.chance.uniform(0.2, 5)
 
+    def outage(self) -> None:
+        """Kills all brokers while they are in sync. Two return, and must serve without the third."""
+        self.heal(float("inf"))
+        await_in_sync(self.cluster.bootstrap, {1, 2, 3})
+        absent, *others = self.chance.sample([1, 2, 3], 3)
+        for process in self.cluster.processes.values():
+            process.send_signal(signal.SIGSTOP)
+        for node in (1, 2, 3):
+            self.cluster.kill(node)
+        self.told["kill -9"] += 3
+        # Like a machine without power, it does not refuse connections.
+        with socket.create_server(("127.0.0.1", self.cluster.ports[absent - 1]), backlog=1000):
+            for node in others:
+                self.cluster.start(node)
+            bootstrap = ",".join(f"127.0.0.1:{self.cluster.ports[node - 1]}" for node in others)
+            await_in_sync(bootstrap, set(others))
+            self.rest(2)
+        self.cluster.start(absent)
+
     def heal(self, now):
         for node in [node for node, until in self.until.items() if until <= now]:
             del self.until[node]
@@ -238,6 +259,19 @@ class Faults:
         while time.monotonic() < end:
             self.heal(time.monotonic())
             time.sleep(0.05)
+
+
+def await_in_sync(bootstrap: str, nodes: set[int]) -> None:
+    """Waits until exactly these nodes are in sync for every partition, and one of them leads it."""
+    deadline = time.monotonic() + 60
+    while time.monotonic() < deadline:
+        with contextlib.suppress(KafkaException):
+            admin = AdminClient({"bootstrap.servers": bootstrap, "log_level": 0})
+            partitions = admin.list_topics(TOPIC, timeout=2).topics[TOPIC].partitions.values()
+            if partitions and all(one.leader in nodes and set(one.isrs) == nodes for one in partitions):
+                return
+        time.sleep(0.2)
+    sys.exit(f"after 60 s, brokers {sorted(nodes)} are not the in-sync set of every partition")
 
 
 def make_topic(bootstrap):
@@ -291,9 +325,11 @@ def main():
         members = Members(cluster.bootstrap, history, TOPIC, PARTITIONS, MEMBERS)
         load.start()
         members.start()
-        while sum(faults.told.values()) < chosen.faults:
-            faults.one()
-            faults.rest(faults.chance.uniform(0.5, 4))
+        for third in (1, 2, 3):
+            faults.outage()
+            while sum(faults.told.values()) < chosen.faults * third / 3:
+                faults.one()
+                faults.rest(faults.chance.uniform(0.5, 4))
         faults.rest(6)
         under_faults = load.told["records acknowledged"]
         faults.rest(4)

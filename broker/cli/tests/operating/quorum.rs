@@ -63,6 +63,8 @@ fn added_voters_keep_their_places_through_a_new_list_new_addresses_a_new_disk_an
 
     let old_disk = OnceCell::new();
     until("all voters have the log", || nodes.voters().get(2).map(|voter| old_disk.set(voter.clone())).is_some());
+    // Node 3 stopped last, so it may lead alone until the others have fetched. Its disk is then the last complete copy.
+    until("all replicas are in sync", || are_all_in_sync(&nodes));
     third.kill();
     std::fs::remove_dir_all(nodes.path("data-3")).unwrap();
     let _third = nodes.start([3], ALL);
@@ -76,12 +78,7 @@ fn added_voters_keep_their_places_through_a_new_list_new_addresses_a_new_disk_an
     // Its own list names only itself, and it must not take itself for the whole quorum.
     let _first = nodes.start([1], &[1]);
     until("the damaged log is fetched again", || nodes.voters().len() == 3);
-    until("all replicas are in sync", || {
-        let topic = String::from_utf8(nodes.call("topic describe orders").stdout).unwrap();
-        topic
-            .split_once("in sync ")
-            .is_some_and(|(_, rest)| rest.lines().take(1).flat_map(|ids| ids.split(',')).count() == 3)
-    });
+    until("all replicas are in sync", || are_all_in_sync(&nodes));
 
     second.kill();
     until("the other two elect a controller", || nodes.call("topic create later --replicas 2").status.success());
@@ -95,4 +92,11 @@ fn a_voter_refuses_a_list_without_the_other_voters() {
     let said = refuses_to_run(&nodes.configure(1, &[1]));
     assert!(said.contains("no longer lists all voters of this cluster, which are 1, 2, 3"), "{said}");
     nodes.start([1, 2], ALL);
+}
+
+fn are_all_in_sync(nodes: &Nodes) -> bool {
+    let topic = String::from_utf8(nodes.call("topic describe orders").stdout).unwrap();
+    topic
+        .split_once("in sync ")
+        .is_some_and(|(_, rest)| rest.lines().take(1).flat_map(|ids| ids.split(',')).count() == 3)
 }
