@@ -6,10 +6,11 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
+use crate::ground_truth::{lists, outage, shrinks_during};
 use crate::trace_builder::shared::holding;
 use crate::trace_builder::{P, TraceBuilder, brokers, expectations, ordered, secured};
 use evidence::{
-    Action, Claims, FoundLog, Harm, History, Key, Membership, MicroOperation, NodeName, Offsets, OperatorStep,
+    Action, Claims, Effect, FoundLog, Harm, History, Key, Membership, MicroOperation, NodeName, Offsets, OperatorStep,
     Recorder, Table, Value, What,
 };
 use invariants::{Expectations, Outcome, Verdict, Watch, check};
@@ -135,6 +136,15 @@ const PAIRS: &[Pair] = &[
         },
         || TraceBuilder::begin().says(9, Event::RecordsCompared { count: 1, difference: None, record: None }),
     ),
+    ("a partition with enough intact replicas takes writes", || outage(false), || outage(true)),
+    (
+        "without a fault the in-sync set does not shrink",
+        || shrinks_during(Effect::Clock),
+        || shrinks_during(Effect::Disk),
+    ),
+    ("listed offsets are true", || lists(0, 4), || lists(0, 2)),
+    ("listed offsets are true", || lists(0, 0), || lists(0, 2)),
+    ("listed offsets are true", || lists(1, 2), || lists(0, 2)),
     ("segments roll when they are full", || ordered::rolled("999"), || ordered::rolled("1000")),
     ("segments roll when they are full", || ordered::rolled("4000"), || ordered::rolled("3999")),
     ("transactional ids expire only when idle", || ordered::expired(5), || ordered::expired(10)),

@@ -1,6 +1,6 @@
 //! The cluster converges after healing: broken on each kind of stall, kept on its twin, allowed for a proven reason alone.
 
-use evidence::{Claims, Entry, History, NodeName, What};
+use evidence::{Annotation, Claims, Effect, Entry, History, NodeName, What};
 use invariants::{Expectations, Outcome, Verdict, Watch};
 use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionEpoch, PartitionId, Time, TopicId};
 
@@ -250,7 +250,10 @@ fn a_broker_that_gave_up_long_ago_excuses_only_what_those_that_are_left_cannot_d
 #[test]
 fn who_lost_the_directory_of_a_replica_must_be_missed_there_and_has_the_rest() {
     let loses = |builder: TraceBuilder, of: PartitionId| {
-        builder.says(2, Event::LogDirectoryFailed { directory: "data2".into(), replicas: vec![of] })
+        let fault = Annotation::Fault { id: 0, effects: vec![(Effect::Disk, name(2))] };
+        builder
+            .what(2, fault.into())
+            .says(2, Event::LogDirectoryFailed { directory: "data2".into(), replicas: vec![of] })
     };
     let shrunk = |builder: TraceBuilder| builder.state(1, 3, Some(1), 1, &[1]).state(2, 3, Some(1), 1, &[1]);
     // The others go on without it, and it goes on with its other replicas.

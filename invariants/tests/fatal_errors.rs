@@ -37,10 +37,12 @@ fn a_producer_is_fenced_only_in_an_epoch_that_its_coordinator_has_ended() {
 }
 
 #[test]
-fn a_damaged_disk_explains_only_later_errors() {
-    let damage = |trace: TraceBuilder| trace.hurts(1, evidence::Harm::Wiped, "");
-    assert_eq!(judged(fails(damage(TraceBuilder::begin()), FatalError::OutOfSequence)), Outcome::Kept);
-    assert_eq!(judged(damage(fails(TraceBuilder::begin(), FatalError::OutOfSequence))), Outcome::Broken);
+fn damage_excuses_only_later_errors_of_the_clients_of_that_partition() {
+    let damage = |trace: TraceBuilder| trace.hurts(1, evidence::Harm::Rotted, "orders-0");
+    let writes = || TraceBuilder::begin().says(2, Event::BatchSent { partition: crate::trace_builder::P, crc: 1 });
+    assert_eq!(judged(fails(damage(writes()), FatalError::OutOfSequence)), Outcome::Allowed);
+    assert_eq!(judged(damage(fails(writes(), FatalError::OutOfSequence))), Outcome::Broken);
+    assert_eq!(judged(fails(damage(TraceBuilder::begin()), FatalError::OutOfSequence)), Outcome::Broken);
 }
 
 #[test]

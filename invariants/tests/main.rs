@@ -6,6 +6,7 @@ mod cluster;
 mod compacted_transactions;
 mod convergence;
 mod fatal_errors;
+mod ground_truth;
 mod model;
 mod obvious;
 mod reference;

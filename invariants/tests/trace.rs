@@ -61,6 +61,8 @@ fn an_ordinary_run_keeps_every_trace_invariant() {
         "keys, headers and timestamps are read as written",
         "a consumer is told when its log diverges",
         "segments roll when they are full",
+        "a partition with enough intact replicas takes writes",
+        "listed offsets are true",
         "transactional ids expire only when idle",
         "a record has one holder at a time",
         "a confirmed accept or reject is final",

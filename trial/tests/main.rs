@@ -13,6 +13,7 @@ mod debugging;
 mod dependencies;
 mod determinism;
 mod early_output;
+mod excuses;
 mod forks;
 mod links;
 mod liveness;

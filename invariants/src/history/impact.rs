@@ -84,6 +84,19 @@ mod tests {
     }
 
     #[test]
+    fn an_outage_goes_on_while_its_producer_waits_for_other_partitions() {
+        let mut lines = String::from("{\"history\":1}\n");
+        for (index, kind) in (0_u64..6).zip(["invoke", "fail"].iter().cycle()) {
+            let (time, value) = (index.div_ceil(2) * 10_000_000_000, index / 2);
+            let send = format!(r#"[["send","orders/{}",{value}]]"#, value % 2);
+            lines +=
+                &format!(r#"{{"index":{index},"time":{time},"process":0,"type":"{kind}","f":"send","value":{send}}}"#);
+            lines.push('\n');
+        }
+        assert_eq!(measured(&lines).unwritable[&Key::new("orders", 0)], (Time::ZERO, Time(30_000_000_000)));
+    }
+
+    #[test]
     fn a_record_that_is_deleted_before_anybody_reads_it_is_expired_and_not_lost() {
         let start = r#"{"index":6,"time":12000000000,"process":2,"type":"invoke","f":"end"}
 {"index":7,"time":12100000000,"process":2,"type":"ok","f":"end","value":{"orders/0":[1,2]}}

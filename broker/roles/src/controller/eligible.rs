@@ -1,8 +1,8 @@
 //! Eligible leader replicas: they have left the in-sync set, but still have every committed record (after KIP-966).
 //!
 //! The controller cannot know whether the brokers that remain in a set are alive. So a replica that leaves stays eligible,
-//! and the high watermark waits for it, until the leader *releases* it by proposing the unchanged set. A dead leader never
-//! does that, nor one with fewer than `min.insync.replicas` in sync. When a partition loses its leader and has no other
+//! and the high watermark waits for it, until the leader *releases* it by proposing the unchanged set. Only a live leader
+//! with `min.insync.replicas` in sync and something to commit does that. When a partition loses its leader and has no other
 //! in-sync replica online, the eligible replicas return to the set, and the first one online leads.
 //!
 //! The list is stored as a setting of a broker that cannot exist, in the record after the partition's change.

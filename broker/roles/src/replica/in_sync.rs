@@ -28,6 +28,16 @@ impl Replica {
         self.propose_in_sync(now, None, out);
     }
 
+    /// Releases the eligible replicas as soon as something waits for them. Until then they can take over an idle partition.
+    pub(super) fn release_eligible(&mut self, now: Time, log: LogView<'_>, out: &mut Vec<Output>) {
+        let has_work = self.high_watermark < log.end || self.is_withholding();
+        let Some(leader) = self.leader_state() else { return };
+        if has_work && !leader.eligible.is_empty() && !leader.awaits_eligible {
+            leader.awaits_eligible = true;
+            self.propose_in_sync(now, None, out);
+        }
+    }
+
     /// Asks for the in-sync set that the followers' progress calls for, unless a proposal is under way. Only whoever fetches this
     /// moment may join: one that was complete once may be gone, and the controller refuses a proposal that has such a one, whole.
     pub(super) fn propose_in_sync(&mut self, now: Time, fetching: Option<BrokerId>, out: &mut Vec<Output>) {
@@ -73,7 +83,7 @@ impl Replica {
             return self.leave_to_successor(out);
         }
         // The unchanged set would release the eligible replicas for nothing. A doubt can wait, since nothing commits.
-        if is_wanted && !leader.eligible.is_empty() && count < leader.in_sync_min {
+        if is_wanted && !leader.eligible.is_empty() && !leader.may_release_eligible() && leader.successor.is_none() {
             return;
         }
         let wanted: Vec<BrokerId> = wanted().collect();

@@ -25,6 +25,8 @@ pub(crate) struct Leader {
     pub(crate) in_sync_at_most: Members,
     /// Outside the in-sync set, but the controller may elect them. They are part of `in_sync_at_most`.
     pub(crate) eligible: Vec<BrokerId>,
+    /// A record or a request waits for the eligible replicas.
+    pub(crate) awaits_eligible: bool,
     pub(crate) in_sync_min: usize,
     pub(crate) change: Change,
     /// Since the metadata last moved, a proposal was made that may yet get through.
@@ -76,6 +78,7 @@ impl Leader {
             epoch_start: log_end,
             in_sync_at_most: in_sync.iter().chain(eligible.iter().copied()).collect(),
             eligible: eligible.to_vec(),
+            awaits_eligible: false,
             in_sync,
             in_sync_min: assignment.in_sync_min,
             change: Change::None,
@@ -99,7 +102,7 @@ impl Leader {
         eligible: &[BrokerId],
     ) {
         self.in_sync = assignment.in_sync.iter().copied().collect();
-        self.eligible = eligible.to_vec();
+        (self.eligible, self.awaits_eligible) = (eligible.to_vec(), false);
         self.forget_proposals();
         self.refusals.keep(|id| self.in_sync_at_most.contains(id));
         self.in_sync_min = assignment.in_sync_min;
@@ -119,7 +122,7 @@ impl Leader {
 
     /// True if only the eligible replicas keep this leader from committing.
     pub(crate) fn may_release_eligible(&self) -> bool {
-        !self.eligible.is_empty() && self.in_sync_min <= self.in_sync.len() && self.successor.is_none()
+        self.awaits_eligible && self.in_sync_min <= self.in_sync.len() && self.successor.is_none()
     }
 
     pub(crate) fn has_producers_waiting(&self) -> bool {

@@ -323,6 +323,7 @@ impl Replica {
             Input::Removed => self.removed(out),
             Input::Forget { ticket } => self.forget(ticket),
         }
+        self.release_eligible(now, log, out);
         self.check(log);
     }
 
@@ -383,9 +384,6 @@ impl Replica {
                 _ => self.become_follower(log, leader, out),
             },
             None => self.step_down(Role::Waiting, out),
-        }
-        if self.leader_state().is_some_and(|leader| leader.may_release_eligible()) {
-            self.propose_in_sync(now, None, out);
         }
     }
 

@@ -1,7 +1,7 @@
 //! The replicas that a correct controller can elect, whichever in-sync set this one has chosen.
 //!
-//! A replica that was in sync is electable until a running leader has `min.insync.replicas` in sync without it. After
-//! that no controller can know whether it is complete. Nor can one after the replica may have lost data, until it rejoins.
+//! A replica that was in sync is electable until a leader with `min.insync.replicas` in sync asks to go on without it.
+//! After that no controller can know whether it is complete. Nor can one after the replica may have lost data, until it rejoins.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -78,16 +78,16 @@ impl World {
             Event::ReplicasChanged { partition, partition_epoch, ref replicas, .. } => {
                 self.keep_electable(partition, partition_epoch, replicas);
             }
-            Event::InSyncKnown { partition, partition_epoch, ref in_sync, .. }
-                if self.replica(partition, node).is_some_and(|leader| leader.in_sync_min <= in_sync.len()) =>
-            {
-                self.keep_electable(partition, partition_epoch, in_sync);
-            }
-            // A handover: the leader has found that its log may have been rolled back.
-            Event::InSyncProposed { partition, ref members, .. }
-                if members.iter().all(|(member, _)| self.node_of(*member) != Some(node)) =>
-            {
-                self.suspect(node, |id| id == partition);
+            Event::InSyncProposed { partition, partition_epoch, ref members, .. } => {
+                let Some(leader) = self.replica(partition, node) else { return };
+                let members: Vec<BrokerId> = members.iter().map(|(member, _)| *member).collect();
+                let is_unchanged = leader.in_sync == members.iter().copied().collect();
+                if members.iter().all(|member| self.node_of(*member) != Some(node)) {
+                    // A handover: the leader has found that its log may have been rolled back.
+                    self.suspect(node, |id| id == partition);
+                } else if is_unchanged && leader.in_sync_min <= members.len() {
+                    self.keep_electable(partition, partition_epoch, &members);
+                }
             }
             Event::NoRoom { partition } => self.suspect(node, |id| id == partition),
             _ => {}

@@ -5,6 +5,7 @@ mod cluster;
 mod configs;
 mod directories;
 mod duplicates;
+mod eligible;
 mod features;
 mod in_sync;
 mod internal_topics;

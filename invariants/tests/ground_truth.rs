@@ -1,0 +1,70 @@
+//! Checks that rest on what the simulator knows, and the scope of excuses.
+
+use std::time::Duration;
+
+use evidence::{Annotation, Effect, Harm, NodeName, What};
+use invariants::Outcome;
+use model::{BrokerId, Event, LeaderEpoch, MetadataVersion, Offset, PartitionEpoch};
+
+use crate::trace_builder::{P, TraceBuilder, brokers};
+
+fn name(broker: i32) -> NodeName {
+    NodeName(format!("broker-{broker}").into())
+}
+
+fn fault(trace: TraceBuilder, effect: Effect, broker: i32) -> TraceBuilder {
+    let began = trace.what(9, What::FaultBegan { id: 1, text: String::new() });
+    began.what(9, Annotation::Fault { id: 1, effects: vec![(effect, name(broker))] }.into())
+}
+
+fn proposes_to_be_alone(trace: TraceBuilder, state: i32) -> TraceBuilder {
+    let (epoch, partition_epoch, members) = (LeaderEpoch(1), PartitionEpoch(state), vec![(BrokerId(1), None)]);
+    trace.says(1, Event::InSyncProposed { partition: P, epoch, partition_epoch, members })
+}
+
+/// Broker 2 leaves the in-sync set with every committed record. Then the leader crashes, and no other is elected.
+pub(crate) fn outage(is_released: bool) -> TraceBuilder {
+    let mut trace = TraceBuilder::begin().says(3, Event::LevelFinalized { level: MetadataVersion::NEWEST });
+    trace.watch.expect_voters(brokers(&[1, 2, 3]).into_iter().collect());
+    let trace = trace.crashes(3).replicate().after(Duration::from_secs(2));
+    let alone = trace.state(1, 1, 1, 1, &[1]).goes_by_in(1, 1, 1, &[1], &[1, 2]);
+    let alone = if is_released { proposes_to_be_alone(alone, 1) } else { alone };
+    alone.what(1, What::NodeCrashed).after(Duration::from_secs(60)).what(1, What::NodeStarted)
+}
+
+/// The leader drops its follower while that has this fault.
+pub(crate) fn shrinks_during(effect: Effect) -> TraceBuilder {
+    proposes_to_be_alone(fault(TraceBuilder::replicated(), effect, 2), 0)
+}
+
+/// A client lists the offsets of a log that starts at 0, is committed up to 2, and ends at 4.
+pub(crate) fn lists(start: i64, end: i64) -> TraceBuilder {
+    let mut trace = TraceBuilder::replicated();
+    trace.watch.name_topic("orders", P.topic);
+    let requested = trace.what(9, Annotation::OffsetsRequested { topic: "orders".into(), index: P.index }.into());
+    requested.what(9, Annotation::OffsetsListed { start: Offset(start), end: Offset(end) }.into())
+}
+
+#[test]
+fn a_disk_fault_excuses_a_stop_of_its_own_node_until_the_next_start_after_it() {
+    assert!(!fault(TraceBuilder::begin(), Effect::Disk, 1).watch.excuses_stop(&name(1)));
+    let mut ended = fault(TraceBuilder::begin(), Effect::DiskFailure, 1).what(9, What::FaultEnded { id: 1 });
+    assert!(ended.watch.excuses_stop(&name(1)));
+    assert!(!ended.watch.excuses_stop(&name(2)));
+    assert!(!ended.what(1, What::NodeStarted).watch.excuses_stop(&name(1)));
+}
+
+#[test]
+fn a_verdict_names_an_excuse_only_if_a_check_needed_it() {
+    let recovers = |end| {
+        let verdicts =
+            TraceBuilder::replicated().hurts(2, Harm::Rotted, "orders-0").crashes(2).recovers(2, end).keeps();
+        verdicts.into_iter().find(|verdict| verdict.promise == "recovery keeps all that was synced").unwrap()
+    };
+    assert_eq!(recovers(4).outcome, Outcome::Kept);
+    let cut = recovers(0);
+    assert_eq!(
+        (cut.outcome, &*cut.detail),
+        (Outcome::Allowed, "excused by damaged-log (broker-2, orders/0, 0.0 s to 0.0 s)")
+    );
+}
