@@ -74,6 +74,9 @@ excuses! {
         /// No healthy replica is certain to have all committed records. Below `metadata.version` 5, only the last
         /// in-sync set is.
         NoCompleteReplica = "no-complete-replica", covers: "one partition, while nodes are left broken";
+        /// An idle follower reports only once in `replica.fetch.wait.max.ms`, and `buggify` injects pauses. Either can
+        /// exceed a very short `replica.lag.time.max.ms`.
+        ShortLagLimit = "short-lag-limit", covers: "one follower, if the limit is within 100 ms of the fetch wait, or 1 s with `buggify`";
         /// A deleted topic loses its records on request, and its name may stand for a new one.
         DeletedTopic = "deleted-topic", covers: "the client history of that topic; other checks, from the deletion on";
         /// `run_program` sends raw requests, and does not trace its batches.

@@ -139,6 +139,11 @@ impl Watch {
         self.world.has_programs = true;
     }
 
+    /// Brokers will take rare paths, some of which are pauses.
+    pub fn expect_rare_paths(&mut self) {
+        self.world.has_rare_paths = true;
+    }
+
     /// Names the configured voters. Until something may change them, majorities are judged by these and not by what nodes report.
     pub fn expect_voters(&mut self, voters: BTreeSet<BrokerId>) {
         self.world.fixed_voters = Some(voters);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use evidence::{Annotation, Effect, Harm, NodeName, What};
+use evidence::{Annotation, Effect, Harm, NodeName, Order, What};
 use invariants::Outcome;
 use model::{BrokerId, Event, LeaderEpoch, MetadataVersion, Offset, PartitionEpoch};
 
@@ -34,7 +34,8 @@ pub(crate) fn outage(is_released: bool) -> TraceBuilder {
 
 /// The leader drops its follower while that has this fault.
 pub(crate) fn shrinks_during(effect: Effect) -> TraceBuilder {
-    proposes_to_be_alone(fault(TraceBuilder::replicated(), effect, 2), 0)
+    let configure = What::Ordered { id: 0, order: Order::Configure { settings: [].into() } };
+    proposes_to_be_alone(fault(TraceBuilder::begin().what(9, configure).replicate(), effect, 2), 0)
 }
 
 /// A client lists the offsets of a log that starts at 0, is committed up to 2, and ends at 4.

@@ -62,6 +62,7 @@ fn an_ordinary_run_keeps_every_trace_invariant() {
         "a consumer is told when its log diverges",
         "segments roll when they are full",
         "a partition with enough intact replicas takes writes",
+        "without a fault the in-sync set does not shrink",
         "listed offsets are true",
         "transactional ids expire only when idle",
         "a record has one holder at a time",

@@ -66,6 +66,8 @@ pub(crate) struct World {
     pub(crate) has_external_clients: bool,
     /// The same, but only topics of their own.
     pub(crate) has_programs: bool,
+    /// Brokers take rare paths (`buggify`).
+    pub(crate) has_rare_paths: bool,
     /// The voters that the simulator has configured, for as long as nothing may have changed them.
     pub(crate) fixed_voters: Option<BTreeSet<BrokerId>>,
     /// The lowest `metadata.version` that the cluster has had.

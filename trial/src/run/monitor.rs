@@ -56,6 +56,9 @@ impl Monitor {
         if scenario.changes.iter().any(|change| matches!(change.kind, ChangeKind::RunProgram(_))) {
             invariants.expect_programs();
         }
+        if scenario.cluster.buggify {
+            invariants.expect_rare_paths();
+        }
         if matches!(clients, Clients::Simulated(_)) && scenario.operator_faults().next().is_none() {
             let plans = cluster::plans_of(scenario);
             invariants.expect_voters(plans.iter().flat_map(|plan| &plan.config.voters).map(|voter| voter.id).collect());

@@ -4,23 +4,38 @@
 
 use std::time::Duration;
 
-use evidence::{Entry, What};
+use evidence::{Entry, Excuse, What};
 use model::Event;
 
 use crate::trace::{Invariant, NodeId, World};
 
 /// A follower may wait on a dead connection until its request times out. `replica.lag.time.max.ms` is added.
 const AFTER_FAULTS: Duration = Duration::from_secs(45);
+const LAG_MAX: &str = "replica.lag.time.max.ms";
+const FETCH_WAIT_DEFAULT: Duration = Duration::from_millis(500);
+const ROUND_TRIP: Duration = Duration::from_millis(100);
+/// A rare path pauses for 300 ms, and one fetch can meet three of them.
+const INJECTED_PAUSES: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Default)]
 pub(crate) struct InSyncSetIsStable {
     judged: u64,
 }
 
+fn configured(key: &str, world: &World) -> Option<Duration> {
+    world.orders.configured(key)?.parse().ok().map(Duration::from_millis)
+}
+
+fn is_lag_limit_short(world: &World) -> bool {
+    let fetch_wait = configured("replica.fetch.wait.max.ms", world).unwrap_or(FETCH_WAIT_DEFAULT);
+    let pauses = if world.has_rare_paths { INJECTED_PAUSES } else { ROUND_TRIP };
+    configured(LAG_MAX, world).is_some_and(|lag_max| lag_max <= fetch_wait + pauses)
+}
+
 fn is_calm(entry: &Entry, world: &World) -> bool {
-    let lag_max = || world.orders.configured("replica.lag.time.max.ms")?.parse().ok().map(Duration::from_millis);
-    let is_long_ago = |at| AFTER_FAULTS + lag_max().unwrap_or_default() < entry.time.since(at);
-    world.faults.are_over() && world.faults.changed_at.is_none_or(is_long_ago)
+    let is_long_ago = |at| AFTER_FAULTS + configured(LAG_MAX, world).unwrap_or_default() < entry.time.since(at);
+    // The configuration is traced when the workload begins.
+    !world.orders.is_empty() && world.faults.are_over() && world.faults.changed_at.is_none_or(is_long_ago)
 }
 
 impl Invariant for InSyncSetIsStable {
@@ -30,7 +45,9 @@ impl Invariant for InSyncSetIsStable {
 
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
         match &entry.what {
-            What::Witnessed(Event::InSyncKnown { .. }) if is_calm(entry, before) => self.judged += 1,
+            What::OrderDone { .. } | What::Witnessed(Event::InSyncKnown { .. }) if is_calm(entry, before) => {
+                self.judged += 1
+            }
             What::Witnessed(Event::InSyncProposed { partition, members, .. }) if is_calm(entry, before) => {
                 let mut in_sync = before.replica(*partition, node).into_iter().flat_map(|leader| &leader.in_sync);
                 let is_sound =
@@ -38,6 +55,12 @@ impl Invariant for InSyncSetIsStable {
                 if let Some(dropped) = in_sync.find(|follower| members.iter().all(|(member, _)| member != *follower))
                     && is_sound(node)
                     && before.node_of(*dropped).is_some_and(is_sound)
+                    && !before.excuses_since(
+                        Excuse::ShortLagLimit,
+                        before.node_of(*dropped),
+                        Some(*partition),
+                        is_lag_limit_short(before).then_some(entry.time),
+                    )
                 {
                     let (partition, leader) = (before.words(*partition), before.name(node));
                     return Err(format!(

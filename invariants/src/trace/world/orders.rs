@@ -29,6 +29,10 @@ impl Orders {
         }
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     pub(crate) fn get(&self, id: u32) -> Option<&Given> {
         self.0.get(&id)
     }
