@@ -131,9 +131,18 @@ pub(crate) fn configuration(cluster: &Cluster) -> BTreeMap<String, String> {
     if config.cleaner_bytes_per_second_max != Config::default().cleaner_bytes_per_second_max {
         asked.push(("log.cleaner.io.max.bytes.per.second", config.cleaner_bytes_per_second_max.into()));
     }
-    if Config::default().replica_fetch_wait_max < config.replica_fetch_wait_max {
-        asked.push(("replica.fetch.wait.max.ms", config.replica_fetch_wait_max.as_millis()));
-    }
+    let timeouts = |config: &Config| {
+        [
+            ("broker.session.timeout.ms", config.broker_session_timeout),
+            ("controller.quorum.election.timeout.ms", config.quorum_election_timeout),
+            ("controller.quorum.fetch.timeout.ms", config.quorum_fetch_timeout),
+            ("replica.fetch.wait.max.ms", config.replica_fetch_wait_max),
+            ("replica.lag.time.max.ms", config.replica_lag_time_max),
+            ("request.timeout.ms", config.request_timeout),
+        ]
+    };
+    let changed = timeouts(&config).into_iter().filter(|timeout| !timeouts(&Config::default()).contains(timeout));
+    asked.extend(changed.map(|(key, timeout)| (key, timeout.as_millis())));
     if config.auto_leader_rebalance {
         let every = u128::from(config.leader_imbalance_check_interval.as_secs());
         asked.push(("leader.imbalance.check.interval.seconds", every));

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use evidence::{Excuse, ExcuseKind};
-use scenarios::Scenario;
+use scenarios::{ExtendedScenario, Profile, catalogue, with_exclusions};
 use trial::Options;
 
 const GENERATED: &str = "<!-- The rest is generated from evidence/src/excuse.rs. -->\n";
@@ -29,9 +29,81 @@ fn the_fault_model_lists_every_excuse() {
     assert!(written == page, "run: UPDATE_DOCS=1 cargo test --workspace --test trial excuses");
 }
 
+fn scenario(text: &str) -> ExtendedScenario {
+    let topics = r#"topics = [{ name = "orders", min_insync_replicas = 1 }]"#;
+    ExtendedScenario::parse("test.toml", &format!("title = \"A test\"\nteaches = \"Nothing.\"\n{topics}\n{text}"))
+        .unwrap()
+}
+
 fn run(text: &str) -> reports::Run {
-    let text = format!("title = \"A test\"\nteaches = \"Nothing.\"\ntopics = [{{ name = \"orders\" }}]\n{text}");
-    trial::run(&Scenario::parse("test.toml", &text).unwrap(), 1, &Options::default()).run
+    trial::run_extended(&scenario(text), 1, &Options::default()).run
+}
+
+/// Scenario files that need excuses.
+const FILES: &[&str] = &[
+    "raw-requests-beside-the-workload",
+    "only-copy-is-lost",
+    "read-errors-at-start",
+    "only-copy-of-the-offsets-is-damaged",
+    "metadata-disk-is-not-mounted",
+    "live-snapshot-starts-first",
+    "topic-is-recreated-behind-a-consumer",
+];
+
+/// The faults and settings that need the others.
+const FAULTS: &[&str] = &[
+    r#"faults = [{ at = "1s", wiped_disk = { of = "broker 1 and broker 2" }, for = "100ms" }]"#,
+    r#"faults = [{ at = "3s", bit_rot = { of = "all brokers" } }]
+       cluster.controllers = 3
+       quiet.leave = ["all nodes"]"#,
+    r#"faults = [{ at = "1s", crash = "broker 1 and broker 2" }, { at = "4s", crash = "broker 3" }]
+       cluster.controllers = 3
+       quiet.leave = ["broker 3"]"#,
+    r#"faults = [
+           { at = "1s", clock = { of = "producer 1", offset = "+10min" } },
+           { at = "2s", clock = { of = "producer 1", offset = "+20min" } },
+           { at = "3s", clock = { of = "producer 1", offset = "+30min" } },
+       ]
+       cluster.config."log.roll.ms" = 300000"#,
+    r#"cluster.config."replica.lag.time.max.ms" = 200"#,
+];
+
+/// An excuse that nothing needs must be removed.
+#[test]
+fn every_excuse_applies_somewhere() {
+    let ((), mut used) =
+        with_exclusions(|| (0..1_200).for_each(|seed| drop(ExtendedScenario::random(seed, Profile::Standard))));
+    let files = catalogue()
+        .iter()
+        .filter(|file| FILES.contains(&file.name()))
+        .map(|file| ExtendedScenario::parse(file.name(), file.text).unwrap());
+    let producers = r#"producers = [{ topic = "orders", rate = "20/s", for = "5s" }]"#;
+    for scenario in files.chain(FAULTS.iter().map(|faults| scenario(&format!("{producers}\n{faults}")))) {
+        for seed in 1..=2 {
+            let excuses = trial::run_extended(&scenario, seed, &Options::default()).branch.excuses;
+            used.extend(excuses.into_iter().map(|one| one.excuse));
+        }
+    }
+    let unused: Vec<_> = Excuse::ALL.iter().filter(|excuse| !used.contains(excuse)).collect();
+    assert!(unused.is_empty(), "{unused:?}");
+}
+
+#[test]
+fn a_program_does_not_hide_a_bug_in_another_topic() {
+    let scenario = scenario(
+        r#"
+        producers = [{ topic = "orders", keys = 5, starts = "500ms", for = "10s" }]
+        cluster.config = { "log.cleaner.backoff.ms" = 150, "log.segment.bytes" = 4096 }
+        changes = [
+            { at = "100ms", alter_topic = { topic = "orders", settings = { "cleanup.policy" = "compact" } } },
+            { at = "8s", run_program = 7 },
+        ]"#,
+    );
+    let options = Options { plant: Some(model::Bug::CompactionAsleep), ..Options::default() };
+    assert_eq!(
+        trial::run_extended(&scenario, 1, &options).run.disappointments(),
+        ["violated: compaction acts in time"]
+    );
 }
 
 #[test]

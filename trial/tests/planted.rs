@@ -5,9 +5,10 @@ mod scenarios_by_bug;
 use std::collections::BTreeSet;
 use std::io::Write;
 use std::ops::RangeInclusive;
+use std::time::Duration;
 
 use model::Bug;
-use scenarios::ExtendedScenario;
+use scenarios::{Change, ChangeKind, DiskFault, ExtendedScenario, Fault, FaultKind, Range, Selector, Topic, When};
 use trial::Options;
 
 use crate::sources;
@@ -302,6 +303,7 @@ impl Hunt {
 /// `seeds` were enough when the test was written. A change of timing gives each seed another run, so further ones are tried.
 fn find(bug: Bug, scenario: &ExtendedScenario, seeds: u64, promises: &[&str]) {
     let options = Options { source: "planted".into(), plant: Some(bug), ..Options::default() };
+    let scenario = &with_unrelated_trouble(scenario);
     let mut told = Vec::new();
     for seed in 1..=seeds * 3 + FURTHER_SEEDS {
         let finished = trial::run_extended(scenario, seed, &options);
@@ -312,9 +314,7 @@ fn find(bug: Bug, scenario: &ExtendedScenario, seeds: u64, promises: &[&str]) {
             .filter(|verdict| verdict.outcome == invariants::Outcome::Broken)
             .map(|verdict| verdict.promise)
             .collect();
-        // Among many seeds some miss a goal by chance, which does not show the bug.
-        let unreached = finished.run.unreached().filter(|_| seed <= seeds).map(ToString::to_string);
-        let missed: Vec<String> = finished.run.missed.iter().cloned().chain(unreached).collect();
+        let missed = &finished.run.missed;
         let is_missed = |promise: &&str| missed.iter().any(|missed| missed.contains(promise));
         if promises.iter().any(|promise| broken.contains(promise) || is_missed(promise)) {
             if seeds < seed {
@@ -326,6 +326,22 @@ fn find(bug: Bug, scenario: &ExtendedScenario, seeds: u64, promises: &[&str]) {
         told.push(format!("seed {seed}: broken {broken:?}, missed {missed:?}"));
     }
     panic!("{} was not found by {promises:?}:\n{}", bug.name(), told.join("\n"));
+}
+
+/// At the end of the workload an unused topic is deleted, and a disk is full for a moment. Neither may excuse a bug.
+fn with_unrelated_trouble(scenario: &ExtendedScenario) -> ExtendedScenario {
+    let mut scenario = scenario.clone();
+    let moment = Duration::from_millis(1);
+    let (at, lasts) = (Range::exactly(scenario.length() - 2 * moment), Some(Range::exactly(moment)));
+    let base = &mut scenario.base;
+    let kind = FaultKind::Disk(DiskFault::Full(Selector::Broker(1)));
+    base.faults.push(Fault { when: When::At(at), moment: None, kind, lasts, during: None });
+    // A restore would undo the deletion.
+    if base.operator_faults().next().is_none() {
+        base.topics.push(Topic { name: "unused".into(), partitions: 1, ..base.topics[0].clone() });
+        base.changes.push(Change { at, kind: ChangeKind::DeleteTopic("unused".into()) });
+    }
+    scenario
 }
 
 /// The same scenario without the bug keeps every promise.

@@ -14,6 +14,7 @@ use std::time::Duration;
 use evidence::{Entry, What};
 use model::{Event, PartitionId, Time, TopicId};
 
+use super::in_sync_set_is_stable::FETCH_WAIT_DEFAULT;
 use crate::Clue;
 use crate::trace::{Frequent, Invariant, NodeId, World};
 
@@ -50,7 +51,7 @@ impl CommitsGoOn {
         self.judged += 1;
         let pause = now.since(world.faults.changed_at.map_or(since, |at| since.max(at + RECOVERY)));
         let fetch_wait =
-            || world.orders.configured("replica.fetch.wait.max.ms")?.parse().ok().map(Duration::from_millis);
+            || world.orders.configured_duration("replica.fetch.wait.max.ms").filter(|wait| FETCH_WAIT_DEFAULT < *wait);
         if pause <= PAUSE_MAX || fetch_wait().is_some_and(|wait| pause <= PAUSE_MAX + wait) {
             return Ok(());
         }

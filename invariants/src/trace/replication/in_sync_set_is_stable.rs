@@ -12,7 +12,7 @@ use crate::trace::{Invariant, NodeId, World};
 /// A follower may wait on a dead connection until its request times out. `replica.lag.time.max.ms` is added.
 const AFTER_FAULTS: Duration = Duration::from_secs(45);
 const LAG_MAX: &str = "replica.lag.time.max.ms";
-const FETCH_WAIT_DEFAULT: Duration = Duration::from_millis(500);
+pub(super) const FETCH_WAIT_DEFAULT: Duration = Duration::from_millis(500);
 const ROUND_TRIP: Duration = Duration::from_millis(100);
 /// A rare path pauses for 300 ms, and one fetch can meet three of them.
 const INJECTED_PAUSES: Duration = Duration::from_secs(1);
@@ -22,18 +22,15 @@ pub(crate) struct InSyncSetIsStable {
     judged: u64,
 }
 
-fn configured(key: &str, world: &World) -> Option<Duration> {
-    world.orders.configured(key)?.parse().ok().map(Duration::from_millis)
-}
-
 fn is_lag_limit_short(world: &World) -> bool {
-    let fetch_wait = configured("replica.fetch.wait.max.ms", world).unwrap_or(FETCH_WAIT_DEFAULT);
+    let fetch_wait = world.orders.configured_duration("replica.fetch.wait.max.ms").unwrap_or(FETCH_WAIT_DEFAULT);
     let pauses = if world.has_rare_paths { INJECTED_PAUSES } else { ROUND_TRIP };
-    configured(LAG_MAX, world).is_some_and(|lag_max| lag_max <= fetch_wait + pauses)
+    world.orders.configured_duration(LAG_MAX).is_some_and(|lag_max| lag_max <= fetch_wait + pauses)
 }
 
 fn is_calm(entry: &Entry, world: &World) -> bool {
-    let is_long_ago = |at| AFTER_FAULTS + configured(LAG_MAX, world).unwrap_or_default() < entry.time.since(at);
+    let is_long_ago =
+        |at| AFTER_FAULTS + world.orders.configured_duration(LAG_MAX).unwrap_or_default() < entry.time.since(at);
     // The configuration is traced when the workload begins.
     !world.orders.is_empty() && world.faults.are_over() && world.faults.changed_at.is_none_or(is_long_ago)
 }

@@ -33,8 +33,7 @@ pub(crate) struct LeadersFailOver {
 }
 
 fn bound(world: &World) -> Duration {
-    let configured = TIMEOUTS.iter().filter_map(|key| world.orders.configured(key)?.parse().ok());
-    BOUND + 2 * configured.map(Duration::from_millis).sum::<Duration>()
+    BOUND + 2 * TIMEOUTS.iter().filter_map(|key| world.orders.configured_duration(key)).sum::<Duration>()
 }
 
 fn is_reachable(node: NodeId, world: &World) -> bool {

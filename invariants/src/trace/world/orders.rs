@@ -1,6 +1,7 @@
 //! What the cluster was ordered to do, and which of that may be in force.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use evidence::Order;
 use model::Time;
@@ -84,6 +85,11 @@ impl Orders {
             }
         }
         created.map(|created| changed.min(created))
+    }
+
+    /// The same as [`Orders::configured`], for a key in milliseconds. Timeouts are traced only if they are not the default.
+    pub(crate) fn configured_duration(&self, key: &str) -> Option<Duration> {
+        self.configured(key)?.parse().ok().map(Duration::from_millis)
     }
 
     /// The value that every broker's configuration has for a key, if it was told.
