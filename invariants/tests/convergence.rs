@@ -4,7 +4,7 @@ use evidence::{Annotation, Claims, Effect, Entry, History, NodeName, What};
 use invariants::{Expectations, Outcome, Verdict, Watch};
 use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionEpoch, PartitionId, Time, TopicId};
 
-const P: PartitionId = PartitionId { topic: TopicId(7), index: 0, entries: Vec::new() };
+const P: PartitionId = PartitionId { topic: TopicId(7), index: 0 };
 
 struct TraceBuilder {
     watch: Watch,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use scenarios::{ExtendedScenario, Profile, Range, Reach, When, catalogue, random, schema};
+use scenarios::{ExtendedScenario, Profile, Range, Reach, When, catalogue, schema};
 
 use crate::schema_check;
 

@@ -55,6 +55,7 @@ const FAULTS: &[&str] = &[
     r#"faults = [{ at = "1s", wiped_disk = { of = "broker 1 and broker 2" }, for = "100ms" }]"#,
     r#"faults = [{ at = "3s", bit_rot = { of = "all brokers" } }]
        cluster.controllers = 3
+       cluster.config."log.dir.journal.bytes" = 0
        quiet.leave = ["all nodes"]"#,
     r#"faults = [{ at = "1s", crash = "broker 1 and broker 2" }, { at = "4s", crash = "broker 3" }]
        cluster.controllers = 3
@@ -73,10 +74,7 @@ const FAULTS: &[&str] = &[
 fn every_excuse_applies_somewhere() {
     let ((), mut used) =
         with_exclusions(|| (0..1_200).for_each(|seed| drop(ExtendedScenario::random(seed, Profile::Standard))));
-    let files = catalogue()
-        .iter()
-        .filter(|file| FILES.contains(&file.name()))
-        .map(|file| ExtendedScenario::parse(file.name(), file.text).unwrap());
+    let files = catalogue().iter().filter(|file| FILES.contains(&file.name())).map(|file| file.extended().unwrap());
     let producers = r#"producers = [{ topic = "orders", rate = "20/s", for = "5s" }]"#;
     for scenario in files.chain(FAULTS.iter().map(|faults| scenario(&format!("{producers}\n{faults}")))) {
         for seed in 1..=2 {
