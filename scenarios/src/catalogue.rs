@@ -136,6 +136,7 @@ const FILES: &[ScenarioFile] = files![
     "storage/bits-rot.toml",
     "storage/sectors-become-unreadable.toml",
     "storage/unopened-logs-are-deleted.toml",
+    "storage/damage-is-sent-unchecked.toml",
     "storage/only-copy-is-damaged.toml",
     "storage/topic-id-is-damaged.toml",
     "storage/journal-is-lost.toml",

@@ -139,6 +139,7 @@ tales! {
     bits_rot: "storage/bits-rot.toml",
     sectors_become_unreadable: "storage/sectors-become-unreadable.toml",
     unopened_logs_are_deleted: "storage/unopened-logs-are-deleted.toml",
+    damage_is_sent_unchecked: "storage/damage-is-sent-unchecked.toml",
     only_copy_is_damaged: "storage/only-copy-is-damaged.toml",
     topic_id_is_damaged: "storage/topic-id-is-damaged.toml",
     journal_is_lost: "storage/journal-is-lost.toml",

@@ -64,6 +64,7 @@ mod recovery;
 mod recovery_point;
 mod removal;
 pub mod repair;
+mod resent;
 mod retention;
 mod salvage;
 mod scan;

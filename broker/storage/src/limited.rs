@@ -39,7 +39,11 @@ impl<D: Disk> Log<D> {
     ) -> Result<Records, StorageError> {
         let below = self.readable_below(from, below)?;
         let in_file = || self.records_in_file(from, below, limits.bytes_max);
-        within(limits, |bytes_max| self.read_records(from, below, bytes_max), in_file)
+        let records = within(limits, |bytes_max| self.read_records(from, below, bytes_max), in_file)?;
+        if let Records::InFile(range) = &records {
+            self.verify_if_resent(range, from, below)?;
+        }
+        Ok(records)
     }
 
     /// The offsets of the batches that [`Log::read_records`] returned for `from..below`; the log has not changed since.

@@ -64,6 +64,8 @@ pub struct Log<D: Disk> {
     pub(crate) expiring_markers: ExpiringMarkers,
     pub(crate) syncs_begun: u64,
     pub(crate) recent: Option<Arc<RecentBatches>>,
+    /// The offset of the last read that a consumer got from a file, and how often it was repeated.
+    pub(crate) last_sent: parking_lot::Mutex<(Offset, u32)>,
     /// False while it is being begun anew: nothing may be appended.
     pub(crate) is_settled: bool,
     /// Nothing changes any more.
@@ -128,6 +130,7 @@ impl<D: Disk> Log<D> {
             expiring_markers: ExpiringMarkers::default(),
             syncs_begun: 0,
             recent: None,
+            last_sent: parking_lot::Mutex::default(),
             is_settled: recovery.begun_anew.is_none(),
             is_closed: false,
             failure: Failure::default(),
