@@ -30,10 +30,20 @@ const VERSION: i16 = 0;
 const CALLS_MAX: usize = 32;
 /// Partitions of one request or change that are processed at a time, so that they do not fill a coordinator's queue.
 const CONCURRENCY_MAX: usize = 256;
+/// The same for the changes of all groups together. Each attempt takes about 3 KB.
+const CHANGES_MAX: usize = 8 * CONCURRENCY_MAX;
 const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 
-#[derive(Default)]
-pub(in crate::coordinator) struct CallLimits(Mutex<BTreeMap<BrokerId, Arc<Semaphore>>>);
+pub(in crate::coordinator) struct CallLimits {
+    by_broker: Mutex<BTreeMap<BrokerId, Arc<Semaphore>>>,
+    changes: Semaphore,
+}
+
+impl Default for CallLimits {
+    fn default() -> CallLimits {
+        CallLimits { by_broker: Mutex::default(), changes: Semaphore::new(CHANGES_MAX) }
+    }
+}
 
 impl<H: Host> Coordinators<H> {
     /// Serves a request with the share coordinators of this broker.
@@ -65,8 +75,13 @@ impl<H: Host> Coordinators<H> {
             if leader == self.config.node_id {
                 return Some(self.serve_share_state(&request).await);
             }
-            let limit =
-                self.share_calls.0.lock().entry(leader).or_insert_with(|| Semaphore::new(CALLS_MAX).into()).clone();
+            let limit = self
+                .share_calls
+                .by_broker
+                .lock()
+                .entry(leader)
+                .or_insert_with(|| Semaphore::new(CALLS_MAX).into())
+                .clone();
             let _permit = limit.acquire().await;
             self.cluster.call_broker(leader, VERSION, &request).await.ok()
         });
@@ -96,15 +111,17 @@ impl<H: Host> Coordinators<H> {
         let change_one = |(partition, start)| async move {
             let key = ShareKey { group: group.clone(), partition };
             loop {
+                let permit = self.share_calls.changes.acquire().await;
                 let error = if kind == ChangeKind::Initialize {
                     let request = initialize::PartitionData::default().with_state_epoch(state_epoch);
                     let request = request.with_start_offset(wire_start(start));
-                    self.call_share_coordinator::<InitializeShareGroupStateRequest>(&key, request).await.err()
+                    Box::pin(self.call_share_coordinator::<InitializeShareGroupStateRequest>(&key, request)).await.err()
                 } else {
                     let mut request = delete::PartitionData::default();
                     STATE_EPOCH.set(&mut request.unknown_tagged_fields, state_epoch.into());
-                    self.call_share_coordinator::<DeleteShareGroupStateRequest>(&key, request).await.err()
+                    Box::pin(self.call_share_coordinator::<DeleteShareGroupStateRequest>(&key, request)).await.err()
                 };
+                drop(permit);
                 if error.is_none_or(|error| error == ErrorCode::FencedStateEpoch) {
                     return;
                 }
