@@ -149,13 +149,13 @@ fn a_refused_member_does_not_upgrade_the_group() {
 #[test]
 fn a_groups_own_session_timeout_applies_also_at_the_next_coordinator() {
     let mut world = world();
-    let (broker, value) = (Some(model::BrokerId(-2)), Some("60000".into()));
+    let (broker, value) = (Some(model::BrokerId(-2)), Some("50000".into()));
     let setting = BrokerConfig { broker, name: "billing/consumer.session.timeout.ms".into(), value };
     Arc::make_mut(&mut world.cluster).apply(&MetadataRecord::BrokerConfig(setting));
     send(&mut world, joins("a"));
-    world.pass(Duration::from_secs(59));
+    world.pass(Duration::from_secs(49));
     world.groups = world.next_coordinator();
-    world.pass(Duration::from_secs(59));
+    world.pass(Duration::from_secs(49));
     assert_eq!(group_epoch(&world), 1);
     world.pass(Duration::from_secs(1));
     assert_eq!(group_epoch(&world), 2);
