@@ -334,6 +334,8 @@ mod tests {
         let is_usual =
             |one: &Scenario| !has_small_budget(one) && one.producers.iter().all(|producer| producer.count < 8);
         let drawn = (0..).map(|seed| random(seed, Profile::Standard));
+        // The situations of `coordinators` bring their own clients.
+        let drawn = drawn.filter(|one| one.topics.iter().all(|topic| topic.name != coordinators::TOPIC));
         let drawn: Vec<Scenario> = drawn.filter(is_usual).take(400).collect();
         let mean = |of: &dyn Fn(&Scenario) -> u32| drawn.iter().map(|one| f64::from(of(one))).sum::<f64>() / 400.0;
         let brokers = mean(&|one| one.cluster.brokers);
