@@ -7,6 +7,8 @@
 //!   Trigger, refuse: faults that are tied to requests
 //! ```
 //! Nothing here does I/O or reads a clock, so a replay gives the same findings.
+//!
+//! This crate is internal and not offered as a dependency. `docs/compatibility.md` lists the crates that are.
 
 mod expectation;
 mod findings;

@@ -12,6 +12,8 @@
 //! wire        Kafka's messages as JSON values, to and from bytes
 //! ```
 //! This crate shares no protocol code with the broker, so that the two cannot be wrong together.
+//!
+//! This crate is internal and not offered as a dependency. `docs/compatibility.md` lists the crates that are.
 
 mod compare;
 mod generate;

@@ -8,6 +8,8 @@
 //!   a Clue ──────────▶ trace_back ──────▶ the events that led to a failure
 //! ```
 //! Absent from here: the broker. An invariant knows the nouns of `model` and the evidence, and nothing of how a record travels.
+//!
+//! This crate is internal and not offered as a dependency. `docs/compatibility.md` lists the crates that are.
 
 mod both_sides;
 mod cause;

@@ -11,6 +11,8 @@
 //!    └──▶ findings(run, history)   what it showed, in numbers and names: the first line of all of them
 //! ```
 //! Pure: the same run gives the same text. Absent from here: judging, running, files.
+//!
+//! This crate is internal and not offered as a dependency. `docs/compatibility.md` lists the crates that are.
 
 mod describe;
 mod file;

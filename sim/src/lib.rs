@@ -9,6 +9,8 @@
 //!   Streams (chance by label) · Clock (world time) · Digest (every event)
 //! ```
 //! Absent from here: what a broker is, what an invariant is, real sockets, real files.
+//!
+//! This crate is internal and not offered as a dependency. `docs/compatibility.md` lists the crates that are.
 
 pub mod bench;
 mod buggify;

@@ -5,6 +5,8 @@
 //! partitions out in turn.
 //!
 //! Absent from here: everything but members, topics and numbers.
+//!
+//! This crate is internal and not offered as a dependency. `docs/compatibility.md` lists the crates that are.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};

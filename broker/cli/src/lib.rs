@@ -1,6 +1,8 @@
 //! The commands of the binary `broker`: one node, a local cluster, and the tools that speak to any cluster of this protocol.
 //!
 //! Exit codes: 0 done, 1 failed, 2 wrong usage or bad input.
+//!
+//! This crate is internal and not offered as a dependency. `docs/compatibility.md` lists the crates that are.
 
 mod command;
 mod config_file;

@@ -1,6 +1,8 @@
 //! The four codecs that batches know, each decompressing up to a limit and no further.
 //!
 //! Absent from here: batches, and what is in them.
+//!
+//! This crate is internal and not offered as a dependency. `docs/compatibility.md` lists the crates that are.
 
 mod lz4_frame;
 mod zstandard;

@@ -9,6 +9,8 @@
 //! [`shares`], [`transactions`] and [`security`]: one row defines a key, its field, its default, its range and its description.
 //!
 //! This crate reads no file, variable or name server itself. Its caller passes them in as [`Sources`].
+//!
+//! This crate is internal and not offered as a dependency. `docs/compatibility.md` lists the crates that are.
 
 #[macro_use]
 mod table;

@@ -8,6 +8,8 @@
 //! criterion(folder)              the estimates that criterion left, as figures
 //! ```
 //! Nothing here measures: `broker bench`, `trial bench` and `bench/run` do.
+//!
+//! This crate is internal and not offered as a dependency. `docs/compatibility.md` lists the crates that are.
 
 mod criterion;
 mod html;

@@ -13,6 +13,8 @@
 //! Reads and writes of files are what the page cache makes of them: immediate, and so synchronous here; a caller can never be
 //! cancelled half way through one. Only `sync` waits for the device, and only `sync` makes anything outlive a loss of power. What is not
 //! immediate on a real machine, as to open a thousand logs, runs by [`on_disk`], on threads that serve nobody.
+//!
+//! This crate is internal and not offered as a dependency. `docs/compatibility.md` lists the crates that are.
 
 mod disk;
 mod file_range;

@@ -1,6 +1,8 @@
 //! The nouns of a replicated log: what every other room speaks of, and nothing that acts.
 //!
 //! Absent from here: sockets, files, clocks, tasks, wire formats other than the record batch header, and decisions.
+//!
+//! This crate is internal and not offered as a dependency. `docs/compatibility.md` lists the crates that are.
 
 mod aborted;
 mod acl;

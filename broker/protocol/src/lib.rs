@@ -9,6 +9,8 @@
 //! ```
 //! Whatever comes from the wire is refused with a named error and never costs more memory than [`limits`] say.
 //! Absent from here: sockets, waiting, and any decision about a request.
+//!
+//! This crate is internal and not offered as a dependency. `docs/compatibility.md` lists the crates that are.
 
 mod api_versions;
 mod apis;

@@ -2,6 +2,8 @@
 //! to principals.
 //!
 //! The caller supplies the time and all random numbers, so this crate runs unchanged in the simulator.
+//!
+//! This crate is internal and not offered as a dependency. `docs/compatibility.md` lists the crates that are.
 
 pub mod bearer;
 mod client;

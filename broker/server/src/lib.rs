@@ -13,6 +13,8 @@
 //! ```
 //! A module imports only from those below it; a test holds that. [`run`] is a whole node, in production and in the
 //! simulator: only its `Host` differs, and nothing here reaches the machine in any other way.
+//!
+//! This crate is internal and not offered as a dependency. `docs/compatibility.md` lists the crates that are.
 
 mod api;
 mod audit;

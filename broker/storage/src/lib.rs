@@ -36,6 +36,8 @@
 //!    file, sync, rename, directory sync.
 //!
 //! Absent from here: who leads, what is committed, clocks, and every wait except for the device.
+//!
+//! This crate is internal and not offered as a dependency. `docs/compatibility.md` lists the crates that are.
 
 mod anew;
 mod audit;

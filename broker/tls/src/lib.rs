@@ -1,6 +1,8 @@
 //! TLS for the real host: rustls, and the key stores that Kafka reads.
 //!
 //! Every error is one sentence that names the file and the remedy, and contains no password.
+//!
+//! This crate is internal and not offered as a dependency. `docs/compatibility.md` lists the crates that are.
 
 mod certificate;
 mod failure;
