@@ -104,8 +104,12 @@ fn why_says_so_when_it_finds_only_a_symptom() {
 #[test]
 fn why_explains_a_shrunk_run_and_saves_it() {
     let folder = tempfile::tempdir().unwrap();
-    trial(folder.path(), "run leader-loses-power --seed 1 --plant leader-without-new-epoch --report runs", 1);
-    let why = |more: &str| json(folder.path(), &format!("why --no-forks runs/leader-loses-power-1{more}"), 0);
+    trial(
+        folder.path(),
+        "run one-election --seed 1 --set producers.0.rate=200/s --plant leader-without-new-epoch --report runs",
+        1,
+    );
+    let why = |more: &str| json(folder.path(), &format!("why --no-forks runs/one-election-1{more}"), 0);
     let (whole, shrunk) = (why(""), why(" --shrink"));
     assert!(shrunk["failed_at"].as_u64() < whole["failed_at"].as_u64(), "{shrunk}");
     assert_eq!(why("/why/failing")["chain"], shrunk["chain"]);
