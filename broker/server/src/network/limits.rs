@@ -136,12 +136,11 @@ impl Connections {
         let mut open = self.open.lock();
         let max = self.max.load(Ordering::Relaxed);
         let is_full = max <= open.slots.len();
-        // More than one has to go if the limit was lowered.
-        while max <= open.slots.len() {
-            let evicted = open.eviction_candidate().and_then(|number| open.slots.remove(&number));
-            let Some((activity, _wakes_its_task)) = evicted else { return (None, true) };
-            activity.is_evicted.store(true, Ordering::Relaxed);
+        if is_full && !open.evict() {
+            return (None, true);
         }
+        // More have to go if the limit was lowered.
+        while max <= open.slots.len() && open.evict() {}
         let activity = Arc::new(Activity { last: AtomicU64::new(now.0), ..Activity::default() });
         let (evict, eviction) = oneshot::channel();
         let number = open.next;
@@ -187,6 +186,12 @@ impl Connections {
 }
 
 impl Open {
+    /// False if only connections of nodes are left.
+    fn evict(&mut self) -> bool {
+        let evicted = self.eviction_candidate().and_then(|number| self.slots.remove(&number));
+        evicted.inspect(|(activity, _)| activity.is_evicted.store(true, Ordering::Relaxed)).is_some()
+    }
+
     fn eviction_candidate(&self) -> Option<u64> {
         let clients = || self.slots.iter().filter(|(_, (activity, _))| activity.is_client());
         let idle = clients().filter(|(_, (activity, _))| activity.is_idle());
