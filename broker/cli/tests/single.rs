@@ -242,7 +242,7 @@ fn an_idle_node_is_small_and_stops_in_order() {
     let (_directory, data) = directory();
     let (node, _address) = single(&data);
     let bytes = resident_bytes(node.id());
-    assert!(bytes < 40 << 20, "{bytes} bytes");
+    assert!(bytes < 16 << 20, "{bytes} bytes");
     node.stop();
 }
 

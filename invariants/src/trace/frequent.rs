@@ -107,7 +107,7 @@ mod tests {
     #[test]
     fn an_invariant_counts_only_the_events_that_it_is_shown() {
         for mut invariant in all() {
-            let mut world = World::new(false);
+            let mut world = World::default();
             for (index, event) in (0..).zip(facts()) {
                 let entry =
                     Entry { index, time: Time(index), node: NodeName("broker 1".into()), what: What::Witnessed(event) };

@@ -133,10 +133,10 @@ pub(crate) fn single_with(data: &str, more: &[&str]) -> (Running, String) {
     (node, address)
 }
 
-/// Bytes that a process holds in memory.
+/// Bytes that a process holds in memory, without its code: how much of that is mapped depends on the page cache.
 pub(crate) fn resident_bytes(process: u32) -> u64 {
     let mut status = String::new();
     std::fs::File::open(format!("/proc/{process}/status")).unwrap().read_to_string(&mut status).unwrap();
-    let line = status.lines().find(|line| line.starts_with("VmRSS:")).unwrap();
+    let line = status.lines().find(|line| line.starts_with("RssAnon:")).unwrap();
     line.split_whitespace().nth(1).unwrap().parse::<u64>().unwrap() * 1024
 }
