@@ -64,10 +64,13 @@ fn read_claim<D: Disk>(disk: &D, directory: &str, planted: Planted) -> io::Resul
     let text = String::from_utf8_lossy(&bytes);
     let field = |key| text.lines().find_map(|line| line.strip_prefix(key));
     let id = field("topic_id: ").filter(|id| id.len() == 32).and_then(|id| u128::from_str_radix(id, 16).ok());
+    // Either sign is enough, so that one flipped bit cannot make the file look like an older format.
+    let has_checksum = text.contains("checksum: ") || text.lines().count() > 3;
     let claim = id.map(TopicId).map(|topic| Claim {
         topic,
         name: field("directory: ").map(str::to_owned),
-        has_valid_checksum: field("checksum: ").map(|found| found == checksum(topic)),
+        has_valid_checksum: has_checksum
+            .then(|| field("directory: ").is_some_and(|name| text == claim_text(topic, name))),
     });
     let is_valid = |claim: &Claim| {
         claim.has_valid_checksum != Some(false)
@@ -79,9 +82,11 @@ fn read_claim<D: Disk>(disk: &D, directory: &str, planted: Planted) -> io::Resul
     claim.filter(is_valid).map(Some).ok_or_else(invalid)
 }
 
-/// The CRC-32C of a topic id, in hexadecimal.
-fn checksum(topic: TopicId) -> String {
-    seal(&topic.0.to_be_bytes())[..4].iter().map(|byte| format!("{byte:02x}")).collect()
+/// The file's content. The CRC-32C covers the name too: with a wrong name, the directory would pass for a copy.
+fn claim_text(topic: TopicId, name: &str) -> String {
+    let lines = format!("version: 0\ntopic_id: {:032x}\ndirectory: {name}\n", topic.0);
+    let checksum: String = seal(lines.as_bytes())[..4].iter().map(|byte| format!("{byte:02x}")).collect();
+    format!("{lines}checksum: {checksum}\n")
 }
 
 /// True if the directory exists and belongs to this topic or to none.
@@ -97,7 +102,7 @@ pub(crate) fn is_owned_or_unclaimed<D: Disk>(disk: &D, directory: &str, topic: T
 pub(crate) async fn claim<D: Disk>(disk: &D, directory: &str, topic: TopicId) -> io::Result<()> {
     create_directory(disk, directory).await?;
     let name = directory.rsplit('/').next().unwrap_or(directory);
-    let text = format!("version: 0\ntopic_id: {:032x}\ndirectory: {name}\nchecksum: {}\n", topic.0, checksum(topic));
+    let text = claim_text(topic, name);
     replace_file(disk, &format!("{directory}/{METADATA_FILE}"), text.as_bytes()).await
 }
 
