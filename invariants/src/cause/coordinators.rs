@@ -46,7 +46,10 @@ impl<'a> Tracer<'a> {
             Some(removal) if self.is_load(removal) => self.link_change(removal),
             // The old owner has left the group, so the reassignment was right and the commit was not.
             Some(_) => None,
-            None => self.link_change(members.next_back()?),
+            None => {
+                let gain = members.clone().rfind(|change| gains_a_partition(change));
+                self.link_change(gain.or_else(|| members.next_back())?)
+            }
         }
     }
 
@@ -125,4 +128,14 @@ impl<'a> Tracer<'a> {
         self.chain.push(Link { event: change.event, note, is_event: self.is_load(change) });
         Some(())
     }
+}
+
+/// A member that only gives partitions up cannot have become a second owner.
+fn gains_a_partition(change: &StateChange) -> bool {
+    fn assigned(member: Option<&str>) -> Vec<&str> {
+        let list = member.and_then(|member| member.split_once("assigned {")?.1.split('}').next());
+        list.unwrap_or_default().split_whitespace().collect()
+    }
+    let before = assigned(change.from.as_deref());
+    assigned(change.to.as_deref()).iter().any(|partition| !before.contains(partition))
 }
