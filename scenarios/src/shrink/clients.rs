@@ -2,7 +2,7 @@
 
 use toml::{Table, Value};
 
-use super::{drop_key, with, with_items_changed, without_parts};
+use super::{drop_key, items, with, with_items_changed, without, without_parts};
 use crate::words::Rate;
 
 /// What a client does without: it then does as clients do by themselves.
@@ -44,6 +44,11 @@ pub(super) fn fewer(table: &Table) -> Vec<Table> {
     }
     for list in ["producers", "consumers", "pipelines", "jobs", "workers"] {
         tables.extend(with_items_changed(table, list, simpler));
+    }
+    // A group without members is refused, so the two must go in one step.
+    for (place, group) in items(table, "groups").iter().enumerate() {
+        let is_member = |consumer: usize| items(table, "consumers")[consumer].get("group") == group.get("name");
+        tables.push(without(&without(table, "groups", |other| other == place), "consumers", is_member));
     }
     tables
 }
