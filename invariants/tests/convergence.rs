@@ -201,8 +201,8 @@ fn a_partition_without_a_leader_is_a_stall_if_one_of_the_core_may_lead() {
 #[test]
 fn a_partition_whose_only_eligible_replica_is_left_broken_may_stall() {
     let verdict = served().state(1, 3, None, 2, &[3]).state(2, 3, None, 2, &[3]).verdict();
-    let why =
-        "orders/0 has no healthy leader: the only eligible replicas of orders/0 are broker 3, which is left broken";
+    let why = "orders/0 has no healthy leader: the only eligible replicas of orders/0 are broker 3, which is left broken; \
+         excused by no-complete-replica (orders/0, 0.0 s to 0.0 s)";
     assert_eq!((verdict.outcome, verdict.detail.as_str()), (Outcome::Allowed, why));
 }
 

@@ -31,7 +31,7 @@ impl Invariant for NoLossIsSilent {
             Event::LogDamaged { partition }
             | Event::StorageFailed { partition }
             | Event::ReplicaSetAside { partition } => {
-                settled.insert(partition);
+                self.judged += u64::from(settled.insert(partition));
             }
             Event::Recovered { partition, log_end, .. } if settled.insert(partition) => {
                 self.judged += 1;
