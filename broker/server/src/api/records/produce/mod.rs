@@ -84,7 +84,7 @@ struct Refused {
     record_errors: Vec<BatchIndexAndErrorMessage>,
     log_start: Option<Offset>,
     /// Set if the error may be sent only after this leadership is confirmed.
-    decided_in: Option<Leadership>,
+    decided_in: Option<Box<Leadership>>,
 }
 
 impl Refused {
@@ -113,7 +113,7 @@ impl Refused {
             return self;
         }
         match partition.leads() {
-            Some(epoch) => Refused { decided_in: Some((partition.id, epoch)), ..self },
+            Some(epoch) => Refused { decided_in: Some(Box::new((partition.id, epoch))), ..self },
             None => ErrorCode::NotLeaderOrFollower.into(),
         }
     }

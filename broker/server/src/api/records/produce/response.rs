@@ -102,7 +102,7 @@ async fn unless_deposed<H: Host>(
     refused: Refused,
     deadline: impl Fn(PartitionId, Acks) -> Time,
 ) -> Refused {
-    let Some(leadership @ (id, _)) = refused.decided_in else { return refused };
+    let Some(leadership @ (id, _)) = refused.decided_in.as_deref().copied() else { return refused };
     let is_unchecked = model::planted!(
         services.host.planted(),
         "deposed-leader-fails-batch",
