@@ -319,7 +319,7 @@ fn find(bug: Bug, scenario: &ExtendedScenario, seeds: u64, promises: &[&str]) {
         if promises.iter().any(|promise| broken.contains(promise) || is_missed(promise)) {
             if seeds < seed {
                 // Not `eprintln!`, which the harness hides for a test that passes.
-                writeln!(std::io::stderr(), "{} needed {seed} seeds instead of {seeds}", bug.name()).unwrap();
+                _ = writeln!(std::io::stderr(), "{} needed {seed} seeds instead of {seeds}", bug.name());
             }
             return;
         }
