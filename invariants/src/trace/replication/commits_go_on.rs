@@ -1,8 +1,8 @@
 //! Nothing but a fault holds up commits: what is written to a partition is committed within [`PAUSE_MAX`], whatever an administrator changes
 //! elsewhere meanwhile.
 //!
-//! Asked while no fault holds up a server, and none did for [`RECOVERY`], of a leader that has enough replicas in sync. Whoever begins to lead or to
-//! follow begins anew.
+//! Checked for a leader with enough in-sync replicas, once no fault has delayed a server for [`RECOVERY`]. The timer
+//! restarts when a replica becomes leader or follower.
 //!
 //! As in Kafka, a follower adds a partition only to its next fetch. So a scenario that raises `replica.fetch.wait.max.ms` allows a pause
 //! that is longer by as much.
