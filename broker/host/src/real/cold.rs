@@ -16,9 +16,12 @@ pub(super) const STRETCH: u64 = 512 << 10;
 
 /// Returns once the bytes of `file` from `from` to `to` can be had without waiting, as far as anybody can tell.
 pub(super) async fn bring(file: &Arc<File>, from: u64, to: u64, threads: &DiskThreads) {
-    if to <= from || is_in_memory(file, from) && is_in_memory(file, to - 1) {
-        return;
+    if from < to && !(is_in_memory(file, from) && is_in_memory(file, to - 1)) {
+        load(file, from, to, threads).await;
     }
+}
+
+async fn load(file: &Arc<File>, from: u64, to: u64, threads: &DiskThreads) {
     let (file, (sender, done)) = (file.clone(), oneshot::channel());
     threads.spawn(async move {
         read_through(&file, from, to);
@@ -27,7 +30,8 @@ pub(super) async fn bring(file: &Arc<File>, from: u64, to: u64, threads: &DiskTh
     let _is_read = done.await;
 }
 
-/// A file system that does not say so is taken to have it.
+/// Only a hint. It is also true if the file system cannot tell, and if the read-ahead that this call starts is complete
+/// before the call returns.
 fn is_in_memory(file: &File, position: u64) -> bool {
     let mut byte = [0];
     let read = preadv2(file, &mut [IoSliceMut::new(&mut byte)], position, ReadWriteFlags::NOWAIT);
@@ -61,7 +65,7 @@ mod tests {
         file.write_all_at(&vec![7; 1 << 20], 0).unwrap();
         file.sync_all().unwrap();
         fadvise(&file, 0, None, Advice::DontNeed).unwrap();
-        bring(&file, 100, 1 << 20, &threads).await;
+        load(&file, 100, 1 << 20, &threads).await;
         assert!((0..1 << 20).step_by(4096).all(|position| is_in_memory(&file, position)));
     }
 }
