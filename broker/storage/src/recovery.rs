@@ -148,7 +148,7 @@ async fn recover_from<D: Disk>(
         epoch_checkpoint::read(disk, directory).map_err(|error| unreadable(epoch_checkpoint::FILE_NAME, error))?;
     let known = point.and_then(|point| kept_epochs.clone().map(|epochs| Known { epochs, point }));
     let has_snapshots = names.iter().any(|name| producer_snapshot::offset_of(name).is_some());
-    let scan = Scan { disk, directory, config, point, durable, start, has_snapshots };
+    let scan = Scan { disk, directory, config, point, durable, sync_marker, start, has_snapshots };
     let gathered = match known {
         Some(known) => match scan.run(&bases, Some(&known)) {
             Err(Damage::Epochs) => {

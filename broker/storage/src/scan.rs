@@ -7,6 +7,7 @@ use crate::index::{Index, Place};
 use crate::recovery::{Recovered, segment_path};
 use crate::recovery_point::RecoveryPoint;
 use crate::segment::Segment;
+use crate::sync_marker::SyncMarker;
 use crate::walk::{WHOLE_CHUNK, Walk, WalkError};
 use crate::{LogConfig, Recovery, StorageError, index_file, producer_snapshot};
 
@@ -18,6 +19,7 @@ pub(crate) struct Scan<'a, D: Disk> {
     pub(crate) point: Option<RecoveryPoint>,
     /// How far the log was synced, by the recovery point or the sync marker. Below it there is no torn write.
     pub(crate) durable: Option<RecoveryPoint>,
+    pub(crate) sync_marker: Option<SyncMarker>,
     pub(crate) start: Offset,
     /// There is a snapshot of producers, whatever it is of.
     pub(crate) has_snapshots: bool,
@@ -201,10 +203,18 @@ impl<D: Disk> Scan<'_, D> {
             }
             if has_known_epochs {
                 self.compare(&recovered.epochs, &header)?;
-            } else if recovered.epochs.last().is_some_and(|last| header.leader_epoch < last) {
-                break format!("the batch at offset {expected} has a lower leader epoch than the previous batch");
+            } else if self.sync_marker.is_some_and(|marker| marker.contradicts(segment.base, &header)) {
+                break format!("the batch at offset {expected} was synced with another leader epoch");
             }
             let batch = walk.batch(&header).map_err(|error| segment.refused(position, error))?;
+            if !has_known_epochs && recovered.epochs.last().is_some_and(|last| header.leader_epoch < last) {
+                let reason = format!("the batch at offset {expected} has a lower leader epoch than the previous batch");
+                // No torn write does this to a whole batch. The wrong epoch may be the previous one, which a cut would keep.
+                if BatchHeader::verify(batch).is_ok() {
+                    return Err(StorageError::Corrupt { file: segment.path.clone(), position, reason }.into());
+                }
+                break reason;
+            }
             if verify {
                 if let Err(error) = BatchHeader::verify(batch) {
                     break error.to_string();

@@ -11,7 +11,6 @@ use crate::index_file::IndexFile;
 use crate::journal::Entry;
 use crate::recovery_point::{self, RecoveryPoint};
 use crate::segment::Segment;
-use crate::sync_marker::SyncMarker;
 use crate::{Log, StorageError, checkpoint, epoch_checkpoint, index_file, producer_snapshot};
 
 /// The recovery point follows at the latest when so many bytes more are synced: a start writes about so much again.
@@ -204,7 +203,7 @@ impl<D: Disk> Log<D> {
             unused => self.discard(unused.as_deref()),
         }
         if let Some(&(segment, position)) = done.lengths.last() {
-            self.advance_sync_marker(SyncMarker { point: RecoveryPoint { segment, position }, end: done.end });
+            self.advance_sync_marker(RecoveryPoint { segment, position }, done.end);
         }
         let recovery_point = self.recovery_point;
         let _failed = self.remove_sync_marker(|point| Some(point) <= recovery_point);

@@ -1,4 +1,5 @@
-//! How far a log is synced beyond its recovery point: an empty file, `<segment>.<position>.<end offset>.synced.tmp`.
+//! How far a log is synced beyond its recovery point: an empty file,
+//! `<segment>.<position>.<end offset>.<leader epoch>.synced.tmp`.
 //!
 //! Recovery needs this to tell damage from a torn write. The recovery point moves rarely, because it costs several
 //! syncs. The marker is renamed after each sync of the segment and is never synced itself, so it may lag but never runs
@@ -7,7 +8,7 @@
 use std::io::ErrorKind;
 
 use host::Disk;
-use model::Offset;
+use model::{BatchHeader, LeaderEpoch, Offset};
 
 use crate::recovery::{base_of, segment_path};
 use crate::recovery_point::RecoveryPoint;
@@ -19,14 +20,17 @@ const SUFFIX: &str = ".synced.tmp";
 pub(crate) struct SyncMarker {
     pub(crate) point: RecoveryPoint,
     pub(crate) end: Offset,
+    /// Of the last batch, if it is known. No checksum covers it, and no later batch may exist to contradict it.
+    pub(crate) epoch: LeaderEpoch,
 }
 
 impl SyncMarker {
     pub(crate) fn of(name: &str) -> Option<SyncMarker> {
-        let (rest, end) = name.strip_suffix(SUFFIX)?.rsplit_once('.')?;
+        let (rest, epoch) = name.strip_suffix(SUFFIX)?.rsplit_once('.')?;
+        let (rest, end) = rest.rsplit_once('.')?;
         let (segment, position) = rest.rsplit_once('.')?;
         let point = RecoveryPoint { segment: base_of(segment)?, position: position.parse().ok()? };
-        Some(SyncMarker { point, end: Offset(end.parse().ok()?) })
+        Some(SyncMarker { point, end: Offset(end.parse().ok()?), epoch: LeaderEpoch(epoch.parse().ok()?) })
     }
 
     /// The furthest one among the files of a log. A journal replay adds its own.
@@ -35,7 +39,14 @@ impl SyncMarker {
     }
 
     pub(crate) fn path(self, directory: &str) -> String {
-        format!("{}.{}.{}{SUFFIX}", segment_path(directory, self.point.segment), self.point.position, self.end)
+        let SyncMarker { point: RecoveryPoint { segment, position }, end, epoch } = self;
+        format!("{}.{position}.{end}.{}{SUFFIX}", segment_path(directory, segment), epoch.0)
+    }
+
+    /// True if this batch of `segment` is the last one before the marker, and has another leader epoch.
+    pub(crate) fn contradicts(self, segment: Offset, header: &BatchHeader) -> bool {
+        (self.point.segment, self.end) == (segment, header.end_offset())
+            && ![LeaderEpoch::NONE, header.leader_epoch].contains(&self.epoch)
     }
 }
 
@@ -44,12 +55,23 @@ impl<D: Disk> Log<D> {
     pub fn mark_recovered(&mut self) {
         let point = RecoveryPoint { segment: self.active().base, position: self.active().synced_length };
         if 0 < point.position {
-            self.advance_sync_marker(SyncMarker { point, end: self.synced });
+            self.advance_sync_marker(point, self.synced);
         }
     }
 
-    /// The files are synced up to `marker`. A failure only leaves the earlier marker in place.
-    pub(crate) fn advance_sync_marker(&mut self, marker: SyncMarker) {
+    /// Advances the marker over what is durable through the journal. Call it after
+    /// [`Journal::sync_segments`](crate::journal::Journal::sync_segments): the entries that prove this of an idle log
+    /// are about to be overwritten.
+    pub fn mark_journaled(&mut self) {
+        let point = RecoveryPoint { segment: self.active().base, position: self.durable_length(self.active()) };
+        if self.active().synced_length < point.position && self.may_change().is_ok() {
+            self.advance_sync_marker(point, self.journaled);
+        }
+    }
+
+    /// The log is durable up to `point`, where it has the offset `end`. A failure only leaves the earlier marker in place.
+    pub(crate) fn advance_sync_marker(&mut self, point: RecoveryPoint, end: Offset) {
+        let marker = SyncMarker { point, end, epoch: self.epochs.epoch_at(end.plus(-1)).unwrap_or(LeaderEpoch::NONE) };
         let is_known = Some(marker.point) <= self.recovery_point || Some(marker) <= self.sync_marker;
         if is_known || marker.point.segment != self.active().base {
             return;

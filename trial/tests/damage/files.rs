@@ -45,6 +45,10 @@ impl Damage {
             // The offset, length and leader epoch of a batch have no checksum.
             let second = model::BatchHeader::parse(bytes).map_or(0, |first| first.size);
             flips.extend([7, 10, 14].map(|field| second + field).into_iter().filter(|at| *at < last));
+            // No later batch contradicts the epoch of the last one.
+            let sizes: Vec<usize> =
+                model::batches(bytes).map_while(Result::ok).map(|(header, _)| header.size).collect();
+            flips.extend(sizes.split_last().map(|(_, earlier)| earlier.iter().sum::<usize>() + 14));
             all.extend([Damage::Zero(last / 3, last / 2), Damage::Shorten(second.min(last))]);
         } else if path.ends_with(".frames") {
             let middle = last / 2 / 4096 * 4096;

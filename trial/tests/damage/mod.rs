@@ -6,7 +6,6 @@ mod messages;
 mod rules;
 
 use std::collections::BTreeMap;
-use std::io::Write;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -210,14 +209,6 @@ fn check(stopped: &Arc<Stopped>, case: &Case, seed: u64) -> Result<(), String> {
     rules::judge(stopped, case, &restart).map_err(|broken| format!("{broken}\n{:.2000}", restart.messages))
 }
 
-/// An open bug, not legal behaviour: a voter with a flipped leader epoch in its metadata log stops instead of copying
-/// the log again. See "Damaged files" in docs/internals/failures.md. Remove this with the fix.
-fn is_known_defect(failure: &str) -> bool {
-    failure.starts_with("Case { path: \"data/__cluster_metadata-0/")
-        && failure.contains("the node stopped: the quorum's metadata lacks records")
-        && failure.contains("has a lower leader epoch than the previous batch")
-}
-
 fn damage_everything(size: usize, stop: Stop) {
     let run = |seed| sim::run_strict(Options::new(seed), move |world| prepare(Cluster::new(world, size), stop));
     // A power loss may keep every unsynced byte, and would then test nothing that a kill does not.
@@ -235,13 +226,7 @@ fn damage_everything(size: usize, stop: Stop) {
     }
     let cases = cases(&stopped);
     let failed = |(seed, case)| check(&stopped, case, seed).err().map(|broken| format!("{case:?}: {broken}"));
-    let mut failures: Vec<String> = (1..).zip(&cases).filter_map(failed).collect();
-    if size == 3
-        && stopped.lost_power
-        && let Some(known) = failures.iter().position(|failure| is_known_defect(failure))
-    {
-        _ = writeln!(std::io::stderr(), "known defect: {:.200}", failures.remove(known));
-    }
+    let failures: Vec<String> = (1..).zip(&cases).filter_map(failed).collect();
     assert!(failures.is_empty(), "{} of {} cases failed:\n{}", failures.len(), cases.len(), failures.join("\n"));
 }
 

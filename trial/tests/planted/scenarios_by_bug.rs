@@ -116,6 +116,7 @@ tales! {
     follower_serves_uncommitted: told(Bug::FollowerServesUncommitted, "follower-shows-what-is-committed", 3, &[READ]),
     topic_id_unchecked: told(named("topic-id-unchecked"), "topic-id-is-damaged", 3, &[SILENT_LOSS, "acknowledged records are never deleted without an order"]),
     damage_cut_as_torn_write: told(named("damage-cut-as-torn-write"), "only-copy-is-damaged", 3, &[SILENT_LOSS]),
+    idle_log_forgets_its_sync: told(named("idle-log-forgets-its-sync"), "idle-log-is-damaged", 5, &[SILENT_LOSS]),
     last_copy_stays_closed: told(named("last-copy-stays-closed"), "only-copy-is-damaged", 3, &["the cluster converges after healing"]),
     journal_loss_unnoticed: told(named("journal-loss-unnoticed"), "journal-is-lost", 5, &[SILENT_LOSS]),
     damage_stops_node: told(Bug::DamageStopsNode, "bits-rot", 3, &[DAMAGE]),

@@ -43,7 +43,7 @@ impl<H: Host> ReplicaManager<H> {
 
 /// On the disk's threads, whose syncs do not delay those that responses wait for.
 async fn sync_segments<H: Host>(
-    replicas: &ReplicaManager<H>,
+    replicas: &Arc<ReplicaManager<H>>,
     directory: usize,
     journal: &Arc<Journal<H::Disk>>,
 ) -> StorageError {
@@ -52,8 +52,18 @@ async fn sync_segments<H: Host>(
         if buggify!(replicas.host, "the journal's segments were synced late", 0.5) {
             replicas.host.sleep(LATE).await;
         }
-        let journal = journal.clone();
-        let sync = async move { journal.sync_segments().await };
+        let (journal, manager) = (journal.clone(), replicas.clone());
+        let sync = async move {
+            journal.sync_segments().await?;
+            if !model::planted!(manager.host.planted(), "idle-log-forgets-its-sync",
+                missing: "The journal overwrites a log's entries without advancing its sync marker.",
+                had: "Trial's broker", breaks: "later damage to an idle log is cut as a torn write")
+            {
+                let partitions = manager.partitions().into_iter().filter(|partition| partition.directory == directory);
+                partitions.for_each(|partition| partition.mark_journaled());
+            }
+            Ok(())
+        };
         if let Err(error) = on_disk(&replicas.host, replicas.directories.path(directory), sync).await {
             return error;
         }

@@ -64,7 +64,7 @@ impl Entry<'_> {
         let (last, _) = model::batches(self.bytes).map_while(Result::ok).last()?;
         let end = last.base_offset.0.checked_add(i64::from(last.last_offset_delta) + 1)?;
         let point = RecoveryPoint { segment, position: self.position + self.bytes.len() as u64 };
-        Some(SyncMarker { point, end: model::Offset(end) })
+        Some(SyncMarker { point, end: model::Offset(end), epoch: last.leader_epoch })
     }
 }
 

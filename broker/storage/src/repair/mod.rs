@@ -194,9 +194,8 @@ impl<D: Disk> Survey<D> {
         let Some(last) = self.torn_segment.or(extent.bases.last().copied()) else { return Ok(()) };
         let failed = |error| StorageError::of(directory, &error);
         // The index that knows where the log ended is removed before its segment is replaced.
-        if let Some(path) =
-            extent.durable.zip(extent.durable_offset).map(|(point, end)| SyncMarker { point, end }.path(directory))
-        {
+        if let Some((point, end)) = extent.durable.zip(extent.durable_offset) {
+            let path = SyncMarker { point, end, epoch: LeaderEpoch::NONE }.path(directory);
             disk.open(&path).or_else(|_| disk.create(&path)).map_err(failed)?;
         }
         let names = files::list(disk, directory).map_err(failed)?;

@@ -23,7 +23,7 @@ impl<D: Disk> Survey<D> {
     /// Reads the segments from `first` on, and that one from `position`, where it has `offset`.
     pub(super) fn read_from(&mut self, first: Offset, position: u64, offset: Offset) -> Result<(), StorageError> {
         let (mut parts, mut intact) = (Vec::new(), Vec::new());
-        let bases = &self.extent.bases;
+        let bases = self.extent.bases.clone();
         for (index, &segment) in bases.iter().enumerate().filter(|(_, base)| first <= **base) {
             let mut reader = self.reader(segment)?;
             let (position, offset) = if segment == first { (position, offset) } else { (0, segment) };
@@ -44,7 +44,7 @@ impl<D: Disk> Survey<D> {
     }
 
     fn find_intact(
-        &self,
+        &mut self,
         reader: &mut Reader<impl File>,
         part: &Part,
         intact: &mut Vec<Span>,
@@ -64,7 +64,15 @@ impl<D: Disk> Survey<D> {
             (position, expected) = (at + header.size as u64, header.end_offset());
             let is_checkpointed = self.extent.recovery_point.is_some_and(|point| at < point.synced_bytes(part.segment));
             let known = self.checkpointed_epoch(header.base_offset).filter(|_| is_checkpointed);
-            if known.is_none_or(|known| known == header.leader_epoch) {
+            let is_contradicted = self.extent.marker.is_some_and(|marker| marker.contradicts(part.segment, &header));
+            if known.is_none_or(|known| known == header.leader_epoch) && !is_contradicted {
+                // A torn write does not leave whole batches in the wrong order.
+                if intact
+                    .last()
+                    .is_some_and(|last| last.offsets.end == header.base_offset && header.leader_epoch < last.epoch)
+                {
+                    self.extent.end_min = self.extent.end_min.max(expected);
+                }
                 let (bytes, offsets) = (at..position, header.base_offset..expected);
                 let (epoch, latest) = (header.leader_epoch, header.max_timestamp);
                 push_batch(intact, Span { segment: part.segment, bytes, offsets, epoch, latest, batches: 1 });

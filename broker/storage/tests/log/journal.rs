@@ -147,6 +147,28 @@ fn a_file_is_not_reused_before_its_segments_are_synced() {
 }
 
 #[test]
+fn damage_to_an_idle_log_is_no_torn_write_after_its_entries_are_overwritten() {
+    const SEGMENT: &str = "data/orders-1/00000000000000000000.log";
+    // In the leader epoch and in the value of the last batch.
+    for position in [14, 70] {
+        let mut node = Node::in_use(SMALL);
+        let start = node.disk.content(SEGMENT).len();
+        node.append(1, 1, 20).unwrap();
+        for _ in 0..20 {
+            node.append(0, 1, 20).unwrap();
+            node.sync().unwrap();
+            now(node.journal.sync_segments()).unwrap();
+            node.logs.iter_mut().for_each(Log::mark_journaled);
+        }
+        let mut bytes = node.disk.content(SEGMENT);
+        bytes[start + position] ^= 1;
+        node.disk.overwrite(SEGMENT, bytes);
+        let started = Node::start(&node.disk, SMALL, 1 << 30, 200);
+        assert!(matches!(started, Err(StorageError::Corrupt { position, .. }) if position == start as u64));
+    }
+}
+
+#[test]
 fn a_dropped_log_is_synced_at_once_so_that_its_files_can_be_closed() {
     let mut node = Node::in_use(SMALL);
     node.append_to_all();

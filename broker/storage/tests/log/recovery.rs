@@ -58,11 +58,14 @@ fn every_flipped_byte_above_the_recovery_point_cuts_from_its_batch_on() {
         let mut bytes = all.clone();
         bytes[at] ^= 0x10;
         disk.overwrite(FIRST_SEGMENT, bytes);
-        let (log, _) = try_open(&disk, large()).unwrap();
+        let opened = try_open(&disk, large());
         let batch_start = *ends.iter().rfind(|&&end| end <= at).unwrap();
-        let is_epoch = (batch_start + 12..batch_start + 16).contains(&at);
-        // The leader epoch lies outside of the checksum.
-        assert!(is_epoch || everything(&log) == all[..batch_start], "byte {at}");
+        // The checksum does not cover the leader epoch, so only the next batch shows that it is wrong.
+        if !(batch_start + 12..batch_start + 16).contains(&at) {
+            assert_eq!(everything(&opened.unwrap().0), all[..batch_start], "byte {at}");
+        } else if batch_start < ends[ends.len() - 2] {
+            assert!(matches!(opened, Err(StorageError::Corrupt { .. })), "byte {at}");
+        }
     }
 }
 

@@ -456,6 +456,15 @@ impl<H: Host> Partition<H> {
         state.fetches.notify(Change::Leader);
     }
 
+    /// See [`Log::mark_journaled`].
+    pub(crate) fn mark_journaled(&self) {
+        let mut state = self.state.lock();
+        // Its directory may belong to another log by now.
+        if !state.is_removed {
+            state.log.mark_journaled();
+        }
+    }
+
     /// True during a log start change or a reset. Its result must not be applied to another log.
     pub(crate) fn is_changing_log_start(&self) -> bool {
         let state = self.state.lock();
