@@ -38,6 +38,8 @@ use crate::{LATE, metrics};
 
 /// How soon partitions that could not be opened or deleted are retried.
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
+/// A log that could not be opened is retried sooner at first, because its leader waits for it. The pause then doubles.
+const OPEN_BACKOFF_MIN: Duration = Duration::from_millis(50);
 
 /// Why a node did not start, or did not go on.
 #[derive(Debug, Error)]
@@ -298,7 +300,7 @@ async fn renew_certificates<H: Host>(cluster: Arc<Cluster<H>>, authentication: A
 async fn apply_metadata<H: Host>(replicas: Arc<ReplicaManager<H>>, coordinators: Arc<Coordinators<H>>) {
     let ReplicaManager { config, host, cluster, .. } = &*replicas;
     let mut images = cluster.metadata.images();
-    let mut applied = Arc::new(Image::default());
+    let (mut applied, mut open_backoff) = (Arc::new(Image::default()), None);
     loop {
         let image = images.borrow_and_update().clone();
         let is_registered = cluster.is_registered_in(&image);
@@ -324,13 +326,16 @@ async fn apply_metadata<H: Host>(replicas: Arc<ReplicaManager<H>>, coordinators:
         if has_new_level {
             coordinators.on_level_changed();
         }
+        open_backoff = replicas.has_unopened().then(|| open_backoff.unwrap_or(OPEN_BACKOFF_MIN));
         tokio::select! {
             biased;
             changed = images.changed() => if changed.is_err() { return },
             // The registration may have reached the metadata before its response reached this node.
             () = cluster.registered.notified() => {}
             () = replicas.failed.needs_repair.notified() => {}
-            () = host.sleep(RETRY_INTERVAL), if replicas.has_unfinished() => {}
+            () = host.sleep(open_backoff.unwrap_or(RETRY_INTERVAL)), if replicas.has_unfinished() => {
+                open_backoff = open_backoff.map(|backoff| RETRY_INTERVAL.min(backoff * 2));
+            }
         }
     }
 }

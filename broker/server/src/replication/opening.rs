@@ -139,9 +139,13 @@ impl<H: Host> ReplicaManager<H> {
         }
     }
 
+    pub(crate) fn has_unopened(&self) -> bool {
+        !self.unopened.lock().is_empty()
+    }
+
     /// Are there partitions that are to be opened, repaired or removed, and could not be?
     pub(crate) fn has_unfinished(&self) -> bool {
-        !self.unopened.lock().is_empty()
+        self.has_unopened()
             || !self.leftovers.lock().is_empty()
             || self.failed.damaged().into_iter().any(|(id, _)| self.needs_repair(&self.cluster.image(), id))
     }
@@ -198,6 +202,12 @@ impl<H: Host> ReplicaManager<H> {
             _ => failed(error),
         });
         match owner? {
+            Some(owner) if owner == topic && partition_directories::is_claim_unverified(disk, directory) => {
+                if let Err(error) = partition_directories::claim(disk, directory, topic).await {
+                    tracing::warn!(directory, %error, "cannot add a checksum to partition.metadata; the next start will retry");
+                }
+                Ok(())
+            }
             Some(owner) if owner == topic || self.host.planted().has(Bug::StaleDirectory) => Ok(()),
             Some(other) => {
                 model::reached!("a topic that was made again found the directory of the one before");
