@@ -136,6 +136,17 @@ async fn an_idempotent_producer_writes_nothing_twice_and_everything_in_order() {
 }
 
 #[tokio::test]
+async fn a_retry_outlasts_stale_metadata_that_lacks_its_partition() {
+    let (peers, partition) = (Peers::start().await, PARTITIONS - 1);
+    let producer = producer(&peers, |_| ());
+    producer.send(&orders(), Some(partition), message("first")).await.unwrap();
+    peers.state.lock().unwrap().stale_metadata = 3;
+    peers.play([Trick::Refuse(ErrorCode::NotLeaderOrFollower); 2]);
+    let retried = producer.send(&orders(), Some(partition), message("second")).await;
+    assert_eq!(retried, Ok(Sent { partition, offset: Some(Offset(1)) }));
+}
+
+#[tokio::test]
 async fn after_a_batch_was_given_up_an_idempotent_producer_goes_on_under_a_new_epoch() {
     let peers = Peers::start().await;
     let producer = producer(&peers, |config| config.batch_bytes = 1);

@@ -337,13 +337,15 @@ impl<H: Host> Sender<H> {
             }
             let Some(batch) = queue.ready.front() else { continue };
             let Some(leader) = self.cluster.leader(partition) else {
-                if self
-                    .cluster
-                    .partition_count(&partition.topic)
-                    .is_some_and(|count| !(0..count).contains(&partition.partition))
-                {
+                let count = self.cluster.partition_count(&partition.topic);
+                // A partition that has had a leader is missing only from the metadata of a broker that lags.
+                let was_sent = 0 < batch.failed_attempts || !queue.in_flight.is_empty();
+                if !was_sent && count.is_some_and(|count| !(0..count).contains(&partition.partition)) {
                     let reason = Reason::NoPartition(partition.partition);
-                    queue.ready.drain(..).for_each(|batch| batch.fail(&reason, &self.buffer));
+                    for batch in queue.ready.drain(..) {
+                        break_off(&mut self.sequences, &batch, &reason);
+                        batch.fail(&reason, &self.buffer);
+                    }
                 } else {
                     self.refresh_needed = true;
                 }

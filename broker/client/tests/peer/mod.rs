@@ -63,6 +63,8 @@ pub(crate) struct State {
     pub(crate) orders: Option<Uuid>,
     /// A broker that has not heard of the topic yet.
     pub(crate) has_not_heard: Option<i32>,
+    /// This many metadata responses lack the last partition, as if it had just been added.
+    pub(crate) stale_metadata: i32,
     /// What becomes of the next order to delete it.
     pub(crate) deletion: Option<Deletion>,
     /// The next order to delete records is done and not answered; one more record comes then.
@@ -202,7 +204,9 @@ impl State {
         }
     }
 
-    fn metadata(&self, id: i32, request: &MetadataRequest) -> MetadataResponse {
+    fn metadata(&mut self, id: i32, request: &MetadataRequest) -> MetadataResponse {
+        let missing = self.stale_metadata.min(1);
+        self.stale_metadata -= missing;
         let broker = |(id, endpoint): (usize, &Endpoint)| {
             MetadataResponseBroker::default()
                 .with_node_id(BrokerId(id as i32))
@@ -220,7 +224,7 @@ impl State {
             let topic = MetadataResponseTopic::default().with_name(asked.name.clone());
             match self.orders.filter(|_| self.has_not_heard != Some(id)) {
                 Some(id) if is_orders => {
-                    topic.with_topic_id(id).with_partitions((0..PARTITIONS).map(partition).collect())
+                    topic.with_topic_id(id).with_partitions((0..PARTITIONS - missing).map(partition).collect())
                 }
                 None if is_orders => topic.with_error_code(ErrorCode::UnknownTopicOrPartition.code()),
                 _ => topic.with_error_code(ErrorCode::InvalidTopicException.code()),
