@@ -11,7 +11,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use model::Time;
+use model::{Bug, Time};
 use serde::{Deserialize, Serialize};
 use sim::Randomness;
 
@@ -55,6 +55,9 @@ pub struct Branch {
     pub inspect_at: Option<u64>,
     /// Lists the changes in the state of coordinators and in metadata images.
     pub list_changes: bool,
+    /// Bugs of the [catalogue](Bug::catalogue) to plant besides that of the options. Replay commands do not name them.
+    #[serde(default)]
+    pub plant: Vec<Bug>,
 }
 
 impl Branch {

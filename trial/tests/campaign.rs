@@ -259,6 +259,16 @@ fn a_hunt_finds_and_remembers() {
 }
 
 #[test]
+fn a_hunt_of_several_bugs_together_blames_only_those_that_fail_alone() {
+    let hunt = ["hunt", BUG, "wait-for-the-deposed", "unsynced-vote", "--together", "--seeds", "2", "--json"];
+    let hunted = json(&hunt, 1);
+    assert_eq!([0, 1, 2].map(|index| hunted["bugs"][index]["found"] == true), [true, false, true]);
+    assert_eq!((&hunted["bugs"][0]["promise"], &hunted["bugs"][1]["seeds"]), (&PROMISE.into(), &2.into()));
+    assert_eq!(hunted["bugs"][2]["promise"], "epochs never fall");
+    json(&[&hunt[..], &["--at-least", "66"]].concat(), 0);
+}
+
+#[test]
 fn a_stored_scenario_finds_its_bug_with_other_seeds_too() {
     let folder = tempfile::tempdir().unwrap();
     let store = folder.path().display().to_string();

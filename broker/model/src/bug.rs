@@ -48,9 +48,12 @@ macro_rules! planted {
 pub struct OwnBug(&'static str);
 
 impl OwnBug {
+    fn declared_at(self) -> Option<usize> {
+        DECLARED_BUGS.iter().position(|[name, ..]| *name == self.0)
+    }
+
     fn entry(self) -> [&'static str; 4] {
-        let declared = DECLARED_BUGS.iter().find(|[name, ..]| *name == self.0);
-        declared.copied().unwrap_or([self.0, "A bug of your own.", "you", "unknown"])
+        self.declared_at().map_or([self.0, "A bug of your own.", "you", "unknown"], |index| DECLARED_BUGS[index])
     }
 }
 
@@ -84,7 +87,7 @@ macro_rules! bugs {
             fn place(self) -> Option<(usize, u128)> {
                 let number = match self {
                     $(Bug::$name => Place::$name as usize,)+
-                    Bug::Own(_) => return None,
+                    Bug::Own(own) => Bug::ALL.len() + own.declared_at()?,
                 };
                 Some((number / 128, 1 << (number % 128)))
             }
@@ -536,26 +539,39 @@ impl Planted {
 
     #[inline]
     pub fn has(self, bug: Bug) -> bool {
-        match bug.place() {
-            Some((word, bit)) => self.of_the_catalogue[word] & bit != 0 && count_check(),
-            None => matches!(bug, Bug::Own(OwnBug(name)) if self.has_own(name)),
-        }
+        self.contains(bug) && count_check(bug)
     }
 
     #[doc(hidden)]
     pub fn has_own(self, name: &str) -> bool {
-        self.own.is_some_and(|own| own.0 == name) && count_check()
+        self != Planted::NONE
+            && OWN_BUGS.iter().find(|own| **own == name).is_some_and(|own| self.has(Bug::Own(OwnBug(own))))
+    }
+
+    #[inline]
+    fn contains(self, bug: Bug) -> bool {
+        match bug.place() {
+            Some((word, bit)) => self.of_the_catalogue[word] & bit != 0,
+            None => self.own.map(Bug::Own) == Some(bug),
+        }
     }
 }
 
 thread_local! {
     static CHECKS: Cell<u64> = const { Cell::new(0) };
+    static CHECKED: Cell<Planted> = const { Cell::new(Planted::NONE) };
 }
 
 #[cold]
-fn count_check() -> bool {
+fn count_check(bug: Bug) -> bool {
     CHECKS.set(CHECKS.get() + 1);
+    CHECKED.set(CHECKED.get().with(bug));
     true
+}
+
+/// True if this thread has passed a check of `bug` while it was planted. Otherwise the bug has had no effect.
+pub fn was_checked(bug: Bug) -> bool {
+    CHECKED.get().contains(bug)
 }
 
 /// How often this thread has passed the check of a planted bug. `trial why` compares its result with these places.
@@ -599,7 +615,15 @@ mod tests {
 
     #[test]
     fn every_bug_has_its_own_bit() {
-        assert!(Bug::ALL.len() <= 256);
+        assert!(Bug::catalogue().len() <= 256);
+    }
+
+    #[test]
+    fn a_bug_counts_as_checked_only_where_it_is_planted() {
+        let declared = Bug::named("skips-a-sync").expect("declared below");
+        let planted = Planted::NONE.with(declared).with(Bug::VoteTwice);
+        assert!(planted.has(declared) && !planted.has(Bug::AckBeforeSync));
+        assert_eq!([declared, Bug::VoteTwice, Bug::AckBeforeSync].map(was_checked), [true, false, false]);
     }
 
     #[test]

@@ -29,7 +29,7 @@ pub use batch::{
     BATCH_CHECKSUM_FROM, BATCH_HEADER_LENGTH, BatchError, BatchHeader, batch_checksum, batches, mark_control,
     mark_transactional, patch_append_time, patch_batch, patch_max_timestamp, stamp_batch,
 };
-pub use bug::{Bug, OwnBug, Planted, planted_checks};
+pub use bug::{Bug, OwnBug, Planted, planted_checks, was_checked};
 #[doc(hidden)]
 pub use bug::{DECLARED_BUGS, OWN_BUGS};
 pub use credentials::{ClientAuth, ScramCredential, ScramMechanism, Secret, Store, TlsSettings};

@@ -2,6 +2,7 @@
 
 use evidence::Excused;
 use invariants::{Clue, Clues, StateChange};
+use model::Bug;
 use reports::CoordinatorStates;
 use scenarios::Condition;
 use serde::{Deserialize, Serialize};
@@ -21,6 +22,8 @@ pub struct BranchResults {
     pub recovery: u64,
     /// The events before which a broker passed the check of the planted bug.
     pub planted_checks: Vec<u64>,
+    /// The bugs of the branch whose checks no broker passed, so that they had no effect.
+    pub unchecked_bugs: Vec<Bug>,
     /// The last state that each node's coordinators had published at `inspect_at`.
     pub states: CoordinatorStates,
     /// Empty without `list_changes`.

@@ -224,15 +224,16 @@ fn time_limit(scenario: &Scenario) -> Duration {
 }
 
 fn sim_options(scenario: &Scenario, seed: u64, options: &Options, clients: Clients) -> sim::Options {
+    let (more_bugs, epoch) = match clients {
+        Clients::Simulated(branch) => (&branch.plant[..], WORLD_EPOCH),
+        Clients::External { epoch } => (&[][..], epoch),
+    };
     sim::Options {
         // Only a backstop: `Simulation::execute` enforces the limit, and can still return its results.
         time_limit: time_limit(scenario) + SLACK,
-        planted: options.plant.map_or(Planted::NONE, |bug| Planted::NONE.with(bug)),
+        planted: options.plant.iter().chain(more_bugs).copied().fold(Planted::NONE, Planted::with),
         buggify: scenario.cluster.buggify,
-        epoch: match clients {
-            Clients::Simulated(_) => WORLD_EPOCH,
-            Clients::External { epoch } => epoch,
-        },
+        epoch,
         record: options.record,
         keep_trace: !options.without_trace || bounds::need_trace(&scenario.expect),
         ..sim::Options::new(seed)

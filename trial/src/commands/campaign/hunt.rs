@@ -1,9 +1,10 @@
 //! `trial hunt`: plants each known bug, and counts the random scenarios that it takes to find it. The measure of the trial itself.
 //!
 //! A hunt does not use the catalogue: it generates scenarios of the standard profile, seed after seed. A bug is found
-//! when a seed fails with it and passes without it. One process at a time hunts each bug, so times are for one CPU.
+//! when a seed fails with it and passes without it. Times are for one CPU.
 
 mod store;
+mod together;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -17,10 +18,11 @@ use parking_lot::Mutex;
 use scenarios::{ExtendedScenario, Profile};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+use trial::Reason;
 
 use self::store::Reducer;
 use super::guided_search::GuidedSearch;
-use super::worker::{Job, Response, ScenarioSource, Worker};
+use super::worker::{Response, Worker};
 use super::{fuzz, interrupt};
 use crate::commands::{Exit, cores, parse_bug, parse_span, print, print_stderr, read_text, write_file};
 
@@ -41,6 +43,12 @@ pub(crate) struct Arguments {
     /// The number of processes [default: one per CPU]
     #[arg(long, value_name = "J", value_parser = clap::value_parser!(u64).range(1..=1024))]
     jobs: Option<u64>,
+    /// Plant all remaining bugs in each run, and bisect if it fails. Much faster for many bugs
+    #[arg(long, conflicts_with_all = ["guided", "known", "pin"])]
+    together: bool,
+    /// Succeed if at least this percentage of the bugs is found
+    #[arg(long, value_name = "PERCENT", default_value_t = 100, value_parser = clap::value_parser!(u8).range(1..=100))]
+    at_least: u8,
     /// Mutate scenarios that reach new coverage instead of generating each from scratch
     #[arg(long, conflicts_with_all = ["known", "pin"])]
     guided: bool,
@@ -64,10 +72,16 @@ pub(crate) struct Arguments {
     shrink_for: Duration,
 }
 
+impl Arguments {
+    fn bugs(&self) -> &[Bug] {
+        if self.bugs.is_empty() { Bug::catalogue() } else { &self.bugs }
+    }
+}
+
 /// What came of a hunt for one bug.
-#[derive(Clone, Debug, Default, Serialize)]
+#[derive(Clone, Debug, Serialize)]
 struct BugResult {
-    bug: &'static str,
+    bug: Bug,
     found: bool,
     /// Seeds that were run.
     seeds: u64,
@@ -92,7 +106,9 @@ struct PinnedSeeds {
 }
 
 pub(crate) fn hunt(arguments: &Arguments) -> miette::Result<Exit> {
-    let bugs = if arguments.bugs.is_empty() { Bug::catalogue() } else { &arguments.bugs };
+    if let Some(bug) = arguments.bugs.iter().find(|bug| arguments.together && !Bug::catalogue().contains(bug)) {
+        return Err(miette!(help = "hunt it without --together", "{} is not in the catalogue", bug.name()));
+    }
     let (pinned, stored) = match arguments.known.as_deref() {
         Some(folder) if folder.is_dir() => (BTreeMap::new(), store::read(folder)?),
         Some(file) => (read_pinned(file)?.seeds, BTreeMap::new()),
@@ -100,7 +116,7 @@ pub(crate) fn hunt(arguments: &Arguments) -> miette::Result<Exit> {
     };
     let corpus = arguments.corpus.as_deref().map(fuzz::corpus).transpose()?.unwrap_or_default();
     let mut hunted = Vec::new();
-    for &bug in bugs {
+    for &bug in arguments.bugs() {
         let is_named = !arguments.bugs.is_empty();
         let is_done = !is_named && arguments.store.as_ref().is_some_and(|folder| store::file(folder, bug).exists());
         let (from, of) = match (stored.get(&bug), pinned.get(bug.name())) {
@@ -113,13 +129,13 @@ pub(crate) fn hunt(arguments: &Arguments) -> miette::Result<Exit> {
             (None, None) if arguments.known.is_some() => continue,
             (None, None) => (arguments.from, arguments.seeds),
         };
-        hunted.push(BugResult { bug: bug.name(), from, of, ..BugResult::default() });
+        hunted.push(BugResult { bug, found: false, seeds: 0, wall_ms: 0, promise: None, seed: None, from, of });
     }
     let hunt = Hunt {
         stored,
         arguments,
         corpus,
-        next: Mutex::new(0..hunted.len()),
+        next: Mutex::new(0..if arguments.together { arguments.seeds as usize } else { hunted.len() }),
         hunted: Mutex::new(hunted),
         error: Mutex::default(),
     };
@@ -133,8 +149,9 @@ pub(crate) fn hunt(arguments: &Arguments) -> miette::Result<Exit> {
     if let Some(path) = &arguments.pin {
         pin(path, &hunted)?;
     }
-    let all = hunted.iter().all(|hunted| hunted.found);
-    Ok(if all { Exit::AsExpected } else { Exit::NotAsExpected })
+    let found = hunted.iter().filter(|hunted| hunted.found).count();
+    let is_enough = hunted.len() * usize::from(arguments.at_least) <= found * 100;
+    Ok(if is_enough { Exit::AsExpected } else { Exit::NotAsExpected })
 }
 
 /// What the threads share.
@@ -142,6 +159,7 @@ struct Hunt<'a> {
     arguments: &'a Arguments,
     corpus: Vec<u64>,
     stored: BTreeMap<Bug, ExtendedScenario>,
+    /// The bugs that no thread has taken; with `--together`, the scenarios.
     next: Mutex<Range<usize>>,
     /// What came of each so far.
     hunted: Mutex<Vec<BugResult>>,
@@ -150,35 +168,37 @@ struct Hunt<'a> {
 
 impl Hunt<'_> {
     fn work(&self) {
+        if let Err(error) = if self.arguments.together { together::work(self) } else { self.one_by_one() } {
+            *self.error.lock() = Some(error);
+        }
+    }
+
+    fn one_by_one(&self) -> miette::Result<()> {
         while self.error.lock().is_none() {
-            let Some(place) = self.next.lock().next() else { return };
-            match self.one(place) {
-                Ok(hunted) if !self.arguments.json => print_stderr(&line(&hunted)),
-                Ok(_) => {}
-                Err(error) => *self.error.lock() = Some(error),
+            let Some(place) = self.next.lock().next() else { break };
+            let hunted = self.one(place)?;
+            if !self.arguments.json {
+                print_stderr(&line(&hunted));
             }
         }
+        Ok(())
     }
 
     fn one(&self, place: usize) -> miette::Result<BugResult> {
         let mut worker = Worker::new();
         let mut hunted = self.hunted.lock()[place].clone();
-        let bug = parse_bug(hunted.bug).map_err(|error| miette!("{error}"))?;
+        let bug = hunted.bug;
         let mut wall = Duration::ZERO;
         let mut guide =
             self.arguments.guided.then(|| GuidedSearch::new(Profile::Standard, self.corpus.clone(), hunted.from));
         while !hunted.is_over() {
             let seed = hunted.from.saturating_add(hunted.seeds);
-            let (mut scenario, seed) = match (&mut guide, self.stored.get(&bug)) {
+            let (scenario, seed) = match (&mut guide, self.stored.get(&bug)) {
                 (Some(guide), _) => guide.next(),
                 (None, Some(scenario)) => (scenario.clone(), seed),
                 (None, None) => (ExtendedScenario::random(seed, Profile::Standard), seed),
             };
-            // A TOML integer cannot hold every seed.
-            scenario.seed.take_if(|seed| i64::try_from(*seed).is_err());
-            let what = ScenarioSource::File(scenario.to_toml());
-            let job = Job { seed, what, plant: Some(bug), source: "hunt".into(), report: None };
-            let response = worker.run(&job)?;
+            let response = worker.probe(&scenario, seed, &[bug])?;
             if let Response::Completed(result) = &response {
                 wall += result.wall;
                 if let Some(guide) = &mut guide {
@@ -186,28 +206,34 @@ impl Hunt<'_> {
                 }
             }
             // What fails without the bug too does not show the bug.
-            if let Some(reason) = response.reasons().into_iter().min_by_key(|reason| reason.promise.is_none())
-                && worker.run(&Job { plant: None, ..job })?.reasons().is_empty()
+            if let Some(reason) = first_reason(&response)
+                && worker.probe(&scenario, seed, &[])?.reasons().is_empty()
+                && self.store(&mut worker, bug, &reason, &scenario)?
             {
-                let mut reducer = Reducer { worker: &mut worker, bug, reason: reason.clone(), seeds: 1.. };
-                match &self.arguments.store {
-                    Some(folder) if !reducer.store(scenario, folder, self.arguments.shrink_for)? => {
-                        print_stderr(&format!(
-                            "{}: the scenario of seed {seed} shows it too rarely to be stored",
-                            hunted.bug
-                        ));
-                    }
-                    _ => {
-                        (hunted.found, hunted.promise, hunted.seed) =
-                            (true, reason.promise.or(Some(reason.shape)), Some(seed))
-                    }
-                }
+                hunted.set_found(reason, seed);
             }
             hunted.seeds += 1;
             hunted.wall_ms = u64::try_from(wall.as_millis()).unwrap_or(u64::MAX);
             self.hunted.lock()[place] = hunted.clone();
         }
         Ok(hunted)
+    }
+
+    /// Stores a scenario that has shown a bug, if that is requested. False if the hunt must find a better one.
+    fn store(
+        &self,
+        worker: &mut Worker,
+        bug: Bug,
+        reason: &Reason,
+        scenario: &ExtendedScenario,
+    ) -> miette::Result<bool> {
+        let Some(folder) = &self.arguments.store else { return Ok(true) };
+        let mut reducer = Reducer { worker, bug, reason: reason.clone(), seeds: 1.. };
+        let is_stored = reducer.store(scenario.clone(), folder, self.arguments.shrink_for)?;
+        if !is_stored {
+            print_stderr(&format!("{}: \"{}\" shows it too rarely to be stored", bug.name(), scenario.title));
+        }
+        Ok(is_stored)
     }
 
     /// Says what came of the hunt; `why` it ended, if something is left.
@@ -224,7 +250,7 @@ impl Hunt<'_> {
         }
         let mut text = table(&over);
         for hunted in left {
-            let ((from, to), BugResult { bug, of, .. }) = (hunted.left(), hunted);
+            let ((from, to), bug, of) = (hunted.left(), hunted.bug.name(), hunted.of);
             text.push_str(&format!("not run   {} of {of} seeds with {bug} ({from} to {to}): {why}\n", to - from + 1));
         }
         print(&text);
@@ -232,6 +258,10 @@ impl Hunt<'_> {
 }
 
 impl BugResult {
+    fn set_found(&mut self, reason: Reason, seed: u64) {
+        (self.found, self.promise, self.seed) = (true, reason.promise.or(Some(reason.shape)), Some(seed));
+    }
+
     fn is_over(&self) -> bool {
         self.found || self.of <= self.seeds
     }
@@ -240,6 +270,11 @@ impl BugResult {
     fn left(&self) -> (u64, u64) {
         (self.from.saturating_add(self.seeds), self.from.saturating_add(self.of - 1))
     }
+}
+
+/// An invariant, if the run has violated any.
+fn first_reason(response: &Response) -> Option<Reason> {
+    response.reasons().into_iter().min_by_key(|reason| reason.promise.is_none())
 }
 
 fn read_pinned(path: &Path) -> miette::Result<PinnedSeeds> {
@@ -252,7 +287,7 @@ fn read_pinned(path: &Path) -> miette::Result<PinnedSeeds> {
 }
 
 fn pin(path: &Path, hunted: &[BugResult]) -> miette::Result<()> {
-    let seeds = hunted.iter().filter_map(|hunted| Some((hunted.bug.to_owned(), hunted.seed?))).collect();
+    let seeds = hunted.iter().filter_map(|hunted| Some((hunted.bug.name().to_owned(), hunted.seed?))).collect();
     let text = toml::to_string(&PinnedSeeds { seeds }).map_err(|error| miette!("{error}"))?;
     let head =
         format!("# Seeds of the standard profile that find each planted bug: trial hunt --pin {}\n", path.display());
@@ -261,7 +296,7 @@ fn pin(path: &Path, hunted: &[BugResult]) -> miette::Result<()> {
 
 fn line(hunted: &BugResult) -> String {
     let BugResult { bug, seeds, promise, .. } = hunted;
-    let wall = hunted.wall_ms as f64 / 1_000.0;
+    let (bug, wall) = (bug.name(), hunted.wall_ms as f64 / 1_000.0);
     match promise {
         Some(promise) => format!("{bug:<30} {seeds:>6} {wall:>8.1}   {promise}"),
         None => format!("{bug:<30} {seeds:>6} {wall:>8.1}   not found"),

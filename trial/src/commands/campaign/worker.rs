@@ -1,8 +1,9 @@
 //! Workers: processes that run what they are asked to, one run after the other, so that no run can harm another or whoever asked.
 //!
 //! ```text
-//! fuzz, hunt, shrink ── Job ────────▶ trial worker ── RunResult ────▶    one line of JSON each
-//! explore, why ──────── BranchJob ──▶ trial worker ── BranchResult ─▶
+//! fuzz, shrink ── Job ────────▶ trial worker ── RunResult ────▶    one line of JSON each
+//! hunt ────────── Probe ──────▶ trial worker ── RunResult ────▶
+//! explore, why ── BranchJob ──▶ trial worker ── BranchResult ─▶
 //! ```
 //! A run that kills its process (an abort, a stack that overflows, a task that never waits) is a result too:
 //! [`Response::Died`].
@@ -21,7 +22,7 @@ use model::Bug;
 use scenarios::{ExtendedScenario, Happened, Profile};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use trial::{Finished, Options, Reason};
+use trial::{Branch, Finished, Options, Reason};
 
 use super::branches::{BranchJob, BranchResult};
 use super::interrupt;
@@ -31,6 +32,7 @@ use crate::commands::{Exit, print, write_report};
 #[serde(rename_all = "snake_case")]
 enum Request {
     Run(Job),
+    Probe { scenario: String, seed: u64, bugs: Vec<Bug> },
     Branch(BranchJob),
 }
 
@@ -72,6 +74,8 @@ pub(crate) struct RunResult {
     /// How often it passed each of those points.
     pub(crate) passed: BTreeMap<String, u64>,
     pub(crate) excuses: BTreeSet<Excuse>,
+    /// The bugs of a probe that had no effect.
+    pub(crate) unchecked_bugs: Vec<Bug>,
     /// Its faults as they came, and when it ended, from when the workload began: of a run that did not go as expected.
     pub(crate) happened: Vec<Happened>,
     pub(crate) ended: Option<Duration>,
@@ -114,6 +118,7 @@ impl RunResult {
             wall: run.stats.wall,
             reasons: finished.reasons(),
             excuses: finished.branch.excuses.iter().map(|used| used.excuse).collect(),
+            unchecked_bugs: finished.branch.unchecked_bugs.clone(),
             unknown: unknown.map(|verdict| verdict.promise.to_owned()).collect(),
             reached: seen.chain(points).collect(),
             passed: run.points.iter().map(|(point, hits)| ((*point).to_owned(), *hits)).collect(),
@@ -134,6 +139,7 @@ pub(crate) fn worker() -> miette::Result<Exit> {
                 result.excuses.extend(exclusions);
                 serde_json::to_string(&result)
             }
+            Request::Probe { scenario, seed, bugs } => serde_json::to_string(&probe(&scenario, seed, bugs)?),
             Request::Branch(job) => serde_json::to_string(&job.work()?),
         };
         print(&format!("{}\n", result.into_diagnostic()?));
@@ -166,6 +172,12 @@ fn work(job: &Job) -> miette::Result<RunResult> {
     Ok(RunResult::of(&finished))
 }
 
+fn probe(scenario: &str, seed: u64, bugs: Vec<Bug>) -> miette::Result<RunResult> {
+    let (options, mut branch) = (Options { without_trace: true, ..Options::default() }, Branch::default());
+    branch.plant = bugs;
+    Ok(RunResult::of(&trial::run_extended_branch(&ExtendedScenario::parse("hunt", scenario)?, seed, &options, &branch)))
+}
+
 /// A worker, as seen by who asks. Started again whenever it died.
 pub(crate) struct Worker {
     process: Option<Process>,
@@ -188,6 +200,15 @@ impl Worker {
     /// If no process can be started, or one says what nobody understands.
     pub(crate) fn run(&mut self, job: &Job) -> miette::Result<Response> {
         self.request(&Request::Run(job.clone()))
+    }
+
+    /// Runs a scenario with these bugs. Unlike a job it is not run again for its trace if it fails, so the result lacks
+    /// the events and times.
+    pub(super) fn probe(&mut self, scenario: &ExtendedScenario, seed: u64, bugs: &[Bug]) -> miette::Result<Response> {
+        let mut scenario = scenario.clone();
+        // A TOML integer cannot hold every seed.
+        scenario.seed = None;
+        self.request(&Request::Probe { scenario: scenario.to_toml(), seed, bugs: bugs.into() })
     }
 
     pub(super) fn run_branch(&mut self, job: BranchJob) -> miette::Result<Response<BranchResult>> {

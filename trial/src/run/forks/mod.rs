@@ -155,6 +155,7 @@ impl Forks {
             };
             state.fail(&fork, what);
         }
+        state.results.unchecked_bugs = state.branch.plant.into_iter().filter(|&bug| !model::was_checked(bug)).collect();
         BranchResults { recovery: fingerprint(&state.recovery), changes: state.states.changes, ..state.results }
     }
 }

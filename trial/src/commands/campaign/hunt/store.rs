@@ -15,7 +15,7 @@ use trial::{Failure, Reason, Seen, ShrinkLimits};
 
 use crate::commands::campaign::is_same_failure;
 use crate::commands::campaign::shrink::seen;
-use crate::commands::campaign::worker::{Job, ScenarioSource, Worker};
+use crate::commands::campaign::worker::{Response, Worker};
 use crate::commands::{parse_bug, read_text, write_file};
 
 /// A scenario is stored if `HITS` of at most `TRIES` new seeds show the bug.
@@ -100,7 +100,11 @@ impl Reducer<'_> {
     }
 
     fn run(&mut self, scenario: &ExtendedScenario, seed: u64, plant: Option<Bug>) -> miette::Result<Seen> {
-        let what = ScenarioSource::File(scenario.to_toml());
-        self.worker.run(&Job { seed, what, plant, source: "hunt".into(), report: None }).map(seen)
+        let mut response = self.worker.probe(scenario, seed, plant.as_slice())?;
+        if let Response::Completed(result) = &mut response {
+            // This includes the start of the cluster, which leaves a margin for other seeds.
+            result.ended = Some(result.simulated).filter(|ended| *ended < scenario.length());
+        }
+        Ok(seen(response))
     }
 }

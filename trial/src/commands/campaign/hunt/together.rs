@@ -1,0 +1,117 @@
+//! `trial hunt --together`: group testing. Most runs show no bug, so one run with all bugs planted replaces hundreds.
+//!
+//! A group with which the run fails is halved until one bug is left. So a bug counts as found on the same terms as in
+//! a hunt of its own: the run fails with that bug alone, and passes without it.
+
+use model::Bug;
+use scenarios::{ExtendedScenario, Profile};
+use trial::Reason;
+
+use super::{Hunt, first_reason, line};
+use crate::commands::campaign::worker::{Response, Worker};
+use crate::commands::print_stderr;
+
+/// Removing even a harmless bug can change the timing, and so hide the failure. The scenario then gets this many seeds.
+const SEEDS_PER_SCENARIO: u64 = 4;
+
+/// Hunts in one scenario after another, until all bugs are found or no seed is left.
+pub(super) fn work(hunt: &Hunt) -> miette::Result<()> {
+    let mut worker = Worker::new();
+    while hunt.error.lock().is_none() {
+        let Some(number) = hunt.next.lock().next() else { break };
+        let seed = hunt.arguments.from.saturating_add(number as u64);
+        let scenario = ExtendedScenario::random(seed, Profile::Standard);
+        let mut search = Search { hunt, worker: &mut worker, scenario, own_seed: seed, seed, sound_seed: None };
+        let bugs = search.unfound(hunt.arguments.bugs());
+        if bugs.is_empty() {
+            break;
+        }
+        search.examine(&bugs)?;
+        hunt.hunted.lock().iter_mut().filter(|hunted| !hunted.found).for_each(|hunted| hunted.seeds += 1);
+    }
+    Ok(())
+}
+
+/// The search in one scenario.
+struct Search<'a> {
+    hunt: &'a Hunt<'a>,
+    worker: &'a mut Worker,
+    scenario: ExtendedScenario,
+    /// The seed that generated the scenario.
+    own_seed: u64,
+    seed: u64,
+    /// The last seed that passed without any bug.
+    sound_seed: Option<u64>,
+}
+
+impl Search<'_> {
+    /// Runs a group, and its halves if it fails. True if it failed.
+    fn examine(&mut self, group: &[Bug]) -> miette::Result<bool> {
+        let mut group = self.unfound(group);
+        if group.is_empty() {
+            return Ok(false);
+        }
+        let Some(reason) = self.run(&mut group)? else { return Ok(false) };
+        if !self.passes_without_bugs()? {
+            return Ok(true);
+        }
+        if let [bug] = group[..] {
+            self.note(bug, reason)?;
+            return Ok(true);
+        }
+        let (left, right) = group.split_at(group.len() / 2);
+        while !(self.examine(left)? | self.examine(right)?) && self.unfound(&group) == group && self.reseed() {}
+        Ok(true)
+    }
+
+    /// Also removes the bugs that had no effect from `group`: the run is exactly the same without them.
+    fn run(&mut self, group: &mut Vec<Bug>) -> miette::Result<Option<Reason>> {
+        let response = self.worker.probe(&self.scenario, self.seed, group)?;
+        if let Response::Completed(result) = &response {
+            let share_ms = result.wall.as_millis() as u64 / group.len() as u64;
+            let mut hunted = self.hunt.hunted.lock();
+            hunted.iter_mut().filter(|one| group.contains(&one.bug)).for_each(|one| one.wall_ms += share_ms);
+            group.retain(|bug| !result.unchecked_bugs.contains(bug));
+        }
+        Ok(first_reason(&response))
+    }
+
+    fn passes_without_bugs(&mut self) -> miette::Result<bool> {
+        if self.sound_seed != Some(self.seed) {
+            if let Some(reason) = first_reason(&self.worker.probe(&self.scenario, self.seed, &[])?) {
+                let Search { own_seed, seed, .. } = self;
+                print_stderr(&format!(
+                    "warning: scenario {own_seed} fails with seed {seed} and no planted bug: {reason}"
+                ));
+                return Ok(false);
+            }
+            self.sound_seed = Some(self.seed);
+        }
+        Ok(true)
+    }
+
+    fn reseed(&mut self) -> bool {
+        let is_allowed = self.seed.wrapping_sub(self.own_seed) + 1 < SEEDS_PER_SCENARIO;
+        self.seed = self.seed.wrapping_add(is_allowed.into());
+        is_allowed
+    }
+
+    fn note(&mut self, bug: Bug, reason: Reason) -> miette::Result<()> {
+        if self.unfound(&[bug]).is_empty() || !self.hunt.store(self.worker, bug, &reason, &self.scenario)? {
+            return Ok(());
+        }
+        for hunted in self.hunt.hunted.lock().iter_mut().filter(|hunted| hunted.bug == bug && !hunted.found) {
+            hunted.set_found(reason.clone(), self.own_seed);
+            hunted.seeds = self.own_seed - hunted.from + 1;
+            if !self.hunt.arguments.json {
+                print_stderr(&line(hunted));
+            }
+        }
+        Ok(())
+    }
+
+    fn unfound(&self, group: &[Bug]) -> Vec<Bug> {
+        let hunted = self.hunt.hunted.lock();
+        hunted.iter().filter(|one| !one.found && group.contains(&one.bug)).map(|one| one.bug).collect()
+    }
+}
