@@ -114,10 +114,9 @@ fn assert_finished(
 
 /// A line for each reason why the run failed.
 fn explain(finished: &Finished, judged: &Result<(), String>) -> String {
-    let reasons = finished.reasons().into_iter().filter_map(|(reason, detail)| match reason.promise {
-        Some(invariant) if finished.run.scenario.expect.allowed.contains(&invariant) => None,
-        Some(invariant) => Some(format!("violated: {invariant}: {detail}\n")),
-        None => Some(format!("failed: {detail}\n")),
+    let reasons = finished.reasons().into_iter().map(|(reason, detail)| match reason.promise {
+        Some(invariant) => format!("violated: {invariant}: {detail}\n"),
+        None => format!("failed: {detail}\n"),
     });
     reasons.chain(judged.as_ref().err().map(|error| format!("failed: {error}\n"))).collect()
 }

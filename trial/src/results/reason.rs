@@ -53,7 +53,7 @@ impl Finished {
     /// Every reason why the run failed, with details; the violation that ended it comes first. Empty if it passed.
     pub fn reasons(&self) -> Vec<(Reason, String)> {
         let run = &self.run;
-        let expected = |promise: &str| run.scenario.expect.broken.iter().any(|broken| broken == promise);
+        let expected = |promise: &str| run.scenario.expect.tolerated().any(|tolerated| tolerated == promise);
         let shape = |text: &str| shape(text, run.scenario.topics.iter().map(|topic| topic.name.as_str()));
         let mut reasons = Vec::new();
         let mut told = BTreeSet::new();

@@ -76,7 +76,9 @@ pub(crate) fn why(arguments: &Arguments) -> miette::Result<Exit> {
     }
     replay.options.to_the_end = false;
     // A shrunk scenario expects its violation.
-    if original.is_as_expected() && !std::mem::take(&mut replay.scenario.expect.broken).is_empty() {
+    if original.is_as_expected() && replay.scenario.expect.tolerated().next().is_some() {
+        replay.scenario.expect.broken.clear();
+        replay.scenario.expect.allowed.clear();
         original = replay.run(&branch);
     }
     let out = arguments.out.clone().unwrap_or(folder.join("why"));
