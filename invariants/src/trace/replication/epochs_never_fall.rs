@@ -113,6 +113,7 @@ impl Invariant for EpochsNeverFall {
             // The quorum's state lies beside the metadata log, and goes with its directory.
             What::DiskHurt { harm, file, .. }
                 if *harm == Harm::Wiped
+                    || matches!(harm, Harm::Rotted | Harm::Lost) && file.ends_with("/quorum-state")
                     || *harm == Harm::MovedAway && before.partition_of(file) == Some(PartitionId::METADATA) =>
             {
                 self.votes.remove(&node);
