@@ -60,9 +60,11 @@ excuses! {
         /// `read_uncommitted`, unclean elections, or a power loss with `flush.policy = os`.
         Claims = "claims", covers: "the anomalies that the setting permits, in the whole run";
         /// An unclean election, which the claims must allow, gives up committed records and what older epochs still commit.
-        UncleanElection = "unclean-election", covers: "one partition, from the election on";
+        UncleanElection = "unclean-election", covers: "one partition, from the election on; in an internal topic, also the checks of the groups or transactions that depend on it";
         /// A fault has changed or removed stored bytes, so a log may differ from what its broker wrote.
         DamagedLog = "damaged-log", covers: "one replica, until it is reset or repaired; fatal errors of its clients, from then on";
+        /// `damaged_file` has destroyed the last copy of acknowledged records.
+        DestroyedRecords = "destroyed-records", covers: "the offsets of the batches that no disk has intact right after the fault";
         /// A broker whose disk is full or fails may stop with an error, or leave work on a replica undone.
         DiskFault = "disk-fault", covers: "one node, until its first start after the fault; or one failed replica, until it is removed";
         /// A snapshot of a running broker looks like a crash, so the broker may be elected before it hands over.
@@ -89,6 +91,8 @@ excuses! {
         StartDelayed = "start-delayed", covers: "one node, while it can be elected";
         /// Damage is undone if it would leave no intact copy, and when the faults end.
         DamageRepaired = "damage-repaired", covers: "one node";
+        /// `damaged_file` spares the last two frames of a journal file, where damage cannot be told from a torn write.
+        JournalEndSpared = "journal-end-spared", covers: "one node, for one fault";
         /// A voter keeps its disk if the quorum could not tolerate that it forgets its votes.
         VoterDiskSpared = "voter-disk-spared", covers: "one node, for one fault";
         /// `quiet.leave` spares a majority of the voters, or all of them if they can change or too many have lost disks.
@@ -101,6 +105,10 @@ excuses! {
         FewerFaults = "fewer-faults", covers: "one scenario";
         /// An operator's procedure has no disk faults or optional features beside it, and a rollback has no retention.
         OperatorAlone = "operator-alone", covers: "one scenario";
+        /// `damaged_file` is not combined with what could take the other copies: disk faults, an operator, `flush.policy = os`. Nor with a bound on outages.
+        DamageAlone = "damage-alone", covers: "one scenario";
+        /// A single node's metadata log is not damaged, because it would refuse to start. The exhaustive damage test checks that.
+        OnlyVoterSpared = "only-voter-spared", covers: "one scenario";
         /// The history checks cannot tell what compaction has removed from what an unclean election has lost.
         NoUncleanCompaction = "no-unclean-compaction", covers: "one scenario";
         /// One response to extreme or generated requests can exceed a whole small memory budget.

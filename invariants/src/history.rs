@@ -33,6 +33,7 @@ mod values;
 
 use evidence::Table;
 
+pub(crate) use anomaly::SURVIVE;
 pub use anomaly::{Gravity, NEEDS_MORE_THAN_SENDS_AND_POLLS};
 pub(crate) use available_after_healing::Calm;
 pub(crate) use case::Case;

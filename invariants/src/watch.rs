@@ -10,7 +10,7 @@ use evidence::{
 use model::{BrokerId, Event, Offset, PartitionId, Time, TopicId};
 
 use crate::both_sides;
-use crate::history::{Calm, Case, consumers_keep_up, groups_settle, judge, members_go_on};
+use crate::history::{Calm, Case, SURVIVE, consumers_keep_up, groups_settle, judge, members_go_on};
 use crate::trace::{
     COMPACTION, ConvergesAfterHealing, Frequent, Invariant, NodeId, RETENTION, World, invariants, whereabouts,
 };
@@ -315,6 +315,7 @@ impl Watch {
             }
             verdicts.extend(of_history);
         });
+        self.excuse_destroyed_records(&mut verdicts, &mut excused);
         verdicts.push(groups_settle::judge(&self.calm, table, &mut clues));
         verdicts.push(consumers_keep_up::judge(&self.calm, table));
         verdicts.extend(both_sides::judge(history, &self.world, &self.topics(table), &mut clues, &mut excused));
@@ -322,6 +323,20 @@ impl Watch {
             verdicts.push(self.calm.judge(table, bound));
         }
         (verdicts, clues, excused)
+    }
+
+    /// The history checks pass over them: see [`Case::destroyed`].
+    fn excuse_destroyed_records(&self, verdicts: &mut [Verdict], excused: &mut Vec<Excused>) {
+        let of_partition = |id| {
+            let at = self.world.partition(id)?.destroyed_at?;
+            Some(Excused::new(Excuse::DestroyedRecords, None, Some(self.world.words(id)), at, at))
+        };
+        let destroyed: Vec<Excused> = self.world.partitions().filter_map(of_partition).collect();
+        let verdict = verdicts.iter_mut().find(|one| one.promise == SURVIVE.name && one.outcome != Outcome::Broken);
+        if let Some((verdict, detail)) = verdict.zip(describe_excuses(&destroyed)) {
+            (verdict.outcome, verdict.detail) = (Outcome::Allowed, detail);
+        }
+        excused.extend(destroyed);
     }
 
     /// Offsets at which clients may miss a record: those below where a log begins by now, and those that compaction took, of each
@@ -390,6 +405,12 @@ impl Watch {
         let mut case = Case::new(table, &whereabouts);
         if table.claims.unclean_election {
             case.replaced = self.replaced_offsets(&topics);
+        }
+        for (name, topic) in &topics {
+            for id in self.world.partitions().filter(|id| id.topic == *topic) {
+                let state = self.world.partition(id).filter(|state| !state.destroyed.is_empty());
+                case.destroyed.extend(state.map(|state| (Key::new(name, id.index), &state.destroyed)));
+            }
         }
         then(judge(case))
     }

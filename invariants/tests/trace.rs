@@ -252,6 +252,16 @@ fn a_truncation_takes_no_committed_batch() {
 }
 
 #[test]
+fn the_claim_of_unclean_elections_does_not_excuse_a_clean_one() {
+    let elects_empty_replica = |in_sync: &[i32]| {
+        let leads = TraceBuilder::unclean().state(1, 0, 1, 1, in_sync).leads(1, 1, 0);
+        leads.appends(1, 1, 0, 10).commits(1, 1, 2).state(2, 1, 2, 2, &[2]).leads(2, 2, 0)
+    };
+    elects_empty_replica(&[1]).keeps();
+    elects_empty_replica(&[1, 2]).breaks("an elected leader has every committed record");
+}
+
+#[test]
 fn a_truncation_may_take_what_was_committed_by_whom_an_unclean_election_had_given_up() {
     const INVARIANT: &str = "a truncation spares what is committed";
     // Broker 2 is elected with all that is committed; broker 1 has not heard of it, and commits another batch.

@@ -145,7 +145,7 @@ pub(crate) fn losses(entries: &[Entry]) -> Vec<Loss> {
                 let Some(to) = acknowledged.get_mut(partition).filter(|to| log_end < *to) else { continue };
                 let end = end(entries, old, Time::ZERO, entry.time);
                 let how = match (&end, old == new) {
-                    (Some((_, ended)), true) => format!("{ended}, before THEM had been synced"),
+                    (Some((_, ended)), true) => format!("{ended} and returned without THEM"),
                     (None, true) => format!("{new} became leader again without THEM"),
                     (Some((_, ended)), false) => format!("{ended} and {new} became leader without THEM"),
                     (None, false) => format!("{new} became leader without THEM"),

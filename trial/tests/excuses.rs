@@ -43,6 +43,7 @@ fn run(text: &str) -> reports::Run {
 const FILES: &[&str] = &[
     "raw-requests-beside-the-workload",
     "only-copy-is-lost",
+    "only-copy-is-damaged",
     "read-errors-at-start",
     "only-copy-of-the-offsets-is-damaged",
     "metadata-disk-is-not-mounted",
@@ -66,6 +67,7 @@ const FAULTS: &[&str] = &[
            { at = "3s", clock = { of = "producer 1", offset = "+30min" } },
        ]
        cluster.config."log.roll.ms" = 300000"#,
+    r#"faults = [{ at = "3s", damaged_file = { of = "broker 1", file = ".frames", damage = "flip", stop = "crash" }, for = "1s" }]"#,
     r#"cluster.config."replica.lag.time.max.ms" = 200"#,
 ];
 

@@ -6,6 +6,7 @@ use std::ops::Range;
 use evidence::Key;
 use evidence::history::{Moment, Row, Sent, Table};
 use model::Offset;
+use rangemap::RangeSet;
 use serde::Serialize;
 
 use super::anomaly::{Anomaly, Gravity, INVARIANTS, Invariant, Terms};
@@ -61,6 +62,8 @@ pub(crate) struct Case<'a> {
     pub(crate) whereabouts: Whereabouts<'a>,
     /// The offsets that unclean elections have replaced, for the partitions of which the trace tells. The claim excuses no others.
     pub(crate) replaced: BTreeMap<Key, Vec<Range<Offset>>>,
+    /// The offsets of which the trace tells that a fault has destroyed the last copy. Consumers may miss them.
+    pub(crate) destroyed: BTreeMap<Key, &'a RangeSet<Offset>>,
     /// By invariant: its earliest violation.
     pub(super) earliest: BTreeMap<&'static str, Sighting>,
     /// By key: the offsets of acknowledged records that are gone, where they are known.
@@ -93,6 +96,7 @@ impl<'a> Case<'a> {
             terms,
             whereabouts,
             replaced: BTreeMap::new(),
+            destroyed: BTreeMap::new(),
             earliest: BTreeMap::new(),
             lost: BTreeMap::new(),
             expired: BTreeMap::new(),
@@ -156,6 +160,10 @@ impl<'a> Case<'a> {
             Some(replaced) if !replaced.iter().any(explains) => self.terms.without_unclean_election(),
             _ => self.terms,
         }
+    }
+
+    pub(crate) fn is_destroyed(&self, key: u32, offset: i64) -> bool {
+        !self.destroyed.is_empty() && self.destroyed.get(&self.table.keys.key(key)).is_some_and(|all| all.contains(&Offset(offset)))
     }
 
     /// Was the one line written before the other, for certain? By their times where every line has one, else by their order.

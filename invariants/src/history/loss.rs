@@ -143,7 +143,7 @@ fn fate(case: &Case<'_>, ends: &[Ends], sent: Sent, since: Option<Moment>) -> Fa
             None => Fate::Unread,
         };
     };
-    if log.is_gone(offset) {
+    if log.is_gone(offset) || case.is_destroyed(key, offset) {
         return Fate::Gone;
     }
     if let Some((highest, reader)) = log.highest.filter(|(highest, _)| offset <= *highest) {

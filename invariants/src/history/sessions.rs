@@ -418,6 +418,7 @@ fn committed(case: &mut Case<'_>, place: Option<&Place>, operation: u32, key: u3
 impl Case<'_> {
     /// An offset strictly between two at which a record is known to exist.
     fn skipped(&self, key: u32, last: i64, next: i64) -> Option<i64> {
-        self.logs.of(key).first_existing(last.saturating_add(1), next)
+        let after = |last: &i64| self.logs.of(key).first_existing(last.saturating_add(1), next);
+        std::iter::successors(after(&last), after).find(|&offset| !self.is_destroyed(key, offset))
     }
 }

@@ -12,12 +12,14 @@
 //! told        how each entry of the trace changes the world
 //! orders      what whoever runs the cluster wanted of it
 //! faults      what the simulator has done to each node
+//! destroyed   the records of which a fault has left no copy
 //! electable   the replicas that a correct controller can elect
 //! excuses     which excuse covers a failed check
 //! kept        what lay on the disks in the end
 //! ```
 
 mod clues;
+mod destroyed;
 mod electable;
 mod excuses;
 mod faults;

@@ -2,17 +2,20 @@
 
 use std::time::Duration;
 
+use evidence::Excuse;
 use proptest::prelude::*;
 use proptest::sample::select;
 
+use super::exclusions::excluded;
 use super::{Profile, sample};
 use crate::cluster::{ConfigValue, FlushPolicy};
 use crate::extended::ExtendedScenario;
 use crate::fault::{Atlas, DamagedFile, ExtendedFault, ExtendedKind, FaultKind, FileDamage, StopKind, When};
 use crate::words::{Range, Selector};
 
-/// Gives the cluster, the workload, and the invariants that a real loss must violate.
-const SINGLE_NODE: &str = include_str!("../../storage/only-copy-is-damaged.toml");
+/// Each gives the cluster and the workload.
+const SINGLE_NODES: &[&str] =
+    &[include_str!("../../storage/only-copy-is-damaged.toml"), include_str!("../../storage/idle-log-is-damaged.toml")];
 
 const FILES: &[&str] = &[
     "orders-*.log",
@@ -21,7 +24,11 @@ const FILES: &[&str] = &[
     "orders-*/",
     "journal/",
     "/meta",
+    "/quorum-",
+    "/broker-epoch-checkpoint",
+    "/high-watermark-checkpoint",
     "__cluster_metadata-0/*.log",
+    "__cluster_metadata-0/",
 ];
 
 pub(super) fn add_to(scenario: &mut ExtendedScenario, seed: u64, profile: Profile) {
@@ -31,11 +38,11 @@ pub(super) fn add_to(scenario: &mut ExtendedScenario, seed: u64, profile: Profil
     // The limits of other disk faults do not know of this damage, and could take the last intact copy.
     let has_spare_copies = scenario.cluster.flush_policy == FlushPolicy::Commit
         && scenario.faults.iter().all(|fault| !matches!(fault.kind, FaultKind::Disk(_) | FaultKind::Operator(_)));
-    let has_time = scenario.expect.unavailable_at_most.is_none() && !scenario.faults.is_empty();
+    let has_time = scenario.expect.unavailable_at_most.is_none();
     match sample(seed, b"damaged?", 0..16) {
         0 => *scenario = single_node(scenario, seed),
-        1..6 if has_spare_copies && has_time => {
-            let fault = sample(seed, b"damaged ", fault(FILES, Atlas::On));
+        1..6 if !excluded(Excuse::DamageAlone, !has_spare_copies || !has_time) => {
+            let fault = sample(seed, b"damaged ", fault(Atlas::On));
             scenario.set_faults(scenario.all_faults().into_iter().chain([fault]));
         }
         _ => {}
@@ -43,24 +50,25 @@ pub(super) fn add_to(scenario: &mut ExtendedScenario, seed: u64, profile: Profil
 }
 
 fn single_node(drawn: &ExtendedScenario, seed: u64) -> ExtendedScenario {
-    let parsed = ExtendedScenario::parse("only-copy-is-damaged.toml", SINGLE_NODE);
+    let parsed = ExtendedScenario::parse("a single node", sample(seed, b"one node", select(SINGLE_NODES)));
     let mut scenario = parsed.unwrap_or_else(|error| unreachable!("the catalogue is tested: {error}"));
     let base = &mut scenario.base;
     (base.title, base.teaches, base.seed) = (drawn.title.clone(), drawn.teaches.clone(), drawn.seed);
     base.expect.reach.clear();
-    // The only voter refuses to start without its metadata log.
-    let fault = fault(&FILES[..FILES.len() - 1], Atlas::Off);
+    let fault = fault(Atlas::Off);
     let (fault, segment_bytes) = sample(seed, b"damaged ", (fault, select(&[4_096, 1 << 20][..])));
     base.cluster.config.insert("log.segment.bytes".into(), ConfigValue::Number(segment_bytes));
     scenario.set_faults([fault]);
     scenario
 }
 
-fn fault(files: &'static [&'static str], atlas: Atlas) -> impl Strategy<Value = ExtendedFault> {
+fn fault(atlas: Atlas) -> impl Strategy<Value = ExtendedFault> {
     use FileDamage::{Empty, Flip, Foreign, Remove, Shorten, Zero};
     let damages = select(&[Flip, Flip, Flip, Zero, Shorten, Empty, Remove, Foreign][..]);
     let stops = select(&[StopKind::Clean, StopKind::Crash, StopKind::PowerLoss][..]);
-    (select(files), damages, stops, 2_000..5_000_u64, 10..3_000_u64).prop_map(move |(file, damage, stop, at, lasts)| {
+    (select(FILES), damages, stops, 2_000..5_000_u64, 10..3_000_u64).prop_map(move |(file, damage, stop, at, lasts)| {
+        let is_only_voter = atlas == Atlas::Off && file.starts_with("__cluster_metadata");
+        let file = if excluded(Excuse::OnlyVoterSpared, is_only_voter) { FILES[0] } else { file };
         // A clean stop leaves no journal.
         let stop = if file == "journal/" && stop == StopKind::Clean { StopKind::PowerLoss } else { stop };
         let kind = ExtendedKind::DamagedFile(DamagedFile {

@@ -74,6 +74,9 @@ fn damage(fault: &DamagedFile, member: usize, nodes: &mut Nodes, view: &ClusterV
     }
     let Some((number, index, path)) = stream.pick(&candidates) else { return };
     let (copy, root) = &mut copies[*number];
+    if path.ends_with(".frames") && matches!(fault.damage, FileDamage::Flip | FileDamage::Zero | FileDamage::Shorten) {
+        avoid(Excuse::JournalEndSpared, member, nodes);
+    }
     let position = change(copy, *index, fault.damage, stream);
     node.disk().replace_directory(root, copy);
     if let Some(position) = position {

@@ -49,7 +49,12 @@ impl ElectedLeaderIsComplete {
         if required <= log_end && conflict.is_none() {
             return Ok(());
         }
-        if self.unclean_election && partition != PartitionId::METADATA {
+        // The claim does not cover a clean election of an intact replica.
+        let may_be_unclean = !state.has_earlier_state || state.elected_uncleanly.range(..=epoch).next().is_some();
+        let may_have_lost_data = !world.flush_on_commit
+            || world.troubled.contains_key(&(partition, node))
+            || world.replica(partition, node).is_some_and(|log| log.damaged_at.or(log.rolled_back_at).is_some());
+        if self.unclean_election && partition != PartitionId::METADATA && (may_be_unclean || may_have_lost_data) {
             world.excuses_since(Excuse::UncleanElection, Some(node), Some(partition), Some(world.now));
             self.unclean += 1;
             self.lost += required.0 - conflict.map_or(log_end, |(ours, _)| ours.base).0;

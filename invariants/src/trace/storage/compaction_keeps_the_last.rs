@@ -21,6 +21,7 @@ use model::{Event, KeySent, LeaderEpoch, Offset, PartitionId, ProducerId, Timest
 use super::compacted_transactions::{Outcome, Transactions};
 use crate::Clue;
 use crate::trace::shadow::Shadow;
+use crate::trace::world::Excusable;
 use crate::trace::{Invariant, NodeId, World};
 
 pub(crate) const NAME: &str = "compaction keeps the last value of each key";
@@ -81,18 +82,12 @@ struct Compaction {
 struct Committed<'a> {
     log: Option<&'a Shadow>,
     high_watermark: Offset,
-    /// An unclean election lost a part of it.
-    has_given_up: bool,
 }
 
 impl Committed<'_> {
     fn of(partition: PartitionId, world: &World) -> Committed<'_> {
         let state = world.partition(partition);
-        Committed {
-            log: state.map(|state| &state.canonical),
-            high_watermark: world.high_watermark(partition),
-            has_given_up: state.is_some_and(|state| state.has_given_up()),
-        }
+        Committed { log: state.map(|state| &state.canonical), high_watermark: world.high_watermark(partition) }
     }
 
     /// False if the record at `offset` is known to be from another epoch.
@@ -142,8 +137,6 @@ impl Keys {
         }
         let outcome = |base, epoch| self.transactions.outcome(base, epoch, |at, epoch| committed.holds(at, epoch));
         match outcome(base, epoch) {
-            // Its marker may have been lost.
-            _ if committed.has_given_up && self.transactions.writer(base, epoch).is_some() => return None,
             Outcome::Aborted => return None,
             Outcome::Open => return Some("whose transaction is open"),
             Outcome::Counts => {}
@@ -152,14 +145,21 @@ impl Keys {
         let later = of_key[of_key.partition_point(|(other, ..)| *other <= offset)..].iter();
         let mut later = later.take_while(|(next, ..)| *next < committed.high_watermark);
         let counts = |next, epoch, base| committed.may_hold(next, epoch) && outcome(base, epoch) == Outcome::Counts;
-        // What an unclean election took from the log may have been committed before.
-        if later.any(|&(next, epoch, base)| committed.has_given_up || counts(next, epoch, base)) {
+        if later.any(|&(next, epoch, base)| counts(next, epoch, base)) {
             return None;
         }
         if !record.is_tombstone {
             return Some("which is the latest for its key");
         }
         (!self.is_past_horizon(offset, now)).then_some("which is a tombstone younger than delete.retention.ms")
+    }
+
+    /// True if an unclean election may have taken what allowed this record's removal: its marker, or a later record.
+    fn depends_on_lost_records(&self, record: &Record, committed: &Committed<'_>) -> bool {
+        let later = record.offset.plus(1)..committed.high_watermark;
+        self.disputed.range(record.offset..).next().is_some()
+            || self.transactions.writer(record.base, record.epoch).is_some()
+            || self.places[&record.key.key].iter().any(|(offset, ..)| later.contains(offset))
     }
 
     /// True if a compaction passed this offset at least `delete.retention.ms` before `now`.
@@ -216,7 +216,7 @@ impl CompactionKeepsTheLast {
         let (marker, _) =
             keys.transactions.next_marker(producer, last.offset, |at, epoch| committed.holds(at, epoch))?;
         let is_missed = marker < offset && keys.removed_markers.contains(&marker) && replica.start <= last.offset;
-        (is_missed && !committed.has_given_up && replica.transactions.told().is_some()).then_some(marker)
+        (is_missed && replica.transactions.told().is_some() && !world.excuses_loss(node, partition)).then_some(marker)
     }
 
     fn judge(
@@ -228,7 +228,7 @@ impl CompactionKeepsTheLast {
     ) -> Result<(), String> {
         self.judged += 1;
         let committed = Committed::of(partition, world);
-        let Committed { high_watermark, has_given_up, .. } = committed;
+        let high_watermark = committed.high_watermark;
         let name = world.name(node);
         let (from, to, now) = (compaction.from, compaction.to, compaction.now);
         if high_watermark < to {
@@ -239,8 +239,9 @@ impl CompactionKeepsTheLast {
         let start = world.replica(partition, node).map_or(Offset::ZERO, |replica| replica.start);
         let keys = self.logs.entry(partition).or_default();
         for batch in self.pending.remove(&(partition, node)).unwrap_or_default() {
-            if batch.offsets.is_empty() && !has_given_up {
-                keys.remove_markers(&batch, start, now, &committed).map_err(|(marker, why)| {
+            if batch.offsets.is_empty() {
+                let removed = keys.remove_markers(&batch, start, now, &committed);
+                removed.unless(|| world.excuses_loss(node, partition)).map_err(|(marker, why)| {
                     format!("{partition}: compaction on {name} removes the marker at offset {marker}, {why}")
                 })?;
             }
@@ -254,14 +255,15 @@ impl CompactionKeepsTheLast {
             for at in keys.first_from(batch.base)..keys.first_from(batch.end) {
                 let record = &keys.records[at];
                 let offset = record.offset;
-                let is_in_doubt = has_given_up && keys.disputed.range(offset..).next().is_some();
-                if record.is_gone || kept.binary_search(&offset).is_ok() || is_in_doubt {
+                if record.is_gone || kept.binary_search(&offset).is_ok() {
                     continue;
                 }
                 if !committed.may_hold(offset, record.epoch) {
                     continue;
                 }
-                if let Some(why) = keys.must_stay(record, now, &committed) {
+                if let Some(why) = keys.must_stay(record, now, &committed)
+                    && !(keys.depends_on_lost_records(record, &committed) && world.excuses_loss(node, partition))
+                {
                     return Err(format!(
                         "{partition}: compaction on {name} removes the record at offset {offset}, {why}"
                     ));

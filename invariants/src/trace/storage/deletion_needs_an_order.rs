@@ -48,11 +48,6 @@ impl Acknowledged {
     }
 }
 
-fn holds(log: &FoundLog, batch: &Batch) -> bool {
-    let mut ranges = log.ranges.iter().flatten();
-    ranges.any(|&(from, to, epoch)| epoch == batch.epoch && from <= batch.base && batch.end <= to)
-}
-
 impl DeletionNeedsAnOrder {
     fn inspected(&mut self, logs: &[FoundLog], world: &World) -> Result<(), String> {
         let partitions: BTreeSet<PartitionId> = logs.iter().chain(&self.found).map(|log| log.partition).collect();
@@ -72,10 +67,10 @@ impl DeletionNeedsAnOrder {
             let compacted = world.compacted_away(partition);
             let must_exist = |batch: &&Batch| {
                 let is_compacted = compacted.iter().any(|&(from, to)| from < batch.end && batch.base < to);
-                start <= batch.base && !is_compacted && holds(&earlier, batch)
+                start <= batch.base && !is_compacted && batch.is_in(&earlier)
             };
             let mut required = acknowledged.batches.iter().filter(must_exist);
-            if let Some(lost) = required.find(|batch| !now.iter().any(|log| holds(log, batch))) {
+            if let Some(lost) = required.find(|batch| !now.iter().any(|log| batch.is_in(log))) {
                 let key = evidence::Key(world.words(partition).into());
                 self.clue = Some(Clue::Lost { key, offset: lost.base, node: Some(earlier.node.clone()) });
                 return Err(format!(

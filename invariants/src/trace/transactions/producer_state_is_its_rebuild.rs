@@ -172,9 +172,8 @@ impl ProducerStateIsItsRebuild {
 /// True if compaction may have taken the batch at `base` from this log. Only an unclean election cuts a log below where compaction
 /// has been: elsewhere the last batches of each producer are still there.
 fn is_faded(world: &World, partition: PartitionId, node: NodeId, base: Offset) -> bool {
-    let has_given_up = world.partition(partition).is_some_and(|state| state.has_given_up());
     let batch = world.replica(partition, node).and_then(|replica| replica.log.holding(base));
-    has_given_up && batch.is_some_and(|batch| batch.is_compacted())
+    batch.is_some_and(|batch| batch.is_compacted()) && world.excuses_loss(node, partition)
 }
 
 /// Describes the first producer whose state in memory is not that of the log.

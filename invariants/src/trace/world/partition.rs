@@ -40,12 +40,17 @@ pub(crate) struct Partition {
     pub(super) electable: Electable,
     /// The newest state that anybody saw.
     pub(super) newest: Option<InSyncState>,
+    /// The trace has a state before the newest. It takes two to tell a clean election from an unclean one.
+    pub(crate) has_earlier_state: bool,
     /// Tails that went away, oldest first.
     pub(crate) cuts: Vec<Cut>,
     /// Checksums of batches of which compaction took a part.
     pub(super) compacted: BTreeSet<u32>,
     /// Offsets of records that compaction took from some replica.
     pub(crate) gone: RangeSet<Offset>,
+    /// Offsets of acknowledged records of which a fault has left no copy, and when that first happened.
+    pub(crate) destroyed: RangeSet<Offset>,
+    pub(crate) destroyed_at: Option<Time>,
 }
 
 /// The in-sync set that metadata names.

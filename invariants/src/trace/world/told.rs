@@ -55,6 +55,7 @@ impl World {
                 self.saved.insert(node, replicas);
             }
             What::Operator(OperatorStep::DiskPutBack { directories }) => self.put_back(node, directories),
+            What::Operator(OperatorStep::DisksInspected { logs }) => self.note_destroyed(node, logs),
             What::Operator(_)
             | What::NodePaused
             | What::NodeResumed
@@ -172,6 +173,7 @@ impl World {
                         state.unclean_at = state.unclean_at.or(allowed_at);
                     }
                     let members = in_sync.iter().copied().collect();
+                    state.has_earlier_state = state.newest.is_some();
                     state.newest = Some(InSyncState { leader_epoch, partition_epoch, members });
                 }
             }
@@ -215,8 +217,9 @@ impl World {
                 replica.took_its_part_at = entry.time;
             }
             Event::Recovered { partition, log_start, log_end, .. } => {
-                if self.is_imported(partition, log_start, log_end) {
+                if self.is_imported(partition, log_start, log_end) && !self.partition_mut(partition).has_given_up() {
                     let state = self.partition_mut(partition);
+                    state.committed_by.insert(LeaderEpoch::NONE, log_start);
                     state.high_watermark = state.high_watermark.max(log_start);
                 }
                 self.partition_mut(partition).let_go.remove(&node);

@@ -1,0 +1,36 @@
+//! The acknowledged records of which a fault has destroyed the last copy, by what the simulator finds on the disks.
+
+use evidence::FoundLog;
+use model::PartitionId;
+
+use super::super::shadow::Batch;
+use super::{NodeId, World};
+
+impl Batch {
+    pub(crate) fn is_in(&self, log: &FoundLog) -> bool {
+        let mut ranges = log.ranges.iter().flatten();
+        ranges.any(|&(from, to, epoch)| epoch == self.epoch && from <= self.base && self.end <= to)
+    }
+}
+
+impl World {
+    /// `logs` are all that the disks have after a file of `node` was damaged, and before the node starts.
+    pub(super) fn note_destroyed(&mut self, node: NodeId, logs: &[FoundLog]) {
+        let damaged: Vec<PartitionId> =
+            self.partitions_of(node).filter(|(_, log)| log.is_hurt).map(|(id, _)| id).collect();
+        for id in damaged {
+            let (start, Some(place)) = (self.furthest_start(id), self.place(id)) else { continue };
+            let state = &mut self.known[place].partition;
+            for batch in state.canonical.overlapping(start, state.high_watermark) {
+                let offsets = batch.base..batch.end;
+                if state.vouched.overlaps(&offsets)
+                    && !state.gone.overlaps(&offsets)
+                    && !logs.iter().any(|log| log.partition == id && batch.is_in(log))
+                {
+                    state.destroyed.insert(offsets);
+                    state.destroyed_at.get_or_insert(self.now);
+                }
+            }
+        }
+    }
+}
