@@ -163,7 +163,8 @@ impl<'a> Case<'a> {
     }
 
     pub(crate) fn is_destroyed(&self, key: u32, offset: i64) -> bool {
-        !self.destroyed.is_empty() && self.destroyed.get(&self.table.keys.key(key)).is_some_and(|all| all.contains(&Offset(offset)))
+        !self.destroyed.is_empty()
+            && self.destroyed.get(&self.table.keys.key(key)).is_some_and(|all| all.contains(&Offset(offset)))
     }
 
     /// Was the one line written before the other, for certain? By their times where every line has one, else by their order.

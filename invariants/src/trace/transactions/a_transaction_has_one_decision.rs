@@ -3,10 +3,11 @@
 //! Broken if a producer's epoch is told in one place that it is committed and in another that it is aborted; or if a log is told before
 //! a coordinator decided. Since KIP-890 each transaction has an epoch of its own. A producer that keeps its epoch can write the next one once
 //! logs have been told of the last, and may write under the epoch of the markers with which the coordinator aborted on its own.
+//! A delayed marker of its earlier transactions is legal where it ends no records, or reaches a deposed leader.
 //!
 //! Broken, too, if a marker that raised the epoch ends records of that new epoch: they belong to the next transaction (KIP-1228).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use evidence::{Entry, Excuse, What};
 use model::{Event, Offset, PartitionId, ProducerId};
@@ -19,6 +20,8 @@ pub(crate) struct ATransactionHasOneDecision {
     decided: BTreeMap<(ProducerId, i16, bool), Decided>,
     /// Where logs were told of producers that keep their epoch: replicas copy that later, when the next transaction may have been decided.
     told: BTreeMap<(PartitionId, Offset), bool>,
+    /// All that was decided in the epochs that producers have kept.
+    outcomes: BTreeSet<(ProducerId, i16, bool)>,
     judged: u64,
 }
 
@@ -51,6 +54,7 @@ impl Invariant for ATransactionHasOneDecision {
                 self.judged += 1;
                 let decided = Decided { is_commit, is_told: false };
                 let before = self.decided.insert((producer, epoch, keeps_epoch), decided);
+                self.outcomes.extend(keeps_epoch.then_some((producer, epoch, is_commit)));
                 let may_differ = |before: &Decided| keeps_epoch && before.is_told;
                 if before.is_some_and(|before| before.is_commit != is_commit && !may_differ(&before)) {
                     let (now, then) = (word(is_commit), word(!is_commit));
@@ -75,12 +79,22 @@ impl Invariant for ATransactionHasOneDecision {
                 let is_copy = !leads && self.told.get(&(partition, offset)) == Some(&is_commit);
                 let last = replica.and_then(|one| one.transactions.last(producer, offset));
                 let ends_own_epoch = last.is_some_and(|last| !last.is_marker() && last.epoch == epoch);
+                let newest = before.partition(partition).and_then(|state| state.newest());
+                let is_deposed = replica
+                    .and_then(|one| one.leading)
+                    .zip(newest)
+                    .is_some_and(|(own, newest)| own < newest.leader_epoch);
+                let has_no_effect = is_deposed || leads && last.is_some_and(|last| last.is_marker());
                 let bumped = self.decided.get(&(producer, epoch, false)).map(|decided| decided.is_commit);
                 let why = match (self.decided.get_mut(&(producer, epoch, true)), bumped) {
                     (Some(_), _) if is_copy => return Ok(()),
                     (Some(kept), _) if kept.is_commit == is_commit => {
                         self.told.insert((partition, offset), is_commit);
                         kept.is_told = true;
+                        return Ok(());
+                    }
+                    (Some(_), _) if has_no_effect && self.outcomes.contains(&(producer, epoch, is_commit)) => {
+                        self.told.insert((partition, offset), is_commit);
                         return Ok(());
                     }
                     (_, Some(decision))
