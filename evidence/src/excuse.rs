@@ -107,7 +107,7 @@ excuses! {
         OperatorAlone = "operator-alone", covers: "one scenario";
         /// `damaged_file` is not combined with what could take the other copies: disk faults, an operator, `flush.policy = os`. Nor with a bound on outages.
         DamageAlone = "damage-alone", covers: "one scenario";
-        /// A single node's metadata log is not damaged, because it would refuse to start. The exhaustive damage test checks that.
+        /// The only voter keeps its metadata log, since the cluster could not recover without an operator. The exhaustive damage test covers it.
         OnlyVoterSpared = "only-voter-spared", covers: "one scenario";
         /// The history checks cannot tell what compaction has removed from what an unclean election has lost.
         NoUncleanCompaction = "no-unclean-compaction", covers: "one scenario";

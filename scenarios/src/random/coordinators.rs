@@ -68,6 +68,7 @@ pub(super) fn add_to(mut scenario: Scenario, situation: Option<Situation>) -> Sc
     if let Some(situation) = situation.filter(|_| !is_special)
         && !excluded(Excuse::OldRelease, super::has_earlier_release(&scenario))
         && !excluded(Excuse::NoClientsPastLimits, situation.would_keep_clients_out(&scenario))
+        && !excluded(Excuse::OnlyVoterSpared, situation.may_wipe_only_voter(&scenario))
     {
         let partitions = if matches!(situation, Situation::LostShareState { .. }) { 4 } else { 1 };
         scenario.topics.push(Topic { name: TOPIC.into(), partitions, replicas: 3, min_insync_replicas: 2 });
@@ -77,6 +78,10 @@ pub(super) fn add_to(mut scenario: Scenario, situation: Option<Situation>) -> Sc
 }
 
 impl Situation {
+    fn may_wipe_only_voter(&self, Scenario { cluster, .. }: &Scenario) -> bool {
+        matches!(self, Situation::LostShareState { .. }) && cluster.controllers == 0 && cluster.voters == Some(1)
+    }
+
     fn would_keep_clients_out(&self, scenario: &Scenario) -> bool {
         let Scenario { groups, pipelines, workers, changes, security, .. } = scenario;
         let uses_groups =
