@@ -113,6 +113,21 @@ impl<H: Host> MetadataLog<H> {
         self.log.epochs()
     }
 
+    /// Fails if the last batch alone has an epoch above `stored`. A node stores an epoch before it writes or fetches in
+    /// it, so that batch is damaged, and would win an election against a longer log.
+    pub(super) fn check_last_epoch(&self, stored: LeaderEpoch) -> Result<(), StorageError> {
+        let Some(last) = self.epochs().entries().last().filter(|last| stored < last.epoch && last.start < self.end())
+        else {
+            return Ok(());
+        };
+        if BatchHeader::parse(&self.log.read(last.start, self.end(), 1)?)?.end_offset() < self.end() {
+            return Ok(());
+        }
+        let reason =
+            format!("the batch at offset {} has epoch {}, but this node is in epoch {stored}", last.start, last.epoch);
+        Err(StorageError::Corrupt { file: self.directory.clone(), position: 0, reason })
+    }
+
     /// Appends the records of one decision as one batch.
     pub(super) fn append(&mut self, epoch: LeaderEpoch, records: &[Record]) -> Result<(), StorageError> {
         let timestamp = self.host.wall_clock();

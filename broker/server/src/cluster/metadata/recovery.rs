@@ -239,6 +239,14 @@ pub(super) async fn open_stored<H: Host>(
     verifies_all: bool,
 ) -> Result<Stored<H>, OpenError> {
     let (mut log, recovery) = MetadataLog::open(host, config, free_space.clone()).await?;
+    // The files of a backup may be from different moments.
+    if verifies_all
+        && let Ok(state) = state_file::read(host.disk(), &state_file::path(config.metadata_directory()))
+        && state != QuorumState::default()
+        && !Checkpoint::read(host.disk(), config).is_restored
+    {
+        log.check_last_epoch(state.epoch)?;
+    }
     let (snapshots, snapshot) = Snapshots::open(config, host, &mut log).await?;
     let from = snapshots.newest_end();
     let voter_records = log.voters_from(from, if verifies_all { Offset::ZERO } else { from }).inspect_err(|_| {
