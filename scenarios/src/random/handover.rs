@@ -10,6 +10,7 @@ use proptest::sample::select;
 use proptest::strategy::BoxedStrategy;
 
 use super::aim::partition;
+use super::exclusions::keep_faults;
 use super::knobs;
 use super::pace::once;
 use crate::cluster::{ConfigValue, Topic};
@@ -87,6 +88,7 @@ impl Handover {
         scenario.cluster.config.extend(self.config);
         scenario.cluster.buggify = true;
         scenario.producers.iter_mut().for_each(|producer| (producer.idempotent, producer.retries) = (true, None));
+        keep_faults(scenario, 0);
         scenario.faults = self.faults;
     }
 }

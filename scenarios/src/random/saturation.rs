@@ -13,7 +13,7 @@ use crate::words::{Chance, Range, Rate};
 
 /// A fetch returns about one batch.
 const SMALL_FETCHES: &[(&str, i64)] =
-    &[("replica.fetch.max.bytes", 1_024), ("replica.lag.time.max.ms", 1_000), ("replica.fetch.wait.max.ms", 200)];
+    &[("replica.fetch.max.bytes", 1_024), ("replica.lag.time.max.ms", 500), ("replica.fetch.wait.max.ms", 100)];
 
 pub(super) fn saturation(profile: Profile) -> impl Strategy<Value = bool> {
     weighted(if matches!(profile, Profile::Standard | Profile::Long) { 0.04 } else { 0.0 })
@@ -22,6 +22,8 @@ pub(super) fn saturation(profile: Profile) -> impl Strategy<Value = bool> {
 pub(super) fn add_to(scenario: &mut Scenario, is_saturated: bool) {
     let Some(first) = scenario.producers.first().filter(|_| is_saturated).cloned() else { return };
     scenario.cluster.config.extend(knobs(SMALL_FETCHES));
+    // Its pauses would excuse every follower that exceeds so short a limit.
+    scenario.cluster.buggify = false;
     scenario.producers.push(Producer {
         rate: Rate::per_second(500),
         large: Some(Chance::percent(100)),

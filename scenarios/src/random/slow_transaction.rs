@@ -7,6 +7,7 @@ use proptest::option::weighted;
 use proptest::prelude::*;
 use proptest::sample::select;
 
+use super::exclusions::keep_faults;
 use super::pace::once;
 use super::retention::TOLD_AT;
 use super::{Profile, knobs, told};
@@ -78,6 +79,7 @@ impl SlowTransaction {
         let output = || PartitionName { topic: OUTPUT.into(), index: 0 };
         let crash = NodeFault::Crash(Selector::FollowersOf(output()));
         let restart = NodeFault::Restart(Selector::LeaderOf(output()));
+        keep_faults(scenario, 0);
         scenario.faults = vec![
             once(FaultKind::Node(crash), seconds(2), seconds(3)),
             once(FaultKind::Node(restart), seconds(5 + self.restart), Duration::from_millis(500)),
