@@ -52,7 +52,10 @@ fn a_bug_is_one_line_and_its_replay_shows_it() {
 
     let small = Scenario::parse("small", &read(Path::new(words[2]))).unwrap();
     assert_eq!(small.expect.broken[0], PROMISE);
-    assert!(small.seed.is_some() && small.producers.len() + small.consumers.len() == 1, "{}", small.to_toml());
+    // Its kind depends on which seed has failed first.
+    let clients =
+        small.producers.len() + small.consumers.len() + small.pipelines.len() + small.workers.len() + small.jobs.len();
+    assert!(small.seed.is_some() && clients == 1, "{}", small.to_toml());
     assert!(Path::new(words[2]).with_file_name("report.html").exists());
 }
 

@@ -47,20 +47,25 @@ struct Search<'a> {
 impl Search<'_> {
     /// Runs a group, and its halves if it fails. True if it failed.
     fn examine(&mut self, group: &[Bug]) -> miette::Result<bool> {
-        let mut group = self.unfound(group);
-        if group.is_empty() {
+        let planted = self.unfound(group);
+        if planted.is_empty() {
             return Ok(false);
         }
-        let Some(reason) = self.run(&mut group)? else { return Ok(false) };
-        if !self.passes_without_bugs()? {
+        let mut suspects = planted.clone();
+        let Some(reason) = self.run(&mut suspects)? else { return Ok(false) };
+        if !self.passes_without_bugs()? || suspects.is_empty() {
             return Ok(true);
         }
-        if let [bug] = group[..] {
+        if let [bug] = suspects[..] {
             self.note(bug, reason)?;
-            return Ok(true);
+        } else {
+            let (left, right) = suspects.split_at(suspects.len() / 2);
+            while !(self.examine(left)? | self.examine(right)?) && self.unfound(&suspects) == suspects && self.reseed()
+            {
+            }
         }
-        let (left, right) = group.split_at(group.len() / 2);
-        while !(self.examine(left)? | self.examine(right)?) && self.unfound(&group) == group && self.reseed() {}
+        // The failure may have ended the run before the others could take effect.
+        self.examine(&planted.into_iter().filter(|bug| !suspects.contains(bug)).collect::<Vec<_>>())?;
         Ok(true)
     }
 
