@@ -542,6 +542,10 @@ fn a_producer_that_keeps_its_epoch_has_one_transaction_after_the_other() {
     first().ends(2, 1, 5, true).decides_in_one_epoch(1, 1, false).ends(3, 1, 5, true).ends(2, 1, 9, false).keeps();
     first().decides_in_one_epoch(3, 1, false).breaks(ONE_DECISION);
     first().ends(2, 1, 5, true).ends(2, 1, 9, false).breaks(ONE_DECISION);
+    // A delayed copy of the first marker is harmless only if it ends no records.
+    let second = || first().leads(2, 1, 0).ends(2, 1, 5, true).decides_in_one_epoch(1, 1, false);
+    second().ends(2, 1, 6, true).keeps();
+    second().writes_in(2, 1, 6).ends(2, 1, 7, true).breaks(ONE_DECISION);
 }
 
 #[test]

@@ -51,7 +51,7 @@ impl<H: Host> ProducerExpiry<H> {
         if !model::planted!(
             host.planted(),
             "restart-renews-producers",
-            missing: "The idle time of a producer continues across restarts of the broker.",
+            missing: "The idle time of a producer starts over at each restart of the broker.",
             had: "Trial's broker",
             breaks: "a broker that restarts often never expires a producer",
         ) {
