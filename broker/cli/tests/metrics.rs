@@ -94,11 +94,14 @@ fn what_was_written_read_and_synced_is_counted() {
 fn how_far_groups_lag_is_told() {
     let watched = watched();
     write_records(&watched.address, 10);
-    read_in_group(&watched.address, 10);
-    let more = run_with(&["produce", "orders", "--bootstrap", &watched.address], "one\ntwo\nthree\n");
-    assert!(more.status.success());
+    // Only a partition with a committed offset has a lag, and the member may leave before it has one for an empty partition.
+    let write =
+        |lines| printed(run_with(&["produce", "orders", "--partition", "0", "--bootstrap", &watched.address], lines));
+    write("zero\n");
+    read_in_group(&watched.address, 11);
+    write("one\ntwo\nthree\n");
     let (_, page) = get(&watched.metrics, "/metrics");
-    assert!((sum(&page, "kafka_consumergroup_current_offset") - 10.0).abs() < 0.5, "{page}");
+    assert!((sum(&page, "kafka_consumergroup_current_offset") - 11.0).abs() < 0.5, "{page}");
     assert!((sum(&page, "kafka_consumergroup_lag") - 3.0).abs() < 0.5, "{page}");
     assert!(page.contains("kafka_consumergroup_members{consumergroup=\"billing\"} 0"), "{page}");
     watched.node.stop();

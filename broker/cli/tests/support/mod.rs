@@ -117,6 +117,20 @@ impl Drop for Running {
 pub(crate) fn signal(name: &str, process: u32) {
     let status = Command::new("kill").args([&format!("-{name}"), &process.to_string()]).status().unwrap();
     assert!(status.success());
+    // The other threads run on until the one that takes the signal is scheduled.
+    let deadline = Instant::now() + PATIENCE;
+    while name == "STOP" && has_running_thread(process) {
+        assert!(Instant::now() < deadline, "process {process} does not stop");
+        std::thread::sleep(Duration::from_millis(1));
+    }
+}
+
+/// Always false without `/proc`.
+fn has_running_thread(process: u32) -> bool {
+    let threads = std::fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten();
+    let status =
+        |thread: std::fs::DirEntry| std::io::read_to_string(std::fs::File::open(thread.path().join("status"))?);
+    threads.flat_map(status).any(|status| !status.contains("State:\tT"))
 }
 
 /// One node by itself at a free port, and its address.
