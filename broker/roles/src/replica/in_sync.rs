@@ -32,7 +32,8 @@ impl Replica {
     pub(super) fn release_eligible(&mut self, now: Time, log: LogView<'_>, out: &mut Vec<Output>) {
         let has_work = self.high_watermark < log.end || self.is_withholding();
         let Some(leader) = self.leader_state() else { return };
-        if has_work && !leader.eligible.is_empty() && !leader.awaits_eligible {
+        if (has_work || leader.is_deletion_held_by_eligible()) && !leader.eligible.is_empty() && !leader.awaits_eligible
+        {
             leader.awaits_eligible = true;
             self.propose_in_sync(now, None, out);
         }

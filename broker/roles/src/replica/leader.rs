@@ -27,6 +27,8 @@ pub(crate) struct Leader {
     pub(crate) eligible: Vec<BrokerId>,
     /// A record or a request waits for the eligible replicas.
     pub(crate) awaits_eligible: bool,
+    /// The highest offset below which a DeleteRecords request has asked this leader to delete.
+    pub(crate) deleting_below: Offset,
     pub(crate) in_sync_min: usize,
     pub(crate) change: Change,
     /// Since the metadata last moved, a proposal was made that may yet get through.
@@ -79,6 +81,7 @@ impl Leader {
             in_sync_at_most: in_sync.iter().chain(eligible.iter().copied()).collect(),
             eligible: eligible.to_vec(),
             awaits_eligible: false,
+            deleting_below: Offset::ZERO,
             in_sync,
             in_sync_min: assignment.in_sync_min,
             change: Change::None,
@@ -118,6 +121,11 @@ impl Leader {
     pub(crate) fn forget_proposals(&mut self) {
         self.change = Change::None;
         self.in_sync_at_most = self.in_sync.iter().chain(self.eligible.iter().copied()).collect();
+    }
+
+    pub(crate) fn is_deletion_held_by_eligible(&self) -> bool {
+        let mut eligible = self.eligible.iter().filter_map(|id| self.followers.get(id));
+        eligible.any(|progress| progress.log_start < self.deleting_below)
     }
 
     /// True if only the eligible replicas keep this leader from committing.
@@ -242,13 +250,21 @@ impl Replica {
         }
     }
 
-    /// The offset below which no in-sync replica holds a record any more.
+    /// A request waits until the [low watermark](Replica::low_watermark) reaches `below`. The next step releases the
+    /// eligible replicas if they hold it back.
+    pub fn await_deletion(&mut self, below: Offset) {
+        if let Some(leader) = self.leader_state() {
+            leader.deleting_below = leader.deleting_below.max(below);
+        }
+    }
+
+    /// The offset below which no replica that can be elected holds a record any more.
     ///
     /// # Errors
     /// `NotLeaderOrFollower`.
     pub fn low_watermark(&self, log: LogView<'_>) -> Result<Offset, Refusal> {
         let leader = self.leading(LeaderEpoch::NONE)?;
-        let followers = leader.followers.iter().filter(|(id, _)| leader.in_sync.contains(**id));
+        let followers = leader.followers.iter().filter(|(id, _)| leader.in_sync_at_most.contains(**id));
         Ok(followers.map(|(_, progress)| progress.log_start).fold(log.start, Offset::min))
     }
 

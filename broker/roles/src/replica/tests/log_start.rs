@@ -211,3 +211,19 @@ fn a_follower_with_nothing_goes_back_to_a_leader_that_ends_before_it_begins() {
     assert_eq!(past(&mut begins_at_six(Planted::NONE), 4, 8, 2), None, "it has records: they part by epoch");
     assert_eq!(past(&mut empty, 4, 6, 2), Some(2));
 }
+
+#[test]
+fn a_deletion_waits_for_an_eligible_replica_and_releases_it() {
+    let mut leader = Bench::new(LEADER);
+    leader.in_sync_min = 1;
+    leader.assign(LEADER, 1, 1, &[LEADER, FOLLOWER]);
+    leader.produce(5, Acks::Leader).unwrap();
+    leader.fetched_by(FOLLOWER, 5, 1);
+    leader.replica.set_eligible(&[FOLLOWER]);
+    leader.assign(LEADER, 1, 2, &[LEADER]);
+    leader.start = 3;
+    assert_eq!(leader.with_log(|replica, log| replica.low_watermark(log)), Ok(Offset(0)));
+    assert!(leader.step(Input::LogStartMoved).is_empty(), "retention releases no replica");
+    leader.replica.await_deletion(Offset(3));
+    assert!(leader.step(Input::Tick).iter().any(|output| matches!(output, Output::AlterInSync(_))));
+}

@@ -82,7 +82,7 @@ fn admit<H: Host>(
     Ok((partition, below))
 }
 
-/// Waits until every in-sync replica has deleted the records, or until the request that arrived at `began` times out.
+/// Waits until every electable replica has deleted the records, or until the request that arrived at `began` times out.
 async fn finish<H: Host>(
     services: &Services<H>,
     deletion: Deletion<H>,

@@ -45,7 +45,7 @@ impl<H: Host> Partition<H> {
         Ok(below)
     }
 
-    /// Deletes the records below `below`. Returns the low watermark once no in-sync replica has any of them, and none
+    /// Deletes the records below `below`. Returns the low watermark once no electable replica has any of them, and none
     /// until then.
     pub(crate) fn delete_below(&self, below: Offset) -> Result<Option<Offset>, Refusal> {
         let mut state = self.state.lock();
@@ -57,6 +57,7 @@ impl<H: Host> Partition<H> {
         if planted.has(Bug::DeletionOnLeaderAlone) {
             low_watermark = state.log.start();
         }
+        state.replica.await_deletion(below);
         self.move_start(&mut state, below, LogStartReason::Asked);
         Ok(Some(low_watermark).filter(|&low_watermark| below <= low_watermark))
     }

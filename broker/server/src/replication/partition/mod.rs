@@ -391,6 +391,7 @@ impl<H: Host> Partition<H> {
         state.unknown_producers.assigned(assignment.replicas.len());
         self.step(state, Input::Assigned(assignment))?;
         state.fetches.notify(Change::Leader);
+        watchers::wake(&mut state.start_watchers);
         self.sync_if_needed(state);
         Ok(())
     }
