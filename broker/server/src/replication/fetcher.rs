@@ -95,8 +95,11 @@ async fn follow<H: Host>(replicas: Arc<ReplicaManager<H>>, leader: BrokerId) {
             continue;
         }
         // A short wait, so that the partitions left out of this fetch do not wait for the others.
-        let wait_max =
-            if delayed.is_empty() && throttled.is_empty() { replicas.config.replica_fetch_wait_max } else { BACKOFF };
+        let wait_max = if delayed.is_empty() && throttled.is_empty() && all.busy.is_empty() {
+            replicas.config.replica_fetch_wait_max
+        } else {
+            BACKOFF
+        };
         let wait_max = wait_max.min(replicas.config.replica_fetch_wait_max);
         let request =
             request(&replicas.config, *replicas.cluster.broker_epoch.lock(), session.ask(&positions), wait_max);
@@ -140,6 +143,8 @@ async fn follow<H: Host>(replicas: Arc<ReplicaManager<H>>, leader: BrokerId) {
 struct Positions {
     leader: BrokerId,
     known: BTreeMap<PartitionId, FetchPosition>,
+    /// Partitions that had no position after their last response, as when a sync for the cleaner delays their own.
+    busy: BTreeSet<PartitionId>,
     /// When all positions were last refreshed.
     refreshed_at: Option<Time>,
     applied: watch::Receiver<Arc<Image>>,
@@ -147,7 +152,13 @@ struct Positions {
 
 impl Positions {
     fn new<H: Host>(replicas: &ReplicaManager<H>, leader: BrokerId) -> Positions {
-        Positions { leader, known: BTreeMap::new(), refreshed_at: None, applied: replicas.cluster.applied.subscribe() }
+        Positions {
+            leader,
+            known: BTreeMap::new(),
+            busy: BTreeSet::new(),
+            refreshed_at: None,
+            applied: replicas.cluster.applied.subscribe(),
+        }
     }
 
     /// Refreshes all positions, if that is due.
@@ -157,18 +168,25 @@ impl Positions {
         if is_new && matches!(self.applied.has_changed(), Ok(false)) {
             return;
         }
+        // They may have another leader now.
+        if !matches!(self.applied.has_changed(), Ok(false)) {
+            self.busy.clear();
+        }
         self.applied.mark_unchanged();
         let position = |partition: &Partition<H>| Some((partition.id, partition.fetch_position_at(self.leader)?));
         self.known = replicas.collect_partitions(position);
         self.refreshed_at = Some(now);
     }
 
-    /// Refreshes the positions of these partitions.
+    /// Refreshes the positions of these partitions, and of the busy ones.
     fn refresh_partitions<H: Host>(&mut self, replicas: &ReplicaManager<H>, responded: Vec<PartitionId>) {
-        for id in responded {
+        for id in std::mem::take(&mut self.busy).into_iter().chain(responded) {
             match replicas.find_in_partition(id, |partition| partition.fetch_position_at(self.leader)) {
                 Some(position) => _ = self.known.insert(id, position),
-                None => _ = self.known.remove(&id),
+                None => {
+                    self.known.remove(&id);
+                    self.busy.insert(id);
+                }
             }
         }
     }
