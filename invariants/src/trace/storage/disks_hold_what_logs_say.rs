@@ -24,6 +24,8 @@ use crate::trace::{Excusable, Invariant, NodeId, World};
 pub(crate) struct DisksHoldWhatLogsSay {
     /// Logs that their nodes gave up, and have not opened since.
     given_up: BTreeSet<(PartitionId, NodeId)>,
+    /// A broker ignores a damaged checkpoint, so it may outlast a reset of its log, until the next one is due.
+    damaged_checkpoints: BTreeSet<(NodeId, String)>,
     forgotten: BTreeSet<(PartitionId, NodeId, ProducerId)>,
     /// Nodes whose batches may have other boundaries than they reported: a power loss can undo a compaction, and a crash can hide one.
     with_other_boundaries: BTreeSet<NodeId>,
@@ -119,7 +121,11 @@ impl Invariant for DisksHoldWhatLogsSay {
                 self.forgotten.insert((*partition, node, *producer));
             }
             What::PowerLost => _ = self.with_other_boundaries.insert(node),
+            What::DiskHurt { file, .. } if file.ends_with("-checkpoint") => {
+                self.damaged_checkpoints.insert((node, file.clone()));
+            }
             What::LogFlawed { file, position, reason, producer } => {
+                let may_outlast_reset = producer.is_some() || self.damaged_checkpoints.contains(&(node, file.clone()));
                 let Some((partition, replica)) = self.answerable(file, node, before) else { return Ok(()) };
                 if producer.is_some_and(|producer| self.forgotten.contains(&(partition, node, producer)))
                     || self.is_excused(partition, node, before)
@@ -127,7 +133,7 @@ impl Invariant for DisksHoldWhatLogsSay {
                         Excuse::DamagedLog,
                         Some(node),
                         Some(partition),
-                        producer.and(replica.damaged_at),
+                        replica.damaged_at.filter(|_| may_outlast_reset),
                     )
                 {
                     return Ok(());
