@@ -62,7 +62,7 @@ excuses! {
         /// An unclean election, which the claims must allow, gives up committed records and what older epochs still commit.
         UncleanElection = "unclean-election", covers: "one partition, from the election on; in an internal topic, also the checks of the groups or transactions that depend on it";
         /// A fault has changed or removed stored bytes, so a log may differ from what its broker wrote.
-        DamagedLog = "damaged-log", covers: "one replica, until it is reset or repaired; fatal errors of its clients, from then on";
+        DamagedLog = "damaged-log", covers: "one replica, until it is reset or repaired; a damaged checkpoint and fatal errors of its clients, from then on";
         /// `damaged_file` has destroyed the last copy of acknowledged records.
         DestroyedRecords = "destroyed-records", covers: "the offsets of the batches that no disk has intact right after the fault";
         /// A broker whose disk is full or fails may stop with an error, or leave work on a replica undone.

@@ -160,6 +160,8 @@ const FILES: &[ScenarioFile] = files![
     "storage/power-fails-while-the-journal-wraps.toml",
     "storage/journal-fails-to-sync.toml",
     "storage/idle-log-is-damaged.toml",
+    "storage/followers-compact-while-they-fetch.toml",
+    "storage/eligible-replica-misses-a-deletion.toml",
     "nodes/empty-disk.toml",
     "nodes/all-stop-at-once.toml",
     "nodes/only-copy-is-lost.toml",

@@ -163,6 +163,8 @@ tales! {
     journal_fails_to_sync: "storage/journal-fails-to-sync.toml",
     new_files_lose_power: "storage/new-files-lose-power.toml",
     idle_log_is_damaged: "storage/idle-log-is-damaged.toml",
+    followers_compact_while_they_fetch: "storage/followers-compact-while-they-fetch.toml",
+    eligible_replica_misses_a_deletion: "storage/eligible-replica-misses-a-deletion.toml",
     empty_disk: "nodes/empty-disk.toml",
     all_stop_at_once: "nodes/all-stop-at-once.toml",
     last_copy_keeps_its_disk: "nodes/last-copy-keeps-its-disk.toml",
