@@ -1,0 +1,103 @@
+//! Syncs of a partition's log. One runs at a time, outside the partition's lock.
+
+use config::FlushPolicy;
+use host::Host;
+use model::Event;
+use parking_lot::MutexGuard;
+use roles::replica::Input;
+use storage::{Log, StorageError, SyncedTo};
+
+use super::{BackgroundTask, Partition, PartitionError, State, SyncStage, Syncing};
+
+impl<H: Host> Partition<H> {
+    /// Has a sync begin as soon as the task that appends has nothing more to do: then it takes all of that.
+    pub(super) fn sync_if_needed(&self, state: &mut MutexGuard<'_, State<H>>) {
+        if state.sync == SyncStage::Idle && self.is_sync_due(&state.log) {
+            state.sync = SyncStage::Awaited;
+            let _node_stops = self.background.send(BackgroundTask::BeginSync(self.id));
+        }
+    }
+
+    /// Begins the sync of a [`BackgroundTask::BeginSync`], if it is still needed.
+    pub(crate) fn begin_awaited_sync(&self) -> Option<Syncing> {
+        let mut state = self.state.lock();
+        if state.sync != SyncStage::Awaited {
+            return None;
+        }
+        state.sync = SyncStage::Idle;
+        if state.is_removed { None } else { self.begin_sync(&mut state) }
+    }
+
+    /// The sync that a follower waits for before its next fetch.
+    pub(super) fn begin_follower_sync(&self, state: &mut MutexGuard<'_, State<H>>) -> Option<Syncing> {
+        match self.flush_policy {
+            FlushPolicy::Commit => self.begin_sync(state),
+            FlushPolicy::Os => {
+                self.sync_if_needed(state);
+                None
+            }
+        }
+    }
+
+    pub(super) fn begin_sync(&self, state: &mut MutexGuard<'_, State<H>>) -> Option<Syncing> {
+        if state.sync != SyncStage::Idle || !self.is_sync_due(&state.log) {
+            return None;
+        }
+        let pending = state.log.begin_sync()?;
+        state.sync = SyncStage::Running;
+        let turn = self.syncing.clone().try_lock_owned();
+        let (host, metrics) = (self.host.clone(), self.counters.clone());
+        Some(Box::pin(async move {
+            let _turn = turn;
+            let began = host.now();
+            let synced = pending.run().await;
+            metrics.flushed(host.now().since(began));
+            synced
+        }))
+    }
+
+    /// If no response waits for a sync, one is due only when recovery after a crash would have much to read.
+    fn is_sync_due(&self, log: &Log<H::Disk>) -> bool {
+        match self.flush_policy {
+            FlushPolicy::Commit => log.has_unsynced(),
+            FlushPolicy::Os => log.has_much_unsynced() || self.settings().is_flush_due(log.synced(), log.end()),
+        }
+    }
+
+    /// A sync ended well; the next one, if more came meanwhile.
+    pub(crate) fn synced(&self, done: SyncedTo) -> Result<Option<Syncing>, PartitionError> {
+        let mut state = self.state.lock();
+        if !done.is_of(&state.log) {
+            model::reached!("a sync ended whose log had begun anew meanwhile");
+            return Ok(None);
+        }
+        state.sync = SyncStage::Idle;
+        let end = state.log.finish_sync(done);
+        self.host.witness(Event::Synced { partition: self.id, end });
+        self.step(&mut state, Input::Synced)?;
+        Ok(self.begin_sync(&mut state))
+    }
+
+    /// See [`Log::mark_journaled`].
+    pub(crate) fn mark_journaled(&self) {
+        let mut state = self.state.lock();
+        // Its directory may belong to another log by now.
+        if !state.is_removed {
+            state.log.mark_journaled();
+        }
+    }
+
+    /// The last sync of a clean shutdown. After it the log accepts no writes, and the next start has nothing to verify.
+    ///
+    /// # Errors
+    /// Those of the disk. It is then unknown which records are durable.
+    pub(crate) async fn close(&self) -> Result<(), StorageError> {
+        let pending = self.state.lock().log.begin_close();
+        let done = pending.run().await?;
+        let mut state = self.state.lock();
+        let end = state.log.finish_sync(done);
+        // Requests are still served, and this sync is what makes durable the records that a leader counts as such.
+        self.host.witness(Event::Synced { partition: self.id, end });
+        Ok(())
+    }
+}
