@@ -32,7 +32,7 @@ struct Member {
     generation: Option<i64>,
     first: Time,
     last: Time,
-    /// Each time that it joined: one that was fenced comes back.
+    /// When it subscribed, and when each overlong transaction ended.
     joined: Vec<Time>,
     wants: BTreeSet<u32>,
     /// What it had, and since when.
@@ -48,7 +48,7 @@ impl Member {
 pub(crate) fn judge(calm: &Calm, table: &Table, clues: &mut Clues) -> Verdict {
     let members = members(table);
     let mut unrest: Vec<Time> = calm.unrest().to_vec();
-    unrest.extend(members.values().flat_map(|member| member.joined.iter().copied().chain([member.last])));
+    unrest.extend(members.iter().flat_map(|(_, member)| member.joined.iter().copied().chain([member.last])));
     unrest.sort_unstable();
     let (mut judged, mut broken) = (0_u64, None);
     for (from, to) in calm.windows(calm.end()) {
@@ -56,7 +56,7 @@ pub(crate) fn judge(calm: &Calm, table: &Table, clues: &mut Clues) -> Verdict {
         let bounds: Vec<Time> = [from].into_iter().chain(within).chain([to]).collect();
         for stretch in bounds.windows(2).filter(|stretch| SETTLED < stretch[1] - stretch[0]) {
             let (settled, end) = (stretch[0] + SETTLED, stretch[1]);
-            for group in members.values().filter_map(|member| member.group).collect::<BTreeSet<u32>>() {
+            for group in members.iter().filter_map(|(_, member)| member.group).collect::<BTreeSet<u32>>() {
                 let present = || {
                     members.iter().filter(|(_, one)| one.group == Some(group) && one.first < settled && end <= one.last)
                 };
@@ -82,7 +82,7 @@ pub(crate) fn judge(calm: &Calm, table: &Table, clues: &mut Clues) -> Verdict {
 /// A member was given or lost something while the group was at rest.
 fn disturbed<'a>(
     table: &Table,
-    mut members: impl Iterator<Item = (&'a u32, &'a Member)>,
+    mut members: impl Iterator<Item = &'a (u32, Member)>,
     group: u32,
     (settled, end): (Time, Time),
 ) -> Option<(String, Clue)> {
@@ -101,8 +101,8 @@ fn disturbed<'a>(
 /// Nobody had a key that members of the group had subscribed to.
 fn unowned<'a>(
     table: &Table,
-    present: impl Iterator<Item = (&'a u32, &'a Member)>,
-    members: &BTreeMap<u32, Member>,
+    present: impl Iterator<Item = &'a (u32, Member)>,
+    members: &[(u32, Member)],
     group: u32,
     end: Time,
 ) -> Option<(String, Clue)> {
@@ -130,7 +130,7 @@ fn unowned<'a>(
 }
 
 /// Who had a key last, until when, and whether it gave it up or was heard no more.
-fn last_owner(members: &BTreeMap<u32, Member>, group: u32, key: u32) -> Option<(u32, Time, bool)> {
+fn last_owner(members: &[(u32, Member)], group: u32, key: u32) -> Option<(u32, Time, bool)> {
     let owners = members.iter().filter(|(_, member)| member.group == Some(group)).filter_map(|(process, member)| {
         let last = member.had.iter().rposition(|(_, had)| had.contains(&key))?;
         let gave_up = member.had.get(last + 1).map(|(at, _)| *at);
@@ -139,18 +139,18 @@ fn last_owner(members: &BTreeMap<u32, Member>, group: u32, key: u32) -> Option<(
     owners.max_by_key(|(_, until, _)| *until)
 }
 
-/// Everybody who ever was in a group, by process.
-fn members(table: &Table) -> BTreeMap<u32, Member> {
+/// Every member with its process. A process that subscribes again, as after it was fenced, is a new member.
+fn members(table: &Table) -> Vec<(u32, Member)> {
     let time = |row: &Row| row.told.and_then(|told| told.time).or(row.asked.time).unwrap_or_default();
     let mut members: BTreeMap<u32, Member> = BTreeMap::new();
+    let mut ended = Vec::new();
     for row in table.answered().iter().map(|&operation| table.row(operation)) {
         match (row.kind, table.detail(row)) {
             (Kind::Subscribe, Some(Detail::Keys(keys))) if row.outcome == Outcome::Ok => {
                 let first = row.asked.time.unwrap_or_default();
-                let mut joined = members.remove(&row.process).map_or_else(Vec::new, |before| before.joined);
-                joined.push(first);
-                let wants = keys.iter().copied().collect();
-                members.insert(row.process, Member { first, joined, wants, ..Member::default() });
+                let member =
+                    Member { first, joined: vec![first], wants: keys.iter().copied().collect(), ..Member::default() };
+                ended.extend(members.insert(row.process, member).map(|before| (row.process, before)));
             }
             (Kind::Assigned | Kind::Revoked | Kind::Lost, Some(Detail::Membership { group, generation, keys })) => {
                 let Some(member) = members.get_mut(&row.process) else { continue };
@@ -178,7 +178,7 @@ fn members(table: &Table) -> BTreeMap<u32, Member> {
             member.last = member.last.max(time(row));
         }
     }
-    members
+    ended.into_iter().chain(members).collect()
 }
 
 #[cfg(test)]
@@ -193,6 +193,10 @@ mod tests {
             ("invoke", "txn", r#"[["send","results/0",1]]"#, 1),
             ("ok", "txn", r#"[["send","results/0",[0,1]]]"#, 1 + seconds),
         ];
+        members_of(operations).into_iter().flat_map(|(_, member)| member.joined).collect()
+    }
+
+    fn members_of<'a>(operations: impl IntoIterator<Item = (&'a str, &'a str, &'a str, u64)>) -> Vec<(u32, Member)> {
         let mut lines = vec![r#"{"history":1}"#.to_owned()];
         for (index, (kind, action, value, at)) in operations.into_iter().enumerate() {
             let time = at * 1_000_000_000;
@@ -201,7 +205,18 @@ mod tests {
             ));
         }
         let table = Table::read(lines.join("\n").as_bytes()).unwrap();
-        members(&table).into_values().flat_map(|member| member.joined).collect()
+        members(&table)
+    }
+
+    #[test]
+    fn a_process_that_subscribes_again_still_was_an_owner_before() {
+        let (keys, assignment) = (r#"["orders/0"]"#, r#"{"group":"g","generation":1,"keys":["orders/0"]}"#);
+        let steps = [("subscribe", keys, 0), ("assigned", assignment, 1), ("subscribe", keys, 60)];
+        let members = members_of(
+            steps.into_iter().flat_map(|(action, value, at)| ["invoke", "ok"].map(|kind| (kind, action, value, at))),
+        );
+        let owned = members.iter().filter_map(|(_, member)| member.had_at(Time::ZERO + Duration::from_secs(30)));
+        assert_eq!(owned.flatten().count(), 1);
     }
 
     #[test]
