@@ -18,7 +18,10 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("broker/config", &["model", "protocol", "roles", "security"]),
     ("broker/server", &["model", "protocol", "roles", "security", "host", "storage", "client", "config"]),
     ("broker/figures", &[]),
-    ("broker/cli", &["model", "protocol", "host", "tls", "storage", "client", "config", "server", "figures"]),
+    (
+        "broker/cli",
+        &["model", "protocol", "host", "security", "tls", "storage", "client", "config", "server", "figures"],
+    ),
     ("evidence", &["model"]),
     ("sim", &["model", "host", "evidence"]),
     ("scenarios", &["model", "config", "evidence"]),

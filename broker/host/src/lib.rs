@@ -33,7 +33,7 @@ use std::time::Duration;
 use model::{Endpoint, Event, PartitionId, Planted, StateFields, Time, Timestamp, TlsSettings};
 pub use network::{Connection, Listener, Reader, Writer};
 pub use task::{Elapsed, Task, on_disk, spawn, timeout};
-pub use tls::{Handshake, Tls, TlsStream};
+pub use tls::{EMPTY_TRUST_STORE, Handshake, Tls, TlsStream};
 pub use usage::Usage;
 
 #[doc(hidden)]

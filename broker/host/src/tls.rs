@@ -9,6 +9,9 @@ use model::Timestamp;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
+/// How the error for a trust store ends that is intact, but trusts nobody.
+pub const EMPTY_TRUST_STORE: &str = "has no certificate: add that of your certificate authority";
+
 /// The plaintext of a TLS connection.
 pub trait TlsStream: AsyncRead + AsyncWrite + Send + Unpin {}
 
@@ -27,4 +30,18 @@ pub trait Tls: Send + Sync {
 
     /// When the own certificate expires, if there is one.
     fn expiry(&self) -> Option<Timestamp>;
+
+    /// The own certificate and its issuers, as DER.
+    fn chain(&self) -> &[Vec<u8>] {
+        &[]
+    }
+
+    /// Checks the certificate of another node at `host`, as handshakes in both directions would. Returns its subject if
+    /// clients are asked for certificates.
+    ///
+    /// # Errors
+    /// Why a handshake would fail.
+    fn check_node(&self, _node: &dyn Tls, _host: &str) -> Result<Option<String>, String> {
+        Ok(None)
+    }
 }

@@ -60,6 +60,9 @@ pub fn file(text: &str) -> Result<Sections, String> {
         let (Token::Text(name), Some(Token::Sign('{'))) = (first, tokens.next()) else {
             return Err("has a section that does not begin with its name and {".into());
         };
+        if sections.contains_key(&name) {
+            return Err(format!("has two sections named {name}"));
+        }
         let modules = sections.entry(name).or_default();
         while tokens.next_if_eq(&Token::Sign('}')).is_none() {
             modules.push(module(&mut tokens)?);
@@ -107,7 +110,8 @@ fn tokens(text: &str) -> Result<Tokens, String> {
             }
             _ if letter.is_whitespace() => {}
             _ => {
-                let rest = std::iter::from_fn(|| letters.next_if(is_word));
+                let rest =
+                    std::iter::from_fn(|| if starts_comment(&letters) { None } else { letters.next_if(is_word) });
                 tokens.push(Token::Text(std::iter::once(letter).chain(rest).collect()));
             }
         }
@@ -115,6 +119,12 @@ fn tokens(text: &str) -> Result<Tokens, String> {
     Ok(tokens.into_iter().peekable())
 }
 
+fn starts_comment(letters: &Peekable<Chars<'_>>) -> bool {
+    let mut ahead = letters.clone();
+    ahead.next() == Some('/') && matches!(ahead.next(), Some('/' | '*'))
+}
+
+/// With the escapes of Java's `StreamTokenizer`.
 fn quoted(letters: &mut Peekable<Chars<'_>>, quote: char) -> Result<String, String> {
     let mut text = String::new();
     while let Some(letter) = letters.next() {
@@ -124,6 +134,15 @@ fn quoted(letters: &mut Peekable<Chars<'_>>, quote: char) -> Result<String, Stri
                 'n' => '\n',
                 'r' => '\r',
                 't' => '\t',
+                'a' => '\x07',
+                'b' => '\x08',
+                'f' => '\x0c',
+                'v' => '\x0b',
+                first @ '0'..='7' => {
+                    let rest = std::iter::from_fn(|| letters.next_if(|next| next.is_digit(8)));
+                    let digits = std::iter::once(first).chain(rest.take(if first < '4' { 2 } else { 1 }));
+                    char::from(digits.fold(0, |code, digit| 8 * code + (digit as u8 - b'0')))
+                }
                 other => other,
             })),
             _ => text.push(letter),
@@ -141,6 +160,12 @@ mod tests {
         let module = entry(r#"a.B required user_odd-one="a b;c=d#\"//" debug=true other='x';"#).unwrap();
         let values = ["user_odd-one", "debug", "other"].map(|name| module.option(name));
         assert_eq!(values, [Some("a b;c=d#\"//"), Some("true"), Some("x")]);
+    }
+
+    #[test]
+    fn escapes_and_comments_are_those_of_java() {
+        let module = entry(r#"a.B required a="\101\477\b" b=word/* c="gone" */;"#).unwrap();
+        assert_eq!(["a", "b", "c"].map(|name| module.option(name)), [Some("A'7\x08"), Some("word"), None]);
     }
 
     #[test]

@@ -1,18 +1,23 @@
-//! JSON Web Tokens (RFC 7519), and the key sets that verify them (RFC 7517).
+//! JSON Web Tokens (RFC 7519), with the rules of Kafka's validators.
 
+mod keys;
+
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
 use model::Timestamp;
-use ring::signature::{self, RsaParameters, RsaPublicKeyComponents, UnparsedPublicKey};
+use serde::de::{Deserializer, Error as _, MapAccess, Visitor};
 use serde_json::{Value, json};
 use thiserror::Error;
+
+pub use self::keys::{Key, Keys};
 
 /// Why a token is refused. It is logged; the client only learns that the token is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum TokenError {
-    #[error("it is not a JWT with a subject and an expiry time")]
+    #[error("it is not a JWT, lacks its subject, exp, iat or a required scope, or has a claim of the wrong type")]
     Malformed,
     #[error("its key id is not in the JWKS")]
     UnknownKey,
@@ -38,26 +43,18 @@ pub struct TokenRules {
     pub clock_skew: Duration,
 }
 
-/// The keys that may sign tokens.
+/// What it requires of a token's scopes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Keys {
-    /// Only tokens without a signature are accepted, so anyone can log in as any user.
-    Unsecured,
-    Set(Vec<Key>),
+#[non_exhaustive]
+pub struct ScopeRules {
+    pub claim: String,
+    pub required: Vec<String>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Key {
-    id: Option<String>,
-    /// If the JWKS names one, the key verifies no other.
-    algorithm: Option<String>,
-    material: Material,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-enum Material {
-    Rsa { modulus: Vec<u8>, exponent: Vec<u8> },
-    Curve { name: String, point: Vec<u8> },
+impl Default for ScopeRules {
+    fn default() -> ScopeRules {
+        ScopeRules { claim: "scope".into(), required: Vec::new() }
+    }
 }
 
 fn decode(text: &str) -> Option<Vec<u8>> {
@@ -65,86 +62,30 @@ fn decode(text: &str) -> Option<Vec<u8>> {
 }
 
 fn decode_object(text: &str) -> Option<Value> {
-    serde_json::from_slice(&decode(text)?).ok().filter(Value::is_object)
+    let bytes = decode(text)?;
+    let mut json = serde_json::Deserializer::from_slice(&bytes);
+    json.deserialize_map(DistinctFields).ok().filter(|_| json.end().is_ok())
 }
 
-impl Keys {
-    /// Parses a JWKS. Keys for encryption and of unknown types are skipped.
-    ///
-    /// # Errors
-    /// What is wrong, to follow the URL.
-    pub fn parse(jwks: &[u8]) -> Result<Keys, String> {
-        let jwks: Value = serde_json::from_slice(jwks).map_err(|error| format!("is not JSON: {error}"))?;
-        let keys: Vec<Key> = jwks["keys"].as_array().into_iter().flatten().filter_map(Key::parse).collect();
-        if keys.is_empty() { Err("has no RSA, EC or Ed25519 key for signatures".into()) } else { Ok(Keys::Set(keys)) }
+/// Refuses a repeated field, of which the issuer may have meant either value.
+struct DistinctFields;
+
+impl<'de> Visitor<'de> for DistinctFields {
+    type Value = Value;
+
+    fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("an object")
     }
 
-    fn verify(&self, header: &Value, message: &str, signature: &[u8]) -> Result<(), TokenError> {
-        let algorithm = header["alg"].as_str().ok_or(TokenError::Malformed)?;
-        let is_valid = match self {
-            Keys::Unsecured => algorithm == "none" && signature.is_empty(),
-            Keys::Set(keys) => {
-                let id = header["kid"].as_str();
-                let mut named = keys.iter().filter(|key| id.is_none() || key.id.as_deref() == id).peekable();
-                named.peek().ok_or(TokenError::UnknownKey)?;
-                named.any(|key| key.verifies(algorithm, message.as_bytes(), signature))
-            }
-        };
-        // No extension is understood, so none may be critical.
-        if is_valid && header["crit"].is_null() { Ok(()) } else { Err(TokenError::Signature) }
-    }
-}
-
-impl Key {
-    fn parse(key: &Value) -> Option<Key> {
-        let text = |name: &str| key[name].as_str().map(str::to_owned);
-        let bytes = |name: &str| decode(key[name].as_str()?);
-        // Some issuers write a sign byte.
-        let number = |name| Some(bytes(name)?.into_iter().skip_while(|byte| *byte == 0).collect());
-        let material = match key["kty"].as_str()? {
-            "RSA" => Material::Rsa { modulus: number("n")?, exponent: number("e")? },
-            "EC" => Material::Curve { name: text("crv")?, point: [vec![4], bytes("x")?, bytes("y")?].concat() },
-            "OKP" => Material::Curve { name: text("crv")?, point: bytes("x")? },
-            _ => return None,
-        };
-        text("use").is_none_or(|usage| usage == "sig").then(|| Key {
-            id: text("kid"),
-            algorithm: text("alg"),
-            material,
-        })
-    }
-
-    fn verifies(&self, algorithm: &str, message: &[u8], signed: &[u8]) -> bool {
-        if self.algorithm.as_ref().is_some_and(|own| own != algorithm) {
-            return false;
-        }
-        match &self.material {
-            Material::Rsa { modulus, exponent } => rsa(algorithm).is_some_and(|parameters| {
-                RsaPublicKeyComponents { n: modulus, e: exponent }.verify(parameters, message, signed).is_ok()
-            }),
-            Material::Curve { name, point } => {
-                let verifier: &dyn signature::VerificationAlgorithm = match (algorithm, name.as_str()) {
-                    ("ES256", "P-256") => &signature::ECDSA_P256_SHA256_FIXED,
-                    ("ES384", "P-384") => &signature::ECDSA_P384_SHA384_FIXED,
-                    ("EdDSA", "Ed25519") => &signature::ED25519,
-                    _ => return false,
-                };
-                UnparsedPublicKey::new(verifier, point).verify(message, signed).is_ok()
+    fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<Value, A::Error> {
+        let mut object = serde_json::Map::new();
+        while let Some((name, value)) = fields.next_entry()? {
+            if object.insert(name, value).is_some() {
+                return Err(A::Error::custom("a field is repeated"));
             }
         }
+        Ok(object.into())
     }
-}
-
-fn rsa(algorithm: &str) -> Option<&'static RsaParameters> {
-    Some(match algorithm {
-        "RS256" => &signature::RSA_PKCS1_2048_8192_SHA256,
-        "RS384" => &signature::RSA_PKCS1_2048_8192_SHA384,
-        "RS512" => &signature::RSA_PKCS1_2048_8192_SHA512,
-        "PS256" => &signature::RSA_PSS_2048_8192_SHA256,
-        "PS384" => &signature::RSA_PSS_2048_8192_SHA384,
-        "PS512" => &signature::RSA_PSS_2048_8192_SHA512,
-        _ => return None,
-    })
 }
 
 /// The user and the expiry time of a valid token.
@@ -157,6 +98,19 @@ pub fn validate(
     rules: &TokenRules,
     now: Timestamp,
 ) -> Result<(String, Timestamp), TokenError> {
+    validate_with_scopes(token, keys, (rules, &ScopeRules::default()), now)
+}
+
+/// As [`validate`], with other rules for scopes than the default.
+///
+/// # Errors
+/// See [`TokenError`].
+pub fn validate_with_scopes(
+    token: &str,
+    keys: &Keys,
+    (rules, scope_rules): (&TokenRules, &ScopeRules),
+    now: Timestamp,
+) -> Result<(String, Timestamp), TokenError> {
     let parts = || {
         let (message, signature) = token.rsplit_once('.')?;
         let (header, claims) = message.split_once('.')?;
@@ -165,7 +119,9 @@ pub fn validate(
     let (message, header, claims, signature) = parts().ok_or(TokenError::Malformed)?;
     keys.verify(&header, message, &signature)?;
 
-    let user = claims[&rules.subject_claim].as_str().map(str::trim).filter(|user| !user.is_empty());
+    let is_signed = *keys != Keys::Unsecured;
+    let user = claims[&rules.subject_claim].as_str().filter(|user| !trim(user).is_empty());
+    let user = user.map(|user| if is_signed { trim(user) } else { user });
     let (user, expiry) = user.zip(time(&claims, "exp")).ok_or(TokenError::Malformed)?;
     let skew = i64::try_from(rules.clock_skew.as_millis()).unwrap_or(i64::MAX);
     if expiry.0.saturating_add(skew) <= now.0 {
@@ -174,16 +130,49 @@ pub fn validate(
     if time(&claims, "nbf").is_some_and(|start| now.0.saturating_add(skew) < start.0) {
         return Err(TokenError::NotYetValid);
     }
+    let scopes = items(&claims[&scope_rules.claim]);
+    let has_scope = |required: &String| scopes.iter().any(|scope| scope.as_str().map(trim) == Some(required));
+    let is_in_order =
+        |name| claims[name].is_null() || time(&claims, name).is_some_and(|at| (0..=expiry.0).contains(&at.0));
+    if !(is_in_order("iat") && is_in_order("nbf") && scope_rules.required.iter().all(has_scope))
+        || is_signed && !is_well_formed(&claims, &scope_rules.claim)
+    {
+        return Err(TokenError::Malformed);
+    }
     if rules.issuer.as_ref().is_some_and(|issuer| claims["iss"] != **issuer) {
         return Err(TokenError::Issuer);
     }
     // A token for some audience is not for a listener that names none (RFC 7519, section 4.1.3).
-    let audiences = claims["aud"].as_array().map_or(std::slice::from_ref(&claims["aud"]), Vec::as_slice);
-    let is_for_anyone = rules.audiences.is_empty() && (claims["aud"].is_null() || *keys == Keys::Unsecured);
+    let audiences = items(&claims["aud"]);
+    let is_for_anyone = rules.audiences.is_empty() && (claims["aud"].is_null() || !is_signed);
     if !is_for_anyone && !audiences.iter().any(|audience| rules.audiences.iter().any(|own| *audience == **own)) {
         return Err(TokenError::Audience);
     }
     Ok((user.into(), expiry))
+}
+
+/// What Kafka requires only of signed tokens.
+fn is_well_formed(claims: &Value, scope_claim: &str) -> bool {
+    let (scope, mut seen) = (&claims[scope_claim], BTreeSet::new());
+    let scopes = if scope.is_string() || scope.is_array() { items(scope) } else { &[] };
+    claims["iat"].is_number()
+        && ["iss", "sub", "jti"].iter().all(|name| claims[name].is_null() || claims[name].is_string())
+        && items(&claims["aud"]).iter().all(Value::is_string)
+        && scopes.iter().all(|one| one.as_str().map(trim).is_some_and(|one| !one.is_empty() && seen.insert(one)))
+}
+
+/// A claim that has one value or a list of them.
+fn items(claim: &Value) -> &[Value] {
+    match claim {
+        Value::Null => &[],
+        Value::Array(items) => items,
+        one => std::slice::from_ref(one),
+    }
+}
+
+/// As in Java. A no-break space is part of a name.
+fn trim(text: &str) -> &str {
+    text.trim_matches(|letter| letter <= ' ')
 }
 
 fn time(claims: &Value, name: &str) -> Option<Timestamp> {
@@ -215,7 +204,7 @@ mod tests {
     }
 
     fn token(seed: u8, id: &str, changes: Value) -> String {
-        let mut claims = json!({ "sub": "alice", "iss": "issuer", "aud": ["other", "kafka"], "exp": 2000 });
+        let mut claims = json!({ "sub": "alice", "iss": "issuer", "aud": ["other", "kafka"], "iat": 900, "exp": 2000 });
         changes.as_object().unwrap().iter().for_each(|(name, value)| claims[name] = value.clone());
         let parts = [json!({ "alg": "EdDSA", "kid": id }), claims].map(|part| BASE64.encode(part.to_string()));
         let message = parts.join(".");
@@ -245,7 +234,11 @@ mod tests {
     #[test]
     fn each_claim_is_checked() {
         let with = |changes| check(&token(1, "one", changes)).err();
-        assert_eq!(with(json!({ "exp": 971, "nbf": 1030, "aud": "kafka" })), None, "within the clock skew");
+        assert_eq!(
+            [with(json!({ "exp": 971 })), with(json!({ "nbf": 1030, "aud": "kafka" }))],
+            [None; 2],
+            "within the clock skew"
+        );
         assert_eq!(with(json!({ "exp": 970 })), Some(TokenError::Expired));
         assert_eq!(with(json!({ "nbf": 1031 })), Some(TokenError::NotYetValid));
         assert_eq!(with(json!({ "iss": null })), Some(TokenError::Issuer));

@@ -11,11 +11,21 @@ enum Rule {
     /// The subject itself.
     Default,
     Replace {
+        whole: Regex,
         pattern: Regex,
-        replacement: String,
+        replacement: Vec<Part>,
         case: fn(&str) -> String,
     },
 }
+
+#[derive(Clone, Debug)]
+enum Part {
+    Letter(char),
+    Group(usize),
+}
+
+/// Java's `.` does not match these, and ours does.
+const LINE_ENDS: [char; 4] = ['\r', '\u{85}', '\u{2028}', '\u{2029}'];
 
 impl PrincipalRules {
     /// Parses `RULE:pattern/replacement/[LU]` and `DEFAULT`, separated by commas.
@@ -39,9 +49,9 @@ impl PrincipalRules {
     pub fn user(&self, subject: &str) -> Option<String> {
         self.0.iter().find_map(|rule| match rule {
             Rule::Default => Some(subject.into()),
-            Rule::Replace { pattern, replacement, case } => {
-                pattern.captures(subject).map(|groups| case(&expand(replacement, &groups)))
-            }
+            Rule::Replace { whole, pattern, replacement, case } => (whole.is_match(subject)
+                && !subject.contains(LINE_ENDS))
+            .then(|| case(&replace_all(subject, pattern, replacement))),
         })
     }
 }
@@ -55,9 +65,10 @@ fn replacing(text: &str) -> Result<(Rule, &str), String> {
         Some(("U", rest)) => (str::to_uppercase, rest),
         _ => (str::to_owned, rest),
     };
-    let pattern = Regex::new(&format!("^(?:{pattern})$"))
-        .map_err(|error| format!("has the pattern {pattern:?}, which is not supported: {error}"))?;
-    Ok((Rule::Replace { pattern, replacement: replacement.into(), case }, rest))
+    let unsupported = |error| format!("has the pattern {pattern:?}, which is not supported: {error}");
+    let whole = Regex::new(&format!("^(?:{pattern})$")).map_err(unsupported)?;
+    let pattern = Regex::new(pattern).map_err(unsupported)?;
+    Ok((Rule::Replace { replacement: parts(replacement, &pattern)?, whole, pattern, case }, rest))
 }
 
 /// Splits at the first slash that no backslash escapes.
@@ -72,27 +83,58 @@ fn until_slash(text: &str) -> Option<(&str, &str)> {
     }
 }
 
-/// As Java does: `$1` takes as many digits as still name a group, and a backslash escapes the next character.
-fn expand(replacement: &str, groups: &regex_lite::Captures<'_>) -> String {
-    let (mut letters, mut text) = (replacement.chars().peekable(), String::new());
+/// As in Java: `$1` takes as many digits as still name a group, `${name}` is a named group, and a backslash escapes the
+/// next character. Kafka takes the number of a group that does not exist literally.
+fn parts(replacement: &str, pattern: &Regex) -> Result<Vec<Part>, String> {
+    let (mut letters, mut parts) = (replacement.chars().peekable(), Vec::new());
     while let Some(letter) = letters.next() {
         match letter {
-            '\\' => text.extend(letters.next()),
+            '\\' => parts.extend(letters.next().map(Part::Letter)),
+            '$' if letters.next_if_eq(&'{').is_some() => {
+                let name: String = letters.by_ref().take_while(|next| *next != '}').collect();
+                let group = pattern.capture_names().position(|known| known == Some(&name));
+                parts.push(Part::Group(
+                    group.ok_or_else(|| format!("has ${{{name}}}, but its pattern has no such group"))?,
+                ));
+            }
             '$' => {
                 let mut group = None;
                 while let Some(digit) = letters.peek().and_then(|next| next.to_digit(10))
                     && let longer = 10 * group.unwrap_or(0) + digit as usize
-                    && longer < groups.len()
+                    && longer < pattern.captures_len()
                 {
                     group = Some(longer);
                     letters.next();
                 }
-                text.push_str(group.map_or("$", |group| groups.get(group).map_or("", |found| found.as_str())));
+                let is_literal = 1 < pattern.captures_len() && letters.peek().is_some_and(char::is_ascii_digit);
+                let part = group.map(Part::Group).or(is_literal.then_some(Part::Letter('$')));
+                parts.push(part.ok_or_else(|| format!("has a $ in {replacement:?} that names no group"))?);
             }
-            _ => text.push(letter),
+            _ => parts.push(Part::Letter(letter)),
         }
     }
-    text
+    Ok(parts)
+}
+
+/// Java's `replaceAll`, which Kafka calls. Unlike ours it finds an empty match right after another, so `.*` without
+/// anchors is replaced twice.
+fn replace_all(subject: &str, pattern: &Regex, replacement: &[Part]) -> String {
+    let (mut text, mut copied, mut next) = (String::new(), 0, Some(0));
+    while let Some(groups) = next.and_then(|start| pattern.captures_at(subject, start))
+        && let Some(found) = groups.get(0)
+    {
+        text.push_str(&subject[copied..found.start()]);
+        for part in replacement {
+            match *part {
+                Part::Letter(letter) => text.push(letter),
+                Part::Group(group) => text.extend(groups.get(group).map(|group| group.as_str())),
+            }
+        }
+        copied = found.end();
+        let skipped = if found.is_empty() { subject[copied..].chars().next().map(char::len_utf8) } else { Some(0) };
+        next = skipped.map(|bytes| copied + bytes);
+    }
+    text + &subject[copied..]
 }
 
 #[cfg(test)]
@@ -110,8 +152,18 @@ mod tests {
     }
 
     #[test]
+    fn a_replacement_is_that_of_java() {
+        let user = |rule| PrincipalRules::parse(rule).unwrap().user("CN=kim,OU=a").unwrap();
+        assert_eq!(user("RULE:^CN=(?<n>[^,]+),OU=(?<unit>.*)$/${n}@${unit}/"), "kim@a");
+        assert_eq!([user("RULE:^.*$/admin/"), user("RULE:.*/admin/")], ["admin", "adminadmin"]);
+        assert_eq!(user("RULE:CN=(.*?),.*?/$1/"), "kimOU=a");
+    }
+
+    #[test]
     fn a_malformed_rule_is_refused() {
-        for text in ["RULE:a/b", "RULE:(/b/", "rule", "DEFAULTS", "RULE:a/b/X"] {
+        for text in
+            ["RULE:a/b", "RULE:(/b/", "rule", "DEFAULTS", "RULE:a/b/X", "RULE:(a)/${n}/", "RULE:a/$1/", "RULE:a)|(b/c/"]
+        {
             assert!(PrincipalRules::parse(text).is_err(), "{text}");
         }
     }

@@ -19,11 +19,10 @@ pub(crate) fn explain(error: io::Error) -> io::Error {
             CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => {
                 "connect by a name that it has, or issue it with this subject alternative name"
             }
-            // rustls passes this error of webpki on without a type.
-            other if format!("{other:?}").contains("UnsupportedCertVersion") => {
-                "it is of X.509 version 1; issue it with an extension such as subjectAltName, which makes it version 3"
+            CertificateError::InvalidPurpose => {
+                "issue it with the key usage digitalSignature, and the extended key usages serverAuth and clientAuth"
             }
-            _ => "check its validity and its extended key usage",
+            _ => "check its chain with `openssl verify`",
         },
         Error::AlertReceived(AlertDescription::HandshakeFailure | AlertDescription::ProtocolVersion)
         | Error::PeerIncompatible(_) => "check ssl.enabled.protocols and ssl.cipher.suites on both sides",

@@ -3,23 +3,15 @@
 use std::io::{self, Read, Write};
 use std::sync::Arc;
 
-use model::TlsSettings;
 use tokio_rustls::rustls::{ServerConfig, ServerConnection};
 
-use crate::{certificate, failure};
+use crate::{failure, subject};
 
-pub struct Server(Arc<ServerConfig>);
+pub struct Server(pub(crate) Arc<ServerConfig>);
 
 pub struct Session(ServerConnection);
 
 impl Server {
-    /// # Errors
-    /// As [`load`](crate::load), or if there is no key store.
-    pub fn new(settings: &TlsSettings) -> Result<Server, String> {
-        let acceptor = crate::configure(settings)?.acceptor.ok_or("a server needs a key store")?;
-        Ok(Server(acceptor.config().clone()))
-    }
-
     /// # Errors
     /// If rustls refuses the configuration.
     pub fn accept(&self) -> io::Result<Session> {
@@ -61,6 +53,6 @@ impl Session {
 
     /// The subject of the client's certificate.
     pub fn subject(&self) -> Option<String> {
-        certificate::subject(self.0.peer_certificates()?.first()?)
+        subject::subject(self.0.peer_certificates()?.first()?)
     }
 }

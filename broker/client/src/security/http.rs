@@ -11,6 +11,8 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
 const HEADERS_MAX: usize = 100;
 const OK: u16 = 200;
+const REDIRECTS: [u16; 5] = [301, 302, 303, 307, 308];
+const REDIRECTS_MAX: usize = 20;
 
 /// A form to send.
 pub struct Post {
@@ -18,20 +20,57 @@ pub struct Post {
     pub form: String,
 }
 
-/// The content of a `file:`, `http:` or `https:` URL. Redirects are not followed.
+/// The content of a `file:`, `http:` or `https:` URL. A GET follows redirects, but never from `https:` to `http:`.
 ///
 /// # Errors
 /// One sentence with the URL.
 pub async fn fetch<H: Host>(host: &H, url: &str, tls: &TlsSettings, post: Option<Post>) -> Result<Vec<u8>, String> {
     let content = match url.strip_prefix("file:") {
         Some(path) => host.read_file(path.strip_prefix("//").unwrap_or(path)).map_err(|error| error.to_string()),
-        None => {
-            timeout(host, TIMEOUT, exchange(host, url, tls, post)).await.unwrap_or_else(|_| Err("timed out".into()))
-        }
+        None => timeout(host, TIMEOUT, follow(host, url, tls, post)).await.unwrap_or_else(|_| Err("timed out".into())),
     };
-    content.map_err(|why| format!("cannot read {url}: {why}"))
+    content.map_err(|why| format!("cannot read {}: {why}", printable(url)))
 }
 
+/// Without the user information and the query, which may have secrets.
+pub fn printable(url: &str) -> &str {
+    let url = url.rsplit_once('@').map_or(url, |(_, rest)| rest);
+    url.split_once('?').map_or(url, |(start, _)| start)
+}
+
+async fn follow<H: Host>(host: &H, url: &str, tls: &TlsSettings, post: Option<Post>) -> Result<Vec<u8>, String> {
+    if post.is_some() {
+        return body(&exchange(host, url, tls, post).await?);
+    }
+    let mut url = url.to_owned();
+    for _ in 0..REDIRECTS_MAX {
+        let response = exchange(host, &url, tls, None).await?;
+        let Some(location) = location(&response) else { return body(&response) };
+        url = resolve(&url, location).ok_or("it redirects to a URL that is not https:")?;
+    }
+    Err(format!("it redirects more than {REDIRECTS_MAX} times"))
+}
+
+/// Where a response redirects to.
+fn location(response: &[u8]) -> Option<&str> {
+    let mut headers = [httparse::EMPTY_HEADER; HEADERS_MAX];
+    let mut head = httparse::Response::new(&mut headers);
+    head.parse(response).ok()?;
+    head.code.filter(|code| REDIRECTS.contains(code))?;
+    str::from_utf8(head.headers.iter().find(|header| header.name.eq_ignore_ascii_case("location"))?.value).ok()
+}
+
+fn resolve(url: &str, location: &str) -> Option<String> {
+    let (scheme, rest) = url.split('?').next()?.split_once("://")?;
+    Some(match location.split_once("://").filter(|(next, _)| next.chars().all(char::is_alphabetic)) {
+        Some((next, _)) => (next == scheme || next == "https").then_some(location)?.into(),
+        None if location.starts_with("//") => format!("{scheme}:{location}"),
+        None if location.starts_with('/') => format!("{scheme}://{}{location}", rest.split('/').next()?),
+        None => format!("{scheme}://{}/{location}", rest.rsplit_once('/').map_or(rest, |(folder, _)| folder)),
+    })
+}
+
+/// Returns the whole response.
 async fn exchange<H: Host>(host: &H, url: &str, tls: &TlsSettings, post: Option<Post>) -> Result<Vec<u8>, String> {
     let (default_port, rest) = match url.split_once("://") {
         _ if url.contains(|letter: char| !letter.is_ascii_graphic()) => {
@@ -42,9 +81,14 @@ async fn exchange<H: Host>(host: &H, url: &str, tls: &TlsSettings, post: Option<
         _ => return Err("use an https:, http: or file: URL".into()),
     };
     let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
+    if authority.contains('@') {
+        return Err("a user or a password in the URL is not supported".into());
+    }
     let endpoint = authority.parse::<Endpoint>().or_else(|_| format!("{authority}:{default_port}").parse());
     let endpoint = endpoint.map_err(|why| why.to_string())?;
-    let head = format!("/{path} HTTP/1.1\r\nHost: {authority}\r\nAccept: application/json\r\nConnection: close\r\n");
+    let head = format!(
+        "/{path} HTTP/1.1\r\nHost: {authority}\r\nUser-Agent: broker\r\nAccept: application/json\r\nConnection: close\r\n"
+    );
     let request = match post {
         None => format!("GET {head}\r\n"),
         Some(Post { authorization, form }) => format!(
@@ -68,7 +112,7 @@ async fn exchange<H: Host>(host: &H, url: &str, tls: &TlsSettings, post: Option<
         }
         Ok(response)
     };
-    body(&response.await.map_err(|error| error.to_string())?)
+    response.await.map(Vec::from).map_err(|error| error.to_string())
 }
 
 /// The body of a whole response.
@@ -103,6 +147,14 @@ pub fn body(response: &[u8]) -> Result<Vec<u8>, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_redirect_may_be_relative_and_keeps_tls() {
+        let next = |location| resolve("https://a:1/b/c?d=/e", location);
+        let found = ["/k?u=x://y", "k", "//h/k", "https://h/k"].map(|location| next(location).unwrap());
+        assert_eq!(found, ["https://a:1/k?u=x://y", "https://a:1/b/k", "https://h/k", "https://h/k"]);
+        assert_eq!([next("http://h/k"), next("file:///k")], [None, None]);
+    }
 
     #[test]
     fn a_body_is_whole_or_in_chunks() {

@@ -94,7 +94,8 @@ impl Login {
                 }
                 let (authorization, form) = bearer::token_request(client_id, secret.expose(), scope.as_deref());
                 let response = http::fetch(host, url, tls, Some(http::Post { authorization, form })).await?;
-                let token = bearer::access_token(&response).ok_or_else(|| format!("{url} returned no access_token"))?;
+                let token = bearer::access_token(&response)
+                    .ok_or_else(|| format!("{} returned no access_token", http::printable(url)))?;
                 let half_life = jwt::expiry(&token).map_or(now, |expiry| Timestamp(now.0.midpoint(expiry.0)));
                 Ok(self.token.lock().insert((Secret::new(token), half_life)).0.clone())
             }

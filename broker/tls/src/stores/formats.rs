@@ -1,13 +1,16 @@
 //! Reads PEM, PKCS12 and JKS stores. The content decides the format, because Java's tools also write PKCS12 into files
 //! that are named and configured as JKS.
 
+use std::sync::LazyLock;
+
 use model::{Secret, Store};
+use openssl::pkey::PKey;
+use openssl::provider::Provider;
 use p12_keystore::{KeyStore, Pkcs12Archive, Pkcs12ImportPolicy};
-use pkcs8::EncryptedPrivateKeyInfoRef;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
-use crate::jks;
+use super::jks;
 
 const BEGIN: &str = "-----BEGIN ";
 const ENCRYPTED_KEY: &str = "ENCRYPTED PRIVATE KEY";
@@ -46,6 +49,7 @@ pub fn parse(bytes: &[u8], password: Option<&str>, key_password: Option<&str>) -
     match bytes {
         _ if bytes.starts_with(&jks::MAGIC) => jks::parse(bytes, password, key_password.or(password)),
         _ if text.contains(BEGIN) => pem(&text, key_password.or(password)),
+        _ if text.trim().is_empty() => Ok(Content::default()),
         [SEQUENCE, ..] => pkcs12(bytes, password.unwrap_or_default()),
         _ => Err("is not a PEM, PKCS12 or JKS store: convert it with `keytool -importkeystore` or `openssl`".into()),
     }
@@ -80,11 +84,17 @@ fn pem(text: &str, password: Option<&str>) -> Result<Content, String> {
 
 fn decrypt(encrypted: &[u8], password: Option<&str>) -> Result<PrivateKeyDer<'static>, String> {
     let password = password.ok_or("has an encrypted key: set ssl.key.password")?;
-    let encrypted = EncryptedPrivateKeyInfoRef::try_from(encrypted).map_err(
-        |_| "has a key that is encrypted with an old cipher: convert it with `openssl pkcs8 -topk8 -v2 aes256`",
-    )?;
-    let key = encrypted.decrypt(password).map_err(|_| "has a key that cannot be decrypted: check ssl.key.password")?;
-    Ok(PrivateKeyDer::Pkcs8(key.as_bytes().to_vec().into()))
+    // DES, RC2 and RC4, which are among the few ciphers that Kafka reads on Java 17.
+    // Their provider finds MD5 only in one that was loaded before it.
+    static PROVIDERS: LazyLock<[Option<Provider>; 2]> =
+        LazyLock::new(|| ["default", "legacy"].map(|name| Provider::try_load(None, name, true).ok()));
+    LazyLock::force(&PROVIDERS);
+    let key = PKey::private_key_from_pkcs8_callback(encrypted, |mut buffer| {
+        Ok(std::io::Write::write(&mut buffer, password.as_bytes()).unwrap_or(0))
+    });
+    let key = key.and_then(|key| key.private_key_to_pkcs8());
+    let key = key.map_err(|_| "has a key that cannot be decrypted: check ssl.key.password")?;
+    Ok(PrivateKeyDer::Pkcs8(key.into()))
 }
 
 fn pkcs12(bytes: &[u8], password: &str) -> Result<Content, String> {
