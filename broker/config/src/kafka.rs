@@ -142,7 +142,10 @@ pub fn derived_keys(config: &Config) -> impl Iterator<Item = (&'static str, Opti
 
 /// True for the keys of the table and for all of Kafka's that are listed here.
 pub(crate) fn is_known(name: &str) -> bool {
-    Key::named(name).is_some() || security::Settings::key_of(name).is_some() || meaning(name).is_some()
+    Key::named(name).is_some()
+        || security::Settings::key_of(name).is_some()
+        || meaning(name).is_some()
+        || name.starts_with(crate::sources::providers::ALIASES)
 }
 
 /// Leaves only keys of the table in `entries`: aliases are renamed, and all other keys are removed and reported.

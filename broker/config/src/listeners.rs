@@ -41,7 +41,7 @@ pub struct ListenerKeys {
     between_brokers: Option<String>,
     /// `security.inter.broker.protocol`, unless it is PLAINTEXT.
     protocol_between_brokers: Option<Protocol>,
-    protocols: BTreeMap<String, Protocol>,
+    pub(crate) protocols: BTreeMap<String, Protocol>,
 }
 
 /// One item of `listeners` or `advertised.listeners`.

@@ -75,7 +75,7 @@ table! {
                 listeners::get_protocols,
                 |draft, text| draft.listeners.set_protocols(text)
             ),
-            absent "the name of the listener if that is a protocol, else `PLAINTEXT`";
+            absent "the name of the listener if that is a protocol, else `PLAINTEXT` on a node without security settings";
 
         /// Chooses the listener that other nodes connect to by its protocol, in place of `inter.broker.listener.name`.
         "security.inter.broker.protocol",
@@ -308,8 +308,6 @@ pub(crate) const NO_EFFECT: &[&str] = &[
     "alter.log.dirs.replication.quota.",
     "background.threads",
     "broker.id.generation.enable",
-    "config.providers",
-    "config.providers.",
     "controlled.shutdown.max.retries",
     "controlled.shutdown.retry.backoff.ms",
     "controller.performance.",
@@ -358,14 +356,15 @@ pub(crate) const NO_EFFECT: &[&str] = &[
     "replica.socket.timeout.ms",
     "replication.quota.",
     "reserved.broker.max.id",
+    "sasl.client.callback.handler.class",
     "sasl.kerberos.",
     "sasl.login.connect.timeout.ms",
     "sasl.login.read.timeout.ms",
     "sasl.login.refresh.",
     "sasl.login.retry.",
+    "sasl.mechanism",
     "sasl.oauthbearer.header.urlencode",
     "sasl.oauthbearer.jwks.endpoint.retry.",
-    "sasl.oauthbearer.scope.claim.name",
     "server.max.startup.time.ms",
     "socket.connection.setup.",
     "socket.listen.backlog.size",

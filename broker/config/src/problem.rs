@@ -11,6 +11,8 @@ use crate::entries::Origin;
 const EXCERPT_BYTES_MAX: usize = 4 << 10;
 /// A file with more errors or warnings than this is probably not a configuration.
 const REPORTED_MAX: usize = 100;
+/// Hiding a shorter text would garble the message around it.
+const SECRET_BYTES_MIN: usize = 4;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Severity {
@@ -48,6 +50,14 @@ impl Problem {
         Problem { origin: Some(Origin::File { key: span.clone(), value: span }), ..self }
     }
 
+    /// Removes from the message what config providers have put into this key.
+    pub(crate) fn hide(&mut self, provided: &[(String, String)]) {
+        let values = provided.iter().filter(|(key, _)| self.key.as_ref() == Some(key)).map(|(_, value)| value.trim());
+        for value in values.filter(|value| SECRET_BYTES_MIN <= value.len()) {
+            self.message = self.message.replace(value, "***").replace(&value.escape_debug().to_string(), "***");
+        }
+    }
+
     pub(crate) fn stops_a_node(&self) -> bool {
         matches!(self.severity, Severity::Error | Severity::Unsafe)
     }
@@ -68,7 +78,9 @@ impl Problem {
     }
 
     fn diagnostic(&self, file: &File) -> Report {
-        let Some(span) = self.span().filter(|span| file.excerpt_len(span) <= EXCERPT_BYTES_MAX) else {
+        let Some(span) =
+            self.span().filter(|span| !file.may_have_secrets && file.excerpt_len(span) <= EXCERPT_BYTES_MAX)
+        else {
             return Report::new(MietteDiagnostic::new(self.placed(file)).with_help(&self.help));
         };
         let label = match (&self.key, self.is_about_key) {
@@ -86,15 +98,16 @@ impl Problem {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct File {
     pub(crate) name: String,
-    pub(crate) text: String,
+    text: String,
+    /// No line of such a file is shown: after a slip a secret can be in any of them, or in a comment.
+    pub(crate) may_have_secrets: bool,
 }
 
 impl File {
-    /// Replaces a secret with asterisks, so that no excerpt carries it into a log.
-    pub(crate) fn hide(&mut self, span: Range<usize>) {
-        let Some(secret) = self.text.get(span.clone()) else { return };
-        let hidden: String = secret.bytes().map(|byte| if byte == b'\n' { '\n' } else { '*' }).collect();
-        self.text.replace_range(span, &hidden);
+    pub(crate) fn new(name: &str, text: &str) -> File {
+        let lowercase = text.to_ascii_lowercase();
+        let has_security = ["ssl.", "sasl.", "loginmodule", "private key"].iter().any(|word| lowercase.contains(word));
+        File { name: name.into(), text: text.into(), may_have_secrets: has_security || model::Secret::is_key(text) }
     }
 
     fn line(&self, position: usize) -> usize {

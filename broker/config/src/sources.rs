@@ -2,7 +2,9 @@
 
 mod encoding;
 mod environment;
+mod jaas_file;
 mod properties;
+pub(crate) mod providers;
 mod toml_file;
 
 use model::{Endpoint, Secret};
@@ -17,15 +19,12 @@ use crate::{Config, kafka, rules, security, values};
 /// A larger file is not a configuration.
 pub const FILE_BYTES_MAX: usize = 1 << 20;
 
-/// In `KAFKA_OPTS`, it names a JAAS file.
-const JAAS_OPTION: &str = "-Djava.security.auth.login.config=";
-
 /// Everything that a node's configuration is read from. A later field overrides an earlier one.
 #[derive(Clone, Debug, Default)]
 pub struct Sources {
     /// The name and content of a TOML or properties file.
     pub file: Option<(String, Vec<u8>)>,
-    /// Environment variables. Those that do not configure Kafka are ignored.
+    /// Environment variables. Those that do not configure Kafka are only for config providers.
     pub environment: Vec<(String, String)>,
     /// The arguments of `--override`, each `key=value`.
     pub overrides: Vec<String>,
@@ -37,7 +36,7 @@ pub struct Sources {
     pub host_name: Option<String>,
     /// Checks that the host of a listener resolves. Without it, hosts are not checked.
     pub resolve: Option<fn(&Endpoint) -> std::io::Result<()>>,
-    /// Reads the JAAS file that `KAFKA_OPTS` names. Without it, that variable is ignored.
+    /// Reads the files of config providers, and the JAAS file that `KAFKA_OPTS` names. Without it, that variable is ignored.
     pub read_file: Option<ReadFile>,
 }
 
@@ -69,10 +68,15 @@ impl Sources {
         }
         environment::read(&self.environment, &mut entries, &mut problems);
         self.read_flags(&mut entries, &mut problems);
+        problems.extend(security::slips::in_keys(&mut entries));
+        let provided = providers::expand(self, &mut entries, &mut problems);
 
         let mut draft = Draft::new(Config::default());
         let security_entries = security::extract(&mut entries, &mut draft.config.security.settings, &mut problems);
-        problems.extend(self.read_jaas_file(&mut draft.config).err().map(|problem| *problem));
+        match jaas_file::read(self) {
+            Ok(sections) => draft.config.security.jaas_file = sections,
+            Err(problem) => problems.push(*problem),
+        }
         problems.extend(set_keys(&mut draft, &mut entries));
         // Rules between keys would only repeat what is wrong with one of them.
         if !problems.iter().any(Problem::stops_a_node) {
@@ -81,24 +85,18 @@ impl Sources {
         }
         if !problems.iter().any(Problem::stops_a_node) {
             problems.extend(security::check(&draft.config, &security_entries));
+            problems.extend(security::slips::in_listeners(
+                &draft.config,
+                &draft.listeners,
+                &entries,
+                &security_entries,
+            ));
         }
+        problems.iter_mut().for_each(|problem| problem.hide(&provided));
         if problems.iter().any(Problem::stops_a_node) {
             return Err(ConfigError::new(problems, file));
         }
         Ok(Loaded { config: draft.config, warnings: problem::warnings(&problems, &file) })
-    }
-
-    fn read_jaas_file(&self, config: &mut Config) -> Result<(), Box<Problem>> {
-        let options = self.environment.iter().filter(|(name, _)| name == "KAFKA_OPTS");
-        let path =
-            options.flat_map(|(_, value)| value.split_whitespace()).find_map(|one| one.strip_prefix(JAAS_OPTION));
-        let Some((path, read)) = path.zip(self.read_file) else { return Ok(()) };
-        let bytes = read(path).map_err(|error| format!("cannot be read: {error}"));
-        let sections = bytes.and_then(|bytes| ::security::jaas::file(&encoding::decode(&bytes)?));
-        config.security.jaas_file = sections.map_err(|why| {
-            Problem::error(format!("KAFKA_OPTS: the JAAS file {path} {why}"), "correct it, or set sasl.jaas.config")
-        })?;
-        Ok(())
     }
 
     fn read_flags(&self, entries: &mut Entries, problems: &mut Vec<Problem>) {
@@ -106,10 +104,13 @@ impl Sources {
             entries.insert(name.into(), Entry { name: name.into(), value, origin: Origin::Flag(flag) });
         };
         for argument in &self.overrides {
-            match argument.split_once('=') {
+            match argument.split_once('=').filter(|(name, _)| !name.trim().contains([' ', ':'])) {
                 Some((name, value)) => set("--override", name.trim(), Value::Untyped(value.into())),
                 None => problems.push(Problem::error(
-                    format!("--override: {argument:?} has no value"),
+                    match kafka::is_known(argument) && !Secret::is_key(argument) {
+                        true => format!("--override: {argument:?} has no value"),
+                        false => "--override: an argument has no value".into(),
+                    },
                     "write --override key=value, such as --override num.partitions=3",
                 )),
             }
@@ -151,15 +152,7 @@ pub(crate) fn read_file(name: &str, bytes: &[u8], problems: &mut Vec<Problem>) -
     }
     let text = encoding::decode(bytes).map_err(|why| ConfigError::unreadable(name, why))?;
     let (as_properties, property_problems) = properties::read(&text);
-    let mut file = File { name: name.into(), text: text.clone() };
-    // The properties parser accepts nearly anything, so it also finds the secrets of a TOML file with a syntax error.
-    for Entry { name, origin, .. } in &as_properties {
-        if let Origin::File { value, .. } = origin
-            && Secret::is_key(name)
-        {
-            file.hide(value.clone());
-        }
-    }
+    let file = File::new(name, &text);
 
     let lowercase = name.rsplit('/').next().unwrap_or(name).to_ascii_lowercase();
     let is_named_properties = lowercase.contains(".properties");
@@ -175,7 +168,8 @@ pub(crate) fn read_file(name: &str, bytes: &[u8], problems: &mut Vec<Problem>) -
         Some(Err(problems)) => Err(ConfigError::new(problems, file)),
         None => {
             problems.extend(property_problems);
-            Ok((file, properties::last_of_each(as_properties, problems)))
+            let entries = properties::last_of_each(as_properties, &file, problems);
+            Ok((file, entries))
         }
     }
 }

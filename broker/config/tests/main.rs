@@ -4,5 +4,6 @@
 mod environment;
 mod kafka_files;
 mod properties;
+mod secured;
 mod support;
 mod toml_files;

@@ -106,6 +106,6 @@ fn an_error_shows_no_secret() {
     for sources in [properties("sasl.jaas.config=a \\\n password=hunter2;\nnode.id=x\nssl.key.password=hunter2"), toml]
     {
         let report = sources.read().unwrap_err().report(false);
-        assert!(report.contains("ssl.key.password") && !report.contains("hunter2"), "{report}");
+        assert!(report.contains("help:") && !report.contains("hunter2"), "{report}");
     }
 }

@@ -32,7 +32,11 @@ impl ClusterAccess {
         act: impl FnOnce(RealHost, ClientConfig) -> F,
     ) -> Result<(), Failure> {
         let file = self.command_config.as_deref().map(crate::config_file::read_file).transpose()?;
-        let security = file.map(|(name, bytes)| config::security::client_security(&name, &bytes)).transpose()?;
+        let security = file
+            .map(|(name, bytes)| {
+                config::security::client_security_with(&crate::config_file::sources(None)?, &name, &bytes)
+            })
+            .transpose()?;
         let runtime = super::serve::runtime(1)?;
         let result = runtime.block_on(async {
             // A client keeps no files; the directory is only there because every host has one.

@@ -6,26 +6,53 @@ use security::{ClientCredentials, ClientSecurity, Mechanism, Protocol, TokenSour
 
 use super::settings::{Scope, Setting, SettingError, Settings};
 use crate::problem::{ConfigError, Problem, Severity};
+use crate::sources::{Sources, providers};
 
 /// Kafka's default for a token without a signature.
 const UNSECURED_LIFETIME_SECONDS: i64 = 3600;
+
+/// The login modules and callback handlers that are built in. Those in `secured` are the names of Kafka 3.
+const CLASSES: [&str; 11] = [
+    "oauthbearer.OAuthBearerLoginCallbackHandler",
+    "oauthbearer.OAuthBearerLoginModule",
+    "oauthbearer.OAuthBearerValidatorCallbackHandler",
+    "oauthbearer.internals.unsecured.OAuthBearerUnsecuredLoginCallbackHandler",
+    "oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler",
+    "oauthbearer.secured.OAuthBearerLoginCallbackHandler",
+    "oauthbearer.secured.OAuthBearerValidatorCallbackHandler",
+    "plain.PlainLoginModule",
+    "plain.internals.PlainServerCallbackHandler",
+    "scram.ScramLoginModule",
+    "scram.internals.ScramServerCallbackHandler",
+];
 
 /// Reads the keys of TLS and SASL from a Kafka client properties file. Other keys are ignored.
 ///
 /// # Errors
 /// With the place in the file and the remedy.
 pub fn client_security(name: &str, bytes: &[u8]) -> Result<ClientSecurity, ConfigError> {
+    client_security_with(&Sources::default(), name, bytes)
+}
+
+/// The same, with the variables and files of `machine` for the file's config providers.
+///
+/// # Errors
+/// With the place in the file and the remedy.
+pub fn client_security_with(machine: &Sources, name: &str, bytes: &[u8]) -> Result<ClientSecurity, ConfigError> {
     let (mut problems, mut settings) = (Vec::new(), Settings::default());
-    let (file, entries) = crate::sources::read_file(name, bytes, &mut problems)?;
-    entries.values().for_each(|entry| settings.set(&entry.name, entry.value.text()));
-    match of_client(&settings.scope(None, None)) {
-        Ok(security) if !problems.iter().any(Problem::stops_a_node) => return Ok(security),
-        Ok(_) => {}
-        Err(error) => {
-            problems.push(crate::rules::about(&entries, &error.key, Severity::Error, error.message, error.remedy))
-        }
+    let (file, mut entries) = crate::sources::read_file(name, bytes, &mut problems)?;
+    // Without providers, a client's password may well look like a placeholder.
+    if entries.contains_key(providers::ALIASES) {
+        providers::expand(machine, &mut entries, &mut problems);
     }
-    Err(ConfigError::new(problems, file))
+    problems.extend(entries.values().filter_map(super::slips::joined_lines));
+    if problems.iter().any(Problem::stops_a_node) {
+        return Err(ConfigError::new(problems, file));
+    }
+    entries.values().for_each(|entry| settings.set(&entry.name, entry.value.text()));
+    of_client(&settings.scope(None, None)).map_err(|SettingError { key, message, remedy }| {
+        ConfigError::new(vec![crate::rules::about(&entries, &key, Severity::Error, message, remedy)], file)
+    })
 }
 
 fn of_client(scope: &Scope<'_>) -> Result<ClientSecurity, SettingError> {
@@ -58,7 +85,9 @@ pub(super) fn required_mechanism(scope: &Scope<'_>, key: &str, user: &str) -> Re
 /// The entry in `sasl.jaas.config`. A module or a handler of someone else's would check what the built-in ones do not.
 pub(super) fn module(scope: &Scope<'_>, mechanism: Mechanism) -> Result<Option<Module>, SettingError> {
     const NO_PLUGINS: &str = "Java classes cannot be loaded: use one of Kafka's own";
-    let is_kafkas = |class: &str| class.starts_with("org.apache.kafka.common.security.");
+    let is_kafkas = |class: &str| {
+        class.strip_prefix("org.apache.kafka.common.security.").is_some_and(|rest| CLASSES.contains(&rest))
+    };
     let handlers = ["sasl.server.callback.handler.class", "sasl.login.callback.handler.class"];
     if let Some(handler) = handlers.into_iter().filter_map(|key| scope.get(key)).find(|one| !is_kafkas(one.value)) {
         return Err(handler.error("is not supported", NO_PLUGINS));

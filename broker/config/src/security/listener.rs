@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use model::{ClientAuth, Secret, TlsSettings};
 use security::jaas::Module;
-use security::jwt::TokenRules;
+use security::jwt::{ScopeRules, TokenRules};
 use security::{ClientCredentials, Mechanism, PrincipalRules};
 
 use super::client::{self, MECHANISMS};
@@ -13,6 +13,12 @@ use super::settings::{Scope, SettingError};
 use crate::Config;
 use crate::entries::Entries;
 use crate::problem::{Problem, Severity};
+
+const JAAS: &str = "sasl.jaas.config";
+const JWKS_URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
+const CLOCK_SKEW: &str = "sasl.oauthbearer.clock.skew.seconds";
+/// The end of the name of Kafka's handler for signed tokens.
+const VALIDATOR: &str = ".OAuthBearerValidatorCallbackHandler";
 
 /// How a listener authenticates its clients, apart from [`Config::tls_of`].
 #[derive(Clone, Debug)]
@@ -58,7 +64,8 @@ impl Config {
         if tls.keystore.is_none() {
             return Err(scope.missing("ssl.keystore.location", &user, "name a PEM, PKCS12 or JKS file with its key"));
         }
-        let setting = scope.or_default("ssl.client.auth");
+        // An empty value, as from a variable that was not set, must not mean `none`.
+        let setting = scope.written("ssl.client.auth").unwrap_or_else(|| scope.or_default("ssl.client.auth"));
         let words =
             [("none", ClientAuth::None), ("requested", ClientAuth::Requested), ("required", ClientAuth::Required)];
         let client_auth = crate::text::word(&words, setting.value);
@@ -97,42 +104,101 @@ impl Config {
         let module = self.module(&scope, listener, mechanism)?;
         let user = |(name, password): (&String, &Secret)| Some((name.strip_prefix("user_")?.into(), password.clone()));
         let passwords: BTreeMap<_, _> = module.options.iter().filter_map(user).collect();
-        if mechanism == Mechanism::Plain && passwords.is_empty() {
+        // As in Kafka, a mechanism may be enabled without any user.
+        let has_entry = module.class == mechanism.login_module() || self.jaas_section(listener).is_some();
+        if mechanism == Mechanism::Plain && passwords.is_empty() && !has_entry {
             let remedy = format!("list the users: {} required user_NAME=\"PASSWORD\";", mechanism.login_module());
-            return Err(scope.missing("sasl.jaas.config", &format!("PLAIN on the listener {listener}"), &remedy));
+            return Err(scope.missing(JAAS, &format!("PLAIN on the listener {listener}"), &remedy));
         }
-        let jwks_url = scope.text("sasl.oauthbearer.jwks.endpoint.url");
-        let handler = scope.get("sasl.server.callback.handler.class");
-        if let Some(handler) = handler.filter(|one| one.value.ends_with(".OAuthBearerValidatorCallbackHandler"))
-            && jwks_url.is_none()
-        {
-            return Err(handler.error("needs the keys that sign tokens", "set sasl.oauthbearer.jwks.endpoint.url"));
+        if mechanism == Mechanism::Plain && scope.has_own(JAAS) && module.class != mechanism.login_module() {
+            let remedy = format!("write {}", mechanism.login_module());
+            return Err(scope.or_default(JAAS).error("has the login module of another mechanism", &remedy));
+        }
+        let jwks_url = scope.text(JWKS_URL);
+        let mut token_rules = TokenRules {
+            issuer: scope.text("sasl.oauthbearer.expected.issuer"),
+            audiences: scope.list("sasl.oauthbearer.expected.audience"),
+            subject_claim: scope.or_default("sasl.oauthbearer.sub.claim.name").value.into(),
+            clock_skew: Duration::from_secs(scope.number(CLOCK_SKEW)?),
+        };
+        if mechanism == Mechanism::OAuthBearer && jwks_url.is_none() {
+            self.check_unsigned_are_meant(&scope, listener, &module)?;
+            if let Some(claim) = module.option("unsecuredValidatorPrincipalClaimName") {
+                token_rules.subject_claim = claim.trim().into();
+            }
+            if scope.get(CLOCK_SKEW).is_none() {
+                let skew =
+                    module.option("unsecuredValidatorAllowableClockSkewMs").and_then(|ms| ms.trim().parse().ok());
+                token_rules.clock_skew = Duration::from_millis(skew.unwrap_or(0));
+            }
         }
         let session_max = Duration::from_millis(scope.number("connections.max.reauth.ms")?);
         Ok(SaslMechanism {
             mechanism,
             session_max: Some(session_max).filter(|max| !max.is_zero()),
             passwords,
-            token_rules: TokenRules {
-                issuer: scope.text("sasl.oauthbearer.expected.issuer"),
-                audiences: scope.list("sasl.oauthbearer.expected.audience"),
-                subject_claim: scope.or_default("sasl.oauthbearer.sub.claim.name").value.into(),
-                clock_skew: Duration::from_secs(scope.number("sasl.oauthbearer.clock.skew.seconds")?),
-            },
+            token_rules,
             jwks_url,
             jwks_refresh_interval: Duration::from_millis(scope.number("sasl.oauthbearer.jwks.endpoint.refresh.ms")?),
             jwks_tls: client::tls_of(&module)?,
         })
     }
 
-    /// The entry of `sasl.jaas.config`, or else that of the JAAS file.
-    fn module(&self, scope: &Scope<'_>, listener: &str, mechanism: Mechanism) -> Result<Module, SettingError> {
-        let in_file = || {
-            let sections = [format!("{}.KafkaServer", listener.to_ascii_lowercase()), "KafkaServer".into()];
-            let modules = sections.iter().find_map(|name| self.security.jaas_file.get(name))?;
-            modules.iter().find(|module| module.class == mechanism.login_module()).cloned()
+    /// Anyone can make an unsigned token for any user, so a missing key must not be enough to accept them.
+    fn check_unsigned_are_meant(&self, scope: &Scope<'_>, listener: &str, module: &Module) -> Result<(), SettingError> {
+        let is_for_signed = |(key, value): (&str, Option<&str>)| {
+            let value = value.unwrap_or_default();
+            value.ends_with(VALIDATOR)
+                || key.ends_with(JWKS_URL)
+                || key.contains(".oauthbearer.expected.") && !value.is_empty()
         };
-        Ok(client::module(scope, mechanism)?.or_else(in_file).unwrap_or_default())
+        let is_own_entry = module.class == Mechanism::OAuthBearer.login_module()
+            && (scope.has_own(JAAS)
+                || self.jaas_section(listener).is_some_and(|all| all == std::slice::from_ref(module)));
+        let handler = scope.text("sasl.server.callback.handler.class").unwrap_or_default();
+        let is_explicit =
+            handler.contains(".unsecured.") || module.options.keys().any(|name| name.starts_with("unsecured"));
+        let is_implied = is_own_entry && !self.security.settings.public().any(is_for_signed);
+        if (is_explicit || is_implied) && !handler.ends_with(VALIDATOR) {
+            return Ok(());
+        }
+        let remedy = "name the keys that sign tokens, or remove OAUTHBEARER from this listener's sasl.enabled.mechanisms. \
+                      To accept unsigned tokens in a test, give its JAAS entry the option unsecuredLoginStringClaim_sub";
+        Err(self.security.settings.scope(Some(listener), None).missing(JWKS_URL, "OAUTHBEARER", remedy))
+    }
+
+    /// What `mechanism` of this listener requires of a token's scopes.
+    ///
+    /// # Errors
+    /// If a setting is wrong.
+    pub fn scope_rules_of(&self, listener: &str, mechanism: &SaslMechanism) -> Result<ScopeRules, SettingError> {
+        let scope = self.security.settings.scope(Some(listener), Some(mechanism.mechanism));
+        let (module, mut rules) = (self.module(&scope, listener, mechanism.mechanism)?, ScopeRules::default());
+        let option = |name| module.option(name).filter(|_| mechanism.jwks_url.is_none());
+        let claim = scope.or_default("sasl.oauthbearer.scope.claim.name").value;
+        rules.claim = option("unsecuredValidatorScopeClaimName").unwrap_or(claim).into();
+        rules.required =
+            option("unsecuredValidatorRequiredScope").unwrap_or("").split_whitespace().map(Into::into).collect();
+        Ok(rules)
+    }
+
+    fn jaas_section(&self, listener: &str) -> Option<&[Module]> {
+        let names = [format!("{}.KafkaServer", listener.to_ascii_lowercase()), "KafkaServer".into()];
+        names.iter().find_map(|name| self.security.jaas_file.get(name)).map(Vec::as_slice)
+    }
+
+    /// The mechanism's own `sasl.jaas.config`, or else its entries in the JAAS file. Kafka ignores that key with a shorter
+    /// prefix, so beside a JAAS file it adds no users.
+    fn module(&self, scope: &Scope<'_>, listener: &str, mechanism: Mechanism) -> Result<Module, SettingError> {
+        let mut module = client::module(scope, mechanism)?.unwrap_or_default();
+        let Some(section) = self.jaas_section(listener).filter(|_| !scope.has_own(JAAS)) else { return Ok(module) };
+        module.options.retain(|name, _| !name.starts_with("user_") && !name.starts_with("unsecured"));
+        // The first entry that has an option decides.
+        for entry in section.iter().rev().filter(|entry| entry.class == mechanism.login_module()) {
+            module.class.clone_from(&entry.class);
+            module.options.extend(entry.options.clone());
+        }
+        Ok(module)
     }
 
     /// What this node logs in with at other brokers; none without SASL, or on a node that is only a controller.
@@ -188,15 +254,5 @@ pub(crate) fn check(config: &Config, entries: &Entries) -> Vec<Problem> {
     let errors: BTreeMap<_, _> = errors.map(|error| (error.key.clone(), error)).collect();
     let problem =
         |SettingError { key, message, remedy }| crate::rules::about(entries, &key, Severity::Error, message, remedy);
-    let mut problems: Vec<Problem> = errors.into_values().map(problem).collect();
-
-    // A misspelt listener would silently take the settings of the node.
-    let names = config.listeners().map(|one| one.name).chain(config.controller_listener_names.iter().cloned());
-    let prefixes: Vec<_> = names.map(|name| format!("listener.name.{}.", name.to_ascii_lowercase())).collect();
-    let is_stray = |name: &str| name.starts_with("listener.name.") && !prefixes.iter().any(|one| name.starts_with(one));
-    problems.extend(entries.values().filter(|entry| is_stray(&entry.name)).map(|entry| {
-        let message = format!("{} has no effect, because this node has no such listener", entry.name);
-        entry.key_problem(Severity::Warning, message, "check the name of the listener")
-    }));
-    problems
+    errors.into_values().map(problem).collect()
 }

@@ -6,6 +6,7 @@
 mod client;
 mod listener;
 mod settings;
+pub(crate) mod slips;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,7 +14,7 @@ use std::time::Duration;
 use model::{ScramMechanism, Secret};
 use security::{Protocol, jaas};
 
-pub use self::client::client_security;
+pub use self::client::{client_security, client_security_with};
 pub(crate) use self::listener::check;
 pub use self::listener::{ListenerSecurity, SaslMechanism};
 pub use self::settings::{SettingError, Settings};

@@ -79,8 +79,8 @@ const KEYS: &[(&str, &str, &str)] = &[
     (
         "sasl.oauthbearer.jwks.endpoint.url",
         "",
-        "The `https:`, `http:` or `file:` URL of the keys that sign tokens. Without it only unsigned tokens are accepted, \
-         which anyone can make.",
+        "The `https:`, `http:` or `file:` URL of the keys that sign tokens. Without it a listener must \
+         [ask for unsigned tokens](security.md#tokens), which anyone can make.",
     ),
     (
         "sasl.oauthbearer.jwks.endpoint.refresh.ms",
@@ -90,6 +90,7 @@ const KEYS: &[(&str, &str, &str)] = &[
     ("sasl.oauthbearer.expected.issuer", "", "The required `iss` of a token."),
     ("sasl.oauthbearer.expected.audience", "", "A token's `aud` must have one of these, separated by commas."),
     ("sasl.oauthbearer.sub.claim.name", "sub", "The claim that has the user name."),
+    ("sasl.oauthbearer.scope.claim.name", "scope", "The claim that has the scopes. They grant nothing."),
     ("sasl.oauthbearer.clock.skew.seconds", "30", "How far the issuer's clock may differ."),
     (
         "sasl.oauthbearer.token.endpoint.url",
@@ -158,11 +159,6 @@ pub(crate) fn names() -> impl Iterator<Item = &'static str> {
 pub(crate) fn extract(entries: &mut Entries, settings: &mut Settings, problems: &mut Vec<Problem>) -> Entries {
     let moved: Entries = entries.extract_if(.., |name, _| Settings::key_of(name).is_some()).collect();
     for entry @ Entry { name, value, .. } in moved.values() {
-        // It would be taken literally, and a password would then be the name of a variable.
-        if ["${env:", "${file:", "${dir:"].iter().any(|start| value.text().contains(start)) {
-            let message = format!("{name} has a ${{...}} placeholder, which is not expanded");
-            problems.push(entry.problem(Severity::Error, message, "write the value itself, or set a KAFKA_* variable"));
-        }
         if *name != name.to_ascii_lowercase() {
             let help = format!("keys are case-sensitive: write {}", name.to_ascii_lowercase());
             problems.push(entry.key_problem(Severity::Error, format!("unknown key {name:?}"), help));
@@ -196,11 +192,16 @@ impl<'a> Setting<'a> {
 }
 
 impl<'a> Scope<'a> {
-    fn written(&self, key: &str) -> Option<Setting<'a>> {
+    pub(super) fn written(&self, key: &str) -> Option<Setting<'a>> {
         self.prefixes.iter().map(|prefix| format!("{prefix}{key}")).find_map(|key| {
             let value = self.settings.0.get(&key)?.expose();
             Some(Setting { key, value })
         })
+    }
+
+    /// True if the key is set with the most specific prefix.
+    pub(super) fn has_own(&self, key: &str) -> bool {
+        self.get(key).is_some_and(|setting| setting.key.starts_with(&self.prefixes[0]))
     }
 
     /// None if it is not set, or empty.

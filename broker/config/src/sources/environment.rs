@@ -34,7 +34,7 @@ pub(super) fn read(variables: &[(String, String)], entries: &mut Entries, proble
         }
         let name = key_name(rest);
         let entry = entry(variable, &name, value);
-        if rest == "OPTS" && value.contains(super::JAAS_OPTION) {
+        if rest.ends_with("OPTS") && value.contains(super::jaas_file::PROPERTY) {
             continue;
         }
         if NOT_KEYS.contains(&rest) || rest.ends_with("_OPTS") {

@@ -4,9 +4,13 @@
 
 use std::ops::Range;
 
+use model::Secret;
+
 use crate::entries::{Entries, Entry, Origin, Value};
 use crate::kafka;
-use crate::problem::{Problem, Severity};
+use crate::keys::Key;
+use crate::problem::{File, Problem, Severity};
+use crate::security::Settings;
 
 /// A character and its position in the file.
 type Placed = (usize, char);
@@ -31,7 +35,7 @@ pub(super) fn read(text: &str) -> (Vec<Entry>, Vec<Problem>) {
 }
 
 /// Keeps the last entry of each key, as Java does, and refuses lines that cannot be meant as a key and a value.
-pub(super) fn last_of_each(all: Vec<Entry>, problems: &mut Vec<Problem>) -> Entries {
+pub(super) fn last_of_each(all: Vec<Entry>, file: &File, problems: &mut Vec<Problem>) -> Entries {
     let (mut entries, mut follows_a_comma) = (Entries::new(), false);
     for entry in all {
         let name = &entry.name;
@@ -43,7 +47,20 @@ pub(super) fn last_of_each(all: Vec<Entry>, problems: &mut Vec<Problem>) -> Entr
         follows_a_comma = entry.value.text().ends_with(',');
         if !is_key || is_rest_of_list {
             let help = "write key=value. Start a comment with #, and end a line that is continued with a backslash";
-            problems.push(entry.key_problem(Severity::Error, format!("{name:?} is not a configuration key"), help));
+            let start = if file.may_have_secrets { "the start of this line".into() } else { format!("{name:?}") };
+            problems.push(entry.key_problem(Severity::Error, format!("{start} is not a configuration key"), help));
+            continue;
+        }
+        // A password on a line of its own, or one that has lost the `=` after its key.
+        let is_exact = Key::named(name).is_some() || Settings::key_of(name).is_some();
+        if file.may_have_secrets && !is_exact && matches!(&entry.origin, Origin::File { key, value } if key == value) {
+            if !kafka::is_known(name) || Secret::is_key(name) {
+                problems.push(entry.key_problem(
+                    Severity::Warning,
+                    "a line without a value is ignored",
+                    "write key=value",
+                ));
+            }
             continue;
         }
         if let Some(earlier) = entries.get(name).filter(|earlier| earlier.value.text() != entry.value.text()) {
