@@ -27,11 +27,12 @@ pub(crate) struct Authentication {
     /// `sasl.scram.initial.credentials`
     pub(crate) initial_users: Vec<CredentialRecord>,
     /// The SCRAM users that this node logs in as. Other nodes need them to form the quorum that has all the others.
-    pub(crate) own_users: BTreeMap<(String, ScramMechanism), ScramCredential>,
+    pub(crate) own_users: BTreeMap<(String, ScramMechanism), (ScramCredential, Secret)>,
 }
 
 pub(crate) struct ListenerAuthentication {
     pub(crate) tls: Option<watch::Receiver<Arc<dyn Tls>>>,
+    pub(crate) asks_for_certificate: bool,
     pub(crate) principal_rules: PrincipalRules,
     /// Empty without SASL. Only OAUTHBEARER uses its key set.
     pub(crate) mechanisms: Vec<(SaslMechanism, Arc<KeySet>)>,
@@ -47,12 +48,16 @@ impl Authentication {
         for listener in config.listeners() {
             let (security, mut mechanisms) = (config.security_of(&listener.name).map_err(explain)?, Vec::new());
             for mechanism in security.mechanisms {
-                let keys = Arc::new(KeySet::load(host, &mechanism).await?);
+                let keys = Arc::new(
+                    KeySet::load(host, &mechanism, config.scope_rules_of(&listener.name, &mechanism).map_err(explain)?)
+                        .await?,
+                );
                 mechanisms.push((mechanism, keys));
             }
-            let tls = certificates.of(&listener.name);
+            let (tls, settings) = (certificates.of(&listener.name), config.tls_of(&listener.name).map_err(explain)?);
             listeners.push(Arc::new(ListenerAuthentication {
                 tls,
+                asks_for_certificate: settings.is_some_and(|tls| tls.client_auth != ClientAuth::None),
                 principal_rules: security.principal_rules,
                 mechanisms,
             }));
@@ -60,7 +65,7 @@ impl Authentication {
         let logins = [config.broker_credentials().map_err(explain)?, config.controller_credentials().map_err(explain)?];
         let own_users = logins.iter().flatten().filter_map(|login| match login {
             ClientCredentials::Scram { mechanism, user, password } => {
-                Some(((user.clone(), *mechanism), new_credential(host, *mechanism, password)))
+                Some(((user.clone(), *mechanism), (new_credential(host, *mechanism, password), password.clone())))
             }
             ClientCredentials::Plain { .. } | ClientCredentials::OAuthBearer(_) => None,
         });

@@ -125,6 +125,10 @@ pub async fn run<H: Host>(
         host.witness(Event::LogDirectoryFailed { directory: directory.into(), replicas: Vec::new() });
     }
     let mut tasks: Vec<Task> = Vec::new();
+    if !authentication.certificates.is_empty() {
+        refresh_certificates(&cluster, &authentication);
+        tasks.push(spawn(&host, renew_certificates(cluster.clone(), authentication.clone())));
+    }
     let admission = Arc::new(Admission::default());
     for ((configured, bound), own) in config.listeners().zip(listeners).zip(&authentication.listeners) {
         let scope = ListenerScope::new(&config, &configured);
@@ -134,9 +138,6 @@ pub async fn run<H: Host>(
         for (mechanism, keys) in own.mechanisms.iter().filter(|(mechanism, _)| jwks::url(mechanism).is_some()) {
             tasks.push(spawn(&host, jwks::keep_up_to_date(host.clone(), mechanism.clone(), keys.clone())));
         }
-    }
-    if !authentication.certificates.is_empty() {
-        tasks.push(spawn(&host, renew_certificates(cluster.clone(), authentication.clone())));
     }
     tasks.push(spawn(&host, limits::close_inactive(host.clone(), connections.clone(), memory.clone())));
     if let Some(listener) = metrics_listener {
@@ -287,10 +288,20 @@ fn take_free_port(config: &mut Config, bound: Endpoint) {
 async fn renew_certificates<H: Host>(cluster: Arc<Cluster<H>>, authentication: Arc<Authentication>) {
     let mut config = cluster.watch_config();
     loop {
-        let current = config.borrow_and_update().clone();
-        authentication.certificates.refresh(&current, &cluster.host);
-        let _or_a_file_has_changed = timeout(&cluster.host, certificates::CHECK_INTERVAL, config.changed()).await;
+        let is_current = *authentication.certificates.is_current.borrow();
+        tokio::select! {
+            biased;
+            () = cluster.metadata.until_current(), if !is_current => {}
+            _ = timeout(&cluster.host, certificates::CHECK_INTERVAL, config.changed()) => {}
+        }
+        refresh_certificates(&cluster, &authentication);
     }
+}
+
+fn refresh_certificates<H: Host>(cluster: &Cluster<H>, Authentication { certificates, .. }: &Authentication) {
+    let is_current = cluster.metadata.is_current();
+    certificates.refresh(&cluster.config.with_dynamic_settings(&cluster.metadata.newest_known()), &cluster.host);
+    certificates.is_current.send_replace(is_current);
 }
 
 /// Applies committed metadata to this node's partitions, and then publishes it to the rest of the node.

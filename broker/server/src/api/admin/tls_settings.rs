@@ -24,14 +24,19 @@ pub(super) fn check<H: Host>(
             with_value.collect()
         }
     };
+    let image = services.cluster.metadata.newest_known();
+    if let ConfigChanges::Whole(settings) = changes {
+        let omitted =
+            image.broker_configs_of(Some(broker)).filter(|(name, _)| settings.iter().all(|(key, _)| key != name));
+        requested.extend(omitted.map(|(name, _)| (name, None)));
+    }
     requested.retain(|(name, _)| is_tls_setting(name));
     if requested.is_empty() || context.session.is_forwarded {
         return Ok(());
     }
     super::config_resource::check_is_own(own, &broker.to_string())?;
-    let (image, mut config) = (services.cluster.metadata.image(), (*services.config).clone());
-    let stays =
-        |name: &str| matches!(changes, ConfigChanges::Single(_)) && requested.iter().all(|(key, _)| *key != name);
+    let mut config = (*services.config).clone();
+    let stays = |name: &str| requested.iter().all(|(key, _)| *key != name);
     let kept = image.broker_configs_of(Some(own)).filter(|(name, _)| is_tls_setting(name) && stays(name));
     for (name, value) in kept.chain(requested.iter().filter_map(|&(name, value)| Some((name, value?)))) {
         config.security.settings.set(name, value.trim());
@@ -40,6 +45,6 @@ pub(super) fn check<H: Host>(
     let certificates = &services.authentication.certificates;
     certificates.check(&config, &services.host, &keys).map_err(Refusal::InvalidRequest)?;
     // Setting the same path again writes no record, and still asks for a reload.
-    certificates.refresh(&services.cluster.current_config(), &services.host);
+    certificates.refresh(&services.config.with_dynamic_settings(&image), &services.host);
     Ok(())
 }

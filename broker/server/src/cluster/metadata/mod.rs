@@ -29,7 +29,7 @@ use config::{Config, FlushPolicy};
 use host::{Host, Task, spawn, timeout};
 use model::{BrokerId, Endpoint, Event, LeaderEpoch, Offset};
 use protocol::messages::{DescribeQuorumRequest, DescribeQuorumResponse, StrBytes, string};
-use roles::controller::{Command, CredentialRecord, Image, LeaderImbalance, Refusal, Reply, Settings};
+use roles::controller::{Command, CredentialRecord, Image, LeaderImbalance, Record, Refusal, Reply, Settings};
 use roles::quorum::{self, ChangeRefusal, Positions, Quorum, Recovered, VoterChange, VoterSet};
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -76,6 +76,8 @@ pub(crate) struct Metadata<H: Host> {
     free_space: Arc<FreeSpace<H::Disk>>,
     /// Where this node's metadata log ended when the process opened it.
     pub(crate) end_at_start: Offset,
+    /// The users and broker settings up to there, on a secured node.
+    access_at_start: Option<Arc<Image>>,
     _task: Arc<Task>,
 }
 
@@ -95,6 +97,7 @@ impl<H: Host> Clone for Metadata<H> {
             failed: self.failed.clone(),
             free_space: self.free_space.clone(),
             end_at_start: self.end_at_start,
+            access_at_start: self.access_at_start.clone(),
             _task: self._task.clone(),
         }
     }
@@ -114,6 +117,13 @@ impl<H: Host> Metadata<H> {
     pub(crate) fn image_if(&self, is_wanted: impl FnOnce(&Image) -> bool) -> Option<Arc<Image>> {
         let image = self.images.borrow();
         is_wanted(&image).then(|| image.clone())
+    }
+
+    /// The newest users and broker settings that this node knows of. After a start [`Metadata::image`] is only the last
+    /// snapshot, and would bring back what the log has revoked since.
+    pub(crate) fn newest_known(&self) -> Arc<Image> {
+        let (is_current, image) = (self.is_current(), self.image());
+        self.access_at_start.clone().filter(|_| !is_current && image.end < self.end_at_start).unwrap_or(image)
     }
 
     /// True once the image has caught up with the quorum since this process started.
@@ -238,6 +248,23 @@ impl<H: Host> Metadata<H> {
     }
 }
 
+/// `snapshot` with the users and broker settings of the rest of the log, committed or not. A failed read is left to the
+/// metadata task, which reads the same records.
+fn with_access_of<H: Host>(log: &log::MetadataLog<H>, snapshot: &Image) -> Image {
+    let (mut image, mut next) = (snapshot.clone(), snapshot.end);
+    while next < log.end()
+        && let Ok(batches) = log.read_committed(next, log.end())
+        && let Some(last) = batches.last()
+    {
+        next = last.base.plus(last.records.len().max(1) as i64);
+        let records = batches.iter().flat_map(|batch| &batch.records);
+        records
+            .filter(|one| matches!(one, Record::Security(_) | Record::BrokerConfig(_)))
+            .for_each(|one| image.apply(one));
+    }
+    image
+}
+
 /// Opens the metadata log and takes part in the quorum from now on.
 pub(crate) async fn open<H: Host>(
     config: &Config,
@@ -254,6 +281,7 @@ pub(crate) async fn open<H: Host>(
     if let Some(content) = snapshot {
         applied::replace(host, &mut image, content.image);
     }
+    let access_at_start = (!config.security.protocols.is_empty()).then(|| Arc::new(with_access_of(&log, &image)));
     let history = History::new(host, config, checkpoint, &log);
     let (marks, end_at_start) = (history.marks(), log.end());
     let state_path = state_file::path(config.metadata_directory());
@@ -354,6 +382,7 @@ pub(crate) async fn open<H: Host>(
         failed: failed_seen,
         free_space,
         end_at_start,
+        access_at_start,
         _task: Arc::new(spawn(host, task.run(called, completions, failed))),
     })
 }

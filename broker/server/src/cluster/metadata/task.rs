@@ -284,12 +284,8 @@ impl<H: Host> MetadataTask<H> {
                     Offset::ZERO
                 };
                 self.step(Input::Answered { id, from, response })?;
-                // A broker waits for its registration instead: the high watermark of a new leader may be outdated.
-                if !self.is_broker
-                    && Offset::ZERO < committed
-                    && committed <= self.image.end
-                    && self.image.history().is_some()
-                {
+                // A broker waits for its registration instead.
+                if !self.is_broker && self.has_applied_all_of(committed) {
                     self.set_current();
                 }
                 Ok(())
@@ -483,6 +479,15 @@ impl<H: Host> MetadataTask<H> {
             self.set_current();
         }
         Ok(())
+    }
+
+    /// The high watermark of a new leader is outdated until it has passed a record of that leader's epoch.
+    fn has_applied_all_of(&self, high_watermark: Offset) -> bool {
+        let is_up_to_date = match self.log.epochs().epoch_at(high_watermark.plus(-1)) {
+            Some(epoch) => epoch == self.quorum.epoch(),
+            None => high_watermark == self.log.end(),
+        };
+        is_up_to_date && high_watermark <= self.image.end && self.image.history().is_some()
     }
 
     fn set_current(&self) {

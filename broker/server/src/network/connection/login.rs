@@ -13,7 +13,7 @@ use protocol::messages::ApiKey;
 use security::ANONYMOUS;
 
 use super::sasl::{self, SaslSession};
-use super::{CloseReason, Link};
+use super::{CloseReason, Link, provisional};
 use crate::api::{Access, Dispatcher, Identity};
 use crate::authentication::ListenerAuthentication;
 use crate::quotas::{Bucket, Limit, timed};
@@ -82,14 +82,27 @@ async fn authenticate<H: Host>(
     authentication: &ListenerAuthentication,
     mut connection: H::Connection,
 ) -> Result<(Link<H>, Option<SaslSession>), CloseReason> {
-    let mut subject = None;
-    if let Some(tls) = authentication.tls.as_ref().map(|tls| tls.borrow().clone()) {
-        (connection, subject) = connection.accept_tls(&*tls).await.map_err(|error| match error.kind() {
+    let certificates = &dispatcher.services.authentication.certificates;
+    if authentication.asks_for_certificate && !provisional::may_be_voter(dispatcher) {
+        provisional::until_stores_are_current(&dispatcher.services).await;
+    }
+    // Both before the stores, which are replaced first.
+    let is_current = *certificates.is_current.borrow();
+    let is_trust_withdrawn = certificates.is_trust_withdrawn(&dispatcher.session.listener.name);
+    let (stores, mut subject) = (authentication.tls.as_ref().map(|tls| tls.borrow().clone()), None);
+    if let Some(tls) = &stores {
+        (connection, subject) = connection.accept_tls(&**tls).await.map_err(|error| match error.kind() {
             std::io::ErrorKind::InvalidData => CloseReason::Unauthenticated(error.to_string()),
             _ => error.into(),
         })?;
     }
+    if subject.is_some() && is_trust_withdrawn {
+        return Err(CloseReason::Unauthenticated(
+            "the trust store was replaced, and the new stores do not load".into(),
+        ));
+    }
     let mut link = Link::new(dispatcher, connection);
+    link.provisional.stores = stores.filter(|_| subject.is_some() && !is_current);
     if !authentication.mechanisms.is_empty() {
         let sasl = sasl::log_in(dispatcher, authentication, &mut link, None).await?;
         return Ok((link, Some(sasl)));

@@ -6,6 +6,7 @@
 mod inbox;
 mod login;
 mod outbox;
+mod provisional;
 mod sasl;
 
 use std::collections::VecDeque;
@@ -23,6 +24,7 @@ use thiserror::Error;
 use self::inbox::{Frame, Inbox};
 pub(super) use self::login::Gate;
 use self::outbox::{Encoded, KEPT_ENTRIES_MAX, Outbox};
+use self::provisional::Provisional;
 use super::limits::Activity;
 use crate::LATE;
 use crate::api::{Accepted, Dispatcher, Outcome, Rejection, Reply, Services, Started, Traits};
@@ -89,6 +91,7 @@ struct Link<H: Host> {
     reader: <H::Connection as Connection>::Reader,
     inbox: Inbox,
     outbox: Outbox<H>,
+    provisional: Provisional,
 }
 
 impl<H: Host> Link<H> {
@@ -96,7 +99,12 @@ impl<H: Host> Link<H> {
     fn new(Dispatcher { services, session }: &Dispatcher<H>, connection: H::Connection) -> Link<H> {
         let (reader, writer) = connection.split();
         let inbox = Inbox::new(session.account.clone(), services.config.security.login_bytes_max);
-        Link { reader, inbox, outbox: Outbox::new(writer, session.account.clone()) }
+        Link {
+            reader,
+            inbox,
+            outbox: Outbox::new(writer, session.account.clone()),
+            provisional: Provisional::default(),
+        }
     }
 
     async fn next_frame(&mut self) -> Result<Bytes, CloseReason> {
@@ -170,6 +178,9 @@ pub(super) async fn serve<H: Host>(
                 break;
             }
             let accepted = accepted?;
+            if link.provisional.holds_back(services, &accepted) {
+                Box::pin(link.provisional.confirm(dispatcher, &gate.authentication)).await?;
+            }
             if let Some(previous) = sasl.filter(|_| accepted.header.api_key == ApiKey::SaslHandshake as i16) {
                 let renewal = sasl::log_in(dispatcher, &gate.authentication, &mut link, Some((previous, accepted)));
                 sasl = Some(Box::pin(gate.limit(host, renewal)).await?);

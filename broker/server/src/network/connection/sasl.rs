@@ -10,13 +10,14 @@ use std::time::Duration;
 use bytes::Bytes;
 use config::security::SaslMechanism;
 use host::Host;
-use model::{Bug, ScramCredential, ScramMechanism, Time};
+use model::{Bug, Time};
 use protocol::messages::{ApiKey, SaslAuthenticateResponse, SaslHandshakeResponse, error_message, string};
 use protocol::{ErrorCode, Header, Request, Response};
 use security::{Accounts, Exchange, Login, LoginError, Mechanism, Step};
 
+use super::provisional::EarlyPassword;
 use super::{CloseReason, Link};
-use crate::api::{Accepted, Dispatcher, Identity, Outcome, Services};
+use crate::api::{Accepted, Dispatcher, Identity, Outcome};
 use crate::authentication::ListenerAuthentication;
 use crate::authentication::jwks::KeySet;
 
@@ -69,7 +70,8 @@ pub(super) async fn log_in<H: Host>(
     };
     link.respond(services, &handshake.header, Response::SaslHandshake(response)).await?;
 
-    let conversation = Conversation { dispatcher, settings, keys, previous, is_bare: handshake.header.version == 0 };
+    let is_bare = handshake.header.version == 0;
+    let mut conversation = Conversation { dispatcher, settings, keys, previous, is_bare, early: None };
     let mut exchange = Exchange::new(settings.mechanism);
     loop {
         let refusal = exchange.refusal();
@@ -86,6 +88,7 @@ pub(super) async fn log_in<H: Host>(
                 let lifetime = conversation.lifetime(&login);
                 let end = lifetime.map(|lifetime| services.host.now() + lifetime);
                 dispatcher.session.identity.get_or_init(|| Identity::of(&login.user));
+                link.provisional.password = conversation.early.take();
                 conversation.send(link, header, message, lifetime).await?;
                 return Ok(SaslSession { mechanism: settings.mechanism, end });
             }
@@ -122,6 +125,7 @@ struct Conversation<'a, H: Host> {
     keys: &'a KeySet,
     previous: Option<SaslSession>,
     is_bare: bool,
+    early: Option<Box<EarlyPassword>>,
 }
 
 impl<H: Host> Conversation<'_, H> {
@@ -143,18 +147,23 @@ impl<H: Host> Conversation<'_, H> {
         Err(closed)
     }
 
-    async fn step(&self, exchange: Exchange, message: &[u8]) -> Result<Step, LoginError> {
+    async fn step(&mut self, exchange: Exchange, message: &[u8]) -> Result<Step, LoginError> {
         let Dispatcher { services, session } = self.dispatcher;
         let (metadata, planted) = (&services.cluster.metadata, services.host.planted());
         if let Some(user) = exchange.scram_user(message).filter(|_| !metadata.is_current())
-            && !is_known_early(services, &user)
-            && !planted.has(Bug::ServedBeforeAclsLoad)
+            && let Mechanism::Scram(mechanism) = self.settings.mechanism
         {
-            metadata.until_current().await;
+            self.early = EarlyPassword::of(self.dispatcher, mechanism, &user).map(Box::new);
+            if self.early.is_none() && !planted.has(Bug::ServedBeforeAclsLoad) {
+                metadata.until_current().await;
+            }
         }
         let accounts = Accounts {
             password: &|user| self.settings.passwords.get(user).cloned(),
-            credential: &|mechanism, user| credential(services, mechanism, user),
+            credential: &|mechanism, user| match &self.early {
+                Some(early) => Some(early.credential.clone()),
+                None => metadata.image().security.credential(user, mechanism).cloned(),
+            },
             token: &|token| self.keys.validate(token, &self.settings.token_rules, services.host.wall_clock()),
             random: u128::from(services.host.entropy()) << 64 | u128::from(services.host.entropy()),
             planted,
@@ -198,7 +207,8 @@ impl<H: Host> Conversation<'_, H> {
         let (services, mechanism) = (&self.dispatcher.services, self.settings.mechanism);
         model::reached!("a client failed to log in");
         services.host.sleep(services.config.security.failed_login_delay).await;
-        if let Some(header) = header {
+        // The client may have a newer password than this node. It retries after a closed connection, but not after an error.
+        if let Some(header) = header.filter(|_| self.early.is_none()) {
             let response = SaslAuthenticateResponse::default()
                 .with_error_code(ErrorCode::SaslAuthenticationFailed.code())
                 .with_error_message(Some(error_message(&error.response(mechanism))));
@@ -206,31 +216,4 @@ impl<H: Host> Conversation<'_, H> {
         }
         unauthenticated(format!("{}: {error}", mechanism.name()))
     }
-}
-
-/// True for the users that nodes may log in as, who cannot wait for the metadata that they replicate.
-fn is_known_early<H: Host>(services: &Services<H>, user: &str) -> bool {
-    let is_super_user = services.config.security.super_users.iter().any(|one| one.strip_prefix("User:") == Some(user));
-    let is_known = |mechanism| credential(services, mechanism, user).is_some();
-    services.authentication.own_users.keys().any(|(own, _)| own == user)
-        || is_super_user && ScramMechanism::ALL.into_iter().any(is_known)
-}
-
-/// Until the metadata is current, this node's own password and those of a new cluster stand in for it.
-fn credential<H: Host>(services: &Services<H>, mechanism: ScramMechanism, user: &str) -> Option<ScramCredential> {
-    let (authentication, metadata) = (&services.authentication, &services.cluster.metadata);
-    let (is_current, image) = (metadata.is_current(), metadata.image());
-    let stored = image.security.credential(user, mechanism);
-    if is_current {
-        return stored.cloned();
-    }
-    let initial = || {
-        authentication
-            .initial_users
-            .iter()
-            .find(|one| (one.mechanism, &*one.user) == (mechanism, user))?
-            .credential
-            .as_ref()
-    };
-    authentication.own_users.get(&(user.into(), mechanism)).or(stored).or_else(initial).cloned()
 }
