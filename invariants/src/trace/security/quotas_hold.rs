@@ -2,7 +2,7 @@
 //!
 //! Broken if (a) a response has a throttle time although its user has no quota; (b) a connection is served before the throttle time
 //! of its previous response is over; (c) under one quota, the bytes since some earlier request exceed
-//! `rate × (time + burst + throttle time)`. A broker that restarts forgets what was used.
+//! `rate × (time + burst + throttle time)`. As in Kafka, usage is forgotten after `quota.window.num` windows, and at a restart.
 
 use std::collections::BTreeMap;
 
@@ -49,9 +49,11 @@ impl Invariant for QuotasHold {
                 until.since(entry.time)
             ));
         }
+        // A simulated broker has two windows, and its burst is one of them.
+        let remembered = 2 * std::time::Duration::from_millis(burst_ms.into());
         let used = self.used.entry((broker.clone(), user.clone(), key)).or_default();
         used.retain(|(at, _)| {
-            self.started.get(broker).is_none_or(|started| started < at) && sent.since(*at) < REMEMBERED
+            self.started.get(broker).is_none_or(|started| started < at) && entry.time.since(*at) < remembered
         });
         used.push((*sent, bytes));
         let (mut total, rate) = (0, rates(key, *sent)[0]);
@@ -73,6 +75,3 @@ impl Invariant for QuotasHold {
         self.judged
     }
 }
-
-/// Older requests are not compared, which bounds the work for each response.
-const REMEMBERED: std::time::Duration = std::time::Duration::from_secs(10);
