@@ -1,9 +1,9 @@
 //! How much of its quota each client has used on this node.
 //!
 //! Usage drains at the quota's rate. A client may be ahead by a burst; beyond that it is throttled until the excess has
-//! drained. So in any time it gets at most `rate × (time + burst)`, and one more request for each connection.
+//! drained. As in Kafka, usage is forgotten after `quota.window.num` windows, except that of the controller.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::future::poll_fn;
 use std::pin::pin;
 use std::time::Duration;
@@ -17,6 +17,8 @@ use crate::counters::Count;
 
 /// Drained buckets are not looked for while there are fewer than this.
 const BUCKETS_MIN: usize = 1024;
+/// Usage is forgotten in so many steps, which are Kafka's windows by default.
+const SAMPLES: u32 = 11;
 
 /// An amount per second, and how long it may be saved up.
 #[derive(Clone, Copy, Debug)]
@@ -50,6 +52,8 @@ impl Bucket {
 pub(crate) struct Quota {
     bucket: (QuotaKey, QuotaEntity),
     pub(crate) limit: Limit,
+    /// For how long usage counts.
+    memory: Duration,
 }
 
 impl Quota {
@@ -63,11 +67,47 @@ impl Quota {
         };
         // A percentage is counted in seconds per second.
         let rate = f64::from(rate) / if key == QuotaKey::RequestPercentage { 100.0 } else { 1.0 };
-        Quota { bucket: (key, entity), limit: Limit { rate, burst } }
+        let memory = match key {
+            QuotaKey::ControllerMutationRate => Duration::MAX,
+            _ => config.quota_window.saturating_mul(config.quota_windows),
+        };
+        Quota { bucket: (key, entity), limit: Limit { rate, burst }, memory }
     }
 }
 
-type Buckets = BTreeMap<(QuotaKey, QuotaEntity), Bucket>;
+/// A bucket that holds no more than was used recently.
+#[derive(Default)]
+struct Usage {
+    bucket: Bucket,
+    memory: Duration,
+    samples: VecDeque<Sample>,
+}
+
+struct Sample {
+    first: Time,
+    last: Time,
+    amount: f64,
+}
+
+impl Usage {
+    fn used_at(&self, now: Time) -> f64 {
+        let recent = self.samples.iter().filter(|sample| now.since(sample.last) < self.memory);
+        self.bucket.used_at(now).min(recent.map(|sample| sample.amount).sum()).max(0.0)
+    }
+
+    fn charge(&mut self, now: Time, quota: &Quota, amount: f64) -> Duration {
+        self.memory = quota.memory;
+        self.bucket = Bucket { used: self.used_at(now), at: now.max(self.bucket.at), ..self.bucket };
+        self.samples.retain(|sample| now.since(sample.last) < quota.memory);
+        match self.samples.back_mut().filter(|sample| now.since(sample.first) < quota.memory / SAMPLES) {
+            Some(sample) => (sample.last, sample.amount) = (now.max(sample.last), sample.amount + amount),
+            None => self.samples.push_back(Sample { first: now, last: now, amount }),
+        }
+        self.bucket.charge(now, quota.limit, amount)
+    }
+}
+
+type Buckets = BTreeMap<(QuotaKey, QuotaEntity), Usage>;
 
 #[derive(Default)]
 pub(crate) struct Quotas {
@@ -82,19 +122,19 @@ impl Quotas {
     pub(crate) fn charge(&self, now: Time, quota: &Quota, amount: f64) -> Duration {
         let (buckets, kept) = &mut *self.buckets.lock();
         if let Some(bucket) = buckets.get_mut(&quota.bucket) {
-            return bucket.charge(now, quota.limit, amount);
+            return bucket.charge(now, quota, amount);
         }
         if 2 * BUCKETS_MIN.max(*kept) <= buckets.len() {
             buckets.retain(|_, bucket| 0.0 < bucket.used_at(now));
             *kept = buckets.len();
         }
-        buckets.entry(quota.bucket.clone()).or_default().charge(now, quota.limit, amount)
+        buckets.entry(quota.bucket.clone()).or_default().charge(now, quota, amount)
     }
 
     /// For the planted bug `RemovedQuotaThrottles`: the last quota of this user.
     pub(crate) fn last(&self, key: QuotaKey, user: &str) -> Option<(QuotaEntity, Rate)> {
         let entity = QuotaEntity { user: Some(model::EntityName::Named(user.into())), ..QuotaEntity::default() };
-        let rate = self.buckets.lock().0.get(&(key, entity.clone()))?.rate;
+        let rate = self.buckets.lock().0.get(&(key, entity.clone()))?.bucket.rate;
         Some((entity, rate.into()))
     }
 }
@@ -137,13 +177,25 @@ mod tests {
     }
 
     #[test]
+    fn a_debt_expires_with_its_window() {
+        let quotas = Quotas::default();
+        let charge = |seconds, amount| quotas.charge(at(seconds), &quota(1, 1000.0), amount).as_secs();
+        assert_eq!([charge(0, 1e6), charge(10, 1000.0), charge(11, 1000.0)], [990, 981, 0]);
+    }
+
+    #[test]
     fn clients_that_have_left_take_no_memory() {
         let quotas = Quotas::default();
-        quotas.charge(at(0), &quota(0, 1.0), 1e9);
+        let mutations = Quota::new(
+            &SecurityConfig::default(),
+            QuotaKey::ControllerMutationRate,
+            (QuotaEntity::default(), 1.0.into()),
+        );
+        quotas.charge(at(0), &mutations, 1e9);
         for client_id in 1..100_000 {
             quotas.charge(at(client_id as u64), &quota(client_id, 100.0), 50.0);
         }
         assert!(quotas.buckets.lock().0.len() <= 2 * BUCKETS_MIN);
-        assert!(!quotas.charge(at(100_000), &quota(0, 1.0), 0.0).is_zero(), "a debt is kept");
+        assert!(!quotas.charge(at(100_000), &mutations, 0.0).is_zero(), "a debt to the controller is kept");
     }
 }

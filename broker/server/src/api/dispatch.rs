@@ -130,9 +130,6 @@ impl<H: Host> Dispatcher<H> {
         };
         let (Dispatcher { services, session }, version) = (self, header.version);
         let is_replication = traits.is_from_node || session.may_be_node() && is_verification(&request, version);
-        if is_replication {
-            session.note_node();
-        }
         let mut meter = Meter::new(services, session, header.client_id.as_ref(), is_replication)
             .map(|meter| (meter, services.host.now()));
         let context = RequestContext {

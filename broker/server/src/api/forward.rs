@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use host::Host;
-use protocol::envelope::{self, Sender};
+use protocol::envelope;
 use protocol::messages::RequestMessage;
 use protocol::{ErrorCode, decode_response};
 use roles::controller::{Command, Image, Reply};
@@ -71,7 +71,7 @@ pub(super) async fn forward<'a, H: Host, R: RequestMessage>(
         return cluster.controller.forward(version, request).await.map_err(unreachable);
     };
     let failed = |why: String| ApiError { code: ErrorCode::UnknownServerError.code(), message: why };
-    let sender = Sender { user: context.session.user().into(), host: context.session.address.clone() };
+    let sender = context.session.sender();
     let wrapped = envelope::wrap(&sender, &context.client_id.clone().unwrap_or_default(), version, request);
     let wrapped = wrapped.map_err(|error| failed(error.to_string()))?;
     let response = cluster.controller.forward(0, &wrapped).await.map_err(unreachable)?;

@@ -1,7 +1,7 @@
 //! What all requests of one connection share.
 
 use std::net::{IpAddr, SocketAddr};
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use model::{PartitionId, Time};
@@ -29,7 +29,6 @@ pub(crate) struct Session {
     pub(crate) share_connection: OnceLock<u64>,
     /// A partition that it has written to while the followers had a backlog. No request starts until they have caught up.
     pub(crate) awaited_partition: Mutex<Option<PartitionId>>,
-    has_served_a_node: AtomicBool,
     /// No request starts before this time; 0 if the client has never been throttled.
     muted_until: AtomicU64,
 }
@@ -65,7 +64,6 @@ impl Session {
             is_forwarded: false,
             share_connection: OnceLock::new(),
             awaited_partition: Mutex::default(),
-            has_served_a_node: AtomicBool::new(false),
             muted_until: AtomicU64::new(0),
         }
     }
@@ -81,6 +79,11 @@ impl Session {
         }
     }
 
+    /// The client, as an envelope names it.
+    pub(super) fn sender(&self) -> Sender {
+        Sender { user: self.user().into(), host: self.address.clone() }
+    }
+
     /// Empty before the login.
     pub(crate) fn principal(&self) -> &str {
         self.identity.get().map_or("", |identity| &identity.principal)
@@ -92,15 +95,6 @@ impl Session {
 
     pub(crate) fn may_be_node(&self) -> bool {
         self.identity.get().and_then(|identity| identity.may_be_node.get()) == Some(&true)
-    }
-
-    pub(super) fn note_node(&self) {
-        self.has_served_a_node.store(true, Ordering::Relaxed);
-    }
-
-    /// True once it has carried a request that only nodes send.
-    pub(super) fn has_served_a_node(&self) -> bool {
-        self.has_served_a_node.load(Ordering::Relaxed)
     }
 
     pub(super) fn mute(&self, until: Time) {

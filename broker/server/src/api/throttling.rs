@@ -190,7 +190,7 @@ impl<H: Host> Meter<H> {
             throttle = self.charge(QuotaKey::ConsumerByteRate, records.map(|bytes| bytes.len() as f64).sum());
         }
         // The node that forwards a request charges its time.
-        if !self.is_from_node && !self.session.is_forwarded && !self.session.has_served_a_node() {
+        if !self.is_from_node && !self.session.is_forwarded {
             let for_time = self.charge(QuotaKey::RequestPercentage, (spent + REQUEST_OVERHEAD).as_secs_f64());
             // Limited as in Kafka, because a pause of the whole process counts as time spent.
             throttle = throttle.max(for_time.min(self.services.config.security.quota_window));

@@ -74,7 +74,7 @@ impl Admission {
 fn is_only_for_nodes(config: &config::Config, listener: &ListenerScope) -> bool {
     let has_client_listener =
         config.more_listeners.iter().any(|other| !config.controller_listener_names.contains(&other.name));
-    !listener.serves(Listeners::Broker) || has_client_listener && *listener.name == *config.listener_name
+    has_client_listener && *listener.name == *config.listener_name
 }
 
 /// Applies the `connection_creation_rate` of the peer's address. As in Kafka, a connection waits for up to a second,
@@ -87,7 +87,7 @@ pub(super) async fn wait_for_quota<H: Host>(services: &Services<H>, listener: &L
             image.security.connection_quota(&peer.parse::<SocketAddr>().ok()?.ip().to_canonical().to_string())?;
         Some(Quota::new(&config.security, QuotaKey::ConnectionCreationRate, found))
     };
-    let Some(quota) = quota().filter(|_| !is_only_for_nodes(config, listener)) else { return true };
+    let Some(quota) = quota().filter(|_| listener.serves(Listeners::Broker)) else { return true };
     let wait = quotas.charge(host.now(), &quota, 1.0);
     let is_admitted = wait <= RATE_WINDOW;
     if !is_admitted {

@@ -21,7 +21,7 @@ use crate::cluster::errors::controller_code;
 use crate::coordinator::{InternalTopic, kind_of};
 
 /// The version in which the request is forwarded.
-const VERSION: i16 = 7;
+pub(super) const VERSION: i16 = 7;
 
 impl Handler for CreateTopicsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> CreateTopicsResponse {
@@ -36,18 +36,22 @@ impl Handler for CreateTopicsRequest {
     }
 }
 
-/// Creates topics with the configured defaults in one controller command, and waits until this node has them.
-pub(super) async fn create_by_default<H: Host>(services: &Services<H>, names: impl Iterator<Item = TopicName>) {
+/// A request for topics with the configured defaults.
+pub(super) fn with_defaults(config: &config::Config, names: impl Iterator<Item = TopicName>) -> CreateTopicsRequest {
     let topic = |name: TopicName| {
         let topic = match kind_of(&name) {
-            Some(kind) => internal_topic((kind.new_topic)(&services.config)),
+            Some(kind) => internal_topic((kind.new_topic)(config)),
             None => CreatableTopic::default().with_num_partitions(-1).with_replication_factor(-1),
         };
         topic.with_name(name)
     };
-    let wait_max = services.config.request_timeout;
-    let timeout_ms = i32::try_from(wait_max.as_millis()).unwrap_or(i32::MAX);
-    let request = CreateTopicsRequest::default().with_topics(names.map(topic).collect()).with_timeout_ms(timeout_ms);
+    let timeout_ms = i32::try_from(config.request_timeout.as_millis()).unwrap_or(i32::MAX);
+    CreateTopicsRequest::default().with_topics(names.map(topic).collect()).with_timeout_ms(timeout_ms)
+}
+
+/// Creates the topics in one controller command, and waits until this node has them.
+pub(super) async fn create_as_node<H: Host>(services: &Services<H>, request: CreateTopicsRequest) {
+    let wait_max = request_timeout(request.timeout_ms);
     let response = create(services, (&*services.cluster).into(), request).await;
     for refused in response.topics.iter().filter(|topic| topic.error_code != NO_ERROR) {
         tracing::debug!(topic = refused.name.as_str(), code = refused.error_code, "topic auto-creation failed");

@@ -72,7 +72,7 @@ struct View<'a> {
 
 fn build_response<H: Host>(context: &RequestContext<H>, request: MetadataRequest) -> MetadataResponse {
     let (RequestContext { services, access, .. }, version) = (context, context.version);
-    let (image, listener) = (services.cluster.image(), &*context.session.listener.advertised_name);
+    let (image, listener) = (services.cluster.image(), &*context.session.listener.name);
     let includes_operations = request.include_topic_authorized_operations;
     let view = View { image: &image, listener, version, access, includes_operations };
     // Version 0 has no null list: an empty one requests all topics (KIP-4).
@@ -96,7 +96,7 @@ fn build_response<H: Host>(context: &RequestContext<H>, request: MetadataRequest
         let (mut to_create, mut seen) = (Vec::new(), BTreeSet::new());
         let names = requested.into_iter().filter_map(|topic| topic.name).filter(|name| seen.insert(name.clone()));
         let topics = names.map(|name| by_name(services, &view, name, may_create.then_some(&mut to_create))).collect();
-        auto_create::create(services, to_create);
+        auto_create::create_for(context, to_create);
         topics
     };
     let live = image.brokers.iter().filter(|(_, registration)| !registration.fenced);
