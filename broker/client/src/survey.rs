@@ -7,7 +7,7 @@ use model::{BrokerId, ClusterId, Endpoint, MetadataVersion, MetadataVersions};
 use protocol::messages::describe_configs_request::DescribeConfigsResource;
 use protocol::messages::describe_log_dirs_response::DescribeLogDirsResult;
 use protocol::messages::{
-    ApiVersionsResponse, DescribeClusterRequest, DescribeClusterResponse, DescribeConfigsRequest,
+    ApiKey, ApiVersionsResponse, DescribeClusterRequest, DescribeClusterResponse, DescribeConfigsRequest,
     DescribeLogDirsRequest, RequestMessage, string,
 };
 use protocol::{ErrorCode, NO_ERROR};
@@ -67,32 +67,32 @@ struct Survey<H: Host> {
 }
 
 impl<H: Host> Admin<H> {
-    /// Asks the node at `endpoint`, once.
+    /// Asks the node at `endpoint`, once. A controller listener shows neither brokers nor directories.
     ///
     /// # Errors
     /// If it does not respond, or refuses a request.
     pub async fn describe_node(&self, endpoint: &Endpoint) -> Result<NodeInfo, ClientError> {
         let mut node = self.survey(endpoint).await?;
-        let cluster = node.describe_cluster(BROKERS).await?;
+        let is_for_brokers = node.versions.api_keys.iter().any(|api| api.api_key == ApiKey::DescribeLogDirs as i16);
+        let brokers = if is_for_brokers { listed(&node.describe_cluster(BROKERS).await?) } else { BTreeMap::new() };
         let quorum = node.describe_cluster(CONTROLLERS).await?;
-        let brokers = listed(&cluster);
         let voters: BTreeMap<_, _> = listed(&quorum).into_iter().map(|(id, voter)| (id, voter.endpoint)).collect();
         let mut ids: Vec<BrokerId> = brokers.keys().chain(voters.keys()).copied().collect();
         ids.sort_unstable();
         ids.dedup();
         let own = node.roles(&ids).await?;
         let request = DescribeLogDirsRequest::default().with_topics(Some(Vec::new()));
-        let directories = node.call(4, |_version| request).await?;
+        let directories = if is_for_brokers { node.call(4, |_version| request).await?.results } else { Vec::new() };
         Ok(NodeInfo {
             id: own.as_ref().map(|(id, _)| *id),
-            cluster: ClusterId(cluster.cluster_id.to_string()),
+            cluster: ClusterId(quorum.cluster_id.to_string()),
             is_controller: own.is_some_and(|(_, roles)| roles.contains("controller")),
             controller: (0 <= quorum.controller_id.0).then_some(BrokerId(quorum.controller_id.0)),
             brokers,
             voters,
             versions: features::known(&node.versions),
             finalized: features::finalized(&node.versions),
-            directories: directories.results.iter().map(directory).collect(),
+            directories: directories.iter().map(directory).collect(),
         })
     }
 

@@ -18,24 +18,24 @@ macro_rules! for_each_api {
             Produce(ProduceRequest) 3..=13, Broker, Overlapping, [Write Topic, Write TransactionalId];
             Fetch(FetchRequest) 4..=18, All, Exclusive, [Read Topic, ClusterAction Cluster];
             ListOffsets(ListOffsetsRequest) 1..=11, Broker, Exclusive, [Describe Topic];
-            Metadata(MetadataRequest) 0..=13, All, Query, [Describe Topic, Create Topic, Create Cluster, Describe Cluster];
+            Metadata(MetadataRequest) 0..=13, Broker, Query, [Describe Topic, Create Topic, Create Cluster, Describe Cluster];
             OffsetCommit(OffsetCommitRequest) 2..=10, Broker, Overlapping, [Read Group, Read Topic];
             OffsetFetch(OffsetFetchRequest) 1..=10, Broker, Query, [Describe Group, Describe Topic];
-            FindCoordinator(FindCoordinatorRequest) 0..=6, All, Exclusive,
+            FindCoordinator(FindCoordinatorRequest) 0..=6, Broker, Exclusive,
                 [Describe Group, Describe TransactionalId, ClusterAction Cluster];
             JoinGroup(JoinGroupRequest) 0..=9, Broker, Exclusive, [Read Group];
             Heartbeat(HeartbeatRequest) 0..=4, Broker, Exclusive, [Read Group];
             LeaveGroup(LeaveGroupRequest) 0..=5, Broker, Exclusive, [Read Group];
             SyncGroup(SyncGroupRequest) 0..=5, Broker, Exclusive, [Read Group];
             DescribeGroups(DescribeGroupsRequest) 0..=6, Broker, Query, [Describe Group];
-            ListGroups(ListGroupsRequest) 0..=5, All, Query, [Describe Group, Describe Cluster];
+            ListGroups(ListGroupsRequest) 0..=5, Broker, Query, [Describe Group, Describe Cluster];
             SaslHandshake(SaslHandshakeRequest) 0..=1, All, Exclusive, [];
             ApiVersions(ApiVersionsRequest) 0..=4, All, Exclusive, [];
             CreateTopics(CreateTopicsRequest) 2..=7, All, Exclusive, [Create Topic, Create Cluster, DescribeConfigs Topic];
             DeleteTopics(DeleteTopicsRequest) 1..=6, All, Exclusive, [Delete Topic, Delete Cluster, Describe Topic];
             DeleteRecords(DeleteRecordsRequest) 0..=2, Broker, Exclusive, [Delete Topic];
             // 6 is not stable in Kafka (KIP-939).
-            InitProducerId(InitProducerIdRequest) 0..=5, All, Exclusive,
+            InitProducerId(InitProducerIdRequest) 0..=5, Broker, Exclusive,
                 [Write TransactionalId, IdempotentWrite Cluster, Write Topic];
             OffsetForLeaderEpoch(OffsetForLeaderEpochRequest) 2..=4, Broker, Exclusive,
                 [Describe Topic, ClusterAction Cluster];
@@ -53,7 +53,7 @@ macro_rules! for_each_api {
                 [DescribeConfigs Topic, DescribeConfigs Group, DescribeConfigs Cluster];
             AlterConfigs(AlterConfigsRequest) 0..=2, All, Exclusive,
                 [AlterConfigs Topic, AlterConfigs Group, AlterConfigs Cluster];
-            DescribeLogDirs(DescribeLogDirsRequest) 1..=4, All, Query, [Describe Cluster];
+            DescribeLogDirs(DescribeLogDirsRequest) 1..=4, Broker, Query, [Describe Cluster];
             SaslAuthenticate(SaslAuthenticateRequest) 0..=2, All, Exclusive, [];
             CreatePartitions(CreatePartitionsRequest) 0..=3, All, Exclusive, [Alter Topic];
             DeleteGroups(DeleteGroupsRequest) 0..=2, Broker, Exclusive, [Delete Group];
@@ -63,7 +63,7 @@ macro_rules! for_each_api {
             AlterPartitionReassignments(AlterPartitionReassignmentsRequest) 0..=1, All, Exclusive, [Alter Cluster];
             ListPartitionReassignments(ListPartitionReassignmentsRequest) 0..=0, All, Query, [Describe Cluster];
             OffsetDelete(OffsetDeleteRequest) 0..=0, Broker, Exclusive, [Delete Group, Read Topic];
-            DescribeClientQuotas(DescribeClientQuotasRequest) 0..=1, All, Query, [DescribeConfigs Cluster];
+            DescribeClientQuotas(DescribeClientQuotasRequest) 0..=1, Broker, Query, [DescribeConfigs Cluster];
             AlterClientQuotas(AlterClientQuotasRequest) 0..=1, All, Exclusive, [AlterConfigs Cluster];
             DescribeUserScramCredentials(DescribeUserScramCredentialsRequest) 0..=0, All, Query, [Describe Cluster];
             AlterUserScramCredentials(AlterUserScramCredentialsRequest) 0..=0, All, Exclusive, [Alter Cluster];
@@ -82,14 +82,14 @@ macro_rules! for_each_api {
             UnregisterBroker(UnregisterBrokerRequest) 0..=0, All, Exclusive, [Alter Cluster];
             DescribeTransactions(DescribeTransactionsRequest) 0..=0, Broker, Query,
                 [Describe TransactionalId, Describe Topic];
-            ListTransactions(ListTransactionsRequest) 0..=2, All, Query, [Describe TransactionalId];
+            ListTransactions(ListTransactionsRequest) 0..=2, Broker, Query, [Describe TransactionalId];
             AllocateProducerIds(AllocateProducerIdsRequest) 0..=0, Controller, Exclusive, [ClusterAction Cluster];
             ConsumerGroupHeartbeat(ConsumerGroupHeartbeatRequest) 0..=1, Broker, Exclusive,
                 [Read Group, Describe Topic];
             ConsumerGroupDescribe(ConsumerGroupDescribeRequest) 0..=1, Broker, Query, [Describe Group, Describe Topic];
             AssignReplicasToDirs(AssignReplicasToDirsRequest) 0..=0, Controller, Exclusive, [ClusterAction Cluster];
-            ListConfigResources(ListConfigResourcesRequest) 0..=1, All, Query, [DescribeConfigs Cluster];
-            DescribeTopicPartitions(DescribeTopicPartitionsRequest) 0..=0, All, Query, [Describe Topic];
+            ListConfigResources(ListConfigResourcesRequest) 0..=1, Broker, Query, [DescribeConfigs Cluster];
+            DescribeTopicPartitions(DescribeTopicPartitionsRequest) 0..=0, Broker, Query, [Describe Topic];
             ShareGroupHeartbeat(ShareGroupHeartbeatRequest) 1..=1, Broker, Exclusive, [Read Group, Describe Topic];
             ShareGroupDescribe(ShareGroupDescribeRequest) 1..=1, Broker, Query, [Describe Group, Describe Topic];
             ShareFetch(ShareFetchRequest) 1..=2, Broker, Exclusive, [Read Group, Read Topic];

@@ -28,8 +28,6 @@ pub(crate) struct RequestContext<H: Host> {
 #[derive(Clone, Debug)]
 pub(crate) struct ListenerScope {
     pub(crate) name: Arc<str>,
-    /// The listener whose addresses its responses contain: itself, or the inter-broker one for a controller listener.
-    pub(crate) advertised_name: Arc<str>,
     serves_broker: bool,
     serves_controller: bool,
 }
@@ -46,11 +44,9 @@ impl ListenerScope {
         // A node without a controller listener, or a voter that was added later, is reached at its inter-broker
         // address.
         let uses_controller_listener = config.listeners().any(|one| is_for_controllers(&one) && has_voter_port(&one));
-        let advertised_name = if is_for_controllers(listener) { &config.listener_name } else { &listener.name };
         ListenerScope {
             name: listener.name.as_str().into(),
-            advertised_name: advertised_name.as_str().into(),
-            serves_broker: is_inter_broker || !is_for_controllers(listener),
+            serves_broker: (is_inter_broker && config.is_broker) || !is_for_controllers(listener),
             serves_controller: is_for_controllers(listener)
                 || (!uses_controller_listener && (is_inter_broker || has_voter_port(listener))),
         }

@@ -51,8 +51,10 @@ impl Facts {
     /// The nodes of this cluster that responded, by id.
     fn nodes(&self) -> BTreeMap<BrokerId, &NodeInfo> {
         let is_ours = |node: &&NodeInfo| self.view.as_ref().is_some_and(|view| view.cluster == node.cluster);
-        let nodes = self.responses.values().flatten().filter(is_ours);
-        nodes.filter_map(|node| Some((node.id?, node))).collect()
+        let mut nodes: Vec<_> = self.responses.values().flatten().filter(is_ours).collect();
+        // The last one counts, and a node shows less at its controller listener.
+        nodes.sort_by_key(|node| node.directories.len());
+        nodes.into_iter().filter_map(|node| Some((node.id?, node))).collect()
     }
 
     fn live_brokers(&self) -> Vec<BrokerId> {

@@ -1,9 +1,9 @@
 //! DescribeCluster: the cluster's identity and its nodes.
 
 use host::Host;
-use protocol::ErrorCode;
 use protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use protocol::messages::{DescribeClusterRequest, DescribeClusterResponse, string};
+use protocol::{ErrorCode, Listeners};
 
 use super::metadata::some_live_broker;
 use crate::api::authorization::OMITTED;
@@ -16,7 +16,7 @@ const CONTROLLERS: i8 = 2;
 impl Handler for DescribeClusterRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> DescribeClusterResponse {
         let (cluster, version, listener) =
-            (&context.services.cluster, context.version, &*context.session.listener.advertised_name);
+            (&context.services.cluster, context.version, &*context.session.listener.name);
         let endpoint_type = if version < 1 { BROKERS } else { request.endpoint_type };
         let response = DescribeClusterResponse::default()
             .with_cluster_id(string(&cluster.id.0))
@@ -27,6 +27,13 @@ impl Handler for DescribeClusterRequest {
             });
         let image = cluster.image();
         match endpoint_type {
+            BROKERS if !context.session.listener.serves(Listeners::Broker) => {
+                let error = if version < 1 { ErrorCode::InvalidRequest } else { ErrorCode::MismatchedEndpointType };
+                DescribeClusterResponse::default()
+                    .with_error_code(error.code())
+                    .with_error_message(Some(string("this is a controller listener; connect to a broker's listener")))
+                    .with_controller_id(wire_id(None))
+            }
             BROKERS => {
                 let is_included = |fenced: bool| !fenced || request.include_fenced_brokers;
                 let brokers = image.brokers.iter().filter(|(_, registration)| is_included(registration.fenced));

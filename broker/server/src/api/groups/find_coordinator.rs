@@ -35,7 +35,7 @@ impl Handler for FindCoordinatorRequest {
 }
 
 fn find_coordinator<H: Host>(context: &RequestContext<H>, image: &Image, key_type: i8, key: StrBytes) -> Coordinator {
-    let (services, listener) = (&context.services, &*context.session.listener.advertised_name);
+    let (services, listener) = (&context.services, &*context.session.listener.name);
     let response = Coordinator::default().with_key(key.clone()).with_node_id(WireBrokerId(-1)).with_port(-1);
     let refused = |code: ErrorCode, error: &str| {
         response.clone().with_error_code(code.code()).with_error_message(Some(string(error)))

@@ -127,7 +127,7 @@ impl<'a, H: Host> SessionRequest<'a, H> {
         if error_code != ErrorCode::NotLeaderOrFollower.code() {
             return (0, 0);
         }
-        let (image, listener) = (self.context.services.cluster.image(), &self.context.session.listener.advertised_name);
+        let (image, listener) = (self.context.services.cluster.image(), &self.context.session.listener.name);
         hints.leader_of(&image, listener, id).map_or((-1, -1), |(leader, epoch)| (leader.0, epoch.0))
     }
 }

@@ -80,6 +80,9 @@ impl EagerHandler for FetchRequest {
             }
             return Handled::later(async move { context.services.cluster.metadata.fetch(version, &request).await });
         }
+        if !context.session.listener.serves(Listeners::Broker) {
+            return Handled::now(FetchResponse::default().with_error_code(ErrorCode::InvalidRequest.code()));
+        }
         let now = services.host.now();
         let fetcher = fetcher(version, &request);
         if buggify!(services.host, "every fetch session was forgotten", 0.01) {
@@ -111,7 +114,7 @@ impl EagerHandler for FetchRequest {
         let fetch = Fetch {
             partitions,
             services: services.clone(),
-            listener: context.session.listener.advertised_name.clone(),
+            listener: context.session.listener.name.clone(),
             version,
             fetcher,
             permission,

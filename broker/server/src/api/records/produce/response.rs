@@ -41,8 +41,7 @@ pub(super) async fn respond<H: Host>(
             if LEADER_HINTS_SINCE <= version
                 && partition.error_code == ErrorCode::NotLeaderOrFollower.code()
                 && let Some(id) = id.map(|topic| PartitionId { topic, index: partition.index })
-                && let Some((leader, epoch)) =
-                    hints.leader_of(&services.cluster.image(), &session.listener.advertised_name, id)
+                && let Some((leader, epoch)) = hints.leader_of(&services.cluster.image(), &session.listener.name, id)
             {
                 partition.current_leader =
                     LeaderIdAndEpoch::default().with_leader_id(wire_id(Some(leader))).with_leader_epoch(epoch.0);
