@@ -13,6 +13,7 @@
 
 pub(super) mod classic_members;
 mod footprint;
+mod subscriptions;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -22,6 +23,8 @@ use assignors::Candidate;
 use model::{Bug, Planted, Time, Timestamp, TopicId};
 use regex_lite::Regex;
 
+pub use self::subscriptions::Viewer;
+use self::subscriptions::{Visibility, Wanted};
 use super::assignors::{Assignor, Partitions};
 use super::{Answer, ConsumerHeartbeat, ConsumerMember, Current, Guided, Name, Progress, Record, Refusal, State, Step};
 use crate::controller::Image;
@@ -54,6 +57,9 @@ struct Member {
     revokes_by: Option<Time>,
     /// It speaks the classic protocol, was told to join again, and must have done so by then.
     joins_by: Option<Time>,
+    visibility: Visibility,
+    /// With a pattern: of the topics that `target` was made for.
+    matches_hash: Option<u64>,
 }
 
 impl Member {
@@ -221,10 +227,15 @@ impl Consumers {
         }
     }
 
-    pub(super) fn heartbeat(&mut self, step: &mut Step<'_>, heartbeat: ConsumerHeartbeat) -> Result<Answer, Refusal> {
+    pub(super) fn heartbeat(
+        &mut self,
+        step: &mut Step<'_>,
+        heartbeat: ConsumerHeartbeat,
+        viewer: Option<Viewer>,
+    ) -> Result<Answer, Refusal> {
         match heartbeat.epoch {
             LEAVES | PAUSES => self.leave(step, &heartbeat),
-            _ => self.goes_on(step, heartbeat),
+            _ => self.goes_on(step, heartbeat, viewer),
         }
     }
 
@@ -251,9 +262,15 @@ impl Consumers {
         self.members.get(id).ok_or(Refusal::UnknownMemberId)
     }
 
-    fn goes_on(&mut self, step: &mut Step<'_>, heartbeat: ConsumerHeartbeat) -> Result<Answer, Refusal> {
+    fn goes_on(
+        &mut self,
+        step: &mut Step<'_>,
+        heartbeat: ConsumerHeartbeat,
+        viewer: Option<Viewer>,
+    ) -> Result<Answer, Refusal> {
         let ConsumerHeartbeat { member: id, epoch, owned, .. } = &heartbeat;
         let changes_wants = if *epoch == 0 { self.join(step, &heartbeat)? } else { self.hear(step, &heartbeat)? };
+        self.set_viewer(id, viewer);
         let has_changed = self.lead(step, id, owned.as_ref(), changes_wants)?;
         if *epoch == 0 || !step.settings.planted.has(Bug::HeartbeatUnheard) {
             self.lives_on(step, id);
@@ -277,7 +294,8 @@ impl Consumers {
         let wanted = self.wanted(cluster)?;
         let topics_hash = hash(&wanted, cluster);
         let has_grown = topics_hash != self.topics_hash && !step.settings.planted.has(Bug::GrownTopicUnnoticed);
-        if changes_wants || has_grown || self.epoch == 0 {
+        let is_outdated = self.target_epoch == self.epoch && self.have_matches_changed(&wanted);
+        if changes_wants || has_grown || is_outdated || self.epoch == 0 {
             self.next_epoch(step, topics_hash);
         }
         if self.target_epoch < self.epoch {
@@ -359,13 +377,7 @@ impl Consumers {
     }
 
     /// Where a member is led next, who says that it has `owned`.
-    fn reconciled(
-        &self,
-        id: &Name,
-        wanted: &BTreeMap<Name, BTreeSet<TopicId>>,
-        owned: Option<&Partitions>,
-        planted: Planted,
-    ) -> Current {
+    fn reconciled(&self, id: &Name, wanted: &Wanted, owned: Option<&Partitions>, planted: Planted) -> Current {
         let Member { current, target, .. } = &self.members[id];
         let has_any = |partitions: &Partitions| {
             owned.is_none_or(|owned| each(partitions).any(|(topic, partition)| has(owned, topic, partition)))
@@ -401,7 +413,8 @@ impl Consumers {
     }
 
     /// Decides anew who is to read what.
-    fn assign(&mut self, step: &mut Step<'_>, wanted: &BTreeMap<Name, BTreeSet<TopicId>>, cluster: &Image) {
+    fn assign(&mut self, step: &mut Step<'_>, wanted: &Wanted, cluster: &Image) {
+        self.note_matches(wanted);
         let assignor = self.preferred();
         let candidate = |(id, member): (&Name, &Member)| {
             let topics = wanted.get(id).cloned().unwrap_or_default();
@@ -431,24 +444,6 @@ impl Consumers {
             }
         }
         votes.into_iter().rev().max_by_key(|(_, votes)| *votes).map(|(assignor, _)| assignor).unwrap_or_default()
-    }
-
-    /// The topics that each member wants and that are there.
-    fn wanted(&self, cluster: &Image) -> Result<BTreeMap<Name, BTreeSet<TopicId>>, Refusal> {
-        let mut by_pattern: BTreeMap<&Name, BTreeSet<TopicId>> = BTreeMap::new();
-        for pattern in self.members.values().filter_map(|member| member.said.pattern.as_ref()) {
-            if !by_pattern.contains_key(pattern) {
-                let whole = whole(pattern)?;
-                let found = cluster.topic_ids.iter().filter(|(name, _)| whole.is_match(name)).map(|(_, id)| *id);
-                by_pattern.insert(pattern, found.collect());
-            }
-        }
-        let wants = |(id, member): (&Name, &Member)| {
-            let named = member.said.topics.iter().filter_map(|topic| cluster.topic_ids.get(&**topic).copied());
-            let found = member.said.pattern.as_ref().and_then(|pattern| by_pattern.get(pattern));
-            (id.clone(), named.chain(found.into_iter().flatten().copied()).collect())
-        };
-        Ok(self.members.iter().map(wants).collect())
     }
 
     /// May whoever says this commit or fetch offsets?
@@ -595,7 +590,7 @@ fn partition_count(cluster: &Image, topic: TopicId) -> i32 {
 }
 
 /// Changes when a topic that is wanted comes, goes or grows.
-fn hash(wanted: &BTreeMap<Name, BTreeSet<TopicId>>, cluster: &Image) -> u64 {
+fn hash(wanted: &Wanted, cluster: &Image) -> u64 {
     let topics: BTreeSet<TopicId> = wanted.values().flatten().copied().collect();
     let mut hasher = DefaultHasher::new();
     for topic in topics {

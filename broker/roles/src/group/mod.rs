@@ -49,6 +49,7 @@ pub use self::ask::{
 pub use self::assignors::Partitions;
 use self::classic::Classic;
 use self::consumer::Consumers;
+pub use self::consumer::Viewer;
 use self::offsets::Offsets;
 pub use self::record::{
     ClassicMember, ClassicProtocols, ClassicState, Committed, ConsumerMember, Current, GroupEpoch, Progress, Record,
@@ -173,6 +174,7 @@ pub struct Groups {
     /// The groups to be looked at, and when at the latest.
     due: BTreeSet<(Time, Name)>,
     check_offsets_at: Time,
+    has_authorizer: bool,
 }
 
 /// One group: who is in it, and how far it has read.
@@ -218,12 +220,18 @@ impl Groups {
             shares: ShareGroups::default(),
             due: BTreeSet::new(),
             check_offsets_at,
+            has_authorizer: false,
         }
     }
 
     pub fn with_share_settings(mut self, settings: ShareSettings) -> Groups {
         self.shares.settings = settings;
         self
+    }
+
+    /// For a broker that enforces ACLs, and passes requests to [`Groups::request_from`].
+    pub fn with_authorizer(self) -> Groups {
+        Groups { has_authorizer: true, ..self }
     }
 
     /// Takes in a record of the log, in the log's order, before the first step.
@@ -297,6 +305,9 @@ impl Groups {
     pub fn begin(&mut self, now: Time, cluster: &Image) {
         self.groups.retain(|_, group| !group.is_nothing());
         for (name, group) in &mut self.groups {
+            if self.has_authorizer {
+                group.consumers.await_principals();
+            }
             group.classic.begin_sessions(now);
             group.consumers.begin_sessions(now, self.settings.consumer_session_timeout_of(cluster, name));
             group.due = group.deadline();
@@ -335,14 +346,21 @@ impl Groups {
 
     pub fn step(&mut self, moment: Moment<'_>, input: Input, out: &mut Vec<Output>) {
         match input {
-            Input::Asked { ticket, ask } => self.asked(moment, ticket, *ask, out),
+            Input::Asked { ticket, ask } => self.request_from(None, moment, (ticket, *ask), out),
             Input::TopicsDeleted { topics } => self.forget_topics(&topics, out),
             Input::ShareStateChanged { group } => self.shares.on_state_changed(moment, &group, out),
             Input::Tick => self.tick(moment, out),
         }
     }
 
-    fn asked(&mut self, moment: Moment<'_>, ticket: Ticket, ask: Ask, out: &mut Vec<Output>) {
+    /// [`Input::Asked`], from a client that may not see every topic.
+    pub fn request_from(
+        &mut self,
+        viewer: Option<Viewer>,
+        moment: Moment<'_>,
+        (ticket, ask): (Ticket, Ask),
+        out: &mut Vec<Output>,
+    ) {
         if let Err(refusal) = self.check_sizes(&ask) {
             return out.push(Output::Reply { ticket, answer: Err(refusal), of: None });
         }
@@ -383,7 +401,7 @@ impl Groups {
             Ask::List => Ok(Some(Answer::Listed(self.list()))),
             Ask::Readers => Ok(Some(Answer::Readers(self.readers()))),
             Ask::Describe { group } => self.describe(&group).map(Some),
-            Ask::Guide(heartbeat) => self.guide(moment, heartbeat, out).map(Some),
+            Ask::Guide(heartbeat) => self.guide(moment, heartbeat, viewer, out).map(Some),
             Ask::DescribeConsumers { group } => self.describe_consumers(&group).map(Some),
         };
         match answer {
@@ -478,6 +496,7 @@ impl Groups {
         &mut self,
         moment: Moment<'_>,
         heartbeat: ConsumerHeartbeat,
+        viewer: Option<Viewer>,
         out: &mut Vec<Output>,
     ) -> Result<Answer, Refusal> {
         let name = heartbeat.group.clone();
@@ -492,7 +511,7 @@ impl Groups {
             if heartbeat.epoch == 0 && !group.classic.is_nothing() {
                 group.upgrade(step, &heartbeat)?;
             }
-            let guided = group.consumers.heartbeat(step, heartbeat);
+            let guided = group.consumers.heartbeat(step, heartbeat, viewer);
             group.goes_back(step);
             guided
         });

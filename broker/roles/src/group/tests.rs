@@ -1,6 +1,7 @@
 mod extremes;
 mod membership;
 mod migration;
+mod patterns;
 mod share_groups;
 mod staged;
 
@@ -89,11 +90,15 @@ impl World {
     }
 
     fn step(&mut self, input: Input) {
+        self.decide(|groups, moment, out| groups.step(moment, input, out));
+    }
+
+    fn decide(&mut self, act: impl FnOnce(&mut Groups, Moment<'_>, &mut Vec<Output>)) {
         self.next += 1;
         let clock = Timestamp(1_000_000 + (self.now - Time::ZERO).as_millis() as i64);
         let moment = Moment { now: self.now, clock, chance: u128::from(self.next) << 64, cluster: &self.cluster };
         let mut out = Vec::new();
-        self.groups.step(moment, input, &mut out);
+        act(&mut self.groups, moment, &mut out);
         for output in out {
             match output {
                 Output::Append(record) => self.log.push(Entry::Record(record)),

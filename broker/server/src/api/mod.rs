@@ -64,6 +64,7 @@ pub(crate) struct Services<H: Host> {
     verifications: Verifications,
     auto_create: AutoCreate,
     loggers: Loggers,
+    unchecked_api: Option<messages::ApiKey>,
 }
 
 impl<H: Host> Services<H> {
@@ -86,6 +87,7 @@ impl<H: Host> Services<H> {
             verifications: Verifications::default(),
             auto_create: AutoCreate::default(),
             loggers: Loggers::default(),
+            unchecked_api: authorization::unchecked_api(&host),
             audit: Arc::default(),
             quotas: Quotas::default(),
             authentication,

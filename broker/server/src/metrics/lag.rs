@@ -28,7 +28,7 @@ pub(super) struct GroupOffsets {
 
 pub(super) async fn collect<H: Host>(services: &Services<H>) -> GroupOffsets {
     let (mut groups, mut listed) = (Vec::new(), Vec::new());
-    let requests = [Ask::Readers, Ask::List].map(|ask| services.coordinators.send_to_all::<Groups>(&ask));
+    let requests = [Ask::Readers, Ask::List].map(|ask| services.coordinators.send_to_all::<Groups>(&ask.into()));
     for response in join_all(requests.into_iter().flatten()).await {
         match response {
             Ok(Answer::Readers(readers)) => groups.extend(readers),

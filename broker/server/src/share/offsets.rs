@@ -32,7 +32,7 @@ pub(crate) struct ShareOffset {
 impl<H: Host> Shares<H> {
     /// A share group that this broker coordinates.
     pub(crate) async fn describe(&self, group: Name) -> Result<ShareDescription, CoordinatorError> {
-        match self.coordinators.send::<Groups>(Ask::Share { group, request: ShareRequest::Describe }).await? {
+        match self.coordinators.send::<Groups>(Ask::Share { group, request: ShareRequest::Describe }.into()).await? {
             Answer::Share(ShareResponse::Described(description)) => Ok(description),
             _ => Err(CoordinatorError::Unavailable),
         }

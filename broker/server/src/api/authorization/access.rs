@@ -6,9 +6,10 @@ use config::Config;
 use host::Host;
 use model::{Acl, Planted, Time};
 use protocol::Operation::{self, *};
-use protocol::messages::{Uuid, topic_id};
+use protocol::messages::{ApiKey, Uuid, topic_id};
 use protocol::{Api, ErrorCode, Resource};
 use roles::controller::{Action, Authorizer, Image};
+use roles::group::Viewer;
 
 use super::code_of;
 use crate::api::{Services, Session};
@@ -58,7 +59,7 @@ impl Access {
         api: &'static Api,
         version: i16,
     ) -> Access {
-        Access(services.config.security.has_authorizer.then(|| {
+        Access((services.config.security.has_authorizer && services.unchecked_api != Some(api.key)).then(|| {
             Arc::new(Enforced {
                 api,
                 version,
@@ -74,6 +75,12 @@ impl Access {
 
     pub(in crate::api) fn is_enforced(&self) -> bool {
         self.0.is_some()
+    }
+
+    /// None if the client sees every topic.
+    pub(in crate::api) fn viewer(&self) -> Option<Viewer> {
+        let enforced = self.0.as_ref()?;
+        Viewer::new(enforced.authorizer(), enforced.session.principal(), &enforced.session.address)
     }
 
     pub(super) fn version(&self) -> i16 {
@@ -159,4 +166,25 @@ impl Access {
     pub(in crate::api) fn cluster_operations(&self) -> i32 {
         if self.permits_on_cluster(Describe) { self.operations(Resource::Cluster, Acl::CLUSTER) } else { 0 }
     }
+}
+
+/// For planted bugs: the API that this process serves without authorization.
+pub(in crate::api) fn unchecked_api<H: Host>(host: &H) -> Option<ApiKey> {
+    if model::planted!(
+        host.planted(),
+        "offset-commit-unauthorized",
+        missing: "OffsetCommit needs Read on its group and its topics.",
+        had: "a mutant of Trial's broker",
+        breaks: "any user can move the offsets of any group",
+    ) {
+        return Some(ApiKey::OffsetCommit);
+    }
+    model::planted!(
+        host.planted(),
+        "one-api-unauthorized",
+        missing: "Every API checks its permissions. With this bug, each start of a node draws one that does not.",
+        had: "a mutant of Trial's broker",
+        breaks: "a user without ACLs is served",
+    )
+    .then(|| protocol::SUPPORTED[host.entropy() as usize % protocol::SUPPORTED.len()].key)
 }

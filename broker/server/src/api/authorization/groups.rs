@@ -68,17 +68,8 @@ impl Guarded for FindCoordinatorRequest {
 impl Guarded for ConsumerGroupHeartbeatRequest {
     fn guard(&mut self, access: &Access) -> Guard<Self::Response> {
         let of_topics = || self.subscribed_topic_names.iter().flatten().find_map(|topic| access.denial(Topic, topic));
-        if let Some(code) = access.denial(Group, &self.group_id).or_else(of_topics) {
-            return Guard::Denied(ConsumerGroupHeartbeatResponse::default().with_error_code(code));
-        }
-        // A regular expression may match topics that the member may not know of.
-        let access = access.clone();
-        Guard::then(move |response: &mut Self::Response| {
-            let is_hidden = |id| access.topic_name(id).is_some_and(|name| !access.permits(Describe, Topic, name));
-            if let Some(assignment) = &mut response.assignment {
-                assignment.topic_partitions.retain(|topic| !is_hidden(topic.topic_id));
-            }
-        })
+        let denial = access.denial(Group, &self.group_id).or_else(of_topics);
+        Guard::unless(denial, |code| ConsumerGroupHeartbeatResponse::default().with_error_code(code))
     }
 }
 

@@ -15,6 +15,7 @@ mod transactions;
 use protocol::messages::RequestMessage;
 use protocol::{ErrorCode, Resource};
 
+pub(super) use self::access::unchecked_api;
 pub(crate) use self::access::{Access, OMITTED};
 
 /// Changes a response after its handler.

@@ -12,6 +12,7 @@ use super::join_group::duration;
 use super::{name, name_or_none, wire};
 use crate::api::{Handler, RequestContext};
 use crate::coordinator::CoordinatorError;
+use crate::coordinator::group::GroupRequest;
 
 const ASSIGNORS: [&str; 2] = ["uniform", "range"];
 /// First version in which the client must generate its member id (KIP-1082).
@@ -53,7 +54,7 @@ impl Handler for ConsumerGroupHeartbeatRequest {
         let is_leaving = heartbeat.epoch < 0;
         let interval =
             if is_leaving { Duration::ZERO } else { own.unwrap_or(services.config.groups.consumer_heartbeat_interval) };
-        match services.coordinators.send::<Groups>(Ask::Guide(heartbeat)).await {
+        match services.coordinators.send::<Groups>(GroupRequest(Ask::Guide(heartbeat), context.access.viewer())).await {
             Ok(Answer::Guided(guided)) => ConsumerGroupHeartbeatResponse::default()
                 .with_member_id(Some(wire(&guided.member)))
                 .with_member_epoch(guided.epoch)

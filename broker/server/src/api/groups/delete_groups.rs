@@ -16,7 +16,7 @@ impl Handler for DeleteGroupsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> DeleteGroupsResponse {
         let services = &context.services;
         let delete = |group: GroupId| {
-            let reply = services.coordinators.send::<Groups>(Ask::Delete { group: name(&group) });
+            let reply = services.coordinators.send::<Groups>(Ask::Delete { group: name(&group) }.into());
             async move {
                 let code = reply.await.map_or_else(|error| error.code(), |_| NO_ERROR);
                 DeletableGroupResult::default().with_group_id(group).with_error_code(code)

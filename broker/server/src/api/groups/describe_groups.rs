@@ -25,7 +25,7 @@ impl Handler for DescribeGroupsRequest {
             } else {
                 OMITTED
             };
-            let reply = services.coordinators.send::<Groups>(Ask::Describe { group: name(&group) });
+            let reply = services.coordinators.send::<Groups>(Ask::Describe { group: name(&group) }.into());
             async move {
                 let response = DescribedGroup::default().with_group_id(group);
                 match reply.await {

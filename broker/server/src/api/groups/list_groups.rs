@@ -13,7 +13,7 @@ use crate::coordinator::CoordinatorError;
 impl Handler for ListGroupsRequest {
     async fn handle<H: Host>(context: &RequestContext<H>, request: Self) -> ListGroupsResponse {
         let services = &context.services;
-        let replies = services.coordinators.send_to_all::<Groups>(&Ask::List);
+        let replies = services.coordinators.send_to_all::<Groups>(&Ask::List.into());
         let states_filter: Vec<StrBytes> = request.states_filter.iter().map(|state| string(state.trim())).collect();
         let passes = |filter: &[StrBytes], value: &str| {
             filter.is_empty() || filter.iter().any(|entry| entry.eq_ignore_ascii_case(value))

@@ -32,7 +32,7 @@ pub(super) async fn send_to_named_group<H: Host>(services: &Services<H>, ask: As
     if ask.group().is_some_and(|group| group.is_empty()) {
         return Err(CoordinatorError::Refused(Refusal::InvalidGroupId));
     }
-    services.coordinators.send::<Groups>(ask).await
+    services.coordinators.send::<Groups>(ask.into()).await
 }
 
 /// The error code for an offset commit to a topic or partition that is not in the metadata. A node that has not caught

@@ -44,7 +44,7 @@ impl EagerHandler for OffsetCommitRequest {
             partitions,
         };
         let topics_remain = Box::new(requested.topics_remain(&services.cluster));
-        let reply = services.coordinators.send_if::<Groups>(Ask::Commit(commit), topics_remain);
+        let reply = services.coordinators.send_if::<Groups>(Ask::Commit(commit).into(), topics_remain);
         Handled::later(async move {
             response(requested.finish(match reply.await {
                 Ok(Answer::Committed(results)) => Ok(results),

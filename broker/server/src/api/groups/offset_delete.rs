@@ -22,7 +22,7 @@ impl Handler for OffsetDeleteRequest {
         }
         let delete = Ask::DeleteOffsets { group: name(&request.group_id), partitions };
         let response = OffsetDeleteResponse::default();
-        let results = match services.coordinators.send::<Groups>(delete).await {
+        let results = match services.coordinators.send::<Groups>(delete.into()).await {
             Ok(Answer::OffsetsDeleted(results)) => results,
             Ok(_) => return response.with_error_code(ErrorCode::UnknownServerError.code()),
             Err(error) => return response.with_error_code(error.code()),

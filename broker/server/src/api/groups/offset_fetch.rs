@@ -73,7 +73,7 @@ fn fetch_group<H: Host>(
     let is_member = group.member_id.is_some() || 0 <= group.member_epoch;
     let by = is_member.then(|| (group.member_id.as_ref().map(name).unwrap_or_default(), group.member_epoch));
     let fetch = OffsetFetch { group: name(&group.group_id), by, only_stable, partitions };
-    let result = services.coordinators.send::<Groups>(Ask::Fetch(fetch));
+    let result = services.coordinators.send::<Groups>(Ask::Fetch(fetch).into());
     async move {
         let response = OffsetFetchResponseGroup::default().with_group_id(group.group_id);
         match (result.await, group.topics) {

@@ -41,7 +41,7 @@ async fn heartbeat<H: Host>(
         client_host: context.session.client_host.clone(),
         topics: request.subscribed_topic_names.map(|topics| topics.iter().map(|topic| name(topic)).collect()),
     });
-    let answer = services.coordinators.send::<Groups>(Ask::Share { group, request: heartbeat }).await?;
+    let answer = services.coordinators.send::<Groups>(Ask::Share { group, request: heartbeat }.into()).await?;
     let Answer::Share(ShareResponse::Heartbeat { epoch, assignment, is_initializing }) = answer else {
         return Err(CoordinatorError::Unavailable);
     };

@@ -83,7 +83,7 @@ async fn stage<H: Host>(
         partitions,
     };
     let stage = Ask::Stage { commit, producer, epoch };
-    match services.coordinators.send_if::<Groups>(stage, Box::new(precondition)).await {
+    match services.coordinators.send_if::<Groups>(stage.into(), Box::new(precondition)).await {
         Ok(Answer::Committed(results)) => Ok(results),
         Ok(_) => Err(ErrorCode::UnknownServerError.code()),
         Err(error) => Err(error.code()),

@@ -16,11 +16,21 @@ use protocol::records::Record;
 use roles::controller::Image;
 use roles::footprint::{Footprint, Growth};
 use roles::group::share::{ShareSettings, StateChange};
-use roles::group::{self, Answer, Ask, Groups, Input, Name, Output, Refusal};
+use roles::group::{self, Answer, Ask, Groups, Input, Name, Output, Refusal, Viewer};
 use roles::replica::Ticket;
 
 use super::role::{Decision, InternalTopic, Kind, Moment, ResultFilter, Role};
 use super::{Coordinators, GROUPS_TOPIC};
+
+/// A request, with its client if the response depends on the topics that it may see.
+#[derive(Clone, Debug)]
+pub(crate) struct GroupRequest(pub(crate) Ask, pub(crate) Option<Viewer>);
+
+impl From<Ask> for GroupRequest {
+    fn from(request: Ask) -> GroupRequest {
+        GroupRequest(request, None)
+    }
+}
 
 impl Role for Groups {
     const KIND: Kind = Kind {
@@ -32,7 +42,7 @@ impl Role for Groups {
         },
     };
 
-    type Request = Ask;
+    type Request = GroupRequest;
     type Response = Answer;
     type Error = Refusal;
     type Event = Input;
@@ -42,10 +52,11 @@ impl Role for Groups {
 
     fn new(config: &Config, planted: Planted, now: Time) -> Groups {
         let shares = ShareSettings { session_timeout: config.shares.session_timeout, size_max: config.shares.size_max };
-        Groups::new(config.groups.settings(planted), now).with_share_settings(shares)
+        let groups = Groups::new(config.groups.settings(planted), now).with_share_settings(shares);
+        if config.security.has_authorizer { groups.with_authorizer() } else { groups }
     }
 
-    fn key(request: &Ask) -> Option<&str> {
+    fn key(GroupRequest(request, _): &GroupRequest) -> Option<&str> {
         request.group().map(|group| &**group)
     }
 
@@ -85,16 +96,23 @@ impl Role for Groups {
         Some(self.deadline())
     }
 
-    fn may_write(request: &Ask) -> bool {
+    fn may_write(GroupRequest(request, _): &GroupRequest) -> bool {
         request.may_write()
     }
 
-    fn needs_confirmation(request: &Ask) -> ResultFilter<Self> {
+    fn needs_confirmation(GroupRequest(request, _): &GroupRequest) -> ResultFilter<Self> {
         stale::needs_confirmation(request)
     }
 
-    fn on_request(&mut self, moment: Moment<'_>, ticket: Ticket, request: Box<Ask>, out: &mut Vec<Decision<Groups>>) {
-        step(self, moment, Input::Asked { ticket, ask: request }, out);
+    fn on_request(
+        &mut self,
+        moment: Moment<'_>,
+        ticket: Ticket,
+        request: Box<GroupRequest>,
+        out: &mut Vec<Decision<Groups>>,
+    ) {
+        let GroupRequest(request, viewer) = *request;
+        decide(moment, out, |moment, outputs| self.request_from(viewer, moment, (ticket, request), outputs));
     }
 
     fn on_event(&mut self, moment: Moment<'_>, event: Input, out: &mut Vec<Decision<Groups>>) {
@@ -113,7 +131,7 @@ impl Role for Groups {
         self.footprint()
     }
 
-    fn growth(&self, cluster: &Image, request: &Ask) -> Growth {
+    fn growth(&self, cluster: &Image, GroupRequest(request, _): &GroupRequest) -> Growth {
         self.growth(cluster, request)
     }
 

@@ -141,7 +141,7 @@ pub(crate) async fn write_locally<H: Host>(
         let (id, end) = (Some(partition.id), Ask::EndTransaction(request.marker));
         // Offsets of the next transaction may be queued before it.
         let still_fits = Box::new(move || partition.check_marker(&request).is_ok());
-        let sent = coordinators.send_to::<Groups>(id, end, Some(still_fits));
+        let sent = coordinators.send_to::<Groups>(id, end.into(), Some(still_fits));
         // The sender expects the errors of a partition, not those of a coordinator.
         return sent.await.map_or(ErrorCode::NotLeaderOrFollower.code(), |_| NO_ERROR);
     }
