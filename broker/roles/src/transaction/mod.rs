@@ -145,10 +145,21 @@ impl Transactions {
 
     /// The log is taken in: what was decided is finished, and what is open has its whole time again.
     pub fn begin(&mut self, now: Time, out: &mut Vec<Output>) {
+        self.take_over(Moment { now, clock: Timestamp(i64::MIN) }, out);
+    }
+
+    /// The same, but a timeout counts from the start of its transaction, as in Kafka. Otherwise an abandoned transaction
+    /// would block its readers for as long as coordinators keep changing.
+    pub fn take_over(&mut self, Moment { now, clock }: Moment, out: &mut Vec<Output>) {
+        /// For the producer to find this coordinator, and against a clock that is ahead.
+        const GRACE: Duration = Duration::from_secs(3);
         self.fence_in_doubt(out);
         for (id, transaction) in &mut self.by_id {
             if transaction.state.status == Status::Ongoing {
-                transaction.ends_at = Some(now + transaction.state.timeout);
+                let State { timeout, began, .. } = transaction.state;
+                let age_ms = began.map_or(0, |began| clock.0.saturating_sub(began.0).max(0).unsigned_abs());
+                let left = timeout.saturating_sub(Duration::from_millis(age_ms));
+                transaction.ends_at = Some(now + left.max(GRACE.min(timeout)));
             }
             if !self.settings.planted.has(Bug::DecisionNotFinished) {
                 out.extend(transaction.state.markers(id).map(Output::Mark));

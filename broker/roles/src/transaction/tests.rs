@@ -89,7 +89,7 @@ impl World {
         self.log.iter().cloned().for_each(|record| next.replay(record));
         assert!(self.transactions.is_as_told(&next));
         let mut out = Vec::new();
-        next.begin(self.now, &mut out);
+        next.take_over(self.moment(), &mut out);
         self.transactions = next;
         self.to_write =
             out.into_iter().filter_map(|one| if let Output::Mark(one) = one { Some(one) } else { None }).collect();

@@ -114,3 +114,14 @@ fn a_transaction_without_partitions_is_in_the_log() {
     world.fail_over();
     assert_eq!(world.status(), Status::Ongoing);
 }
+
+#[test]
+fn a_timeout_does_not_start_over_with_a_new_coordinator() {
+    let (mut world, _) = World::open_at(0);
+    for _ in 0..3 {
+        assert!(world.to_write.is_empty());
+        world.fail_over();
+        world.pass(MINUTE / 3);
+    }
+    assert!(world.to_write[0].bumps_epoch);
+}

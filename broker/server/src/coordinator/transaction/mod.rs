@@ -90,7 +90,7 @@ impl Role for Transactions {
 
     fn begin(&mut self, moment: Moment<'_>, out: &mut Vec<Decision<Transactions>>) {
         let mut outputs = Vec::new();
-        self.begin(moment.now, &mut outputs);
+        self.take_over(roles::transaction::Moment { now: moment.now, clock: moment.clock }, &mut outputs);
         decide(moment, outputs, out);
     }
 
