@@ -11,6 +11,7 @@
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use host::{Disk, File};
@@ -53,6 +54,8 @@ pub(crate) struct FreeSpace<D: Disk> {
     is_full: watch::Sender<bool>,
     /// Held while the reserve or the probe is open for a write: an open file keeps its space when it is removed.
     writing: Mutex<()>,
+    /// For the directory of the metadata log: all others of the node.
+    pub(crate) others: OnceLock<Vec<Arc<FreeSpace<D>>>>,
 }
 
 impl<D: Disk> FreeSpace<D> {
@@ -67,6 +70,7 @@ impl<D: Disk> FreeSpace<D> {
             has_reserve: AtomicBool::new(false),
             is_full: watch::Sender::new(false),
             writing: Mutex::new(()),
+            others: OnceLock::new(),
         }
     }
 
@@ -109,6 +113,12 @@ impl<D: Disk> FreeSpace<D> {
     pub(crate) fn release(&self) {
         self.mark_full();
         self.remove_files();
+    }
+
+    /// The last resort of the metadata log. Another directory may be on the same disk, and its records may have taken
+    /// the space that this one has released.
+    pub(crate) fn release_others(&self) {
+        self.others.get().into_iter().flatten().for_each(|other| other.release());
     }
 
     /// A write of one of them that is under way then fails with `NotFound`.

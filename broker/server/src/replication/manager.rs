@@ -79,12 +79,15 @@ impl<H: Host> ReplicaManager<H> {
             Arc::new(FreeSpace::new(host.disk(), path, config.reserve_bytes_max))
         };
         let of_metadata_alone = (!logs.clone().any(is_metadata)).then(|| metadata.free_space());
+        let free_space: Vec<_> = logs.clone().map(free_space_of).chain(of_metadata_alone).collect();
+        let others = free_space.iter().filter(|space| space.directory() != config.metadata_directory());
+        metadata.free_space().others.get_or_init(|| others.cloned().collect());
         let journal_of = |path: &String| {
             Arc::new(Journal::new(host.disk(), path, config.journal_bytes_max, host.entropy(), host.planted()))
         };
         ReplicaManager {
             journals: logs.clone().filter(|_| config.flush_policy == FlushPolicy::Commit).map(journal_of).collect(),
-            free_space: logs.map(free_space_of).chain(of_metadata_alone).collect(),
+            free_space,
             config: config.clone(),
             host: host.clone(),
             counters,

@@ -192,13 +192,13 @@ impl<H: Host> MetadataLog<H> {
         &mut self,
         write: impl Fn(&mut Log<H::Disk>) -> Result<(), StorageError>,
     ) -> Result<(), StorageError> {
-        match write(&mut self.log) {
-            Err(StorageError::Full { .. }) => {
-                self.free_space.release();
-                write(&mut self.log)
+        for release in [FreeSpace::release, FreeSpace::release_others] {
+            match write(&mut self.log) {
+                Err(StorageError::Full { .. }) => release(&self.free_space),
+                written => return written,
             }
-            written => written,
         }
+        write(&mut self.log)
     }
 
     pub(super) fn free_space(&self) -> &Arc<FreeSpace<H::Disk>> {
@@ -254,10 +254,12 @@ impl<H: Host> MetadataLog<H> {
 
     /// Makes a new start durable, with the reserve if the disk is full: otherwise the node could not start there.
     async fn persist_start(&mut self, to: Offset) -> Result<Option<StartKept>, StorageError> {
-        let Some(start) = self.begin_start(to) else { return Ok(None) };
-        match start.run().await {
-            Err(StorageError::Full { .. }) => self.free_space.release(),
-            kept => return kept.map(Some),
+        for release in [FreeSpace::release, FreeSpace::release_others] {
+            let Some(start) = self.begin_start(to) else { return Ok(None) };
+            match start.run().await {
+                Err(StorageError::Full { .. }) => release(&self.free_space),
+                kept => return kept.map(Some),
+            }
         }
         let Some(start) = self.begin_start(to) else { return Ok(None) };
         start.run().await.map(Some)
