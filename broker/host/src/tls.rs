@@ -36,12 +36,12 @@ pub trait Tls: Send + Sync {
         &[]
     }
 
-    /// Checks the certificate of another node at `host`, as handshakes in both directions would. Returns its subject if
+    /// Checks the certificate of another node, and its `host` name, as handshakes in both directions would. Returns its subject if
     /// clients are asked for certificates.
     ///
     /// # Errors
     /// Why a handshake would fail.
-    fn check_node(&self, _node: &dyn Tls, _host: &str) -> Result<Option<String>, String> {
+    fn check_node(&self, _node: &dyn Tls, _host: Option<&str>) -> Result<Option<String>, String> {
         Ok(None)
     }
 }

@@ -157,11 +157,12 @@ impl Certificates {
 /// As in Kafka, the old stores stand for those of the other nodes.
 fn check_between_nodes(config: &Config, listener: &str, old: &dyn Tls, new: &dyn Tls) -> Result<(), String> {
     let address = if listener == config.listener_name { config.advertised().clone() } else { config.voter_endpoint() };
+    let host = Some(&*address.host).filter(|host| old.check_node(old, Some(host)).is_ok());
     // An expired certificate must be replaceable, and a node that is alone need not trust itself.
-    let Ok(before) = old.check_node(old, &address.host) else { return Ok(()) };
-    let after = old.check_node(new, &address.host)?;
-    new.check_node(old, &address.host)?;
-    new.check_node(new, &address.host)?;
+    let Ok(before) = old.check_node(old, host) else { return Ok(()) };
+    let after = old.check_node(new, host)?;
+    new.check_node(old, host)?;
+    new.check_node(new, host)?;
     let rules = config.security_of(listener).map_err(|error| error.to_string())?.principal_rules;
     let [before, after] = [before, after].map(|subject| Some(format!("User:{}", rules.user(&subject?)?)));
     let security = &config.security;

@@ -19,7 +19,7 @@ pub(super) fn load(name: &str, content: Content) -> Result<(CertifiedKey, Timest
     }
     let key = key.ok_or_else(|| format!("{name} has no private key: a key store needs the key and its certificate"))?;
     let key = PKey::private_key_from_der(key.secret_der()).ok().filter(|key| is_supported(key)).ok_or_else(|| {
-        format!("the key in {name} is not supported: use RSA, ECDSA with P-256, P-384 or P-521, Ed25519 or Ed448")
+        format!("the key in {name} is not supported: use RSA, ECDSA with P-256, P-384 or P-521, or Ed25519")
     })?;
     let parsed: Option<Vec<_>> = chain.iter().map(|der| parse(der)).collect();
     let parsed = parsed.ok_or_else(|| format!("a certificate in {name} is damaged: replace the file"))?;

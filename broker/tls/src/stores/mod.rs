@@ -128,11 +128,11 @@ impl Tls for Rustls {
         &self.chain
     }
 
-    fn check_node(&self, node: &dyn Tls, host: &str) -> Result<Option<String>, String> {
+    fn check_node(&self, node: &dyn Tls, host: Option<&str>) -> Result<Option<String>, String> {
         let chain: Vec<_> = node.chain().iter().map(|der| CertificateDer::from_slice(der)).collect();
         let Some((own, intermediates)) = chain.split_first() else { return Ok(None) };
-        let name = ServerName::try_from(host).map_err(|error| error.to_string())?;
-        let checked = self.verifier.check_node(own, intermediates, &name);
+        let name = host.map(ServerName::try_from).transpose().map_err(|error| error.to_string())?;
+        let checked = self.verifier.check_node(own, intermediates, name.as_ref());
         checked.map_err(|error| failure::explain(io::Error::other(error)).to_string())
     }
 }

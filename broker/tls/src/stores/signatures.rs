@@ -16,12 +16,12 @@ use tokio_rustls::rustls::{
 };
 
 /// As in Java's `jdk.certpath.disabledAlgorithms`.
-const RSA_BITS_MIN: u32 = 1024;
+pub(super) const RSA_BITS_MIN: u32 = 1024;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Method {
     Ecdsa(Nid),
-    Edwards(Id),
+    Ed25519,
     Pss,
     Pkcs1,
 }
@@ -30,12 +30,11 @@ enum Method {
 struct Scheme(SignatureScheme, Method, Option<fn() -> &'static MdRef>);
 
 /// In the order of preference.
-const SCHEMES: [Scheme; 11] = [
+const SCHEMES: [Scheme; 10] = [
     Scheme(SignatureScheme::ECDSA_NISTP256_SHA256, Method::Ecdsa(Nid::X9_62_PRIME256V1), Some(Md::sha256)),
     Scheme(SignatureScheme::ECDSA_NISTP384_SHA384, Method::Ecdsa(Nid::SECP384R1), Some(Md::sha384)),
     Scheme(SignatureScheme::ECDSA_NISTP521_SHA512, Method::Ecdsa(Nid::SECP521R1), Some(Md::sha512)),
-    Scheme(SignatureScheme::ED25519, Method::Edwards(Id::ED25519), None),
-    Scheme(SignatureScheme::ED448, Method::Edwards(Id::ED448), None),
+    Scheme(SignatureScheme::ED25519, Method::Ed25519, None),
     Scheme(SignatureScheme::RSA_PSS_SHA256, Method::Pss, Some(Md::sha256)),
     Scheme(SignatureScheme::RSA_PSS_SHA384, Method::Pss, Some(Md::sha384)),
     Scheme(SignatureScheme::RSA_PSS_SHA512, Method::Pss, Some(Md::sha512)),
@@ -48,7 +47,7 @@ impl Method {
     fn fits(self, key: &PKeyRef<impl HasPublic>) -> bool {
         match self {
             Method::Ecdsa(curve) => key.ec_key().is_ok_and(|key| key.group().curve_name() == Some(curve)),
-            Method::Edwards(id) => key.id() == id,
+            Method::Ed25519 => key.id() == Id::ED25519,
             Method::Pss | Method::Pkcs1 => key.id() == Id::RSA && RSA_BITS_MIN <= key.bits(),
         }
     }
@@ -114,7 +113,6 @@ impl SigningKey for OwnKey {
         match self.0.id() {
             Id::EC => SignatureAlgorithm::ECDSA,
             Id::ED25519 => SignatureAlgorithm::ED25519,
-            Id::ED448 => SignatureAlgorithm::ED448,
             _ => SignatureAlgorithm::RSA,
         }
     }

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use openssl::error::ErrorStack;
 use openssl::nid::Nid;
+use openssl::pkey::Id;
 use openssl::stack::Stack;
 use openssl::x509::store::X509StoreBuilder;
 use openssl::x509::verify::{X509CheckFlags, X509VerifyFlags, X509VerifyParam};
@@ -17,7 +18,7 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
 use tokio_rustls::rustls::{CertificateError, OtherError};
 use x509_parser::prelude::{ASN1Time, ParsedExtension, X509Certificate, X509Version};
 
-use super::signatures::is_supported;
+use super::signatures::{RSA_BITS_MIN, is_supported};
 use crate::subject::parse;
 
 /// Java's `jdk.tls.maxCertificateChainLength`.
@@ -152,7 +153,9 @@ fn is_authority(certificate: &X509Certificate<'_>) -> bool {
 }
 
 fn has_strong_key(certificate: &X509) -> bool {
-    certificate.public_key().is_ok_and(|key| is_supported(&key))
+    certificate
+        .public_key()
+        .is_ok_and(|key| is_supported(&key) || key.id() == Id::RSA_PSS && RSA_BITS_MIN <= key.bits())
 }
 
 fn is_strong(certificate: &X509) -> bool {

@@ -40,14 +40,18 @@ impl Verifier {
         Ok(Verifier { store, system: OnceLock::new(), hints, client_auth, skips_host_name })
     }
 
+    fn of_servers(&self) -> &Trust {
+        self.store.as_ref().unwrap_or_else(|| self.system.get_or_init(Trust::of_system))
+    }
+
     /// See [`host::Tls::check_node`].
     pub(super) fn check_node(
         &self,
         own: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
-        name: &ServerName<'_>,
+        name: Option<&ServerName<'_>>,
     ) -> Result<Option<String>, Error> {
-        self.verify_server_cert(own, intermediates, name, &[], UnixTime::now())?;
+        self.of_servers().check(own, intermediates, Peer::Server(name.filter(|_| !self.skips_host_name)))?;
         if self.client_auth == ClientAuth::None {
             return Ok(None);
         }
@@ -91,8 +95,7 @@ impl ServerCertVerifier for Verifier {
         _ocsp: &[u8],
         _now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let trust = self.store.as_ref().unwrap_or_else(|| self.system.get_or_init(Trust::of_system));
-        trust.check(own, intermediates, Peer::Server((!self.skips_host_name).then_some(name)))?;
+        self.of_servers().check(own, intermediates, Peer::Server((!self.skips_host_name).then_some(name)))?;
         Ok(ServerCertVerified::assertion())
     }
 
