@@ -13,7 +13,9 @@ pub enum ClientError {
     NoBootstrap,
     #[error(transparent)]
     Call(#[from] CallError),
-    #[error("the broker and this client have no version of {0} in common: upgrade the older of the two")]
+    #[error(
+        "the broker and this client have no version of {0} in common: upgrade the older of the two, or check that this is not a controller listener"
+    )]
     Version(&'static str),
     #[error("refused: {code}{}", reason(message))]
     Refused { code: ErrorCode, message: Option<String> },

@@ -68,6 +68,11 @@ impl Facts {
     }
 }
 
+/// A controller listener shows neither brokers nor directories.
+fn shows_brokers(view: &NodeInfo) -> bool {
+    !view.brokers.is_empty() || !view.directories.is_empty()
+}
+
 pub(super) fn check(facts: &Facts) -> Report {
     let Some(view) = &facts.view else {
         let fix =

@@ -85,12 +85,12 @@ fn addresses(facts: &Facts, view: &NodeInfo) -> Vec<Finding> {
         "nodes have lost contact with the active controller, so they serve stale metadata",
         "check their controller.quorum.voters and their network",
     );
-    // A controller listener shows neither brokers nor directories.
-    let shows_brokers = !view.brokers.is_empty() || !view.directories.is_empty();
-    let no_broker = (facts.quorum.is_some() && shows_brokers && view.brokers.values().all(|broker| broker.is_fenced))
-        .then(|| {
-            Finding::critical("no-broker", "the cluster has no live broker: clients cannot use it", "start the brokers")
-        });
+    let no_broker = (facts.quorum.is_some()
+        && super::shows_brokers(view)
+        && view.brokers.values().all(|broker| broker.is_fenced))
+    .then(|| {
+        Finding::critical("no-broker", "the cluster has no live broker: clients cannot use it", "start the brokers")
+    });
     let found = [
         no_broker,
         brokers.about(live.filter_map(|(&id, broker)| fault(id, &broker.endpoint))),

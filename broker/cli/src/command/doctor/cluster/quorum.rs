@@ -23,8 +23,10 @@ pub(super) fn check(facts: &Facts, view: &NodeInfo) -> Vec<Finding> {
     let observers: BTreeSet<BrokerId> = following.filter(|id| !voters.contains(id)).collect();
     let nodes = facts.nodes();
     // An observer that is no broker can only be a controller.
-    let is_controller =
-        |id: &BrokerId| !view.brokers.contains_key(id) || nodes.get(id).is_some_and(|node| node.is_controller);
+    let is_controller = |id: &BrokerId| {
+        (super::shows_brokers(view) && !view.brokers.contains_key(id))
+            || nodes.get(id).is_some_and(|node| node.is_controller)
+    };
     let controllers: Vec<BrokerId> = observers.iter().copied().filter(is_controller).collect();
     let add = |id: &BrokerId| {
         let at = if view.brokers.contains_key(id) { "" } else { " --at HOST:PORT" };
