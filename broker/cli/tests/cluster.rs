@@ -14,7 +14,8 @@ pub(crate) fn ports() -> u16 {
     let is_free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();
     // Tests of this binary run at the same time.
     static TAKEN: AtomicU16 = AtomicU16::new(0);
-    let mut first = 20_000 + (std::process::id() % 1_000) as u16 * 20 + TAKEN.fetch_add(9, Ordering::Relaxed);
+    // Below 32768, from where Linux takes the ports of outgoing connections.
+    let mut first = 20_000 + (std::process::id() % 400) as u16 * 20 + TAKEN.fetch_add(9, Ordering::Relaxed);
     while !(first..first + 3).all(is_free) {
         first += 3;
     }
