@@ -36,4 +36,4 @@ pub use report::coverage::Coverage;
 pub use report::explain;
 pub use session::under_faults::ProgramClient;
 pub use session::{Error, Pace, Session};
-pub use wire::{Versions, decode_response};
+pub use wire::{Versions, decode_response, encode_for_version};

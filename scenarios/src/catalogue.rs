@@ -302,6 +302,8 @@ const FILES: &[ScenarioFile] = files![
     "security/acls-change-while-brokers-restart.toml",
     "security/passwords-change-and-sessions-expire.toml",
     "security/quotas-are-set-and-removed.toml",
+    "security/every-api-checks-its-permissions.toml",
+    "security/revoked-passwords-during-outages.toml",
     "explore/one-compaction.toml",
     "explore/one-election.toml",
     "explore/one-produce.toml",

@@ -20,7 +20,7 @@ pub struct Security {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub session: Option<crate::words::Span>,
     /// Users without ACLs, and their mechanisms. Each keeps logging in with right and wrong credentials, and sends requests
-    /// for every topic and for groups of the same names.
+    /// of every API for the topics, and for groups and transactional ids of the same names.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub guests: BTreeMap<String, SaslMechanism>,
     /// An administrator makes these one after the other.

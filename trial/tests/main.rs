@@ -20,6 +20,7 @@ mod liveness;
 mod misuse;
 mod new;
 mod one_screen;
+mod permissions;
 mod planted;
 mod random;
 mod releases;

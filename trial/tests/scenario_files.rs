@@ -238,6 +238,8 @@ tales! {
     acls_change_while_brokers_restart: "security/acls-change-while-brokers-restart.toml",
     passwords_change_and_sessions_expire: "security/passwords-change-and-sessions-expire.toml",
     quotas_are_set_and_removed: "security/quotas-are-set-and-removed.toml",
+    every_api_checks_its_permissions: "security/every-api-checks-its-permissions.toml",
+    revoked_passwords_during_outages: "security/revoked-passwords-during-outages.toml",
     aborted_records_lie_between_others: "transactions/aborted-records-lie-between-others.toml",
     marker_arrives_after_its_retry: "transactions/marker-arrives-after-its-retry.toml",
     client_of_before_kafka_4: "transactions/client-of-before-kafka-4.toml",

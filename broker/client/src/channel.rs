@@ -193,6 +193,20 @@ impl<H: Host> Channel<H> {
         Ok(correlation_id)
     }
 
+    /// As [`send`](Channel::send), for a request that the caller encodes with the given correlation id.
+    ///
+    /// # Errors
+    /// `Closed`, `Reset`.
+    #[doc(hidden)]
+    pub async fn send_frame(&mut self, encode: impl FnOnce(i32) -> Bytes) -> Result<(), CallError> {
+        self.renew_session().await?;
+        let correlation_id = self.next_correlation_id;
+        self.next_correlation_id = correlation_id.wrapping_add(1);
+        self.writer.write(&[encode(correlation_id)]).await.map_err(broken)?;
+        self.unanswered.push_back(correlation_id);
+        Ok(())
+    }
+
     /// Sends a request that has no answer: a Produce with acks=0.
     ///
     /// # Errors

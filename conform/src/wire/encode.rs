@@ -33,6 +33,20 @@ pub(crate) fn encode_request(
     Ok(writer.out.into())
 }
 
+/// One frame, from a request that may also have the fields of other versions.
+///
+/// # Errors
+/// Names the API or the field that does not exist, or whose value has the wrong type.
+pub fn encode_for_version(api: &str, version: i16, correlation_id: i32, mut request: Value) -> Result<Bytes, String> {
+    let api = schema::api(api).ok_or_else(|| format!("there is no API {api}"))?;
+    schema::visit(&api.request, &mut request, &mut |fields, object| {
+        for absent in fields.iter().filter(|field| !field.versions.contains(&api.layout(version))) {
+            object.as_object_mut().map(|object| object.remove(absent.name));
+        }
+    });
+    encode_request(api, version, correlation_id, None, &request)
+}
+
 struct Writer {
     out: Vec<u8>,
     version: i16,

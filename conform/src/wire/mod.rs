@@ -12,6 +12,7 @@ use std::ops::RangeInclusive;
 pub(crate) use batches::FLAWS;
 pub(crate) use connection::{Connection, Received};
 pub use decode::decode_response;
+pub use encode::encode_for_version;
 pub(crate) use encode::encode_request;
 use serde_json::Value;
 

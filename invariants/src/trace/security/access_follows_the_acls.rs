@@ -28,11 +28,15 @@ impl Invariant for AccessFollowsTheAcls {
             return Ok(());
         };
         self.judged += 1;
-        let mut states = self.history.since(broker, *sent).map(|policy| policy.acls()).peekable();
-        let acls: Vec<String> = states.peek().into_iter().flatten().map(ToString::to_string).collect();
-        if states.any(|acls| allows(&acls, user, *operation, *resource, name) == *is_allowed) {
+        let mut states = self.history.since(broker, *sent).map(|policy| policy.acls());
+        let decide = |acls: &[&Acl]| {
+            let of_cluster = |operation| allows(acls, user, operation, ResourceType::Cluster, Acl::CLUSTER);
+            allows(acls, user, *operation, *resource, name) || alternative(request).is_some_and(of_cluster)
+        };
+        if states.clone().any(|acls| decide(&acls) == *is_allowed) {
             return Ok(());
         }
+        let acls: Vec<String> = states.next().into_iter().flatten().map(ToString::to_string).collect();
         let (broker, verb) =
             (broker.as_ref().map_or("", |name| &name.0), if *is_allowed { "allowed" } else { "denied" });
         Err(format!(
@@ -43,6 +47,18 @@ impl Invariant for AccessFollowsTheAcls {
 
     fn judged(&self) -> u64 {
         self.judged
+    }
+}
+
+/// The operation on the cluster that Kafka accepts in place of a request's usual permission.
+fn alternative(request: &str) -> Option<AclOperation> {
+    match request {
+        "CreateTopics" => Some(AclOperation::Create),
+        "DeleteTopics" => Some(Delete),
+        "ListGroups" => Some(Describe),
+        "OffsetForLeaderEpoch" => Some(AclOperation::ClusterAction),
+        "WriteTxnMarkers" => Some(Alter),
+        _ => None,
     }
 }
 

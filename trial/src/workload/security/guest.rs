@@ -10,24 +10,19 @@ use bytes::Bytes;
 use client::{CallError, Channel, Security};
 use evidence::{NodeName, Probe, Seen, What};
 use host::Host;
-use model::AclOperation::{self, Describe, DescribeConfigs, Read, Write};
-use model::ResourceType::{self, Group, Topic};
+use model::AclOperation::{self, Describe, Read, Write};
+use model::ResourceType::{self, Topic};
 use model::{Endpoint, QuotaKey, Time};
 use parking_lot::Mutex;
-use protocol::messages::describe_configs_request::DescribeConfigsResource;
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
-use protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use protocol::messages::{
-    DescribeConfigsRequest, FetchRequest, HeartbeatRequest, ListOffsetsRequest, MetadataRequest, ProduceRequest,
-    RequestMessage, group_id, string, topic_name,
-};
+use protocol::messages::{FetchRequest, MetadataRequest, ProduceRequest, RequestMessage, Uuid, topic_name};
 use protocol::{ErrorCode, NO_ERROR};
 use server::Mechanism;
 use sim::SimHost;
 
 use super::Passwords;
-use crate::cluster::security::QUOTA_BURST;
+use crate::cluster::security::{FIRST_ADMIN, QUOTA_BURST};
 
 pub(super) const TIMEOUT: Duration = Duration::from_secs(4);
 /// Short, so that a guest reaches a broker as soon as that listens again.
@@ -37,7 +32,7 @@ const PAUSE_MS_MAX: u64 = 100;
 /// No valid batch, so nothing is appended.
 static NO_BATCH: [u8; 1500] = [0; 1500];
 const FETCH_BYTES_MAX: i32 = 1500;
-const TOPIC_RESOURCE: i8 = 2;
+const PROBES_AT_ONCE: usize = 6;
 
 #[derive(Clone)]
 pub(super) struct Guest {
@@ -46,6 +41,8 @@ pub(super) struct Guest {
     pub(super) passwords: Passwords,
     pub(super) brokers: Vec<Endpoint>,
     pub(super) topics: Vec<String>,
+    /// Those that any guest has been shown.
+    pub(super) topic_ids: Arc<Mutex<BTreeMap<String, Uuid>>>,
     /// By the number of the password. Reusing them saves salting it again.
     pub(super) known: Arc<Mutex<BTreeMap<Option<i32>, Security>>>,
 }
@@ -97,6 +94,9 @@ impl<'a> Visit<'a> {
     }
 
     async fn run(&mut self) -> Result<(), CallError> {
+        if self.guest.user == FIRST_ADMIN {
+            return self.try_old_password().await;
+        }
         if self.below(5) == 0 {
             return self.misbehave().await;
         }
@@ -105,9 +105,11 @@ impl<'a> Visit<'a> {
             let topic = &self.guest.topics[self.below(self.guest.topics.len() as u64) as usize];
             match self.below(10) {
                 0 => self.list_topics(&mut channel).await?,
-                1 => self.describe(&mut channel, topic).await?,
-                2 => self.describe_configs(&mut channel, topic).await?,
-                3 => self.heartbeat(&mut channel, topic).await?,
+                1..4 => {
+                    for _ in 0..PROBES_AT_ONCE {
+                        self.probe_an_api(&mut channel, topic).await?;
+                    }
+                }
                 4..7 => self.produce(&mut channel, topic).await?,
                 _ => self.fetch(&mut channel, topic).await?,
             }
@@ -127,8 +129,8 @@ impl<'a> Visit<'a> {
     }
 
     fn saw(&self, request: &str, (operation, resource): (AclOperation, ResourceType), name: &str, code: i16) {
-        let denials = [ErrorCode::TopicAuthorizationFailed.code(), ErrorCode::GroupAuthorizationFailed.code()];
-        let (request, name, is_allowed) = (request.into(), name.into(), !denials.contains(&code));
+        let (request, name, is_allowed) =
+            (request.into(), name.into(), code != ErrorCode::TopicAuthorizationFailed.code());
         self.record(Seen::Access { request, operation, resource, name, is_allowed });
     }
 
@@ -142,38 +144,10 @@ impl<'a> Visit<'a> {
 
     async fn list_topics(&mut self, channel: &mut Channel<SimHost>) -> Result<(), CallError> {
         for topic in self.call(channel, 12, MetadataRequest::default().with_topics(None)).await?.topics {
-            self.saw("the list of all topics", (Describe, Topic), &topic.name.unwrap_or_default(), NO_ERROR);
+            let name = topic.name.unwrap_or_default();
+            self.saw("the list of all topics", (Describe, Topic), &name, NO_ERROR);
+            self.guest.topic_ids.lock().insert(name.to_string(), topic.topic_id);
         }
-        Ok(())
-    }
-
-    async fn describe(&mut self, channel: &mut Channel<SimHost>, topic: &str) -> Result<(), CallError> {
-        let latest = vec![ListOffsetsPartition::default().with_timestamp(-1)];
-        let topics = vec![ListOffsetsTopic::default().with_name(topic_name(topic)).with_partitions(latest)];
-        let response = self
-            .call(channel, 7, ListOffsetsRequest::default().with_replica_id((-1).into()).with_topics(topics))
-            .await?;
-        for partition in response.topics.iter().flat_map(|topic| &topic.partitions) {
-            self.saw("ListOffsets", (Describe, Topic), topic, partition.error_code);
-        }
-        Ok(())
-    }
-
-    async fn describe_configs(&mut self, channel: &mut Channel<SimHost>, topic: &str) -> Result<(), CallError> {
-        let resource =
-            DescribeConfigsResource::default().with_resource_type(TOPIC_RESOURCE).with_resource_name(string(topic));
-        for result in
-            self.call(channel, 4, DescribeConfigsRequest::default().with_resources(vec![resource])).await?.results
-        {
-            self.saw("DescribeConfigs", (DescribeConfigs, Topic), topic, result.error_code);
-        }
-        Ok(())
-    }
-
-    async fn heartbeat(&mut self, channel: &mut Channel<SimHost>, group: &str) -> Result<(), CallError> {
-        let request = HeartbeatRequest::default().with_group_id(group_id(group)).with_member_id(string("guest"));
-        let response = self.call(channel, 4, request).await?;
-        self.saw("Heartbeat", (Read, Group), group, response.error_code);
         Ok(())
     }
 

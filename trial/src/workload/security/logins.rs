@@ -27,12 +27,7 @@ impl Visit<'_> {
             1 => newest.map(|newest| newest - 1).filter(|older| ScramCredential::ITERATIONS.contains(older)),
             _ => Some(newest.unwrap_or_default()),
         };
-        let security = guest
-            .known
-            .lock()
-            .entry(number)
-            .or_insert_with(|| Security::new(None, Some(self.credentials(number))))
-            .clone();
+        let security = self.security(number);
         self.sent = self.host.world_time();
         let channel = match Channel::connect_securely(self.host, self.broker, &guest.user, &security, TIMEOUT).await {
             Ok(channel) => Some(channel),
@@ -57,6 +52,15 @@ impl Visit<'_> {
             }
         });
         Ok(channel)
+    }
+
+    pub(super) fn security(&self, number: Option<i32>) -> Security {
+        self.guest
+            .known
+            .lock()
+            .entry(number)
+            .or_insert_with(|| Security::new(None, Some(self.credentials(number))))
+            .clone()
     }
 
     /// With the password of this number, or else with credentials that were never valid.

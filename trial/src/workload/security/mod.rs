@@ -1,7 +1,9 @@
 //! The clients of a secured cluster: an administrator who changes ACLs, users and quotas, and guests who probe them.
 
+mod first_admin;
 mod guest;
 mod logins;
+mod probes;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,9 +21,11 @@ use sim::{Node, SimHost, World};
 
 use self::guest::Guest;
 use super::{WorkloadContext, sleep_until, tasks};
-use crate::cluster::security::{mechanism, password, secured_address};
+use crate::cluster::security::{FIRST_ADMIN, mechanism, password, secured_address};
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
+/// The first administrator's password changes so often, evenly spread over the run.
+const ROTATIONS: u32 = 12;
 
 /// The iterations of each SCRAM guest's newest password. Each password has one more than the last.
 type Passwords = Arc<Mutex<BTreeMap<String, i32>>>;
@@ -37,21 +41,41 @@ pub(crate) fn start_all(world: &World, scenario: &Scenario, context: &WorkloadCo
         .filter_map(|change| Some((start + super::phases::draw(change.at, &mut stream), change.action().ok()?)));
     let mut actions: Vec<_> = first.chain(later).collect();
     actions.sort_by_key(|(at, _)| *at);
-    let administrator =
-        Administrator { context: context.clone(), guests: security.guests.clone(), passwords: passwords.clone() };
-    let mut nodes = vec![tasks::start(world, "security administrator", move |host| {
-        administrator.clone().run(host, actions.clone(), end)
-    })];
-    for (user, of_user) in &security.guests {
+    let rotations = (0..ROTATIONS).map(|round| {
+        let action = if round % 4 == 3 { SecurityAction::DeleteUser } else { SecurityAction::NewPassword };
+        (start + end.since(start) / ROTATIONS * round, action(FIRST_ADMIN.into()))
+    });
+    let mut guests = security.guests.clone();
+    guests.insert(FIRST_ADMIN.into(), SaslMechanism::ScramSha256);
+    passwords.lock().insert(FIRST_ADMIN.into(), *ScramCredential::ITERATIONS.start());
+    let (mut nodes, topic_ids) = (Vec::new(), Arc::default());
+    for (name, actions) in [("security administrator", actions), ("password rotation", rotations.collect())] {
+        let administrator =
+            Administrator { context: context.clone(), guests: guests.clone(), passwords: passwords.clone() };
+        nodes.push(tasks::start(world, name, move |host| administrator.clone().run(host, actions.clone(), end)));
+    }
+    for (user, of_user) in &guests {
         let guest = Guest {
             user: user.clone(),
             mechanism: mechanism(*of_user),
             passwords: passwords.clone(),
             brokers: context.bootstrap.iter().map(secured_address).collect(),
             topics: scenario.topics.iter().map(|topic| topic.name.clone()).collect(),
+            topic_ids: Arc::clone(&topic_ids),
             known: Arc::default(),
         };
-        nodes.push(tasks::start(world, &format!("guest {user}"), move |host| guest.clone().run(host, end)));
+        if user == FIRST_ADMIN {
+            // One for each broker, so that it is there when that broker starts.
+            for broker in &guest.brokers {
+                let (name, guest) = (
+                    format!("guest {user} of {}", broker.host),
+                    Guest { brokers: vec![broker.clone()], ..guest.clone() },
+                );
+                nodes.push(tasks::start(world, &name, move |host| guest.clone().run(host, end)));
+            }
+        } else {
+            nodes.push(tasks::start(world, &format!("guest {user}"), move |host| guest.clone().run(host, end)));
+        }
     }
     nodes
 }
