@@ -33,6 +33,7 @@ MODULES = "org.apache.kafka.common.security"
 def broker_settings(authority: Authority, ports: list[int]) -> list[str]:
     settings = {
         "listeners": "NODES://127.0.0.1:{},SSL://127.0.0.1:{},SASL_SSL://127.0.0.1:{}".format(*ports),
+        "listener.security.protocol.map": "NODES:PLAINTEXT,SSL:SSL,SASL_SSL:SASL_SSL",
         "inter.broker.listener.name": "NODES",
         "group.initial.rebalance.delay.ms": 0,
         "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",

@@ -88,6 +88,7 @@ fn plan(has_users: bool) -> (Plan, Endpoint) {
         let security = &mut plan.config.security;
         security.protocols.insert(cluster::OUTSIDE.into(), Protocol::SaslPlaintext);
         security.settings.set("sasl.enabled.mechanisms", "OAUTHBEARER");
+        security.settings.set("sasl.jaas.config", cluster::security::unsigned_tokens());
         (security.has_authorizer, security.super_users) =
             (true, vec!["User:trial-conform".into(), "User:ANONYMOUS".into()]);
     }

@@ -34,6 +34,11 @@ pub(crate) fn password(user: &str, number: i32) -> String {
     format!("password-{number}-of-{user}")
 }
 
+/// The JAAS entry with which a listener accepts tokens without a signature.
+pub(crate) fn unsigned_tokens() -> String {
+    format!("{} required unsecuredLoginStringClaim_sub={NODE};", Mechanism::OAuthBearer.login_module())
+}
+
 /// The SASL listener of the broker that has this open one.
 pub(crate) fn secured_address(open: &Endpoint) -> Endpoint {
     Endpoint { port: super::PORT, ..open.clone() }

@@ -126,6 +126,9 @@ pub(super) fn secure(config: &mut Config, users: &[String]) {
     security
         .settings
         .set(format!("{prefix}.plain.sasl.jaas.config"), format!("{module} required {};", passwords.join(" ")));
+    security
+        .settings
+        .set(format!("{prefix}.oauthbearer.sasl.jaas.config"), crate::cluster::security::unsigned_tokens());
     security.settings.set(format!("{prefix}.sasl.enabled.mechanisms"), Mechanism::ALL.map(Mechanism::name).join(","));
 }
 
