@@ -405,6 +405,11 @@ impl Watch {
         let mut case = Case::new(table, &whereabouts);
         if table.claims.unclean_election {
             case.replaced = self.replaced_offsets(&topics);
+            let undeleted = self.world.partitions().filter_map(|id| {
+                let (name, _) = topics.iter().find(|(_, topic)| **topic == id.topic)?;
+                Some((Key::new(name, id.index), self.world.partition(id)?.undeleted.clone()))
+            });
+            case.undeleted = undeleted.collect();
         }
         for (name, topic) in &topics {
             for id in self.world.partitions().filter(|id| id.topic == *topic) {

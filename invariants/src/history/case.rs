@@ -62,6 +62,8 @@ pub(crate) struct Case<'a> {
     pub(crate) whereabouts: Whereabouts<'a>,
     /// The offsets that unclean elections have replaced, for the partitions of which the trace tells. The claim excuses no others.
     pub(crate) replaced: BTreeMap<Key, Vec<Range<Offset>>>,
+    /// The deleted offsets that they have brought back. A consumer that was out of range among them starts over.
+    pub(crate) undeleted: BTreeMap<Key, Vec<Range<Offset>>>,
     /// The offsets of which the trace tells that a fault has destroyed the last copy. Consumers may miss them.
     pub(crate) destroyed: BTreeMap<Key, &'a RangeSet<Offset>>,
     /// By invariant: its earliest violation.
@@ -96,6 +98,7 @@ impl<'a> Case<'a> {
             terms,
             whereabouts,
             replaced: BTreeMap::new(),
+            undeleted: BTreeMap::new(),
             destroyed: BTreeMap::new(),
             earliest: BTreeMap::new(),
             lost: BTreeMap::new(),
@@ -156,7 +159,14 @@ impl<'a> Case<'a> {
         }
         let explains =
             |range: &Range<Offset>| offsets.is_empty() || offsets.iter().any(|at| range.contains(&Offset(*at)));
-        match self.replaced.get(&self.table.keys.key(key)) {
+        let key = self.table.keys.key(key);
+        let has_all = |range: &Range<Offset>| offsets.iter().all(|at| range.contains(&Offset(*at)));
+        if matches!(anomaly, Anomaly::NonmonotonicPoll { .. })
+            && self.undeleted.get(&key).into_iter().flatten().any(has_all)
+        {
+            return self.terms;
+        }
+        match self.replaced.get(&key) {
             Some(replaced) if !replaced.iter().any(explains) => self.terms.without_unclean_election(),
             _ => self.terms,
         }

@@ -35,6 +35,8 @@ pub(crate) struct Partition {
     pub(super) loss_epoch: Option<LeaderEpoch>,
     /// By the epoch of a leader after an allowed unclean election: the offsets that earlier epochs have committed, and it may lack.
     pub(crate) replaced: BTreeMap<LeaderEpoch, Range<Offset>>,
+    /// The offsets that such a leader still had, although another replica had deleted them.
+    pub(crate) undeleted: Vec<Range<Offset>>,
     /// When the first allowed unclean election was.
     pub(crate) unclean_at: Option<Time>,
     pub(super) electable: Electable,

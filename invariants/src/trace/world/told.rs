@@ -420,6 +420,7 @@ impl World {
     fn became_leader(&mut self, node: NodeId, partition: PartitionId, epoch: LeaderEpoch, log_end: Offset) {
         let (is_unclean_allowed, now) = (self.unclean_election, self.now);
         let known = self.known_mut(partition);
+        let start_max = known.replicas.iter().flatten().map(|replica| replica.start).max().unwrap_or(Offset::ZERO);
         let (state, replica) = known.both_mut(node);
         replica.leading = Some(epoch);
         replica.leading_from = log_end;
@@ -434,6 +435,7 @@ impl World {
             replica.log.conflict(&state.canonical, Offset::ZERO, required).map_or(log_end, |(ours, _)| ours.base);
         let end = agreed.min(log_end).min(required);
         if end < required || last_unclean != state.unclean_epoch {
+            state.undeleted.extend(Some(replica.start..start_max).filter(|range| !range.is_empty()));
             state.replaced.entry(epoch).or_insert(end..state.high_watermark);
         }
         if end < required {
