@@ -196,12 +196,15 @@ fn nothing_inside_a_broker_brings_its_own_randomness_clock_or_threads() {
     // ring has a random number generator, which clippy.toml forbids.
     let names = dependency_tree(&["--package", "server", "--edges", "normal", "--prune", "ring"]);
     assert!(names.contains("proto-kafka"), "the tree is that of the broker: {names:?}");
-    let found: Vec<&&str> = UNREPEATABLE.iter().filter(|name| names.contains(**name)).collect();
+    // p521 only verifies signatures. It needs the traits of rand_core, which has no source of randomness.
+    let others = dependency_tree(&["--package", "server", "--edges", "normal", "--prune", "ring", "--prune", "p521"]);
+    let is_used = |name: &str| if name == "rand_core" { others.contains(name) } else { names.contains(name) };
+    let found: Vec<&&str> = UNREPEATABLE.iter().filter(|name| is_used(name)).collect();
     assert!(found.is_empty(), "{found:?}");
 }
 
 /// Crates that only the `trial` binary needs.
-const CLI_ONLY: &[&str] = &["clap", "figures", "hyper", "indicatif", "libmimalloc-sys", "signal-hook"];
+const CLI_ONLY: &[&str] = &["clap", "figures", "hyper", "indicatif", "libmimalloc-sys", "openssl", "signal-hook"];
 
 #[test]
 fn a_crate_that_only_runs_scenarios_builds_no_http_server_and_no_argument_parser() {
