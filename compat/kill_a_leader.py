@@ -15,7 +15,7 @@ import tempfile
 import threading
 import time
 
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from cluster import Cluster
@@ -86,6 +86,23 @@ def produce_with_a_kill(cluster, lines):
     code = kcat.wait(timeout=180)
     if code != 0:
         sys.exit(f"kcat says that some lines were not delivered: exit {code}")
+
+
+def wait_for_high_watermarks(bootstrap):
+    """A new leader's fetch responses have an old high watermark until its followers have fetched, and a consumer takes
+    that for the end of the partition. ListOffsets fails instead (KIP-207), so its success ends that period."""
+    consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": "compat"})
+    deadline = time.monotonic() + 60
+    for partition in range(PARTITIONS):
+        while True:
+            try:
+                consumer.get_watermark_offsets(TopicPartition(TOPIC, partition), timeout=10)
+                break
+            except KafkaException:
+                if time.monotonic() > deadline:
+                    raise
+                time.sleep(0.1)
+    consumer.close()
 
 
 def read_with_kcat(bootstrap):
@@ -168,11 +185,13 @@ def main():
             cluster.start_all()
             create_topic(cluster.bootstrap)
             produce_with_a_kill(cluster, lines)
+            wait_for_high_watermarks(cluster.bootstrap)
             judge("kcat", read_with_kcat(cluster.bootstrap), lines)
             judge("Python", read_with_python(cluster.bootstrap), lines)
             cluster.kill_all()
             print("  killed all three brokers", flush=True)
             cluster.start_all()
+            wait_for_high_watermarks(cluster.bootstrap)
             judge("kcat after the restart", read_with_kcat(cluster.bootstrap), lines)
             judge("Python after the restart", read_with_python(cluster.bootstrap), lines)
             python_produces(cluster.bootstrap)
