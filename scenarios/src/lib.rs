@@ -15,6 +15,7 @@ mod check;
 mod client;
 mod cluster;
 mod course;
+mod document;
 mod error;
 mod expect;
 mod extended;
@@ -39,6 +40,8 @@ pub use change::{AddPartitions, AlterTopic, Change, ChangeKind, Reassign};
 pub use client::{Acks, Codec, Consumer, Producer, ReadFrom, Sleep};
 pub use cluster::{Cluster, ConfigValue, FlushPolicy, SERVER_KEYS, ServerKey, Topic};
 pub use course::{Advice, Choice, Counted, Lesson, LineChange, Number, course};
+#[doc(hidden)]
+pub use document::Document;
 pub use error::ScenarioError;
 pub use expect::{Claims, Expect, Goal, INVARIANTS, Isolation, Reach};
 pub use extended::ExtendedScenario;

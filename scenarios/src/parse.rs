@@ -57,18 +57,7 @@ impl ExtendedScenario {
         file_name: &str,
         text: &str,
     ) -> Result<ExtendedScenario, ScenarioError> {
-        if text.len() > TEXT_BYTES_MAX {
-            let message = format!("the file has {} bytes; a scenario has at most {TEXT_BYTES_MAX}", text.len());
-            let mistake = Mistake::new(message, "check that this is a scenario file");
-            return Err(ScenarioError::new(file_name, "", 0..0, mistake));
-        }
-        let refuse = |span: Range<usize>, message: &str| {
-            let mistake = brackets(text, &span, message).unwrap_or_else(|| translate(message));
-            ScenarioError::new(file_name, text, span, mistake)
-        };
-        let malformed = |error: toml::de::Error| refuse(error.span().unwrap_or(0..0), error.message());
-        let mut tree = DeTable::parse(text).map_err(malformed)?;
-        tree.get_mut().iter_mut().for_each(|(_, value)| write_whole(value, text));
+        let tree = parse_tree(file_name, text)?;
         // Before anything else: of another format even the keys may be others.
         if let Some(format) = tree.get_ref().get("format")
             && let Some(version) = format.get_ref().as_integer().map(|version| version.as_str())
@@ -79,13 +68,32 @@ impl ExtendedScenario {
         }
         let scenario = read(tree.clone()).map_err(|error| {
             let span = error.span().unwrap_or(0..0);
-            refuse(item_at_fault(read, &tree, &span, error.message()).unwrap_or(span), error.message())
+            let span = item_at_fault(read, &tree, &span, error.message()).unwrap_or(span);
+            refusal(file_name, text, span, error.message())
         })?;
         match first_mistake(&scenario) {
             None => Ok(scenario),
             Some((path, mistake)) => Err(ScenarioError::new(file_name, text, locate(tree.get_ref(), &path), mistake)),
         }
     }
+}
+
+pub(crate) fn parse_tree<'text>(file_name: &str, text: &'text str) -> Result<Spanned<DeTable<'text>>, ScenarioError> {
+    if text.len() > TEXT_BYTES_MAX {
+        let message = format!("the file has {} bytes; a scenario has at most {TEXT_BYTES_MAX}", text.len());
+        let mistake = Mistake::new(message, "check that this is a scenario file");
+        return Err(ScenarioError::new(file_name, "", 0..0, mistake));
+    }
+    let malformed = |error: toml::de::Error| refusal(file_name, text, error.span().unwrap_or(0..0), error.message());
+    let mut tree = DeTable::parse(text).map_err(malformed)?;
+    tree.get_mut().iter_mut().for_each(|(_, value)| write_whole(value, text));
+    Ok(tree)
+}
+
+/// The error for a message of the TOML parser or of serde.
+pub(crate) fn refusal(file_name: &str, text: &str, span: Range<usize>, message: &str) -> ScenarioError {
+    let mistake = brackets(text, &span, message).unwrap_or_else(|| translate(message));
+    ScenarioError::new(file_name, text, span, mistake)
 }
 
 type Reader = fn(Spanned<DeTable<'_>>) -> Result<ExtendedScenario, toml::de::Error>;

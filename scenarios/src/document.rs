@@ -1,0 +1,46 @@
+//! Other TOML files that users write, with the errors of scenario files.
+
+use std::ops::Range;
+
+use serde::de::DeserializeOwned;
+use toml::de::{DeTable, DeValue};
+
+use crate::error::{Mistake, ScenarioError};
+use crate::parse::{locate, parse_tree, refusal};
+
+#[doc(hidden)]
+pub struct Document<'a> {
+    name: &'a str,
+    text: &'a str,
+}
+
+impl<'a> Document<'a> {
+    /// `name` is for messages.
+    pub fn new(name: &'a str, text: &'a str) -> Document<'a> {
+        Document { name, text }
+    }
+
+    /// # Errors
+    /// The first mistake of syntax, of a key or of a type.
+    pub fn read<T: DeserializeOwned>(&self) -> Result<T, ScenarioError> {
+        let read = T::deserialize(toml::de::Deserializer::from(parse_tree(self.name, self.text)?));
+        read.map_err(|error| refusal(self.name, self.text, error.span().unwrap_or(0..0), error.message()))
+    }
+
+    pub fn mistake(&self, span: Range<usize>, message: &str, help: &str) -> ScenarioError {
+        ScenarioError::new(self.name, self.text, span, Mistake::new(message, help))
+    }
+
+    /// A mistake in the value of a top-level key.
+    pub fn mistake_in(&self, key: &str, message: &str, help: &str) -> ScenarioError {
+        let span = DeTable::parse(self.text).map_or(0..0, |tree| locate(tree.get_ref(), &[key.into()]));
+        self.mistake(span, message, help)
+    }
+
+    /// The place of an item of the list at `span`, or `span` itself if there is no list.
+    pub fn item(&self, span: Range<usize>, index: usize) -> Range<usize> {
+        let list = self.text.get(span.clone()).and_then(|text| DeValue::parse(text).ok());
+        let item = list.and_then(|list| Some(list.get_ref().as_array()?.get(index)?.span()));
+        item.map_or(span.clone(), |item| span.start + item.start..span.start + item.end)
+    }
+}
