@@ -9,9 +9,10 @@ use std::sync::Arc;
 use evidence::{Acks, Action, Claims, History, Key, MicroOperation, Offsets, Operation, Outcome, Process, Value};
 use model::Time;
 
+use crate::findings::sequences::conflicts;
 use crate::logs::Logs;
 use crate::names::error_name;
-use crate::traffic::{self, Partition, Read, Send, Traffic, TransactionState};
+use crate::traffic::{self, Partition, Read, Send, Traffic, Transaction, TransactionState};
 
 /// Above the values of simulated clients.
 const FIRST_VALUE: i64 = 1 << 52;
@@ -23,6 +24,7 @@ pub fn history(traffic: &Traffic, logs: Option<&Logs>, is_shared: &dyn Fn(&str) 
     let (lines, slots, values) = Default::default();
     let mut builder = Builder { traffic, topics: traffic.topics(), lines, slots, values };
     builder.sends();
+    builder.values.place_doubtful(traffic, logs);
     builder.commits();
     builder.polls(is_shared);
     if let Some(logs) = logs {
@@ -71,8 +73,7 @@ impl<'a> Builder<'a> {
             traffic.sends.iter().filter(|send| self.topics.contains(&send.partition.topic)).collect();
         attempts.sort_by_key(|send| send.sent);
         for send in attempts {
-            let hashes = || send.records.iter().map(|record| record.hash).collect::<Vec<_>>();
-            let key = send.sequence.map(|sequence| (&send.partition, sequence, hashes()));
+            let key = send.sequence.map(|sequence| (&send.partition, sequence, send.hashes().collect::<Vec<_>>()));
             match key.map(|key| *by_sequence.entry(key).or_insert(sends.len())).and_then(|index| sends.get_mut(index)) {
                 Some([_, decisive]) if !decisive.outcome.is_success() => *decisive = send,
                 Some(_) => {}
@@ -80,22 +81,29 @@ impl<'a> Builder<'a> {
             }
         }
         let mut in_transactions: BTreeMap<usize, Vec<MicroOperation>> = BTreeMap::new();
+        let reused: BTreeSet<_> = conflicts(traffic).map(|sends| (&sends[0].partition, sends[0].sequence)).collect();
         for [first, decisive] in sends {
-            match first.transaction {
-                // A consumer cannot get the others: their transaction is not committed.
-                Some(index) if decisive.outcome.is_success() => {
-                    in_transactions.entry(index).or_default().extend(self.values.add(decisive))
-                }
-                Some(_) => {}
+            let is_in_transaction = |index: usize| {
+                decisive.outcome.is_success()
+                    && decisive.transaction == Some(index)
+                    && !traffic.transactions[index].is_ambiguous
+            };
+            // The acknowledgement of a reused sequence number may be that of another batch.
+            let is_certain = !reused.contains(&(&first.partition, first.sequence))
+                && first.transaction == decisive.transaction
+                && first.transaction.is_none_or(is_in_transaction);
+            let records = self.values.add(decisive, decisive.base_offset.filter(|_| is_certain));
+            match first.transaction.filter(|_| is_certain) {
+                Some(index) => in_transactions.entry(index).or_default().extend(records),
                 None => {
-                    let records = self.values.add(decisive);
-                    self.operation(first.client, first.sent, Action::Send(records), completion(decisive.outcome));
+                    let outcome = completion(decisive.outcome).filter(|_| is_certain);
+                    self.operation(first.client, first.sent, Action::Send(records), outcome);
                 }
             }
         }
         for (index, records) in in_transactions {
             let transaction = &traffic.transactions[index];
-            self.operation(transaction.client, transaction.began, Action::Txn(records), decision(transaction.state));
+            self.operation(transaction.client, transaction.began, Action::Txn(records), decision(transaction));
         }
     }
 
@@ -105,7 +113,7 @@ impl<'a> Builder<'a> {
             let judged = commit.offsets.iter().filter(|(partition, _)| self.topics.contains(&partition.topic));
             let offsets = judged.map(|(partition, offset)| (key(partition), *offset)).collect();
             let completion = match commit.transaction.filter(|_| commit.outcome.is_success()) {
-                Some(index) => decision(traffic.transactions[index].state),
+                Some(index) => decision(&traffic.transactions[index]),
                 None => completion(commit.outcome),
             };
             self.operation(
@@ -225,11 +233,11 @@ impl<'a> Builder<'a> {
 }
 
 impl<'a> Values<'a> {
-    fn add(&mut self, send: &'a Send) -> Vec<MicroOperation> {
+    fn add(&mut self, send: &'a Send, base_offset: Option<i64>) -> Vec<MicroOperation> {
         let key = key(&send.partition);
         let add = |(place, record): (i64, &traffic::Hashed)| {
             self.count += 1;
-            let (value, offset) = (FIRST_VALUE + self.count, send.base_offset.map(|base| base.saturating_add(place)));
+            let (value, offset) = (FIRST_VALUE + self.count, base_offset.map(|base| base.saturating_add(place)));
             match offset {
                 Some(offset) => _ = self.placed.insert((&send.partition, offset, record.hash), value),
                 None => self.in_doubt.entry((&send.partition, record.hash)).or_default().push_back(value),
@@ -239,23 +247,34 @@ impl<'a> Values<'a> {
         (0..).zip(&send.records).map(add).collect()
     }
 
+    /// Gives the records that were seen at unknown offsets to the sends in doubt. If several have the same contents,
+    /// the earliest send gets the lowest offset, which contradicts no order that the clients can have seen.
+    fn place_doubtful(&mut self, traffic: &'a Traffic, logs: Option<&'a Logs>) {
+        let read = traffic
+            .reads
+            .iter()
+            .flat_map(|read| read.records.iter().map(|(offset, hash)| (&read.partition, *offset, *hash)));
+        let stored = logs.iter().flat_map(|logs| &logs.partitions);
+        let stored = stored
+            .flat_map(|(partition, log)| log.records.iter().map(move |(offset, one)| (partition, *offset, one.hash)));
+        let unknown: BTreeSet<_> = read.chain(stored).filter(|place| !self.placed.contains_key(place)).collect();
+        for place @ (partition, _, hash) in unknown {
+            let value = self.in_doubt.get_mut(&(partition, hash)).and_then(VecDeque::pop_front);
+            self.placed.extend(value.map(|value| (place, value)));
+        }
+    }
+
     fn read(
-        &mut self,
+        &self,
         partition: &'a Partition,
         records: impl Iterator<Item = (i64, u64)>,
         is_shared: &dyn Fn(&str) -> bool,
     ) -> Vec<(i64, Value)> {
         let is_shared = is_shared(&partition.topic);
-        let value = |(offset, hash): (i64, u64)| {
-            let known = self.placed.get(&(partition, offset, hash)).copied();
-            match known.or_else(|| self.in_doubt.get_mut(&(partition, hash))?.pop_front()) {
-                Some(value) => {
-                    self.placed.insert((partition, offset, hash), value);
-                    Some((offset, value.into()))
-                }
-                None if is_shared => None,
-                None => Some((offset, Value::Text(format!("a record with hash {hash:016x} at {offset}").into()))),
-            }
+        let value = |(offset, hash): (i64, u64)| match self.placed.get(&(partition, offset, hash)) {
+            Some(value) => Some((offset, (*value).into())),
+            None if is_shared => None,
+            None => Some((offset, Value::Text(format!("a record with hash {hash:016x} at {offset}").into()))),
         };
         records.filter_map(value).collect()
     }
@@ -271,8 +290,9 @@ fn completion(outcome: traffic::Outcome) -> Completion {
     }
 }
 
-fn decision(state: TransactionState) -> Completion {
-    match state {
+fn decision(transaction: &Transaction) -> Completion {
+    match transaction.state {
+        _ if transaction.is_ambiguous || transaction.is_aborting => None,
         TransactionState::Committed { at } => Some((at, Outcome::Ok, None)),
         TransactionState::Aborted { at } => Some((at, Outcome::Fail, Some("the transaction was aborted".into()))),
         TransactionState::Open | TransactionState::Committing => None,

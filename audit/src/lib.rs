@@ -2,19 +2,43 @@
 //!
 //! ```text
 //!   frames ──▶ Tap ──▶ Traffic ──┬──▶ history    for the invariants about the cluster
-//!               │                ├──▶ progress   whether the application has finished its work
-//!               ▼                └──▶ Audit      findings about the application, with the Logs that the cluster has in the end
+//!               │                ├──▶ progress   whether the application has recovered, or finished its work
+//!               ▼                └──▶ Audit      findings, by the user's Checks and the Logs that the cluster has in the end
 //!   Trigger, refuse: faults that are tied to requests
 //! ```
 //! Nothing here does I/O or reads a clock, so a replay gives the same findings.
 //!
 //! This crate is internal and not offered as a dependency. `docs/compatibility.md` lists the crates that are.
 
+/// The conversions for `#[serde(try_from = "String", into = "String")]`.
+macro_rules! stored_as_text {
+    ($($type:ty),*) => {$(
+        impl TryFrom<String> for $type {
+            type Error = String;
+
+            fn try_from(text: String) -> Result<$type, String> {
+                text.parse()
+            }
+        }
+
+        impl From<$type> for String {
+            fn from(value: $type) -> String {
+                value.to_string()
+            }
+        }
+    )*};
+}
+
+mod causes;
+mod checks;
+mod comparison;
 mod expectation;
 mod findings;
 mod history;
+pub mod json_lines;
 mod logs;
 mod names;
+mod positions;
 mod progress;
 mod refusal;
 pub mod report;
@@ -23,13 +47,17 @@ mod tap;
 mod traffic;
 mod trigger;
 
-pub use expectation::{Expectation, Guarantee, Matching};
+pub use checks::Checks;
+pub use comparison::Comparison;
+pub use expectation::{Expectation, ExtendedExpectation, Guarantee, Matching, topic_name};
 pub use findings::{Audit, Finding, Kind};
 pub use history::history;
 pub use logs::{Log, Logs};
 pub use names::{error_by_name, error_name};
-pub use progress::{is_drained, is_idle, last_progress};
-pub use refusal::{REFUSABLE, refuse};
+pub use progress::{
+    Mark, Usage, has_duplicate, is_complete, is_drained, is_idle, is_quiet, last_progress, timeouts_end,
+};
+pub use refusal::{REFUSABLE, batch_identities, refuse};
 pub use tap::{Observed, Origin, Tap};
 pub use traffic::{InjectedFault, Partition, Traffic};
 pub use trigger::Trigger;

@@ -6,7 +6,10 @@ use std::sync::Arc;
 use model::Time;
 use protocol::records::{Record, StoredRecord};
 
-use crate::traffic::{Hashed, Partition};
+use crate::traffic::{Hashed, Partition, Traffic};
+
+/// The records of a topic, by partition and offset.
+pub(crate) type Records<'a> = BTreeMap<(&'a Partition, i64), &'a Hashed>;
 
 #[derive(Debug, Default)]
 pub struct Logs {
@@ -44,7 +47,20 @@ impl Log {
 }
 
 impl Logs {
-    pub(crate) fn of_topic<'a>(&'a self, topic: &'a str) -> impl Iterator<Item = (&'a Partition, &'a Log)> {
+    /// All that was ever committed to a topic. What compaction or a deletion has removed is taken from the traffic.
+    pub(crate) fn committed_records<'a>(&'a self, traffic: &'a Traffic, topic: &str) -> Records<'a> {
+        let may_be_removed = |(partition, offset): &(&Partition, i64)| {
+            self.partitions.get(partition).is_some_and(|log| log.is_compacted || *offset < log.offsets.start)
+        };
+        let mut records = traffic.confirmed_records(topic);
+        records.retain(|place, _| may_be_removed(place));
+        for (partition, log) in self.of_topic(topic) {
+            records.extend(log.records.iter().map(|(offset, record)| ((partition, *offset), record)));
+        }
+        records
+    }
+
+    pub(crate) fn of_topic<'a>(&'a self, topic: &str) -> impl Iterator<Item = (&'a Partition, &'a Log)> {
         let from = self.partitions.range(Partition::new(topic, 0)..);
         from.take_while(move |(partition, _)| *partition.topic == *topic)
     }

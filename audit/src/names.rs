@@ -4,7 +4,7 @@ use protocol::ErrorCode;
 
 /// Above every error code that Kafka has.
 const CODE_MAX: i16 = 1_000;
-const SHOWN_CHARS_MAX: usize = 60;
+const SHOWN_CHARS_MAX: usize = 80;
 
 /// Such as `NOT_ENOUGH_REPLICAS`.
 pub fn error_name(code: i16) -> String {
@@ -25,14 +25,16 @@ pub fn error_by_name(name: &str) -> Option<i16> {
     codes.find(|code| error_name(*code).eq_ignore_ascii_case(name) || code.to_string() == name)
 }
 
-/// Shortened, and without characters that would control a terminal.
+/// Without characters that would control a terminal. A long text loses its middle, since ids often differ at the end.
 pub(crate) fn shown(bytes: &[u8]) -> String {
-    let text = String::from_utf8_lossy(&bytes[..bytes.len().min(4 * SHOWN_CHARS_MAX + 1)]);
-    let mut shown: String = text.chars().take(SHOWN_CHARS_MAX).collect();
-    if shown.len() < text.len() {
-        shown.push_str("...");
+    let half = SHOWN_CHARS_MAX / 2;
+    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).replace(char::is_control, "\u{fffd}");
+    let start = text(&bytes[..bytes.len().min(4 * SHOWN_CHARS_MAX + 4)]);
+    if start.chars().count() <= SHOWN_CHARS_MAX {
+        return start;
     }
-    shown.replace(char::is_control, "\u{fffd}")
+    let end: Vec<char> = text(&bytes[bytes.len().saturating_sub(4 * half)..]).chars().collect();
+    start.chars().take(half).chain("...".chars()).chain(end[end.len().saturating_sub(half)..].iter().copied()).collect()
 }
 
 /// Such as "1 record" or "2 records".

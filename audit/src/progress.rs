@@ -1,20 +1,157 @@
-//! Whether the application has finished its work, as far as the traffic shows.
+//! Whether the application has recovered from a fault or finished its work, as far as the traffic shows.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use model::Time;
+use protocol::messages::ApiKey;
 
+use crate::checks::Checks;
 use crate::expectation::Expectation;
+use crate::findings::pipelines::Matched;
 use crate::findings::sends::unresolved;
 use crate::shares::SharedRecord;
-use crate::traffic::{Exchange, Outcome, Partition, Send, Traffic};
+use crate::traffic::{Exchange, Outcome, Partition, Traffic, TransactionState};
 
 /// How long a pipeline must write nothing before it counts as idle. It may still be about to write a duplicate.
 const IDLE: Duration = Duration::from_secs(2);
-
+/// The same if nothing says what it will write.
+const IDLE_OPEN_ENDED: Duration = Duration::from_secs(10);
 /// Longer than the default backoffs of the common clients.
 const STUCK: Duration = Duration::from_secs(15);
+/// More than the interval at which a coordinator looks for transactions that have timed out.
+const ABORT_DELAY_MAX: Duration = Duration::from_secs(15);
+/// A rebalance that takes this long has waited for a member.
+const LONG_REBALANCE: Duration = Duration::from_secs(5);
+
+/// Where each partition ended at one moment.
+#[derive(Clone, Debug)]
+pub struct Mark {
+    pub(crate) at: Time,
+    pub(crate) ends: BTreeMap<Partition, i64>,
+}
+
+impl Mark {
+    pub fn new(traffic: &Traffic, now: Time) -> Mark {
+        Mark { at: now, ends: traffic.positions.ends.clone() }
+    }
+
+    /// True if no rebalance is under way, and running processes have fetched the feed up to here.
+    pub fn is_fetched(&self, traffic: &Traffic) -> bool {
+        let is_fetched = |(partition, end): (&Partition, &i64)| {
+            // A share group gives a new member only the records that are not finished.
+            let is_shared = traffic.shares.keys().any(|(_, shared)| shared == partition);
+            *end <= traffic.fetched_by(partition, |process| is_shared || traffic.gone_since(process).is_none())
+        };
+        self.ends.iter().filter(|(partition, _)| traffic.positions.fed.contains(partition)).all(is_fetched)
+            && !joins(traffic).any(|join| join.outcome == Outcome::Waiting)
+    }
+
+    /// True if every group has committed what it reads up to here.
+    pub fn is_committed(&self, traffic: &Traffic, now: Time) -> bool {
+        self.ends.iter().all(|(partition, end)| {
+            let mut readers = traffic.readers(partition).into_iter();
+            readers.all(|(group, reader)| *end <= traffic.processed(group, partition, reader.committed, now))
+        })
+    }
+}
+
+/// What the application has been seen to do. It decides which faults can affect the application.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Usage {
+    /// With the number of records that were sent to each.
+    pub written: Vec<(Partition, usize)>,
+    /// The partitions that it fetches from and that have records, with the number of their offsets.
+    pub read: Vec<(Partition, usize)>,
+    pub commits: bool,
+    pub has_transactions: bool,
+    /// Some producer waits for its responses.
+    pub has_acks: bool,
+    /// Its first commit or its first output may still come.
+    pub is_early: bool,
+}
+
+impl Usage {
+    pub fn of(traffic: &Traffic, now: Time) -> Usage {
+        let positions = &traffic.positions;
+        let is_kept = |(partition, _): &(Partition, usize)| !traffic.deleted_topics.contains(&partition.topic);
+        let written = positions.written.iter().map(|(partition, written)| (partition.clone(), written.records));
+        let read = positions.fetched.keys().map(|one| (one.clone(), traffic.fetched_by(one, |_| true) as usize));
+        Usage {
+            written: written.filter(is_kept).collect(),
+            read: read.filter(|(_, offsets)| 0 < *offsets).filter(is_kept).collect(),
+            commits: !(positions.committing.is_empty() && traffic.shares.is_empty()),
+            has_transactions: !traffic.transactions.is_empty(),
+            has_acks: positions.has_acks,
+            is_early: traffic.may_commit_yet(now),
+        }
+    }
+}
+
+/// The time until which the application has had to wait, or will have to, for a timeout that the wire shows: the
+/// session or the transaction of a process that has ended, a rebalance, or an acquisition lock. Only those count that
+/// began before `before`, so that an application cannot put off its verdict for ever.
+pub fn timeouts_end(traffic: &Traffic, before: Time, now: Time) -> Time {
+    let gone = |client: usize| traffic.gone_since(traffic.clients[client].process).filter(|gone| *gone < before);
+    let sessions = traffic.clients.iter().enumerate().filter_map(|(index, client)| {
+        let (gone, timeout) = (gone(index)?, client.session_timeout?);
+        // The session of a member that died during a rebalance begins when the rebalance ends.
+        let last_join = joins(traffic).rfind(|join| join.client == index);
+        let was_joining = last_join.is_some_and(|join| matches!(join.outcome, Outcome::Disconnected { .. }));
+        Some(gone + timeout * if was_joining { 2 } else { 1 })
+    });
+    let rebalances = joins(traffic)
+        .filter(|join| join.sent < before)
+        .filter_map(|join| Some(join.outcome.at().unwrap_or(now)).filter(|ended| join.sent + LONG_REBALANCE <= *ended));
+    let open = traffic.transactions.iter().filter(|one| one.state == TransactionState::Open);
+    let transactions = open.filter_map(|one| gone(one.client).and(Some(one.began + one.timeout? + ABORT_DELAY_MAX)));
+    let held = traffic.shares.values().flat_map(BTreeMap::values).filter(|record| !record.is_settled());
+    let locks = held.filter_map(|record| record.deliveries.last().filter(|last| last.locked < before));
+    sessions
+        .chain(rebalances)
+        .chain(transactions)
+        .chain(locks.map(|last| last.locked + last.lock))
+        .max()
+        .unwrap_or(Time::ZERO)
+}
+
+/// True if the application has not written a result for a while.
+pub fn is_quiet(traffic: &Traffic, checks: &Checks, now: Time) -> bool {
+    let mut outputs = traffic.positions.written.iter().filter(|(partition, _)| checks.judges(&partition.topic));
+    outputs.all(|(_, written)| written.last + IDLE <= now)
+        && !(checks.is_open_ended() && traffic.last_work().is_some_and(|last| now < last + IDLE_OPEN_ENDED))
+}
+
+/// True if no send awaits its retry, and every output that `checks` demand has been acknowledged. Reads all traffic.
+pub fn is_complete(traffic: &Traffic, checks: &Checks) -> bool {
+    let records = |topic: &str| traffic.confirmed_records(topic);
+    unresolved(traffic).is_empty()
+        && checks
+            .pipelines
+            .iter()
+            .all(|one| Matched::new(one, &records).ok().is_none_or(|all| all.missing().next().is_none()))
+        && checks.baselines.iter().all(|baseline| baseline.differences(&records(&baseline.topic)).is_empty())
+}
+
+/// True if an exactly-once pipeline has had too many outputs of one input acknowledged. Reads all traffic.
+pub fn has_duplicate(traffic: &Traffic, checks: &Checks) -> bool {
+    // Otherwise one of the two may be lost yet, or have an input that is not known to be written.
+    let is_certain = traffic.sends.iter().all(|send| send.acks == -1);
+    let is_fed = |topic: &str| traffic.positions.fed.iter().any(|partition| *partition.topic == *topic);
+    let mut matched = (checks.pipelines.iter().filter(|one| is_certain && is_fed(&one.input)))
+        .filter_map(|one| Matched::new(one, &|topic| traffic.confirmed_records(topic)).ok());
+    matched.any(|all| all.has_unique_ids() && all.duplicates().next().is_some())
+}
+
+/// True if all input has been fetched and committed, and each pipeline has processed its input.
+pub fn is_drained(traffic: &Traffic, expectations: &[Expectation], now: Time) -> bool {
+    let (mark, checks) = (Mark::new(traffic, now), expectations.into());
+    mark.is_fetched(traffic)
+        && mark.is_committed(traffic, now)
+        && is_quiet(traffic, &checks, now)
+        && is_complete(traffic, &checks)
+}
 
 /// When the application last had records acknowledged, or fetched any.
 pub fn last_progress(traffic: &Traffic) -> Option<Time> {
@@ -38,72 +175,10 @@ pub fn is_idle(traffic: &Traffic, since: Time, now: Time) -> bool {
         && !traffic.shares.values().flat_map(BTreeMap::values).any(is_locked)
 }
 
-/// True if no send awaits its retry, all input has been fetched, and each pipeline has processed its input.
-pub fn is_drained(traffic: &Traffic, expectations: &[Expectation], now: Time) -> bool {
-    unresolved(traffic).is_empty()
-        && unfetched(traffic).is_empty()
-        && expectations.iter().all(|expectation| is_processed(traffic, expectation, now))
+fn joins(traffic: &Traffic) -> impl DoubleEndedIterator<Item = &Exchange> {
+    traffic.positions.joins.iter().map(|index| &traffic.exchanges[*index])
 }
 
-/// The partitions of which the application has not fetched the feed's last record, and how many offsets it lacks.
-pub(crate) fn unfetched(traffic: &Traffic) -> BTreeMap<&Partition, i64> {
-    let mut lacking = ends(traffic.sends.iter().filter(|send| traffic.clients[send.client].is_feed));
-    let mut fetched = BTreeMap::new();
-    for read in &traffic.reads {
-        let end: &mut i64 = fetched.entry(&read.partition).or_default();
-        *end = read.offsets.end.max(*end);
-    }
-    for ((_, partition), records) in &traffic.shares {
-        let end: &mut i64 = fetched.entry(partition).or_default();
-        *end = records.last_key_value().map_or(0, |(last, _)| last + 1).max(*end);
-    }
-    lacking.iter_mut().for_each(|(partition, end)| *end -= fetched.get(partition).unwrap_or(&0));
-    lacking.retain(|_, lacking| *lacking > 0);
-    lacking
-}
-
-fn is_processed(traffic: &Traffic, expectation: &Expectation, now: Time) -> bool {
-    let sends_to =
-        |topic: &str| traffic.sends.iter().filter(|send| *send.partition.topic == *topic).collect::<Vec<_>>();
-    let [mut inputs, mut outputs] = [&expectation.input, &expectation.output].map(|topic| sends_to(topic));
-    if outputs.last().is_some_and(|last| now < last.sent + IDLE) {
-        return false;
-    }
-    for sends in [&mut inputs, &mut outputs] {
-        sends.retain(|send| traffic.is_confirmed(send.outcome, send.transaction));
-    }
-    let mut committed: BTreeMap<&Partition, i64> = BTreeMap::new();
-    let commits = traffic.commits.iter().filter(|commit| traffic.is_confirmed(commit.outcome, commit.transaction));
-    let mut last_change = Time::ZERO;
-    for commit in commits {
-        for (partition, offset) in &commit.offsets {
-            if committed.insert(partition, *offset) != Some(*offset) {
-                last_change = commit.sent;
-            }
-        }
-    }
-    for ((_, partition), records) in &traffic.shares {
-        let Some(&first) = records.keys().next() else { continue };
-        let settled =
-            (first..).zip(records).take_while(|(next, (offset, record))| next == *offset && record.is_settled());
-        committed.insert(partition, first + settled.count() as i64);
-        last_change = records.values().filter_map(|record| Some(record.ending()?.1)).fold(last_change, Time::max);
-    }
-    let ids = |sends: &[&Send]| -> BTreeSet<_> {
-        sends.iter().flat_map(|send| &send.records).filter_map(|one| expectation.matching.id(&one.record)).collect()
-    };
-    let is_committed =
-        ends(inputs.iter().copied()).iter().all(|(partition, end)| committed.get(partition) >= Some(end));
-    is_committed && last_change + IDLE <= now || ids(&inputs).is_subset(&ids(&outputs))
-}
-
-/// The offset after the last acknowledged record, by partition.
-fn ends<'a>(sends: impl Iterator<Item = &'a Send>) -> BTreeMap<&'a Partition, i64> {
-    let mut ends = BTreeMap::new();
-    for send in sends {
-        let Some(base) = send.base_offset else { continue };
-        let end: &mut i64 = ends.entry(&send.partition).or_default();
-        *end = base.saturating_add(send.records.len() as i64).max(*end);
-    }
-    ends
+pub(crate) fn is_join(api: ApiKey) -> bool {
+    matches!(api, ApiKey::JoinGroup | ApiKey::SyncGroup)
 }

@@ -1,6 +1,7 @@
 //! Error responses that the gateway sends instead of forwarding a request.
 
 use bytes::Bytes;
+use model::BatchHeader;
 use protocol::messages::add_partitions_to_txn_response::{
     AddPartitionsToTxnPartitionResult, AddPartitionsToTxnTopicResult,
 };
@@ -15,7 +16,11 @@ use protocol::messages::{
     OffsetFetchResponse, ProduceResponse, ShareAcknowledgeResponse, ShareFetchResponse, ShareGroupHeartbeatResponse,
     SyncGroupResponse, TxnOffsetCommitResponse,
 };
+use protocol::records::decode_batches;
 use protocol::{Request, Response, decode_request, encode_response};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+use crate::traffic::Hashed;
 
 /// The APIs that [`refuse`] has a response for.
 pub const REFUSABLE: &[ApiKey] = &[
@@ -43,6 +48,20 @@ pub fn refuse(request: Bytes, code: i16) -> Option<Bytes> {
     let (header, request) = decode_request(request).ok()?;
     let parts = encode_response(&header, &response(request, header.version, code)?).ok()?;
     Some(parts.concat().into())
+}
+
+/// A number for each batch of a Produce request, which a retry of that batch has too: it stands for the producer and the
+/// first record. A client may add records to a batch that it retries, and give them new timestamps.
+pub fn batch_identities(request: Bytes) -> Vec<u64> {
+    let Ok((_, Request::Produce(request))) = decode_request(request) else { return Vec::new() };
+    let batches = request.topic_data.into_iter().flat_map(|topic| topic.partition_data).filter_map(|data| data.records);
+    let identity = |batch: Bytes| {
+        let header = BatchHeader::parse(&batch).ok()?;
+        let first = Hashed::new(decode_batches(batch).ok()?.into_iter().next()?.record);
+        let producer = [header.producer_id.to_le_bytes(), i64::from(header.producer_epoch).to_le_bytes()];
+        Some(xxh3_64_with_seed(producer.as_flattened(), first.hash))
+    };
+    batches.filter_map(identity).collect()
 }
 
 fn response(request: Request, version: i16, code: i16) -> Option<Response> {

@@ -1,20 +1,21 @@
 //! What external clients sent and received, as the gateway saw it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
 use model::Time;
+use protocol::ErrorCode;
 use protocol::messages::ApiKey;
 use protocol::records::Record;
 use xxhash_rust::xxh3::Xxh3;
 
+use crate::logs::Records;
 use crate::names::shown;
+use crate::positions::Positions;
+use crate::progress::Mark;
 use crate::shares::Shares;
-
-/// How long a process that is told to stop may go on sending requests.
-const STOPPING_MAX: Duration = Duration::from_secs(12);
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Partition {
@@ -26,6 +27,7 @@ pub struct Partition {
 #[derive(Debug, Default)]
 pub struct Traffic {
     pub(crate) clients: Vec<Client>,
+    pub(crate) processes: BTreeMap<u32, Process>,
     pub(crate) exchanges: Vec<Exchange>,
     pub(crate) sends: Vec<Send>,
     pub(crate) reads: Vec<Read>,
@@ -34,12 +36,19 @@ pub struct Traffic {
     pub(crate) transactions: Vec<Transaction>,
     pub(crate) shares: Shares,
     pub(crate) last_share_delivery: Option<Time>,
+    pub(crate) positions: Positions,
     /// Topics and groups that a client has deleted. They are not judged.
     pub(crate) deleted_topics: BTreeSet<Arc<str>>,
     pub(crate) deleted_groups: BTreeSet<Arc<str>>,
     pub faults: Vec<InjectedFault>,
+    /// By the index of a fault; none while it lasts. A fault without an entry took no time.
+    pub(crate) fault_ends: BTreeMap<usize, Option<Time>>,
     /// Times are shown relative to this.
     pub began: Time,
+    /// Where the partitions ended when the application began to drain. Only a test has this.
+    pub drain: Option<Mark>,
+    /// The test ended as soon as it had a finding, so the application may not have finished its work.
+    pub is_cut_short: bool,
     /// When the application was told to stop, or the session ended.
     pub ended: Option<Time>,
     /// There was more traffic than is kept, so none of it can be judged.
@@ -63,10 +72,20 @@ pub(crate) struct Client {
     /// Zero if it is not known.
     pub(crate) process: u32,
     pub(crate) id: Arc<str>,
+    /// As reports show it. No two clients have the same.
+    pub(crate) name: String,
+    /// Set while it is a member of a group.
+    pub(crate) session_timeout: Option<Duration>,
     /// It is the test's own producer of input.
     pub(crate) is_feed: bool,
     pub(crate) first_request: Time,
-    pub(crate) last_request: Time,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Process {
+    /// Those that are open and have had a request.
+    pub(crate) connections: usize,
+    pub(crate) last_closed: Time,
 }
 
 /// One request, and what became of it.
@@ -162,6 +181,14 @@ pub(crate) struct Transaction {
     pub(crate) timeout: Option<Duration>,
     pub(crate) began: Time,
     pub(crate) state: TransactionState,
+    /// The broker may have drawn its bounds elsewhere, because its requests overlapped with an EndTxn or contradict
+    /// each other. A late EndTxn can end the next transaction (KAFKA-17754).
+    pub(crate) is_ambiguous: bool,
+    /// An abort was requested, and has not succeeded.
+    pub(crate) is_aborting: bool,
+    /// The indexes of its sends and commits that have succeeded.
+    pub(crate) sends: Vec<usize>,
+    pub(crate) commits: Vec<usize>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -191,16 +218,22 @@ impl Traffic {
 
     /// The partitions that the application has written to.
     pub fn written(&self) -> BTreeSet<&Partition> {
-        self.own_sends().map(|send| &send.partition).collect()
+        self.positions.written.keys().collect()
     }
 
     /// The partitions that the application has fetched from.
     pub fn fetched(&self) -> BTreeSet<&Partition> {
-        self.reads
-            .iter()
-            .map(|read| &read.partition)
-            .chain(self.shares.keys().map(|(_, partition)| partition))
-            .collect()
+        self.positions.fetched.keys().collect()
+    }
+
+    /// When the application last fetched a record, or had one accepted.
+    pub fn last_work(&self) -> Option<Time> {
+        self.positions.last_work
+    }
+
+    /// How many processes of the application have sent a request.
+    pub fn process_count(&self) -> usize {
+        self.processes.len()
     }
 
     /// The topics that were written or read, and that no client has deleted.
@@ -238,24 +271,49 @@ impl Traffic {
         outcome.is_success() && transaction.is_none_or(is_committed)
     }
 
-    /// The fault that ended this client's process, if one did.
-    pub(crate) fn killed_by(&self, client: usize) -> Option<usize> {
-        let process = self.clients[client].process;
-        let of_process = self.clients.iter().filter(|other| other.process == process && !other.is_feed);
-        let last = of_process.map(|other| other.last_request).max()?;
-        let first = self.clients[client].first_request;
-        let is_fatal = |fault: &InjectedFault| first <= fault.began && last <= fault.began + STOPPING_MAX;
-        self.faults.iter().position(|fault| fault.ends_process && is_fatal(fault))
+    /// Whether a consumer may get the records of this attempt.
+    pub(crate) fn may_be_written(&self, send: &Send) -> bool {
+        let is_aborted = |index: usize| matches!(self.transactions[index].state, TransactionState::Aborted { .. });
+        let is_refused = matches!(send.outcome, Outcome::Responded { error, .. } if is_before_append(error));
+        !is_refused && !send.transaction.is_some_and(is_aborted)
     }
 
-    /// The last fault that began at or before `time`.
-    pub(crate) fn fault_before(&self, time: Time) -> Option<usize> {
-        self.faults.iter().rposition(|fault| fault.began <= time)
+    /// The records of a topic whose producers were told that they count.
+    pub(crate) fn confirmed_records(&self, topic: &str) -> Records<'_> {
+        let sends = self.sends.iter().filter(|send| *send.partition.topic == *topic);
+        let confirmed = sends.filter(|send| self.is_confirmed(send.outcome, send.transaction));
+        let placed = confirmed.filter_map(|send| Some((send, send.base_offset?)));
+        placed
+            .flat_map(|(send, base)| (base..).zip(&send.records).map(|(offset, one)| ((&send.partition, offset), one)))
+            .collect()
+    }
+
+    /// Since when a process has had no connection. The wire shows no other sign that it has ended.
+    pub(crate) fn gone_since(&self, process: u32) -> Option<Time> {
+        self.processes.get(&process).filter(|process| process.connections == 0).map(|process| process.last_closed)
+    }
+
+    /// When this client's process ended, if it is known and did so before the application was told to stop.
+    pub(crate) fn gone_early(&self, client: usize) -> Option<Time> {
+        let process = Some(self.clients[client].process).filter(|process| *process != 0)?;
+        self.gone_since(process).filter(|gone| self.ended.is_none_or(|ended| *gone < ended))
     }
 
     /// Such as "12.3 s".
     pub fn clock(&self, time: Time) -> String {
         format!("{:.1} s", time.since(self.began).as_secs_f64())
+    }
+}
+
+/// The other errors can come after the leader has appended the batch.
+fn is_before_append(error: i16) -> bool {
+    let after = [ErrorCode::NotLeaderOrFollower, ErrorCode::RequestTimedOut, ErrorCode::NotEnoughReplicasAfterAppend];
+    error != 0 && !after.iter().any(|code| code.code() == error)
+}
+
+impl Send {
+    pub(crate) fn hashes(&self) -> impl Iterator<Item = u64> {
+        self.records.iter().map(|record| record.hash)
     }
 }
 
@@ -306,7 +364,6 @@ impl fmt::Display for Partition {
 
 impl fmt::Display for Client {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let id = if self.id.is_empty() { "(no client id)".into() } else { shown(self.id.as_bytes()) };
-        if self.process == 0 { f.write_str(&id) } else { write!(f, "{id} in process {}", self.process) }
+        f.write_str(&self.name)
     }
 }

@@ -1,6 +1,7 @@
 //! Findings about consumers and pipelines, each beside the correct behaviour that looks most like it.
 
-use protocol::messages::JoinGroupRequest;
+use protocol::Response;
+use protocol::messages::{JoinGroupRequest, JoinGroupResponse};
 
 use crate::session::Fate::Acknowledged;
 use crate::session::Session;
@@ -73,4 +74,26 @@ fn a_stall_names_the_request_and_its_timeout() {
         "{text}"
     );
     assert!(text.contains("session.timeout.ms (45000 in this client)"), "{text}");
+}
+
+#[test]
+fn a_duplicate_names_the_kill_that_caused_it_and_not_a_later_fault() {
+    let mut session = billing(&["a", "b"]);
+    session.kill().fault("move leader of orders/0").wait(1).fetch(0).produce("a", Acknowledged).commit(2);
+    let (audit, _) = session.judge(EXACTLY_ONCE);
+    assert_eq!(
+        audit.findings.iter().map(|one| (one.kind.name(), one.fault)).collect::<Vec<_>>(),
+        [("duplicate-output", Some(0))]
+    );
+}
+
+#[test]
+fn a_test_waits_for_the_session_of_a_dead_member_and_twice_if_that_died_in_a_rebalance() {
+    let seconds = |response| {
+        let mut session = Session::new();
+        session.exchange(5, &JoinGroupRequest::default().with_session_timeout_ms(45_000), response);
+        let (traffic, now) = session.kill().traffic();
+        audit::timeouts_end(traffic, now, now).since(model::Time::ZERO).as_secs()
+    };
+    assert_eq!([seconds(Some(Response::JoinGroup(JoinGroupResponse::default()))), seconds(None)], [45, 90]);
 }

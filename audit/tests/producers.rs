@@ -81,3 +81,13 @@ fn a_transaction_is_left_open_until_its_producer_ends_it() {
     session.exchange(3, &request, Some(Response::EndTxn(EndTxnResponse::default())));
     assert_eq!(session.findings(&[]), NONE);
 }
+
+#[test]
+fn a_sequence_number_that_is_used_twice_is_a_mistake_of_the_client_and_not_of_the_cluster() {
+    assert_eq!(idempotent().produce("a", Acknowledged).produce("b", Duplicate).findings(&[]), ["reused-sequence"]);
+    assert_eq!(
+        idempotent().produce("a", WrittenWithoutResponse).produce("b", Duplicate).findings(&[]),
+        ["reused-sequence"]
+    );
+    assert_eq!(idempotent().produce("a", Refused).produce("b", Acknowledged).findings(&[]), ["lost-send"]);
+}

@@ -5,7 +5,7 @@ use std::time::Duration;
 use audit::report::{self, TestCase};
 use audit::{Expectation, error_by_name, error_name};
 
-use crate::session::Fate::Refused;
+use crate::session::Fate::{Acknowledged, Refused, WrittenWithoutResponse};
 use crate::session::Session;
 
 #[test]
@@ -40,5 +40,24 @@ fn errors_have_kafkas_names() {
     assert_eq!(
         [error_by_name("not_leader_or_follower"), error_by_name("6"), error_by_name("NONE")],
         [Some(6), Some(6), None]
+    );
+}
+
+#[test]
+fn the_page_has_a_time_axis_the_length_of_each_fault_and_a_name_of_its_own_for_each_lane() {
+    let mut session = Session::new();
+    for (middle, fate) in [(1, WrittenWithoutResponse), (2, Acknowledged)] {
+        session.client_id = format!("{0}{middle}{0}", "x".repeat(100));
+        session.produce(&middle.to_string(), fate);
+    }
+    let (audit, violated) = session.fault("pause broker 1").wait(18).judge(&[]);
+    let page = report::page("", &audit, &[]);
+    assert!(
+        violated.is_empty() && page.contains("x in process 1</th>") && page.contains("x in process 1 (client 2)</th>"),
+        "{page}"
+    );
+    assert!(
+        page.contains("%\">10&nbsp;s<") && page.contains("x=\"0\" width=\"125\" height=\"1\" class=\"fault\""),
+        "{page}"
     );
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use audit::{Audit, InjectedFault, Log, Logs, Origin, Partition, Tap};
+use audit::{Audit, Checks, InjectedFault, Log, Logs, Origin, Partition, Tap, Traffic};
 use bytes::{Bytes, BytesMut};
 use evidence::Table;
 use model::{LeaderEpoch, Offset, Time, Timestamp, mark_transactional, patch_batch};
@@ -32,6 +32,9 @@ pub(crate) struct Session {
     tap: Tap,
     now: Time,
     pub(crate) process: u32,
+    pub(crate) client_id: String,
+    /// The topic that it produces to.
+    pub(crate) output: &'static str,
     pub(crate) acks: i16,
     pub(crate) producer: ProducerFields,
     pub(crate) is_transactional: bool,
@@ -42,12 +45,14 @@ pub(crate) struct Session {
 
 impl Session {
     pub(crate) fn new() -> Session {
-        let logs = [("orders", Vec::new()), ("invoices", Vec::new())].into();
+        let logs = [("orders", Vec::new()), ("invoices", Vec::new()), ("rejected", Vec::new())].into();
         let (tap, producer) = (Tap::keeping(), ProducerFields::default());
         Session {
             tap,
             now: Time::ZERO,
             process: 1,
+            client_id: "shop".into(),
+            output: "invoices",
             acks: -1,
             producer,
             is_transactional: false,
@@ -72,9 +77,19 @@ impl Session {
         self.wait(13)
     }
 
+    pub(crate) fn fault(&mut self, words: &str) -> &mut Session {
+        let fault = InjectedFault { words: words.into(), armed: self.now, began: self.now, ends_process: false };
+        self.tap.traffic_mut().unwrap().add_fault(fault, Some(self.now + Duration::from_secs(5)));
+        self
+    }
+
+    pub(crate) fn traffic(&self) -> (&Traffic, Time) {
+        (self.tap.traffic().unwrap(), self.now)
+    }
+
     /// Without a response the request stays open.
     pub(crate) fn exchange<R: RequestMessage>(&mut self, version: i16, request: &R, response: Option<Response>) {
-        let frame = encode_request(version, 7, &string("shop"), request).unwrap().slice(4..);
+        let frame = encode_request(version, 7, &string(&self.client_id), request).unwrap().slice(4..);
         let origin = Origin { connection: self.process, process: self.process, broker: 1 };
         self.now = self.now + Duration::from_millis(1);
         self.tap.request(origin, frame.clone(), self.now).unwrap();
@@ -85,8 +100,10 @@ impl Session {
         }
     }
 
-    fn record(&self, key: &str) -> Record {
-        Record { timestamp: Timestamp(self.timestamp), key: Some(key.to_owned().into()), ..Record::default() }
+    /// `KEY` or `KEY=VALUE`.
+    fn record(&self, text: &str) -> Record {
+        let mut parts = text.splitn(2, '=').map(|part| part.to_owned().into());
+        Record { timestamp: Timestamp(self.timestamp), key: parts.next(), value: parts.next(), ..Record::default() }
     }
 
     pub(crate) fn feed(&mut self, keys: &[&str]) -> &mut Session {
@@ -107,24 +124,24 @@ impl Session {
             mark_transactional(&mut batch);
         }
         let data = PartitionProduceData::default().with_records(Some(batch.freeze()));
-        let topic = TopicProduceData::default().with_name(topic_name("invoices")).with_partition_data(vec![data]);
+        let topic = TopicProduceData::default().with_name(topic_name(self.output)).with_partition_data(vec![data]);
         let request = ProduceRequest::default().with_acks(self.acks).with_topic_data(vec![topic]);
         let request = request.with_transactional_id(self.is_transactional.then(|| transactional_id("billing")));
-        let end = self.logs["invoices"].len() as i64;
+        let end = self.logs[self.output].len() as i64;
         let result = match fate {
             Fate::Refused => PartitionProduceResponse::default().with_error_code(19).with_base_offset(-1),
             Fate::Duplicate => PartitionProduceResponse::default().with_base_offset(end - 1),
             _ => PartitionProduceResponse::default().with_base_offset(end),
         };
         let topic =
-            TopicProduceResponse::default().with_name(topic_name("invoices")).with_partition_responses(vec![result]);
+            TopicProduceResponse::default().with_name(topic_name(self.output)).with_partition_responses(vec![result]);
         let response = Response::Produce(ProduceResponse::default().with_responses(vec![topic]));
         self.exchange(9, &request, Some(response).filter(|_| fate != Fate::WrittenWithoutResponse));
         if fate == Fate::WrittenWithoutResponse {
             self.tap.closed(self.process, self.now);
         }
         if matches!(fate, Fate::Acknowledged | Fate::WrittenWithoutResponse) {
-            self.logs.get_mut("invoices").unwrap().push(record);
+            self.logs.get_mut(self.output).unwrap().push(record);
         }
         self
     }
@@ -163,8 +180,7 @@ impl Session {
         self
     }
 
-    /// Also returns the invariants about the cluster that its history violates.
-    pub(crate) fn judge(&mut self, expectations: &[&str]) -> (Audit, Vec<&'static str>) {
+    pub(crate) fn end(&mut self) -> (Traffic, Logs) {
         self.wait(2);
         let mut logs = Logs { at: self.now, ..Logs::default() };
         for (topic, records) in &self.logs {
@@ -180,11 +196,17 @@ impl Session {
             .extend(self.committed.map(|offset| ("billing".into(), [(Partition::new("orders", 0), offset)].into())));
         let mut traffic = self.tap.take_traffic().unwrap();
         traffic.ended = Some(self.now);
+        (traffic, logs)
+    }
+
+    /// Also returns the invariants about the cluster that its history violates.
+    pub(crate) fn judge(&mut self, expectations: &[&str]) -> (Audit, Vec<&'static str>) {
+        let ((traffic, logs), mut checks) = (self.end(), Checks::default());
         let verdicts =
             invariants::check(&Table::of(&audit::history(&traffic, Some(&logs), &|_| false)).unwrap()).verdicts;
         let broken = verdicts.iter().filter(|verdict| verdict.outcome == invariants::Outcome::Broken);
-        let expectations: Vec<_> = expectations.iter().map(|text| text.parse().unwrap()).collect();
-        (Audit::new(traffic, Some(&logs), &expectations), broken.map(|verdict| verdict.promise).collect())
+        checks.pipelines = expectations.iter().map(|text| text.parse().unwrap()).collect();
+        (Audit::with_checks(traffic, Some(&logs), &checks), broken.map(|verdict| verdict.promise).collect())
     }
 
     /// The names of the findings, of a session in which the cluster did nothing wrong.

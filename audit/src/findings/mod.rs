@@ -1,19 +1,25 @@
 //! What the application did wrong. Each check reports only what no correct application would show.
 
-mod pipelines;
+pub(crate) mod pipelines;
 mod reads;
 pub(crate) mod sends;
+pub(crate) mod sequences;
 mod shares;
 mod stalls;
 mod transactions;
 
+use std::collections::BTreeSet;
+
 use model::Time;
 use serde::Serialize;
 
+use crate::causes::Cause;
+use crate::checks::Checks;
 use crate::expectation::Expectation;
 use crate::logs::Logs;
+use crate::names::{counted, shown};
 use crate::tap::{PRODUCED_BYTES_MAX, REQUESTS_MAX};
-use crate::traffic::Traffic;
+use crate::traffic::{Send, Traffic};
 
 /// The records that a finding names. It counts the others.
 const EXAMPLES_MAX: usize = 5;
@@ -34,6 +40,10 @@ pub enum Kind {
     Stall,
     UnprocessedJob,
     ExpiredLock,
+    UnexpectedOutput,
+    DifferentOutput,
+    FailedCheck,
+    ReusedSequence,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -71,34 +81,89 @@ pub struct Audit {
 impl Audit {
     /// Without `logs`, only what the traffic alone shows is judged.
     pub fn new(traffic: Traffic, logs: Option<&Logs>, expectations: &[Expectation]) -> Audit {
-        let (mut findings, mut missed) = (Vec::new(), Vec::new());
-        if traffic.is_truncated {
+        Audit::with_checks(traffic, logs, &expectations.into())
+    }
+
+    /// The same for everything that a user can declare.
+    pub fn with_checks(traffic: Traffic, logs: Option<&Logs>, checks: &Checks) -> Audit {
+        let mut audit = Audit { traffic, findings: Vec::new(), missed: Vec::new(), notes: Vec::new() };
+        if audit.traffic.is_truncated {
             let (millions, gibibytes) = (REQUESTS_MAX / 1_000_000, PRODUCED_BYTES_MAX >> 30);
-            missed.push(format!(
+            audit.missed.push(format!(
                 "the application was not judged: it sent more than {millions} million requests or {gibibytes} GiB of \
                  records; run a shorter test"
             ));
-            return Audit { traffic, findings, missed, notes: Vec::new() };
+            return audit;
         }
-        let mut unprocessed = Vec::new();
+        let mut backlog = logs.map(|logs| stalls::Backlog::new(&audit.traffic, logs, checks)).unwrap_or_default();
         if let Some(logs) = logs {
-            findings.extend(sends::judge(&traffic, logs, expectations));
-            for expectation in expectations {
-                match pipelines::judge(&traffic, logs, expectation) {
-                    Ok(judged) => {
-                        findings.extend(judged.findings);
-                        unprocessed.extend(judged.unprocessed);
-                    }
-                    Err(reason) => missed.push(format!("'{expectation}' was not checked: {reason}")),
-                }
-            }
-            findings.extend(reads::skipped(&traffic, logs));
+            audit.judge_logs(logs, checks, &mut backlog);
         }
-        findings.extend(reads::after_revocation(&traffic));
-        findings.extend(shares::expired_locks(&traffic));
-        findings.extend(transactions::left_open(&traffic));
-        findings.extend(stalls::judge(&traffic, unprocessed));
-        Audit { notes: stalls::long_waits(&traffic), traffic, findings, missed }
+        let Audit { traffic, findings, missed, notes } = &mut audit;
+        let stored = |send: &Send, offset| Some(logs?.partitions.get(&send.partition)?.records.get(&offset)?.hash);
+        findings.splice(..0, sequences::reused(traffic, stored));
+        findings.extend(reads::after_revocation(traffic));
+        findings.extend(shares::expired_locks(traffic));
+        findings.extend(transactions::left_open(traffic, notes));
+        if traffic.is_cut_short {
+            // These need the drain.
+            findings.retain(|one| !matches!(one.kind, Kind::LostSend | Kind::MissingOutput | Kind::UnprocessedJob));
+            missed.extend(
+                findings.is_empty().then(|| "the test ended early for a duplicate that the logs do not have".into()),
+            );
+            notes.push("the test ended at its first finding, without the remaining faults and the drain".into());
+        } else {
+            match backlog.too_slow(traffic) {
+                Some(reason) => missed.push(reason),
+                None => findings.extend(stalls::judge(traffic, backlog)),
+            }
+        }
+        notes.extend(stalls::long_waits(traffic));
+        audit
+    }
+
+    fn judge_logs(&mut self, logs: &Logs, checks: &Checks, backlog: &mut stalls::Backlog) {
+        let Audit { traffic, findings, missed, notes } = self;
+        findings.extend(sends::judge(traffic, logs, checks, notes));
+        for pipeline in &checks.pipelines {
+            match pipelines::judge((traffic, logs, checks), pipeline, backlog.has_own_records) {
+                Ok(judged) => {
+                    findings.extend(judged.findings);
+                    backlog.unprocessed.extend(judged.unprocessed);
+                    notes.extend(judged.note);
+                }
+                Err(reason) => missed.push(format!("'{pipeline}' was not checked: {reason}")),
+            }
+        }
+        findings.extend(reads::skipped(traffic, logs));
+        if checks.baselines.is_empty() || traffic.is_cut_short || !backlog.unprocessed.is_empty() {
+            return;
+        }
+        if traffic.sends.iter().any(|send| traffic.clients[send.client].is_feed && !send.outcome.is_success()) {
+            return missed.push("the outputs were not compared, because the feed could not write every record".into());
+        }
+        for baseline in &checks.baselines {
+            let differences = baseline.differences(&logs.committed_records(traffic, &baseline.topic));
+            let instances = differences.into_iter().map(|text| Instance { at: logs.at, text, cause: Cause::None });
+            notes.push(format!("compared {} with the run without faults", baseline.subject()));
+            findings.extend(finding(traffic, Kind::DifferentOutput, instances.collect(), |count| {
+                format!("{} has {} from the run without faults", baseline.topic, counted(count, "difference"))
+            }));
+        }
+        let written: BTreeSet<&str> = traffic.written().into_iter().map(|partition| &*partition.topic).collect();
+        let is_new = |topic: &&str| {
+            checks.comparisons.iter().any(|one| one.covers(topic))
+                && checks.baselines.iter().all(|one| one.topic != *topic)
+        };
+        notes.extend(written.into_iter().filter(is_new).map(|topic| {
+            format!("{} was not compared, because the run without faults wrote nothing to it", shown(topic.as_bytes()))
+        }));
+    }
+
+    /// Adds the finding that the user's check command has failed. `output` is the end of what it printed.
+    pub fn fail_check(&mut self, what: String, output: Vec<String>) {
+        let (kind, count, at) = (Kind::FailedCheck, output.len(), self.traffic.ended.unwrap_or(self.traffic.began));
+        self.findings.push(Finding { kind, what, examples: output, count, fault: None, fix: kind.fix(), at });
     }
 
     pub fn has_passed(&self) -> bool {
@@ -122,7 +187,16 @@ impl Kind {
             Kind::Stall => "stall",
             Kind::UnprocessedJob => "unprocessed-job",
             Kind::ExpiredLock => "expired-lock",
+            Kind::UnexpectedOutput => "unexpected-output",
+            Kind::DifferentOutput => "different-output",
+            Kind::FailedCheck => "failed-check",
+            Kind::ReusedSequence => "reused-sequence",
         }
+    }
+
+    /// False if it judges only the final state, so that the traffic does not show which fault caused it.
+    pub fn has_known_cause(self) -> bool {
+        !matches!(self, Kind::DifferentOutput | Kind::FailedCheck)
     }
 
     fn fix(self) -> &'static str {
@@ -164,6 +238,18 @@ impl Kind {
                 "take fewer records with share.acquire.mode=record_limit and max.poll.records, renew their locks, or \
                  raise share.record.lock.duration.ms on the group"
             }
+            Kind::UnexpectedOutput => {
+                "set isolation.level=read_committed, so that the consumer does not process aborted records; if it is \
+                 set, upgrade the client library"
+            }
+            Kind::DifferentOutput => {
+                "write the output, the state and the offsets in one transaction; if a field may differ between runs, add \
+                 'ignoring FIELD', and if duplicates are harmless, compare with 'last-value'"
+            }
+            Kind::FailedCheck => {
+                "make each write idempotent, and commit an offset only after its record's effects are durable"
+            }
+            Kind::ReusedSequence => "this is a bug of the client library: upgrade it, or send one batch at a time",
             Kind::Stall => {
                 "check that the application survives errors and keeps polling, and lower the timeout that it waits for"
             }
@@ -181,9 +267,10 @@ impl From<Kind> for &'static str {
 struct Instance {
     at: Time,
     text: String,
+    cause: Cause,
 }
 
-/// None without instances. `what` gets their number. The fault is the last one before the first instance.
+/// None without instances. `what` gets their number. The fault is the one that caused the first instance.
 fn finding(
     traffic: &Traffic,
     kind: Kind,
@@ -191,7 +278,7 @@ fn finding(
     what: impl FnOnce(usize) -> String,
 ) -> Option<Finding> {
     instances.sort_by_key(|instance| instance.at);
-    let (at, count) = (instances.first()?.at, instances.len());
+    let (&Instance { at, cause, .. }, count) = (instances.first()?, instances.len());
     let examples = instances.into_iter().take(EXAMPLES_MAX).map(|instance| instance.text).collect();
-    Some(Finding { kind, what: what(count), examples, count, fault: traffic.fault_before(at), fix: kind.fix(), at })
+    Some(Finding { kind, what: what(count), examples, count, fault: traffic.blame(cause), fix: kind.fix(), at })
 }

@@ -1,35 +1,130 @@
-//! Compares the output of a declared pipeline with its input.
+//! Compares the output of a declared pipeline with its input, in both directions.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
-use model::Time;
 
 use super::{Finding, Instance, Kind, finding};
-use crate::expectation::{Expectation, Guarantee};
-use crate::logs::Logs;
+use crate::causes::Cause;
+use crate::checks::Checks;
+use crate::expectation::{ExtendedExpectation, Guarantee, Id};
+use crate::logs::{Logs, Records};
 use crate::names::{counted, shown};
 use crate::shares::SharedRecord;
-use crate::traffic::{Partition, Traffic};
+use crate::traffic::{Partition, Read, Send, Traffic};
 
-/// A process that is killed this soon after it fetched a record may have lost it by that.
-const PROCESSING_MAX: Duration = Duration::from_secs(10);
+/// A process that ends this soon after it has fetched a record may have lost it by that.
+const PROCESSING_MAX: Duration = Duration::from_secs(15);
+/// The places of one input's outputs that a finding lists.
+const PLACES_MAX: usize = 4;
+const HOW_TO_MATCH: &str = "'by key', 'by header NAME', 'by field NAME' or 'by value'";
 
+#[derive(Default)]
 pub(super) struct Judged {
     pub(super) findings: Vec<Finding>,
-    /// Says how much input has neither an output nor a committed offset beyond it.
+    /// Says how much input has no output and may still get one.
     pub(super) unprocessed: Option<String>,
+    pub(super) note: Option<String>,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct Place<'a> {
+    partition: &'a Partition,
+    offset: i64,
+    hash: u64,
 }
 
 /// The places of the records with each id.
-type ById<'a> = BTreeMap<Bytes, Vec<(&'a Partition, i64)>>;
+type ById<'a> = BTreeMap<Bytes, Vec<Place<'a>>>;
 
+/// The inputs and outputs of one pipeline.
+pub(crate) struct Matched<'a> {
+    pipeline: &'a ExtendedExpectation,
+    inputs: ById<'a>,
+    outputs: ById<'a>,
+}
+
+impl<'a> Matched<'a> {
+    /// # Errors
+    /// If a record has no id.
+    pub(crate) fn new(pipeline: &'a ExtendedExpectation, of: &dyn Fn(&str) -> Records<'a>) -> Result<Self, String> {
+        let inputs = by_id(of(&pipeline.input), &pipeline.input_id)?;
+        let outputs = by_id(pipeline.outputs.iter().flat_map(|topic| of(topic)), &pipeline.output_id)?;
+        Ok(Matched { pipeline, inputs, outputs })
+    }
+
+    /// The inputs that have too few outputs.
+    pub(crate) fn missing(&self) -> impl Iterator<Item = (&Bytes, Place<'a>)> {
+        self.inputs.iter().flat_map(|(id, places)| {
+            let served = self.outputs.get(id).map_or(0, Vec::len).checked_div(*self.pipeline.times.start());
+            places.iter().skip(served.unwrap_or(usize::MAX)).map(move |place| (id, *place))
+        })
+    }
+
+    /// The inputs that have too many outputs, with all of those.
+    pub(crate) fn duplicates(&self) -> impl Iterator<Item = (&Bytes, Place<'a>, &[Place<'a>])> {
+        let judged = self.inputs.iter().filter(|_| self.pipeline.guarantee == Guarantee::ExactlyOnce);
+        judged.filter_map(|(id, places)| {
+            let outputs = self.outputs.get(id)?;
+            (places.len().saturating_mul(*self.pipeline.times.end()) < outputs.len())
+                .then(|| (id, places[0], &outputs[..]))
+        })
+    }
+
+    pub(crate) fn has_unique_ids(&self) -> bool {
+        self.inputs.values().all(|places| places.len() == 1)
+    }
+
+    /// Says so if different records have one id.
+    ///
+    /// # Errors
+    /// If a duplicate, which the guarantee allows, could then hide most losses.
+    fn ambiguity(&self) -> Result<Option<String>, String> {
+        let contents = |places: &Vec<Place<'_>>| places.iter().map(|place| place.hash).collect::<BTreeSet<_>>().len();
+        let (records, ids) = (self.inputs.values().map(contents).sum::<usize>(), self.inputs.len());
+        let ExtendedExpectation { input, input_id, guarantee, .. } = self.pipeline;
+        let text = format!(
+            "the {input_id} cannot tell the records of {input} apart: {records} records have only {ids} different ones, so a \
+             duplicate can hide a loss; match them {HOW_TO_MATCH}, or use --compare"
+        );
+        match guarantee {
+            Guarantee::AtLeastOnce if ids * 2 <= records => Err(text),
+            _ => Ok((ids < records).then_some(text)),
+        }
+    }
+
+    fn label(&self, id: &Bytes, Place { partition, offset, .. }: Place<'_>) -> String {
+        format!("{} {} at offset {offset} of {partition}", self.pipeline.input_id, shown(id))
+    }
+}
+
+fn by_id<'a>(
+    records: impl IntoIterator<Item = <Records<'a> as IntoIterator>::Item>,
+    id: &Id,
+) -> Result<ById<'a>, String> {
+    let mut by_id = ById::new();
+    for ((partition, offset), one) in records {
+        let id = id.of(&one.record).ok_or_else(|| {
+            format!("the record at offset {offset} of {partition} has no {id}; name what input and output share with {HOW_TO_MATCH}")
+        })?;
+        by_id.entry(id).or_default().push(Place { partition, offset, hash: one.hash });
+    }
+    Ok(by_id)
+}
+
+/// With `is_under_way`, the application has not read all that it wrote to its own topics, such as a retry topic.
+///
 /// # Errors
-/// Why the expectation cannot be checked.
-pub(super) fn judge(traffic: &Traffic, logs: &Logs, expectation: &Expectation) -> Result<Judged, String> {
-    let Expectation { input, output, guarantee, matching } = expectation;
-    let (inputs, outputs) = (by_id(logs, input, expectation)?, by_id(logs, output, expectation)?);
+/// Why the pipeline cannot be checked.
+pub(super) fn judge(
+    (traffic, logs, checks): (&Traffic, &Logs, &Checks),
+    pipeline: &ExtendedExpectation,
+    is_under_way: bool,
+) -> Result<Judged, String> {
+    let ExtendedExpectation { input, input_id, .. } = pipeline;
+    let matched = Matched::new(pipeline, &|topic| logs.committed_records(traffic, topic))?;
+    let (inputs, outputs, output) = (&matched.inputs, &matched.outputs, pipeline.outputs.join(" or "));
     if inputs.is_empty() {
         return Err(format!(
             "{input} has no records; the test must write some, as `trial test --feed '{input}: 20/s'` does"
@@ -37,102 +132,157 @@ pub(super) fn judge(traffic: &Traffic, logs: &Logs, expectation: &Expectation) -
     }
     if !outputs.is_empty() && !outputs.keys().any(|id| inputs.contains_key(id)) {
         return Err(format!(
-            "no record of {output} has the {matching} of a record of {input}; name what they share with 'by header \
-             NAME' or 'by field NAME'"
+            "no record of {output} has the {input_id} of a record of {input}; name what they share with {HOW_TO_MATCH}"
         ));
     }
-    let fetched = first_fetches(traffic, input);
-    let (mut missing, mut dropped, mut repeated, mut unprocessed) = (Vec::new(), Vec::new(), Vec::new(), 0);
-    for (id, places) in &inputs {
-        let made = outputs.get(id).map_or(&[][..], Vec::as_slice);
-        let label = |(partition, offset): (&Partition, i64)| {
-            format!("{matching} {} at offset {offset} of {partition}", shown(id))
-        };
-        for &(partition, offset) in places.iter().skip(made.len()) {
-            let committed =
-                logs.committed.iter().filter_map(|(group, offsets)| Some((*offsets.get(partition)?, group)));
-            let Some((committed, group)) = committed.max().filter(|(committed, _)| offset < *committed) else {
-                unprocessed += 1;
-                continue;
-            };
-            if let Some(records) = traffic.shares.get(&(group.clone(), partition.clone())) {
-                let ending = records.get(&offset).and_then(SharedRecord::ending);
-                let how =
-                    ending.map_or("never delivered".into(), |(how, at)| format!("{how} at {}", traffic.clock(at)));
-                let text = format!("{}: {how} in share group {}", label((partition, offset)), shown(group.as_bytes()));
-                dropped.push(Instance { at: ending.map_or(traffic.began, |(_, at)| at), text });
-                continue;
-            }
-            let at = fetched.get(&(partition, offset)).copied();
-            let when = at.map_or("never fetched".into(), |at| format!("fetched at {}", traffic.clock(at)));
-            let text = format!(
-                "{}: {when}; group {} has committed {committed}",
-                label((partition, offset)),
-                shown(group.as_bytes())
-            );
-            missing.push(Instance { at: at.unwrap_or(logs.at), text });
-        }
-        if *guarantee == Guarantee::ExactlyOnce && places.len() < made.len() {
-            let outputs: Vec<String> =
-                made.iter().map(|(partition, offset)| format!("{offset} of {partition}")).collect();
-            repeated.push((made[places.len()], format!("{}: outputs at {}", label(places[0]), outputs.join(" and "))));
-        }
+    if outputs.is_empty() && *pipeline.times.start() == 0 {
+        return Err(format!("{output} has no records; feed input that passes the filter"));
     }
-    let written = write_times(traffic, repeated.iter().map(|(place, _)| *place).collect());
-    let repeated = repeated
-        .into_iter()
-        .map(|(place, text)| Instance { at: written.get(&place).copied().unwrap_or(logs.at), text });
-    let mut missing = finding(traffic, Kind::MissingOutput, missing, |count| {
-        format!("offsets were committed past {} of {input} without an output in {output}", counted(count, "record"))
-    });
-    let mut dropped = finding(traffic, Kind::UnprocessedJob, dropped, |count| {
-        format!("a share group finished {} of {input} without an output in {output}", counted(count, "record"))
-    });
-    for missing in missing.iter_mut().chain(&mut dropped) {
-        let soon = missing.at..missing.at + PROCESSING_MAX;
-        missing.fault =
-            traffic.faults.iter().position(|fault| fault.ends_process && soon.contains(&fault.began)).or(missing.fault);
-    }
-    let repeated = finding(traffic, Kind::DuplicateOutput, repeated.collect(), |count| {
-        format!("{} of {input} got more than one output in {output}", counted(count, "record"))
-    });
+    let mut judged = Judged { note: matched.ambiguity()?, ..Judged::default() };
+    let sends = Sends::new(traffic, pipeline);
+    let Lacking { missing, dropped, unprocessed } = lacking(&sends, logs, &matched, is_under_way);
     let all: usize = inputs.values().map(Vec::len).sum();
-    let unprocessed =
+    judged.unprocessed =
         (unprocessed > 0).then(|| format!("{unprocessed} of the {all} records of {input} were not processed"));
-    Ok(Judged { findings: missing.into_iter().chain(dropped).chain(repeated).collect(), unprocessed })
+    let (too_few, too_many) = match (*pipeline.times.start(), *pipeline.times.end()) {
+        (..=1, 1) => ("without an output".into(), "one output".into()),
+        (min, max) => (format!("with fewer than {}", counted(min, "output")), counted(max, "output")),
+    };
+    let findings = [
+        finding(traffic, Kind::MissingOutput, missing, |count| {
+            format!("offsets were committed past {} of {input} {too_few} in {output}", counted(count, "record"))
+        }),
+        finding(traffic, Kind::UnprocessedJob, dropped, |count| {
+            format!("a share group finished {} of {input} {too_few} in {output}", counted(count, "record"))
+        }),
+        finding(traffic, Kind::DuplicateOutput, duplicates(&sends, logs, &matched), |count| {
+            format!("{} of {input} got more than {too_many} in {output}", counted(count, "record"))
+        }),
+        finding(traffic, Kind::UnexpectedOutput, unexpected(&sends, logs, checks, &matched), |count| {
+            format!("{output} has {} without a committed input in {input}", counted(count, "record"))
+        }),
+    ];
+    judged.findings = findings.into_iter().flatten().collect();
+    Ok(judged)
 }
 
-fn by_id<'a>(logs: &'a Logs, topic: &'a str, expectation: &Expectation) -> Result<ById<'a>, String> {
-    if logs.of_topic(topic).any(|(_, log)| !log.is_complete()) {
-        return Err(format!("{topic} is compacted, or records of it were deleted; keep all records during the test"));
+/// The attempts to write the outputs of a pipeline, in their order.
+struct Sends<'a> {
+    traffic: &'a Traffic,
+    by_id: BTreeMap<Bytes, Vec<&'a Send>>,
+}
+
+impl<'a> Sends<'a> {
+    fn new(traffic: &'a Traffic, pipeline: &ExtendedExpectation) -> Sends<'a> {
+        let mut by_id: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for send in traffic.own_sends().filter(|send| pipeline.writes(&send.partition.topic)) {
+            for id in send.records.iter().filter_map(|one| pipeline.output_id.of(&one.record)) {
+                by_id.entry(id).or_default().push(send);
+            }
+        }
+        Sends { traffic, by_id }
     }
-    let mut by_id = ById::new();
-    for (partition, offset, record) in logs.records(topic) {
-        let id = expectation.matching.id(record).ok_or_else(|| {
-            format!(
-                "the record at offset {offset} of {partition} has no {}; name what input and output share with 'by key', \
-                 'by header NAME' or 'by field NAME'",
-                expectation.matching
-            )
-        })?;
-        by_id.entry(id).or_default().push((partition, offset));
+
+    fn of(&self, id: &Bytes) -> &[&'a Send] {
+        self.by_id.get(id).map_or(&[], Vec::as_slice)
     }
-    Ok(by_id)
 }
 
-/// When each record of a topic was first fetched.
-fn first_fetches<'a>(traffic: &'a Traffic, topic: &str) -> BTreeMap<(&'a Partition, i64), Time> {
-    let reads = traffic.reads.iter().rev().filter(|read| *read.partition.topic == *topic);
-    reads
-        .flat_map(|read| read.records.iter().map(move |(offset, _)| ((&read.partition, *offset), read.received)))
-        .collect()
+#[derive(Default)]
+struct Lacking {
+    missing: Vec<Instance>,
+    dropped: Vec<Instance>,
+    unprocessed: usize,
 }
 
-/// When the records at these places were sent, if they were acknowledged.
-fn write_times<'a>(traffic: &'a Traffic, places: BTreeSet<(&Partition, i64)>) -> BTreeMap<(&'a Partition, i64), Time> {
-    let written = traffic.sends.iter().flat_map(|send| {
-        let offsets = send.base_offset.into_iter().flat_map(|base| (base..).take(send.records.len()));
-        offsets.map(move |offset| ((&send.partition, offset), send.sent))
-    });
-    written.filter(|(place, _)| places.contains(place)).collect()
+fn lacking(sends: &Sends<'_>, logs: &Logs, matched: &Matched<'_>, is_under_way: bool) -> Lacking {
+    let (traffic, mut lacking) = (sends.traffic, Lacking::default());
+    let reads = traffic.reads.iter().filter(|read| *read.partition.topic == *matched.pipeline.input);
+    let last_fetches: BTreeMap<(&Partition, i64), &Read> =
+        reads.flat_map(|read| read.records.iter().map(move |(offset, _)| ((&read.partition, *offset), read))).collect();
+    for (id, place @ Place { partition, offset, .. }) in matched.missing() {
+        // If several groups read the input, the slowest may be the pipeline's.
+        let readers = traffic.readers(partition);
+        let groups = logs
+            .committed
+            .iter()
+            .filter(|(group, _)| readers.is_empty() || readers.iter().any(|(own, _)| own == group));
+        let committed = groups.filter_map(|(group, offsets)| Some((*offsets.get(partition)?, group))).min();
+        let Some((committed, group)) = committed.filter(|(committed, _)| offset < *committed && !is_under_way) else {
+            lacking.unprocessed += 1;
+            continue;
+        };
+        let (label, name) = (matched.label(id, place), shown(group.as_bytes()));
+        let failed = sends.of(id).last().map(|send| Cause::At(send.outcome.at().unwrap_or(send.sent)));
+        let interrupted =
+            |client, from| failed.unwrap_or(Cause::Interrupted { client, from, to: from + PROCESSING_MAX });
+        if let Some(records) = traffic.shares.get(&(group.clone(), partition.clone())) {
+            let (record, ending) = (records.get(&offset), records.get(&offset).and_then(SharedRecord::ending));
+            let how = ending.map_or("never delivered".into(), |(how, at)| format!("{how} at {}", traffic.clock(at)));
+            let holder = record.and_then(|record| record.deliveries.last());
+            lacking.dropped.push(Instance {
+                at: ending.map_or(traffic.began, |(_, at)| at),
+                text: format!("{label}: {how} in share group {name}"),
+                cause: holder.map_or(Cause::None, |holder| interrupted(holder.client, holder.locked)),
+            });
+            continue;
+        }
+        let read = last_fetches.get(&(partition, offset));
+        let when = read.map_or("never fetched".into(), |read| format!("fetched at {}", traffic.clock(read.received)));
+        let before =
+            last_fetches.range(..(partition, offset)).next_back().filter(|((other, _), _)| *other == partition);
+        let cause = match (read, before) {
+            (Some(read), _) => interrupted(read.client, read.received),
+            (None, Some((_, read))) => Cause::Interrupted { client: read.client, from: read.received, to: logs.at },
+            (None, None) => Cause::None,
+        };
+        let text = format!("{label}: {when}; group {name} has committed {committed}");
+        lacking.missing.push(Instance { at: read.map_or(logs.at, |read| read.received), text, cause });
+    }
+    lacking
+}
+
+fn duplicates(sends: &Sends<'_>, logs: &Logs, matched: &Matched<'_>) -> Vec<Instance> {
+    let describe = |(id, input, outputs): (&Bytes, Place<'_>, &[Place<'_>])| {
+        let places = outputs.iter().take(PLACES_MAX).map(|place| format!("{} of {}", place.offset, place.partition));
+        let more = (PLACES_MAX < outputs.len()).then(|| format!("{} more", outputs.len() - PLACES_MAX));
+        let text = format!(
+            "{}: outputs at {}",
+            matched.label(id, input),
+            places.chain(more).collect::<Vec<_>>().join(" and ")
+        );
+        // An attempt that was refused or aborted has left no copy.
+        let written: Vec<_> = sends.of(id).iter().filter(|send| sends.traffic.may_be_written(send)).collect();
+        let again = written.get(*matched.pipeline.times.end()).or(written.last());
+        let at = again.map_or(logs.at, |send| send.sent);
+        let cause = written.first().map_or(Cause::None, |first| Cause::Interrupted {
+            client: first.client,
+            from: first.sent,
+            to: at,
+        });
+        Instance { at, text, cause }
+    };
+    matched.duplicates().map(describe).collect()
+}
+
+/// The outputs that no pipeline has an input for.
+fn unexpected(sends: &Sends<'_>, logs: &Logs, checks: &Checks, matched: &Matched<'_>) -> Vec<Instance> {
+    let mut orphans: Vec<_> = matched.outputs.iter().filter(|(id, _)| !matched.inputs.contains_key(*id)).collect();
+    for other in checks.pipelines.iter().filter(|other| *other != matched.pipeline) {
+        let Ok(Matched { inputs, outputs, .. }) =
+            Matched::new(other, &|topic| logs.committed_records(sends.traffic, topic))
+        else {
+            continue;
+        };
+        let explained = outputs.iter().filter(|(id, _)| inputs.contains_key(*id)).flat_map(|(_, places)| places);
+        let explained: BTreeSet<_> = explained.map(|place| (place.partition, place.offset)).collect();
+        orphans.retain(|(_, places)| !explained.contains(&(places[0].partition, places[0].offset)));
+    }
+    let describe = |(id, places): (&Bytes, &Vec<Place<'_>>)| {
+        let Place { partition, offset, .. } = places[0];
+        let text = format!("{} {} at offset {offset} of {partition}", matched.pipeline.output_id, shown(id));
+        let at = sends.of(id).first().map_or(logs.at, |send| send.sent);
+        Instance { at, text, cause: Cause::At(at) }
+    };
+    orphans.into_iter().map(describe).collect()
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use model::Time;
 
 use super::{Finding, Instance, Kind, finding};
+use crate::causes::Cause;
 use crate::logs::Logs;
 use crate::names::{counted, shown};
 use crate::traffic::{Assignment, Partition, Read, Traffic};
@@ -25,7 +26,7 @@ pub(super) fn skipped(traffic: &Traffic, logs: &Logs) -> Option<Finding> {
             let (Some(log), Some(reads)) = (logs.partitions.get(partition), reads.get(partition)) else { continue };
             let mut own: Vec<&Read> = reads.iter().copied().filter(|read| clients.contains(&read.client)).collect();
             own.sort_by_key(|read| read.offsets.start);
-            let Some(mut next) = own.first().map(|first| first.offsets.start) else { continue };
+            let Some((mut next, mut before)) = own.first().map(|first| (first.offsets.start, *first)) else { continue };
             for read in own {
                 let gap = next..read.offsets.start.min(*committed);
                 for (offset, record) in (!gap.is_empty()).then(|| log.records.range(gap)).into_iter().flatten() {
@@ -37,9 +38,12 @@ pub(super) fn skipped(traffic: &Traffic, logs: &Logs) -> Option<Finding> {
                         read.offsets.start,
                         shown(group.as_bytes())
                     );
-                    instances.entry((partition, *offset)).or_insert(Instance { at: read.sent, text });
+                    let cause = Cause::Interrupted { client: before.client, from: before.received, to: read.sent };
+                    instances.entry((partition, *offset)).or_insert(Instance { at: read.sent, text, cause });
                 }
-                next = next.max(read.offsets.end);
+                if next <= read.offsets.end {
+                    (next, before) = (read.offsets.end, read);
+                }
             }
         }
     }
@@ -48,7 +52,7 @@ pub(super) fn skipped(traffic: &Traffic, logs: &Logs) -> Option<Finding> {
     })
 }
 
-/// The clients of a group, and their predecessors: those with the same client id in an earlier process that was killed.
+/// The clients of a group, and their predecessors: those with the same client id in an earlier process that has ended.
 fn clients_of(traffic: &Traffic, group: &str) -> BTreeSet<usize> {
     let committers = traffic.commits.iter().filter(|commit| *commit.group == *group).map(|commit| commit.client);
     let members = traffic.assignments.iter().filter(|one| *one.group == *group).map(|one| one.client);
@@ -57,7 +61,7 @@ fn clients_of(traffic: &Traffic, group: &str) -> BTreeSet<usize> {
         let mut successors = own.iter().map(|client| &traffic.clients[*client]);
         let earlier = &traffic.clients[*other];
         successors.any(|client| client.id == earlier.id && earlier.process < client.process)
-            && traffic.killed_by(*other).is_some()
+            && traffic.gone_early(*other).is_some()
     };
     (0..traffic.clients.len()).filter(is_predecessor).chain(own.iter().copied()).collect()
 }
@@ -89,7 +93,7 @@ pub(super) fn after_revocation(traffic: &Traffic) -> Option<Finding> {
                 "{client} lost {partition} at {lost}, and fetched from it {} times until {last}",
                 fetches.len()
             );
-            instances.insert((read.client, partition), Instance { at: *since, text });
+            instances.insert((read.client, partition), Instance { at: *since, text, cause: Cause::At(*since) });
         }
     }
     finding(traffic, Kind::ReadAfterRevocation, instances.into_values().collect(), |count| {

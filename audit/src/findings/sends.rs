@@ -3,12 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use bytes::Bytes;
 use model::Time;
+use protocol::ErrorCode;
 
 use super::{Finding, Instance, Kind, finding};
-use crate::expectation::{Expectation, Guarantee};
+use crate::causes::Cause;
+use crate::checks::Checks;
+use crate::expectation::Guarantee;
 use crate::logs::Logs;
-use crate::names::{counted, error_name};
+use crate::names::{counted, error_name, shown};
 use crate::traffic::{Hashed, Outcome, Partition, Send, Traffic};
 
 const IN_FLIGHT_MAX: Duration = Duration::from_secs(1);
@@ -56,10 +60,12 @@ pub(crate) fn unresolved(traffic: &Traffic) -> Vec<&Send> {
     for send in traffic.own_sends().filter(|send| send.transaction.is_none() && send.acks != 0) {
         last.insert((send.client, &send.partition), send);
     }
-    last.into_values().filter(|send| !send.outcome.is_success() && traffic.killed_by(send.client).is_none()).collect()
+    last.into_values().filter(|send| !send.outcome.is_success() && traffic.gone_early(send.client).is_none()).collect()
 }
 
-pub(super) fn judge(traffic: &Traffic, logs: &Logs, expectations: &[Expectation]) -> Vec<Finding> {
+/// With `checks`, the user has said which results matter. A duplicate, or another order of different keys, is then a
+/// finding only where it violates them.
+pub(super) fn judge(traffic: &Traffic, logs: &Logs, checks: &Checks, notes: &mut Vec<String>) -> Vec<Finding> {
     let mut places: BTreeMap<(&str, u64), Vec<Place<'_>>> = BTreeMap::new();
     for (partition, log) in &logs.partitions {
         for (offset, record) in &log.records {
@@ -71,18 +77,14 @@ pub(super) fn judge(traffic: &Traffic, logs: &Logs, expectations: &[Expectation]
     for send in traffic.own_sends().filter(|send| send.outcome.is_success() || send.acks == 0) {
         last_acknowledged.insert((send.client, &send.partition), send.sent);
     }
-    let mut outputs = BTreeSet::new();
-    for (index, expectation) in expectations.iter().enumerate() {
-        let ids = logs.records(&expectation.output).filter_map(|(_, _, record)| expectation.matching.id(record));
-        outputs.extend(ids.map(|id| (index, id)));
+    let replacements = Replacements::new(logs, checks);
+    let mut is_exactly_once: BTreeMap<&str, bool> = BTreeMap::new();
+    for pipeline in &checks.pipelines {
+        for output in &pipeline.outputs {
+            *is_exactly_once.entry(output.as_str()).or_default() |= pipeline.guarantee == Guarantee::ExactlyOnce;
+        }
     }
-    // A pipeline may process an input again, and write an output with other contents.
-    let is_replaced = |topic: &str, record: &Hashed| {
-        let mut into = expectations.iter().enumerate().filter(|(_, expectation)| expectation.output == topic);
-        into.any(|(index, one)| one.matching.id(&record.record).is_some_and(|id| outputs.contains(&(index, id))))
-    };
-    let may_repeat =
-        |topic: &str| expectations.iter().any(|one| one.output == topic && one.guarantee == Guarantee::AtLeastOnce);
+    let mut harmless = BTreeMap::new();
 
     let (mut lost, mut lost_after_ack, mut duplicates, mut stored) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
     for ((topic, hash, timestamp), attempts) in attempts(traffic) {
@@ -91,7 +93,7 @@ pub(super) fn judge(traffic: &Traffic, logs: &Logs, expectations: &[Expectation]
         let copies = places.get(&(topic, hash)).map_or(&[][..], Vec::as_slice);
         let by_time = || copies.iter().filter(|place| timestamp.is_none_or(|timestamp| timestamp == place.timestamp));
         // With LogAppendTime the timestamps in the log are not the producer's, so any copy may be this record.
-        if copies.is_empty() && !is_replaced(topic, last.record) {
+        if copies.is_empty() && !replacements.has(last) {
             let is_overwritten = |offset: i64| log.offsets.end <= offset || log.records.contains_key(&offset);
             if last.send.acks == 1 && last.offset.is_some_and(|offset| log.is_complete() || is_overwritten(offset)) {
                 lost_after_ack.push(describe(
@@ -109,13 +111,14 @@ pub(super) fn judge(traffic: &Traffic, logs: &Logs, expectations: &[Expectation]
         }
         let retried = attempts.windows(2).find(|pair| is_retry(pair[0], pair[1])).map(|pair| pair[0]);
         let acknowledged = attempts.iter().filter(|attempt| attempt.send.outcome.is_success()).count();
-        if let Some(failed) = retried.filter(|_| acknowledged.max(1) < by_time().count() && !may_repeat(topic)) {
+        if let Some(failed) = retried.filter(|_| acknowledged.max(1) < by_time().count()) {
             let offsets: Vec<String> = by_time().map(|place| place.offset.to_string()).collect();
-            duplicates.push(describe(
-                traffic,
-                failed,
-                &format!("{}, then sent again; at offsets {}", failure(failed.send), offsets.join(" and ")),
-            ));
+            let fate = format!("{}, then sent again; at offsets {}", failure(failed.send), offsets.join(" and "));
+            match is_exactly_once.get(topic) {
+                Some(false) => {}
+                None if !checks.is_empty() => *harmless.entry(topic).or_insert(0) += 1,
+                Some(true) | None => duplicates.push(describe(traffic, failed, &fate)),
+            }
         }
         let place = by_time().find(|place| *place.partition == first.send.partition);
         // Of a repeated content, only a single copy can be placed.
@@ -123,6 +126,9 @@ pub(super) fn judge(traffic: &Traffic, logs: &Logs, expectations: &[Expectation]
             stored.push((first, place.offset, retried.is_some()));
         }
     }
+    notes.extend(harmless.into_iter().map(|(topic, count)| {
+        format!("{} written twice to {} by a retry without idempotence", were(count), shown(topic.as_bytes()))
+    }));
     [
         finding(traffic, Kind::LostSend, lost, |count| {
             format!("{} never reached the log, and no retry followed", counted(count, "record"))
@@ -133,7 +139,7 @@ pub(super) fn judge(traffic: &Traffic, logs: &Logs, expectations: &[Expectation]
         finding(traffic, Kind::RetryDuplicate, duplicates, |count| {
             format!("{} written twice by a retry without idempotence", were(count))
         }),
-        finding(traffic, Kind::RetryReordering, reordered(traffic, stored), |count| {
+        finding(traffic, Kind::RetryReordering, reordered(traffic, stored, checks), |count| {
             format!("{} overtaken by later records during a retry without idempotence", were(count))
         }),
     ]
@@ -142,9 +148,48 @@ pub(super) fn judge(traffic: &Traffic, logs: &Logs, expectations: &[Expectation]
     .collect()
 }
 
-/// Whether the sender lived on after this attempt: it was neither killed nor stopped with the request in flight.
+/// Whether the sender lived on after this attempt: it was neither killed nor stopped with the request in flight. A
+/// consumer may also exit on an error, since its successor reads the input again.
 fn had_time(traffic: &Traffic, send: &Send) -> bool {
-    traffic.killed_by(send.client).is_none() && traffic.ended.is_none_or(|end| send.sent + IN_FLIGHT_MAX < end)
+    let process = traffic.clients[send.client].process;
+    let is_consumer = traffic.positions.fetched.values().any(|by_process| by_process.contains_key(&process));
+    traffic.killed_by(send.client).is_none()
+        && !(is_consumer && traffic.gone_early(send.client).is_some())
+        && traffic.ended.is_none_or(|end| send.sent + IN_FLIGHT_MAX < end)
+}
+
+/// What can stand for a record that is not in its log. An application may process an input again and write other
+/// contents, or move it to a dead-letter topic.
+struct Replacements<'a> {
+    checks: &'a Checks,
+    /// The ids of each pipeline's outputs.
+    outputs: Vec<BTreeSet<Bytes>>,
+    keys: BTreeSet<(&'a str, &'a Bytes)>,
+}
+
+impl<'a> Replacements<'a> {
+    fn new(logs: &'a Logs, checks: &'a Checks) -> Replacements<'a> {
+        let outputs = checks.pipelines.iter().map(|pipeline| {
+            let records = pipeline.outputs.iter().flat_map(|topic| logs.records(topic));
+            records.filter_map(|(_, _, record)| pipeline.output_id.of(record)).collect()
+        });
+        let keys = logs.partitions.iter().filter(|_| !checks.is_empty()).flat_map(|(partition, log)| {
+            log.records.values().filter_map(|one| Some((&*partition.topic, one.record.key.as_ref()?)))
+        });
+        Replacements { checks, outputs: outputs.collect(), keys: keys.collect() }
+    }
+
+    fn has(&self, Attempt { send, record: Hashed { record, .. }, .. }: Attempt<'_>) -> bool {
+        let topic = &*send.partition.topic;
+        let mut into = self.checks.pipelines.iter().zip(&self.outputs).filter(|(one, _)| one.writes(topic)).peekable();
+        if into.peek().is_some() {
+            return into.any(|(pipeline, ids)| pipeline.output_id.of(record).is_some_and(|id| ids.contains(&id)));
+        }
+        // The application was told of this error, and the checks judge what it did about it.
+        let is_final = |code| ErrorCode::try_from_code(code).is_some_and(|error| !error.is_retriable());
+        let was_told = matches!(send.outcome, Outcome::Responded { error, .. } if is_final(error));
+        was_told && !self.checks.is_empty() || record.key.as_ref().is_some_and(|key| self.keys.contains(&(topic, key)))
+    }
 }
 
 struct Place<'a> {
@@ -162,14 +207,19 @@ fn is_retry(earlier: Attempt<'_>, next: Attempt<'_>) -> bool {
 }
 
 /// `stored` has each record's first attempt, its first offset, and whether it was retried.
-fn reordered(traffic: &Traffic, mut stored: Vec<(Attempt<'_>, i64, bool)>) -> Vec<Instance> {
+fn reordered(traffic: &Traffic, mut stored: Vec<(Attempt<'_>, i64, bool)>, checks: &Checks) -> Vec<Instance> {
     stored.sort_by_key(|(attempt, ..)| std::cmp::Reverse(attempt.order));
     // By client and partition: the lowest offset of the records that were sent later.
     let mut lowest: BTreeMap<_, (i64, Attempt<'_>)> = BTreeMap::new();
     let mut instances = Vec::new();
     for (attempt, offset, was_retried) in stored {
+        let key = match &attempt.record.record.key {
+            _ if checks.is_empty() => None,
+            Some(key) => Some(key),
+            None => continue,
+        };
         let (later_offset, later) =
-            lowest.entry((attempt.send.client, &attempt.send.partition)).or_insert((offset, attempt));
+            lowest.entry((attempt.send.client, &attempt.send.partition, key)).or_insert((offset, attempt));
         if offset <= *later_offset {
             (*later_offset, *later) = (offset, attempt);
         } else if was_retried && attempt.send.sequence.is_none() {
@@ -186,6 +236,12 @@ fn describe(traffic: &Traffic, Attempt { send, record, .. }: Attempt<'_>, fate: 
     Instance {
         at,
         text: format!("{label} to {} from {client} at {}: {fate}", send.partition, traffic.clock(send.sent)),
+        // The leader that loses an acknowledged record was cut off when it wrote it, or crashed just after.
+        cause: if send.outcome.is_success() {
+            Cause::Interrupted { client: send.client, from: at, to: at + IN_FLIGHT_MAX }
+        } else {
+            Cause::At(at)
+        },
     }
 }
 

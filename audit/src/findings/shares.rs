@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::{Finding, Instance, Kind, finding};
+use crate::causes::Cause;
 use crate::names::counted;
 use crate::shares::Delivery;
 use crate::traffic::Traffic;
@@ -26,11 +27,11 @@ pub(super) fn expired_locks(traffic: &Traffic) -> Option<Finding> {
                     let text = format!(
                         "offset {offset} of {partition}: {client} held it for {held:.1} s, with a lock of {lock:.1} s"
                     );
-                    (!is_excused).then_some(Instance { at, text })
+                    (!is_excused).then_some(Instance { at, text, cause: Cause::None })
                 },
             ));
         }
     }
     let what = |count| format!("the lock of {} expired before the acknowledgement", counted(count, "record"));
-    finding(traffic, Kind::ExpiredLock, instances, what).map(|finding| Finding { fault: None, ..finding })
+    finding(traffic, Kind::ExpiredLock, instances, what)
 }

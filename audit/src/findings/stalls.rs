@@ -7,8 +7,12 @@ use model::Time;
 use protocol::messages::ApiKey;
 
 use super::{Finding, Instance, Kind, finding};
-use crate::names::error_name;
-use crate::progress::{last_progress, unfetched};
+use crate::causes::Cause;
+use crate::checks::Checks;
+use crate::logs::Logs;
+use crate::names::{counted, error_name, shown};
+use crate::positions::COMMIT_INTERVAL_MAX;
+use crate::progress::last_progress;
 use crate::traffic::{Exchange, Outcome, Traffic};
 
 /// Longer than any fault of the built-in profiles, and than the usual `fetch.max.wait.ms`.
@@ -16,19 +20,82 @@ const LONG_WAIT: Duration = Duration::from_secs(10);
 /// A client that gets the same error this often in a row is stuck on it.
 const REPEATS_MIN: usize = 3;
 const NOTES_MAX: usize = 5;
+/// The fault that stops an application may begin just after its last progress.
+const STOPPING: Duration = Duration::from_secs(1);
 
-/// `unprocessed` describes the input that pipelines have left.
-pub(super) fn judge(traffic: &Traffic, mut unprocessed: Vec<String>) -> Option<Finding> {
-    let end = traffic.ended?;
-    let lacking: i64 = unfetched(traffic).values().sum();
+/// The input that the application had not processed in the end.
+#[derive(Default)]
+pub(super) struct Backlog {
+    /// A phrase for each topic.
+    pub(super) unprocessed: Vec<String>,
+    /// Some of it is in topics that the application writes itself.
+    pub(super) has_own_records: bool,
+    /// When an offset was last committed on a partition that has some of it.
+    advanced: Option<Time>,
+}
+
+impl Backlog {
+    /// What the groups have not committed of the records from before the drain. Fetches do not count, because a
+    /// client goes on fetching ahead while its application hangs.
+    pub(super) fn new(traffic: &Traffic, logs: &Logs, checks: &Checks) -> Backlog {
+        let mut backlog = Backlog::default();
+        let Some((drain, ended)) = traffic.drain.as_ref().zip(traffic.ended) else { return backlog };
+        let mut lags: BTreeMap<(&str, &str), usize> = BTreeMap::new();
+        for (partition, log) in &logs.partitions {
+            let readers = traffic.readers(partition);
+            // A pipeline judges its input by the outputs, which also holds for a group that seldom commits.
+            let is_judged = readers.len() == 1
+                && checks.pipelines.iter().any(|one| *one.input == *partition.topic && 0 < *one.times.start());
+            for (group, reader) in readers {
+                let committed = logs.committed.get(group).and_then(|offsets| offsets.get(partition)).copied();
+                let from = traffic.processed(group, partition, committed, ended);
+                if log.records.range(from..).next().is_none() {
+                    continue;
+                }
+                backlog.has_own_records |= !is_judged && traffic.positions.written.contains_key(partition);
+                let old_end = drain.ends.get(partition).copied().unwrap_or(0);
+                let lag = log.records.range(from..old_end.max(from)).count();
+                backlog.advanced = backlog.advanced.max(reader.advanced.filter(|_| 0 < lag));
+                if 0 < lag && !is_judged {
+                    *lags.entry((group, &partition.topic)).or_default() += lag;
+                }
+            }
+        }
+        let describe = |((group, topic), lag): ((&str, &str), usize)| {
+            let [group, topic] = [group, topic].map(|name| shown(name.as_bytes()));
+            format!("group {group} did not commit the last {} of {topic}", counted(lag, "record"))
+        };
+        Backlog { unprocessed: lags.into_iter().map(describe).collect(), ..backlog }
+    }
+
+    /// Says so if the application was still working on it when the time was up, which is no stall.
+    pub(super) fn too_slow(&self, traffic: &Traffic) -> Option<String> {
+        let (began, ended) = (traffic.drain.as_ref()?.at, traffic.ended?);
+        let recently = (ended.since(began) / 2).min(COMMIT_INTERVAL_MAX);
+        (!self.unprocessed.is_empty() && ended <= self.advanced? + recently).then(|| {
+            let left = self.unprocessed.join(", and ");
+            format!(
+                "the application was still working when the drain ended: {left}; raise --drain, or feed it more slowly"
+            )
+        })
+    }
+}
+
+pub(super) fn judge(traffic: &Traffic, Backlog { mut unprocessed, advanced, .. }: Backlog) -> Option<Finding> {
+    let (end, positions) = (traffic.ended?, &traffic.positions);
+    let fed = positions.ends.iter().filter(|(partition, _)| positions.fed.contains(partition));
+    let unfetched = fed.map(|(partition, end)| (partition, end - traffic.fetched_by(partition, |_| true)));
+    let unfetched: BTreeMap<_, _> = unfetched.filter(|(_, lacking)| 0 < *lacking).collect();
+    let lacking: i64 = unfetched.values().sum();
     if unprocessed.is_empty() && lacking > 0 {
         unprocessed.push(format!("the last {lacking} records of the feed were never fetched"));
     }
+    unprocessed.extend(refused_for_good(traffic));
     let mut by_client: BTreeMap<usize, Vec<&Exchange>> = BTreeMap::new();
     for exchange in traffic.exchanges.iter().filter(|exchange| exchange.sent <= end) {
         by_client.entry(exchange.client).or_default().push(exchange);
     }
-    by_client.retain(|client, _| traffic.killed_by(*client).is_none());
+    by_client.retain(|client, _| traffic.gone_early(*client).is_none());
     let mut instances: Vec<_> = by_client.values().filter_map(|exchanges| waiting(traffic, exchanges, end)).collect();
     if unprocessed.is_empty() {
         return finding(traffic, Kind::Stall, instances, |_| {
@@ -36,22 +103,43 @@ pub(super) fn judge(traffic: &Traffic, mut unprocessed: Vec<String>) -> Option<F
         });
     }
     if instances.is_empty() {
-        let at = last_progress(traffic).unwrap_or(traffic.began);
-        instances.extend(
-            by_client.values().filter_map(|exchanges| Some(Instance { at, text: state(traffic, exchanges, end)? })),
-        );
-    }
-    if instances.is_empty() {
-        instances.push(Instance { at: end, text: "no running client had sent a request".into() });
+        // The other partitions may have gone on for long.
+        let last_read =
+            traffic.reads.iter().rfind(|read| !read.offsets.is_empty() && unfetched.contains_key(&read.partition));
+        let at = last_read
+            .map(|read| read.received)
+            .or(advanced)
+            .or_else(|| last_progress(traffic))
+            .unwrap_or(traffic.began);
+        let mut states: Vec<String> = by_client.values().filter_map(|all| state(traffic, all, end)).collect();
+        states.extend(states.is_empty().then(|| "no process of the application had a connection".into()));
+        instances.extend(states.into_iter().map(|text| Instance { at, text, cause: Cause::At(at + STOPPING) }));
     }
     finding(traffic, Kind::Stall, instances, |_| unprocessed.join(", and "))
+}
+
+/// Names the partitions to which a producer has tried to write all through the drain, without any success.
+fn refused_for_good(traffic: &Traffic) -> Vec<String> {
+    let Some((drain, end)) = traffic.drain.as_ref().zip(traffic.ended) else { return Vec::new() };
+    let mut since = BTreeMap::new();
+    for send in traffic.own_sends().filter(|send| drain.at <= send.sent && send.acks != 0) {
+        match send.outcome.is_success() {
+            true => _ = since.remove(&send.partition),
+            false => since.entry(&send.partition).or_insert([send.sent; 2])[1] = send.sent,
+        }
+    }
+    let half = end.since(drain.at) / 2;
+    let failing = since.into_iter().filter(|(_, [first, last])| *first + half.max(2 * STOPPING) <= *last);
+    failing
+        .map(|(partition, [first, _])| format!("every send to {partition} has failed since {}", traffic.clock(first)))
+        .collect()
 }
 
 /// Requests that took long, and got their response in the end.
 pub(super) fn long_waits(traffic: &Traffic) -> Vec<String> {
     let waited =
         traffic.exchanges.iter().filter_map(|exchange| Some((exchange.outcome.at()?.since(exchange.sent), exchange)));
-    let mut long: Vec<_> = waited.filter(|(wait, _)| LONG_WAIT <= *wait).collect();
+    let mut long: Vec<_> = waited.filter(|(wait, exchange)| long_wait(exchange) <= *wait).collect();
     long.sort_by_key(|(wait, _)| std::cmp::Reverse(*wait));
     long.into_iter().take(NOTES_MAX).map(|(wait, exchange)| describe(traffic, exchange, wait)).collect()
 }
@@ -59,8 +147,17 @@ pub(super) fn long_waits(traffic: &Traffic) -> Vec<String> {
 /// The client's oldest request that had waited long at the end.
 fn waiting(traffic: &Traffic, exchanges: &[&Exchange], end: Time) -> Option<Instance> {
     let is_open = |one: &&&Exchange| one.outcome == Outcome::Waiting || one.outcome.at().is_some_and(|at| end < at);
-    let oldest = exchanges.iter().find(is_open).filter(|oldest| oldest.sent + LONG_WAIT <= end)?;
-    Some(Instance { at: oldest.sent, text: describe(traffic, oldest, end.since(oldest.sent)) })
+    let oldest = exchanges.iter().find(is_open).filter(|oldest| oldest.sent + long_wait(oldest) <= end)?;
+    Some(Instance {
+        at: oldest.sent,
+        text: describe(traffic, oldest, end.since(oldest.sent)),
+        cause: Cause::At(oldest.sent),
+    })
+}
+
+/// kafka-go lets a fetch wait for ten seconds by default.
+fn long_wait(exchange: &Exchange) -> Duration {
+    if matches!(exchange.api, ApiKey::Fetch | ApiKey::ShareFetch) { 2 * LONG_WAIT } else { LONG_WAIT }
 }
 
 fn describe(traffic: &Traffic, exchange: &Exchange, wait: Duration) -> String {

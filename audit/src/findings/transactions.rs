@@ -3,20 +3,23 @@
 use std::time::Duration;
 
 use super::{Finding, Instance, Kind, finding};
+use crate::causes::Cause;
 use crate::names::{counted, shown};
 use crate::traffic::{Traffic, TransactionState};
 
 /// A transaction that began this shortly before the end may have been about to commit.
 const OPEN_MIN: Duration = Duration::from_secs(5);
-/// An application whose transactional ids change with each start relies on a short timeout, as Kafka Streams does.
-const SHORT_TIMEOUT: Duration = Duration::from_secs(15);
+/// A transaction that was older when its process died had been neglected before. No common commit interval is as long.
+const OPEN_MAX_AT_DEATH: Duration = Duration::from_secs(45);
 
-pub(super) fn left_open(traffic: &Traffic) -> Option<Finding> {
+/// A process that has died cannot end its transaction. Unless its successor has the same transactional id, only the
+/// timeout does, as with Kafka Streams. That delays consumers and loses nothing, so it gets a note.
+pub(super) fn left_open(traffic: &Traffic, notes: &mut Vec<String>) -> Option<Finding> {
     let end = traffic.ended?;
     let mut instances = Vec::new();
     for transaction in traffic.transactions.iter().filter(|one| one.state == TransactionState::Open) {
-        let killed = traffic.killed_by(transaction.client).map(|fault| traffic.faults[fault].began);
-        if end < transaction.began + OPEN_MIN || killed.is_some() && transaction.timeout <= Some(SHORT_TIMEOUT) {
+        let is_empty = transaction.sends.is_empty() && transaction.commits.is_empty();
+        if is_empty || end < transaction.began + OPEN_MIN {
             continue;
         }
         let (id, client) = (shown(transaction.id.as_bytes()), &traffic.clients[transaction.client]);
@@ -25,7 +28,10 @@ pub(super) fn left_open(traffic: &Traffic) -> Option<Finding> {
             .map_or(String::new(), |timeout| format!("; transaction.timeout.ms is {}", timeout.as_millis()));
         let text =
             format!("transactional id {id} of {client}: open since {}{timeout}", traffic.clock(transaction.began));
-        instances.push(Instance { at: killed.unwrap_or(transaction.began), text });
+        match traffic.gone_early(transaction.client).filter(|gone| *gone < transaction.began + OPEN_MAX_AT_DEATH) {
+            Some(_) => notes.push(format!("a process that ended left a transaction to its timeout: {text}")),
+            None => instances.push(Instance { at: transaction.began, text, cause: Cause::At(transaction.began) }),
+        }
     }
     finding(traffic, Kind::OpenTransaction, instances, |count| {
         format!(

@@ -14,7 +14,7 @@ use crate::names::counted;
 
 /// What no audit can tell.
 pub const LIMITS: &str = "The wire does not show records that never left the client, or what the application did with \
-                          the records that it fetched, except through a declared pipeline.";
+                          the records that it fetched, except through --expect, --compare or --check.";
 
 /// The findings, what was not checked, and the notes. Each line is whole, so that it can be searched for.
 pub fn text(audit: &Audit) -> String {
@@ -62,7 +62,9 @@ pub fn json(audit: &Audit) -> Value {
 
 fn fault(audit: &Audit, finding: &Finding) -> String {
     let fault = finding.fault.map(|fault| &audit.traffic.faults[fault]);
-    fault.map_or("none".into(), |fault| format!("at {}: {}", audit.traffic.clock(fault.began), fault.words))
+    let is_unknown = !finding.kind.has_known_cause() && !audit.traffic.faults.is_empty();
+    let without = if is_unknown { "not known until the run is shrunk" } else { "none" };
+    fault.map_or(without.into(), |fault| format!("at {}: {}", audit.traffic.clock(fault.began), fault.words))
 }
 
 /// For text and attribute values in HTML and XML, which allows no control characters but white space.

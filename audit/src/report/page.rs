@@ -15,6 +15,9 @@ use crate::traffic::{Exchange, Outcome, Traffic};
 const STYLE: &str = include_str!("page.css");
 /// The timeline has this many columns, so that the page's size does not grow with the traffic.
 const COLUMNS: u64 = 500;
+/// The width of what takes no time.
+const MARK_COLUMNS: u64 = 2;
+const TICKS_MAX: u64 = 12;
 const CLIENTS_MAX: usize = 100;
 /// A request that takes this long is drawn as a wait.
 const SLOW: Duration = Duration::from_secs(2);
@@ -86,12 +89,14 @@ fn timeline(html: &mut String, audit: &Audit) {
         }
         html.push_str("</svg></td></tr>\n");
     };
-    for fault in &traffic.faults {
-        let title = format!("at {}: {}", traffic.clock(fault.began), fault.words);
-        row(html, &escape(&fault.words), vec![(column(fault.began), 3, "fault", title)]);
+    axis(html, last.since(traffic.began));
+    for (index, fault) in traffic.faults.iter().enumerate() {
+        let (from, ended) = (column(fault.began), traffic.fault_end(index));
+        let title = format!("from {} to {}: {}", traffic.clock(fault.began), traffic.clock(ended), fault.words);
+        row(html, &escape(&fault.words), vec![(from, (column(ended) - from).max(MARK_COLUMNS), "fault", title)]);
     }
     for finding in &audit.findings {
-        row(html, finding.kind.name(), vec![(column(finding.at), 3, "lost", finding.what.clone())]);
+        row(html, finding.kind.name(), vec![(column(finding.at), MARK_COLUMNS, "lost", finding.what.clone())]);
     }
     // By client and row.
     let mut cells: BTreeMap<usize, BTreeMap<usize, Cells<'_>>> = BTreeMap::new();
@@ -128,6 +133,18 @@ fn timeline(html: &mut String, audit: &Audit) {
     if CLIENTS_MAX < traffic.clients.len() {
         let _ = writeln!(html, "<p>Only the first {CLIENTS_MAX} of {} clients are shown.</p>", traffic.clients.len());
     }
+}
+
+/// A row with a tick at round numbers of seconds.
+fn axis(html: &mut String, length: Duration) {
+    let mut steps = (0..18).flat_map(|power| [1, 2, 5].map(|digit| digit * 10_u64.pow(power)));
+    let step = steps.find(|step| length.as_secs() / step < TICKS_MAX).unwrap_or(u64::MAX);
+    html.push_str("<tr class=\"axis\"><th></th><td><div>");
+    for seconds in (0..=length.as_secs() / step).map(|tick| tick * step) {
+        let percent = 100.0 * seconds as f64 / length.as_secs_f64().max(f64::MIN_POSITIVE);
+        let _ = write!(html, "<span style=\"left: {percent:.2}%\">{seconds}&nbsp;s</span>");
+    }
+    html.push_str("</div></td></tr>\n");
 }
 
 fn row_of(api: ApiKey) -> Option<usize> {

@@ -60,7 +60,9 @@ impl Tap {
                 add_records(&mut read, data, request.isolation_level);
                 // The first response shows where the consumer began, even without records.
                 if !std::mem::replace(is_reported, true) || !read.offsets.is_empty() {
-                    self.kept()?.reads.push(read);
+                    let traffic = self.kept()?;
+                    traffic.note_fetch(read.client, &read.partition, read.offsets.clone(), read.received);
+                    traffic.reads.push(read);
                 }
             }
         }

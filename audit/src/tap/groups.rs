@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use model::Time;
 use protocol::consumer_protocol::decode_assignment;
@@ -12,9 +13,24 @@ use protocol::messages::{
 use protocol::{ErrorCode, Request};
 
 use super::{Pending, Received, Tap, first_error};
-use crate::traffic::{Assignment, Commit, Outcome, Partition};
+use crate::traffic::{Assignment, Client, Commit, Outcome, Partition};
 
 type Offsets = Vec<(Partition, i64)>;
+
+/// The default of `group.consumer.session.timeout.ms` and `group.share.session.timeout.ms`, which are not on the wire.
+const BROKERS_SESSION_TIMEOUT: Duration = Duration::from_secs(45);
+
+/// Notes for how long the client's group would wait for it if it died now.
+pub(super) fn note_session(client: &mut Client, request: &Request) {
+    let of_epoch = |epoch: i32| (epoch != -1).then_some(BROKERS_SESSION_TIMEOUT);
+    client.session_timeout = match request {
+        Request::JoinGroup(join) => u64::try_from(join.session_timeout_ms).ok().map(Duration::from_millis),
+        Request::ConsumerGroupHeartbeat(heartbeat) => of_epoch(heartbeat.member_epoch),
+        Request::ShareGroupHeartbeat(heartbeat) => of_epoch(heartbeat.member_epoch),
+        Request::LeaveGroup(_) => None,
+        _ => return,
+    };
+}
 
 impl Tap {
     pub(super) fn commit(&mut self, pending: &mut Pending) {
@@ -76,7 +92,13 @@ impl Tap {
         if let Some((group, offsets)) = self.offsets(&response.pending.request).filter(|_| error == 0) {
             self.committed.extend(offsets.into_iter().map(|(partition, offset)| ((group.clone(), partition), offset)));
         }
-        self.kept()?.commits[response.pending.commit?].outcome = Outcome::Responded { at: response.at, error };
+        let (traffic, index) = (self.kept()?, response.pending.commit?);
+        traffic.commits[index].outcome = Outcome::Responded { at: response.at, error };
+        match traffic.commits[index].transaction {
+            _ if error != 0 => {}
+            Some(transaction) => traffic.transactions[transaction].note_success().commits.push(index),
+            None => traffic.note_commit(index, response.at),
+        }
         Some(error)
     }
 
@@ -145,6 +167,7 @@ impl Tap {
     fn assign(&mut self, pending: &Pending, [group, member]: [&str; 2], partitions: BTreeSet<Partition>, at: Time) {
         if let Some(traffic) = self.kept().filter(|_| !member.is_empty()) {
             let (group, member) = (group.into(), member.into());
+            partitions.iter().for_each(|partition| _ = traffic.note_reader(pending.client, &group, partition, at));
             traffic.assignments.push(Assignment { client: pending.client, group, member, at, partitions });
         }
     }

@@ -6,7 +6,7 @@ mod produce;
 mod share;
 mod transactions;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,6 +19,8 @@ use protocol::messages::{
 use protocol::{Request, correlation_id, decode_request, decode_response};
 
 use self::transactions::Producer;
+use crate::names::shown;
+use crate::progress::is_join;
 use crate::traffic::{Client, Exchange, Outcome, Partition, Traffic};
 
 /// The traffic is kept in memory. Beyond either limit it is dropped, and cannot be judged.
@@ -52,17 +54,22 @@ pub struct Tap {
     traffic: Option<Traffic>,
     produced_bytes: usize,
     clients: BTreeMap<(u32, Arc<str>), usize>,
+    client_names: BTreeSet<String>,
     connections: BTreeMap<u32, Connection>,
     topic_names: BTreeMap<Uuid, Arc<str>>,
     /// The last offset that was committed, by group and partition.
     committed: BTreeMap<(Arc<str>, Partition), i64>,
     /// The latest transaction of each producer.
     transactions: BTreeMap<Producer, usize>,
+    /// How many EndTxn requests of each producer have had no response.
+    unanswered_ends: BTreeMap<Producer, usize>,
     transaction_timeouts: BTreeMap<Arc<str>, Duration>,
 }
 
 #[derive(Default)]
 struct Connection {
+    /// The process that it is counted for in the traffic.
+    process: Option<u32>,
     pending: VecDeque<Pending>,
     /// The fetch offset of each partition, which an incremental fetch leaves out, and whether it has been reported.
     positions: BTreeMap<Partition, (i64, bool)>,
@@ -80,6 +87,8 @@ struct Pending {
     exchange: usize,
     sends: std::ops::Range<usize>,
     commit: Option<usize>,
+    /// It is a Produce with two batches for one partition, so its response does not say what became of each.
+    repeats_partition: bool,
 }
 
 impl Tap {
@@ -124,8 +133,13 @@ impl Tap {
             exchange,
             sends: 0..0,
             commit: None,
+            repeats_partition: false,
         };
+        let is_new = self.connections.entry(origin.connection).or_default().process.replace(origin.process).is_none();
         if let Some(traffic) = self.kept() {
+            traffic.processes.entry(origin.process).or_default().connections += usize::from(is_new);
+            traffic.positions.joins.extend(is_join(api).then_some(exchange));
+            groups::note_session(&mut traffic.clients[client], &pending.request);
             let outcome = if expects_response { Outcome::Waiting } else { Outcome::NoResponse };
             let group_timeouts_ms = match &pending.request {
                 Request::JoinGroup(join) => Some((join.session_timeout_ms, join.rebalance_timeout_ms)),
@@ -201,8 +215,11 @@ impl Tap {
 
     /// No further response reaches the client on this connection.
     pub fn closed(&mut self, connection: u32, now: Time) {
-        let Some(Connection { pending, .. }) = self.connections.remove(&connection) else { return };
+        let Some(Connection { pending, process, .. }) = self.connections.remove(&connection) else { return };
         let Some(traffic) = self.kept() else { return };
+        if let Some(process) = process.and_then(|process| traffic.processes.get_mut(&process)) {
+            (process.connections, process.last_closed) = (process.connections - 1, now);
+        }
         let outcome = Outcome::Disconnected { at: now };
         for pending in pending {
             traffic.exchanges[pending.exchange].outcome = outcome;
@@ -228,15 +245,14 @@ impl Tap {
         let Some(traffic) = self.traffic.as_mut().filter(|traffic| !traffic.is_truncated) else { return 0 };
         let index = *self.clients.entry((process, id.into())).or_insert(traffic.clients.len());
         if index == traffic.clients.len() {
-            traffic.clients.push(Client {
-                process,
-                id: id.into(),
-                is_feed: false,
-                first_request: now,
-                last_request: now,
-            });
+            let shown = if id.is_empty() { "(no client id)".into() } else { shown(id.as_bytes()) };
+            let mut name = if process == 0 { shown } else { format!("{shown} in process {process}") };
+            while !self.client_names.insert(name.clone()) {
+                name = format!("{name} (client {})", index + 1);
+            }
+            let (id, session_timeout) = (id.into(), None);
+            traffic.clients.push(Client { process, id, name, session_timeout, is_feed: false, first_request: now });
         }
-        traffic.clients[index].last_request = now;
         index
     }
 

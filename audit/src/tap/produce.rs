@@ -1,6 +1,6 @@
 //! Produce requests and their responses, and the records of the feed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use model::{BatchHeader, Time};
 use protocol::messages::ProduceRequest;
@@ -8,7 +8,8 @@ use protocol::records::{Record, decode_batches};
 use protocol::{ErrorCode, Request};
 
 use super::{Pending, Received, Tap, first_error};
-use crate::traffic::{Hashed, Outcome, Partition, Send};
+use crate::positions::Written;
+use crate::traffic::{Hashed, Outcome, Partition, Send, Traffic};
 
 /// The feed's process number, which no process of the application has.
 const FEED: u32 = u32::MAX;
@@ -18,7 +19,9 @@ impl Tap {
     pub fn fed(&mut self, partition: Partition, record: Record, offset: Option<i64>, [sent, now]: [Time; 2]) {
         let client = self.client(FEED, "feed", now);
         let Some(traffic) = self.kept() else { return };
-        traffic.clients[client].is_feed = true;
+        (traffic.clients[client].is_feed, traffic.clients[client].name) = (true, "feed".into());
+        traffic.positions.fed.insert(partition.clone());
+        offset.into_iter().for_each(|offset| traffic.note_end(&partition, offset + 1));
         let outcome =
             if offset.is_some() { Outcome::Responded { at: now, error: 0 } } else { Outcome::Disconnected { at: now } };
         let records = vec![Hashed::new(record)];
@@ -39,11 +42,13 @@ impl Tap {
         let Request::Produce(request) = &mut pending.request else { return };
         let (client, sent, acks) = (pending.client, pending.sent, request.acks);
         let first = self.kept().map_or(0, |traffic| traffic.sends.len());
+        let mut named = BTreeSet::new();
         // Taken, so that a tap which keeps no traffic does not hold the records until the response.
         for data in std::mem::take(&mut request.topic_data) {
             let topic = self.topic(&data.name, data.topic_id);
             pending.observed.topics.push(topic.clone());
             for data in data.partition_data {
+                pending.repeats_partition |= !named.insert((topic.clone(), data.index));
                 let Some(bytes) = data.records.filter(|_| self.kept().is_some()) else { continue };
                 let (Ok(header), Ok(records)) = (BatchHeader::parse(&bytes), decode_batches(bytes)) else { continue };
                 let id = request.transactional_id.as_ref().filter(|_| header.is_transactional());
@@ -64,6 +69,12 @@ impl Tap {
                     base_offset: None,
                 };
                 if let Some(traffic) = self.kept() {
+                    let positions = &mut traffic.positions;
+                    let written =
+                        positions.written.entry(send.partition.clone()).or_insert(Written { records: 0, last: sent });
+                    *written = Written { records: written.records + send.records.len(), last: sent };
+                    positions.has_acks |= acks != 0;
+                    positions.last_work = if acks == 0 { Some(sent) } else { positions.last_work };
                     traffic.sends.push(send);
                 }
             }
@@ -79,14 +90,33 @@ impl Tap {
             let partitions = topic.partition_responses.into_iter();
             results.extend(partitions.map(|result| (Partition::new(name.clone(), result.index), result)));
         }
-        for send in &mut self.kept()?.sends[response.pending.sends.clone()] {
-            let Some(result) = results.get(&send.partition) else { continue };
+        let traffic = self.kept()?;
+        for index in response.pending.sends.clone() {
+            let send = &mut traffic.sends[index];
+            let Some(result) = results.get(&send.partition).filter(|_| !response.pending.repeats_partition) else {
+                continue;
+            };
             // Clients take this for a success without an offset.
             let is_duplicate = result.error_code == ErrorCode::DuplicateSequenceNumber.code();
             send.outcome =
                 Outcome::Responded { at: response.at, error: if is_duplicate { 0 } else { result.error_code } };
             send.base_offset = Some(result.base_offset).filter(|offset| result.error_code == 0 && *offset >= 0);
+            if send.outcome.is_success() {
+                traffic.positions.last_work = Some(response.at);
+                match send.transaction {
+                    Some(transaction) => traffic.transactions[transaction].note_success().sends.push(index),
+                    None => note_written(traffic, index),
+                }
+            }
         }
         Some(first_error(results.values().map(|result| result.error_code)))
+    }
+}
+
+/// The send with this index has succeeded, and so has its transaction if it has one.
+pub(super) fn note_written(traffic: &mut Traffic, index: usize) {
+    let Send { partition, base_offset, records, .. } = &traffic.sends[index];
+    if let Some(end) = base_offset.map(|base| base.saturating_add(records.len() as i64)) {
+        traffic.note_end(&partition.clone(), end);
     }
 }

@@ -74,6 +74,9 @@ impl Tap {
             for data in topic.partitions.iter().filter(|data| data.error_code == 0) {
                 let partition = Partition::new(self.topic_by_id(topic.topic_id), data.partition_index);
                 let (traffic, ranges) = (self.kept()?, &data.acquired_records);
+                let acquired = ranges.first().map_or(0, |first| first.first_offset)
+                    ..ranges.last().map_or(0, |last| last.last_offset + 1);
+                traffic.note_fetch(received.pending.client, &partition, acquired, received.at);
                 let records = traffic.shares.entry((group.clone(), partition)).or_default();
                 for offset in
                     decode_batches(data.records.clone().unwrap_or_default()).ok()?.iter().map(|one| one.offset.0)

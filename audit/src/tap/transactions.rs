@@ -1,5 +1,6 @@
 //! Where transactions begin and end.
 
+use std::collections::btree_map::Entry;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -7,6 +8,7 @@ use model::Time;
 use protocol::Request;
 use protocol::messages::{EndTxnRequest, InitProducerIdRequest};
 
+use super::produce::note_written;
 use super::{Pending, Received, Tap};
 use crate::traffic::{Transaction, TransactionState};
 
@@ -18,6 +20,7 @@ impl Tap {
     pub(super) fn open_transaction(&mut self, producer: Producer, client: usize, now: Time) -> Option<usize> {
         let (latest, timeout) =
             (self.transactions.get(&producer).copied(), self.transaction_timeouts.get(&producer.0).copied());
+        let is_ambiguous = self.unanswered_ends.contains_key(&producer);
         let transactions = &mut self.kept()?.transactions;
         if let Some(open) = latest.filter(|index| transactions[*index].state == TransactionState::Open) {
             return Some(open);
@@ -29,6 +32,10 @@ impl Tap {
             timeout,
             began: now,
             state: TransactionState::Open,
+            is_ambiguous,
+            is_aborting: false,
+            sends: Vec::new(),
+            commits: Vec::new(),
         });
         self.transactions.insert(producer, index);
         Some(index)
@@ -36,34 +43,52 @@ impl Tap {
 
     pub(super) fn end_transaction(&mut self, pending: &Pending) {
         let Request::EndTxn(request) = &pending.request else { return };
-        if let Some(transaction) = self.ended_by(request).filter(|one| one.state == TransactionState::Open) {
-            let aborted = TransactionState::Aborted { at: pending.sent };
-            transaction.state = if request.committed { TransactionState::Committing } else { aborted };
+        if self.kept().is_some() {
+            *self.unanswered_ends.entry(producer_of(request)).or_default() += 1;
+        }
+        let Some(transaction) = self.ended_by(request) else { return };
+        match (transaction.state, request.committed) {
+            (TransactionState::Open, true) => transaction.state = TransactionState::Committing,
+            (TransactionState::Open, false) => {
+                (transaction.state, transaction.is_aborting) = (TransactionState::Aborted { at: pending.sent }, true)
+            }
+            (_, true) => transaction.is_ambiguous |= transaction.is_aborting,
+            (_, false) => {}
         }
     }
 
     pub(super) fn transaction_ended(&mut self, request: &EndTxnRequest, received: &Received<'_>) -> Option<i16> {
         let error = received.decode::<EndTxnRequest>()?.error_code;
-        let at = received.at;
-        if let Some(transaction) =
-            self.ended_by(request).filter(|one| error == 0 && one.state == TransactionState::Committing)
-        {
-            // An abort can also succeed after a commit has, so it decides nothing here.
-            if request.committed {
-                transaction.state = TransactionState::Committed { at };
+        if let Entry::Occupied(mut unanswered) = self.unanswered_ends.entry(producer_of(request)) {
+            *unanswered.get_mut() -= 1;
+            if *unanswered.get() == 0 {
+                unanswered.remove();
             }
+        }
+        if let Some(transaction) = self.ended_by(request).filter(|_| error == 0 && !request.committed) {
+            transaction.is_aborting = false;
+        }
+        // An abort can also succeed after a commit has, so it decides nothing here.
+        let is_committed = error == 0 && request.committed;
+        if let Some(transaction) =
+            self.ended_by(request).filter(|one| is_committed && one.state == TransactionState::Committing)
+        {
+            transaction.state = TransactionState::Committed { at: received.at };
+            let (sends, commits, traffic) = (transaction.sends.clone(), transaction.commits.clone(), self.kept()?);
+            sends.into_iter().for_each(|send| note_written(traffic, send));
+            commits.into_iter().for_each(|commit| traffic.note_commit(commit, received.at));
         }
         Some(error)
     }
 
     fn ended_by(&mut self, request: &EndTxnRequest) -> Option<&mut Transaction> {
-        let producer = (request.transactional_id.as_str().into(), request.producer_id.0, request.producer_epoch);
-        let index = *self.transactions.get(&producer)?;
+        let index = *self.transactions.get(&producer_of(request))?;
         self.kept()?.transactions.get_mut(index)
     }
 
     pub(super) fn initialized(&mut self, request: &InitProducerIdRequest, received: &Received<'_>) -> Option<i16> {
-        let error = received.decode::<InitProducerIdRequest>()?.error_code;
+        let response = received.decode::<InitProducerIdRequest>()?;
+        let (error, new) = (response.error_code, (response.producer_id.0, response.producer_epoch));
         let Some(id) = request.transactional_id.as_ref().filter(|_| error == 0 && self.kept().is_some()) else {
             return Some(error);
         };
@@ -71,7 +96,8 @@ impl Tap {
         let timeout = Duration::from_millis(request.transaction_timeout_ms.unsigned_abs().into());
         self.transaction_timeouts.insert(id.clone(), timeout);
         let of_id = self.transactions.range((id.clone(), i64::MIN, i16::MIN)..=(id, i64::MAX, i16::MAX));
-        let (fenced, traffic): (Vec<usize>, _) = (of_id.map(|(_, index)| *index).collect(), self.kept()?);
+        let (fenced, traffic): (Vec<usize>, _) =
+            (of_id.filter(|((_, id, epoch), _)| (*id, *epoch) < new).map(|(_, index)| *index).collect(), self.kept()?);
         for index in fenced {
             let transaction = &mut traffic.transactions[index];
             if transaction.state == TransactionState::Open {
@@ -80,4 +106,16 @@ impl Tap {
         }
         Some(error)
     }
+}
+
+impl Transaction {
+    /// One of its sends or commits has succeeded.
+    pub(super) fn note_success(&mut self) -> &mut Transaction {
+        self.is_ambiguous |= self.state != TransactionState::Open;
+        self
+    }
+}
+
+fn producer_of(request: &EndTxnRequest) -> Producer {
+    (request.transactional_id.as_str().into(), request.producer_id.0, request.producer_epoch)
 }

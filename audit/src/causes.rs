@@ -1,0 +1,87 @@
+//! How long each fault lasted, and which one caused a finding. A finding often shows long after its cause: a duplicate
+//! is written only when the successor of a killed process has joined its group.
+
+use std::time::Duration;
+
+use model::Time;
+
+use crate::traffic::{InjectedFault, Outcome, Traffic};
+
+/// How long after its end a fault may still disturb a client. A process that is told to stop has ten seconds.
+const AFTEREFFECT: Duration = Duration::from_secs(12);
+
+/// Where to look for the fault behind a finding.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Cause {
+    /// The fault that had its effect at this time.
+    At(Time),
+    /// The fault that ended or disturbed this client's process between two steps that belong together.
+    Interrupted { client: usize, from: Time, to: Time },
+    /// No fault is needed for it.
+    None,
+}
+
+impl Traffic {
+    /// Returns its index. Without `ends`, it lasts until [`Traffic::end_fault`].
+    pub fn add_fault(&mut self, fault: InjectedFault, ends: Option<Time>) -> usize {
+        self.fault_ends.insert(self.faults.len(), ends);
+        self.faults.push(fault);
+        self.faults.len() - 1
+    }
+
+    pub fn end_fault(&mut self, index: usize, now: Time) {
+        self.fault_ends.entry(index).and_modify(|ends| *ends = Some(ends.map_or(now, |ends| ends.min(now))));
+    }
+
+    /// When a fault ended. One that never did lasted as long as the session.
+    pub(crate) fn fault_end(&self, index: usize) -> Time {
+        let began = self.faults[index].began;
+        self.fault_ends.get(&index).map_or(began, |ends| ends.or(self.ended).unwrap_or(began).max(began))
+    }
+
+    /// The fault that ended this client's process, if one did.
+    pub(crate) fn killed_by(&self, client: usize) -> Option<usize> {
+        let gone = self.gone_early(client)?;
+        let first = self.clients[client].first_request;
+        let is_fatal = |index: &usize| {
+            let ends = self.fault_end(*index);
+            self.faults[*index].ends_process && first <= ends && gone <= ends + AFTEREFFECT
+        };
+        // A process may be told to stop, and be killed before it has.
+        let mut fatal = (0..self.faults.len()).filter(is_fatal);
+        fatal.clone().rfind(|index| self.faults[*index].began <= gone).or_else(|| fatal.next())
+    }
+
+    /// The last fault that began at or before `time`.
+    pub(crate) fn fault_before(&self, time: Time) -> Option<usize> {
+        self.faults.iter().rposition(|fault| fault.began <= time)
+    }
+
+    pub(crate) fn blame(&self, cause: Cause) -> Option<usize> {
+        match cause {
+            Cause::At(time) => self.fault_at(time),
+            Cause::Interrupted { client, from, to } => self.interruption(client, from, to),
+            Cause::None => None,
+        }
+    }
+
+    /// The latest fault that was active at `time`, or else the one that had just ended.
+    fn fault_at(&self, time: Time) -> Option<usize> {
+        let begun = (0..self.faults.len()).filter(|index| self.faults[*index].began <= time);
+        begun
+            .max_by_key(|index| self.fault_end(*index).min(time))
+            .filter(|index| time <= self.fault_end(*index) + AFTEREFFECT)
+    }
+
+    fn interruption(&self, client: usize, from: Time, to: Time) -> Option<usize> {
+        if let Some(gone) = self.gone_early(client).filter(|gone| *gone <= to) {
+            return self.killed_by(client).or_else(|| self.fault_at(gone));
+        }
+        let own = self.exchanges.iter().filter(|one| self.clients[one.client].process == self.clients[client].process);
+        let failed = own.filter(|one| !one.outcome.is_success() && one.outcome != Outcome::Waiting);
+        let mut times = failed.filter_map(|one| one.outcome.at()).filter(|at| (from..=to).contains(at));
+        times.find_map(|at| self.fault_at(at)).or_else(|| {
+            (0..self.faults.len()).find(|index| self.faults[*index].began <= to && from <= self.fault_end(*index))
+        })
+    }
+}

@@ -1,0 +1,63 @@
+//! What the user has declared about the application's results.
+
+use serde::{Deserialize, Serialize};
+
+use crate::comparison::{Baseline, Comparison};
+use crate::expectation::{Expectation, ExtendedExpectation, Guarantee};
+use crate::logs::Logs;
+use crate::traffic::Traffic;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Checks {
+    pub pipelines: Vec<ExtendedExpectation>,
+    /// They are judged only after [`Checks::take_baselines`].
+    pub comparisons: Vec<Comparison>,
+    pub(crate) baselines: Vec<Baseline>,
+    /// A command of the user judges results that the wire does not show.
+    pub has_command: bool,
+}
+
+impl Checks {
+    pub fn is_empty(&self) -> bool {
+        self.pipelines.is_empty() && self.comparisons.is_empty() && !self.has_command
+    }
+
+    /// The topics that are named as input or output.
+    pub fn topics(&self) -> impl Iterator<Item = &str> {
+        let compared = self.comparisons.iter().filter_map(Comparison::topic);
+        self.pipelines.iter().flat_map(ExtendedExpectation::topics).chain(compared)
+    }
+
+    /// Whether a pipeline or a comparison judges this topic as an output.
+    pub fn judges(&self, topic: &str) -> bool {
+        self.pipelines.iter().any(|pipeline| pipeline.writes(topic))
+            || self.comparisons.iter().any(|comparison| comparison.covers(topic))
+    }
+
+    /// Whether some pipeline must write no duplicates.
+    pub fn has_exactly_once(&self) -> bool {
+        self.pipelines.iter().any(|pipeline| pipeline.guarantee == Guarantee::ExactlyOnce)
+    }
+
+    /// Takes the outputs of a run without faults as those that later runs must have.
+    ///
+    /// # Errors
+    /// If that run left nothing to compare with.
+    pub fn take_baselines(&mut self, traffic: &Traffic, logs: &Logs) -> Result<(), String> {
+        self.baselines = Baseline::of_all(&self.comparisons, traffic, logs)?;
+        Ok(())
+    }
+
+    /// Whether it cannot be known in advance what the application will have written in the end.
+    pub(crate) fn is_open_ended(&self) -> bool {
+        self.has_command || !self.comparisons.is_empty() && self.baselines.is_empty()
+    }
+}
+
+impl From<&[Expectation]> for Checks {
+    fn from(expectations: &[Expectation]) -> Checks {
+        Checks { pipelines: expectations.iter().cloned().map(Into::into).collect(), ..Checks::default() }
+    }
+}
