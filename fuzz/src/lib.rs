@@ -43,6 +43,7 @@ pub const PARSERS: &[Parser] = &[
     parser("tales", "scenarios", trial::tales),
     parser("settings", "fuzz/seeds/settings", trial::settings),
     parser("words", "fuzz/seeds/words", trial::words),
+    parser("test_files", "fuzz/seeds/test_files", trial::test_files),
     parser("histories", "invariants/tests/histories", trial::histories),
     parser("runs", "fuzz/seeds/runs", trial::runs),
     parser("recordings", "fuzz/seeds/recordings", trial::recordings),

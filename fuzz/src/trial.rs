@@ -1,10 +1,11 @@
 //! What the trial reads: scenario files, what is set in them, their words, histories, and the files of runs.
 
 use std::fmt::{Debug, Display};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
-use ::trial::audit::Expectation;
+use ::trial::application::{ExtendedFeed, Options};
+use ::trial::audit::{Comparison, Expectation, ExtendedExpectation, json_lines};
 use ::trial::serve::{Contents, Feed, Recorded, ScheduledFault, Stored};
 use evidence::{History, Table};
 use model::Endpoint;
@@ -45,8 +46,18 @@ pub(crate) fn words(data: &[u8]) {
     word::<PartitionName>(text);
     word::<Endpoint>(text);
     word::<Expectation>(text);
+    word::<ExtendedExpectation>(text);
+    word::<Comparison>(text);
     word::<Feed>(text);
+    word::<ExtendedFeed>(text);
     let _parsed = text.parse::<ScheduledFault>();
+}
+
+/// The file of a `trial test`, or the records of its feed.
+pub(crate) fn test_files(data: &[u8]) {
+    let Ok(text) = std::str::from_utf8(data) else { return };
+    let _read = Options::parse("fuzz.toml", text, Path::new(""));
+    let _read = json_lines::read(text);
 }
 
 fn word<W: FromStr + Display + PartialEq + Debug>(text: &str) {

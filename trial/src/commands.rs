@@ -4,6 +4,7 @@
 //! run/        run a scenario and show the result: run, report, compare, inspect, check
 //! campaign/   search many runs for failures, in worker processes: fuzz, explore, why, hunt, shrink
 //! serve/      a simulated cluster for external clients: serve, replay, fault, heal, status
+//! test        the flags of `trial test`
 //! conform/    compare a broker with Apache Kafka
 //! course/     the lessons: lesson, site
 //! bench/      the speed of the simulator
@@ -26,11 +27,12 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use evidence::History;
-use miette::{IntoDiagnostic, WrapErr, miette};
+use miette::IntoDiagnostic;
 use model::Bug;
 use reports::{Finding, Run};
-use scenarios::{ExtendedScenario, ScenarioError, ScenarioFile, Setting, Span};
+use scenarios::{ExtendedScenario, Span};
 use trial::Finished;
+pub(crate) use trial::files::{NamedScenario, read_file, read_scenario, read_scenario_with, read_text, write_file};
 
 /// How a command ends. A later one outweighs an earlier one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -69,104 +71,6 @@ pub(crate) fn program() -> String {
 /// Prints a line on standard error, and ignores a failure to write it.
 pub(crate) fn print_stderr(text: &str) {
     let _gone = writeln!(std::io::stderr(), "{text}");
-}
-
-#[allow(clippy::disallowed_methods, reason = "a command reads the user's files")]
-pub(crate) fn read_file(path: &Path) -> miette::Result<Vec<u8>> {
-    std::fs::read(path).into_diagnostic().wrap_err_with(|| format!("cannot read {}", path.display()))
-}
-
-pub(crate) fn read_text(path: &Path) -> miette::Result<String> {
-    as_text(read_file(path)?)
-        .ok_or_else(|| miette!(help = "save it as UTF-8", "{} is not text encoded as UTF-8", path.display()))
-}
-
-/// Text as editors save it: UTF-8, or UTF-16 that says so.
-fn as_text(bytes: Vec<u8>) -> Option<String> {
-    let units = |of: fn([u8; 2]) -> u16| bytes[2..].as_chunks().0.iter().map(|pair| of(*pair)).collect::<Vec<u16>>();
-    let units = match bytes.first_chunk() {
-        Some([0xff, 0xfe]) => units(u16::from_le_bytes),
-        Some([0xfe, 0xff]) => units(u16::from_be_bytes),
-        _ => return String::from_utf8(bytes).ok(),
-    };
-    String::from_utf16(&units).ok()
-}
-
-#[allow(clippy::disallowed_methods, reason = "a command writes reports")]
-pub(crate) fn write_file(path: &Path, content: &[u8]) -> miette::Result<()> {
-    let failed = || format!("cannot write {}", path.display());
-    if let Some(folder) = path.parent() {
-        std::fs::create_dir_all(folder).into_diagnostic().wrap_err_with(failed)?;
-    }
-    std::fs::write(path, content).into_diagnostic().wrap_err_with(failed)
-}
-
-/// A scenario, and what to call it: a file's path, or its name in the catalogue.
-pub(crate) struct NamedScenario {
-    pub(crate) source: String,
-    pub(crate) scenario: ExtendedScenario,
-}
-
-/// Reads the scenario of a path, or of a name in the catalogue.
-pub(crate) fn read_scenario(name: &str) -> miette::Result<NamedScenario> {
-    read_scenario_with(name, &[])
-}
-
-/// Reads a scenario with other values in it. Mistakes are shown in the text that came of them.
-pub(crate) fn read_scenario_with(name: &str, settings: &[Setting]) -> miette::Result<NamedScenario> {
-    read_with_parser(ExtendedScenario::parse, name, settings)
-}
-
-/// Reads a scenario for `trial serve`, which needs no simulated clients.
-pub(crate) fn read_served_scenario(name: &str, settings: &[Setting]) -> miette::Result<NamedScenario> {
-    read_with_parser(ExtendedScenario::parse_ground, name, settings)
-}
-
-fn read_with_parser(
-    parse: fn(&str, &str) -> Result<ExtendedScenario, ScenarioError>,
-    name: &str,
-    settings: &[Setting],
-) -> miette::Result<NamedScenario> {
-    let path = Path::new(name);
-    let mut text = if path.exists() {
-        read_text(path)?
-    } else {
-        let entry = scenarios::catalogue().iter().find(|entry| entry.name() == name || entry.path == name);
-        entry.ok_or_else(|| no_such_scenario(name))?.text.to_owned()
-    };
-    let mut shown = name.to_owned();
-    for setting in settings {
-        text = setting.apply(&shown, &text)?;
-        shown = format!("{name} with --set");
-    }
-    let scenario = parse(&shown, &text)?;
-    // Built-in scenarios use unsafe timeouts on purpose.
-    if path.exists() || !settings.is_empty() {
-        scenario.config_warnings(&shown, &text).iter().for_each(|warning| eprintln!("warning: {warning}"));
-    }
-    Ok(NamedScenario { source: name.to_owned(), scenario })
-}
-
-/// Offers the nearest name, and the others of its theme.
-fn no_such_scenario(text: &str) -> miette::Report {
-    let likeness = |name: &str| strsim::normalized_damerau_levenshtein(text, name);
-    let nearest = scenarios::catalogue().iter().max_by(|a, b| likeness(a.name()).total_cmp(&likeness(b.name())));
-    // If the text starts with a theme, offer the scenarios of that theme.
-    let theme = |entry: &ScenarioFile| entry.path.split('/').next().unwrap_or_default();
-    let named = text.split('/').next().unwrap_or_default();
-    let of = scenarios::catalogue()
-        .iter()
-        .map(theme)
-        .find(|theme| *theme == named)
-        .or(nearest.map(theme))
-        .unwrap_or_default();
-    let names: Vec<&str> =
-        scenarios::catalogue().iter().filter(|entry| theme(entry) == of).map(|entry| entry.name()).collect();
-    let meant = nearest.map_or(String::new(), |entry| format!("did you mean {}?", entry.name()));
-    miette!(
-        help = format!("{meant}\nScenarios in {of}:\n  {}\n`trial scenarios` lists all of them", names.join("\n  ")),
-        "cannot read {text}: no such file or built-in scenario"
-    )
 }
 
 /// Reads a bug by its name.

@@ -4,8 +4,10 @@
 //! [`run_extended`] does so for a [`scenarios::ExtendedScenario`], which holds the newer keys of scenario files too.
 //! [`assert_scenario`] does the same from `cargo test`, [`shrink()`] reduces a failing scenario, and [`serve`] opens a
 //! simulated cluster to external clients. [`with_cluster`] does that for one test, and judges its clients.
+//! [`assert_application`] runs the user's own programs under faults, as `trial test` does.
 //!
 //! ```text
+//! application             `trial test`: the user's processes against a served cluster
 //! assert, shrink, serve   the entry points above
 //! subject                 one node, for the comparison with Apache Kafka
 //! run                     one run: setup, drive, recover, judge
@@ -17,13 +19,17 @@
 //! fork                    changes in the middle of a run
 //! view                    leaders and in-sync sets, according to the trace
 //! cluster                 the configuration of each server
+//! files                   reading and writing the user's files
 //! ```
 //! A module imports only from those below it; `tests/dependencies.rs` checks that. The `trial` binary (`main.rs` and
 //! `commands/`, feature `cli`) uses this library by its public names.
 
+pub mod application;
 mod assert;
 mod cluster;
 mod faults;
+#[doc(hidden)]
+pub mod files;
 mod fork;
 mod nodes;
 mod old;
@@ -35,6 +41,7 @@ mod subject;
 mod view;
 mod workload;
 
+pub use application::assert_application;
 pub use assert::{assert_random, assert_scenario, assert_scenario_seeds, assert_scenario_with};
 pub use audit;
 pub use fork::{Branch, Fork, StepFault};
@@ -47,7 +54,7 @@ pub use results::reason::Reason;
 pub use results::records::Records;
 pub use run::goals::reach_goals;
 pub use run::{Options, quoted, run, run_branch, run_extended, run_extended_branch};
-pub use serve::with_cluster;
+pub use serve::{with_cluster, with_recorded_cluster};
 pub use shrink::{Failure, Seen, ShrinkLimits, Shrunk, Small, shrink, shrink_extended};
 pub use subject::SimulatedBroker;
 

@@ -221,8 +221,21 @@ fn a_crate_that_only_runs_scenarios_builds_no_http_server_and_no_argument_parser
 
 /// The modules of trial's library, lowest layer first.
 const TRIAL_LAYERS: &[&str] = &[
-    "cluster", "view", "fork", "nodes", "workload", "old", "faults", "results", "run", "subject", "serve", "shrink",
+    "files",
+    "cluster",
+    "view",
+    "fork",
+    "nodes",
+    "workload",
+    "old",
+    "faults",
+    "results",
+    "run",
+    "subject",
+    "serve",
+    "shrink",
     "assert",
+    "application",
 ];
 
 #[test]

@@ -2,7 +2,10 @@
 #![allow(clippy::disallowed_methods, reason = "a test of a real process with real files")]
 
 mod application;
+mod directed;
 mod kept;
+mod misbehaving;
+mod scripted;
 mod secured;
 
 use std::io::{ErrorKind, Read, Write};

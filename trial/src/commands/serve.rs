@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use audit::{Audit, Expectation};
+use audit::{Audit, ExtendedExpectation};
 use clap::Args;
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use miette::{IntoDiagnostic, WrapErr, miette};
@@ -19,28 +19,22 @@ use reports::{Finding, findings};
 use scenarios::{ExtendedScenario, Setting};
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::flag;
+use trial::files::served_scenario;
 use trial::serve::{
-    Command, Folder, Gate, Hand, Header, Judged, Kept, Live, Outside, Pace, Plan, Replay, ServeError, listen, now,
-    run_extended,
+    Command, Folder, Gate, Hand, Header, Judged, Kept, Live, Outside, Pace, Plan, Replay, Security, ServeError, listen,
+    now, run_extended,
 };
 use trial::{Finished, Options, quoted};
 
 use self::control::Control;
-use self::secure::Secure;
+pub(super) use self::secure::Secure;
 use super::run::{SEED_DEFAULT, in_full, overview, parse_setting};
 use super::{
-    Exit, NamedScenario, folder, parse_bug, parse_span, print, print_stderr, program, read_served_scenario, write_file,
-    write_report,
+    Exit, NamedScenario, folder, parse_bug, parse_span, print, print_stderr, program, write_file, write_report,
 };
 
 /// Where clients connect, unless told otherwise.
 const ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 9092);
-
-/// The cluster of whoever names no scenario.
-const PLAIN: &str = r#"
-title = "A cluster for a client from outside"
-teaches = "What an application does when its cluster misbehaves."
-"#;
 
 #[derive(Args)]
 pub(crate) struct Serve {
@@ -69,7 +63,7 @@ pub(crate) struct Serve {
     /// Keep the cluster's disks in this folder, so that they survive a restart or a kill. `trial replay` repeats the
     /// last session
     #[arg(long, value_name = "DIR", value_parser = PathBufValueParser::new().try_map(folder))]
-    #[arg(conflicts_with_all = ["check", "audit", "expectations"])]
+    #[arg(conflicts_with_all = ["check", "audit", "expectations", "security_protocol"])]
     data: Option<PathBuf>,
     /// Write the bootstrap address to this file when the cluster is ready
     #[arg(long, value_name = "FILE")]
@@ -89,7 +83,7 @@ pub(crate) struct Serve {
     audit: bool,
     /// With --audit, check a pipeline as `trial test` does, such as 'orders -> invoices: exactly-once'
     #[arg(long = "expect", value_name = "PIPELINE", requires = "audit")]
-    expectations: Vec<Expectation>,
+    expectations: Vec<ExtendedExpectation>,
     #[command(flatten)]
     secure: Secure,
 }
@@ -127,9 +121,18 @@ pub(crate) fn serve(arguments: &Serve) -> miette::Result<Exit> {
     let first = header.brokers.remove(0);
     let mut plan = Plan::default();
     (plan.advertised_host, plan.is_audited) = (arguments.advertise.clone(), arguments.audit);
-    plan.expectations.clone_from(&arguments.expectations);
+    plan.checks.pipelines.clone_from(&arguments.expectations);
     let host = arguments.advertise.clone().unwrap_or_else(|| first.ip().to_string());
-    let (users, terminator) = arguments.secure.prepare(&[&host, "localhost", "127.0.0.1", "::1"])?.unzip();
+    let security = arguments.secure.security();
+    let prepared = security.as_ref().map(|security| security.prepare(&[&host, "localhost", "127.0.0.1", "::1"]));
+    let (users, terminator) = prepared.transpose()?.unzip();
+    if let Some(Security { protocol, client_files, .. }) = security {
+        print_stderr(&format!(
+            "secured   by {}; the clients' settings are in {}",
+            protocol.name(),
+            client_files.display()
+        ));
+    }
     plan.users = users.unwrap_or_default();
     header.plan = plan.clone();
     let control = Control::listen(arguments.control)?;
@@ -193,7 +196,7 @@ fn requested_cluster(arguments: &Serve, kept: Option<&Header>) -> miette::Result
     };
     if arguments.audit {
         let mut plan = Plan::default();
-        plan.expectations.clone_from(&arguments.expectations);
+        plan.checks.pipelines.clone_from(&arguments.expectations);
         plan.complete(&mut scenario);
     }
     let seed = arguments.seed.or(kept.map(|kept| kept.seed)).or(scenario.seed).unwrap_or(SEED_DEFAULT);
@@ -214,15 +217,6 @@ fn requested_cluster(arguments: &Serve, kept: Option<&Header>) -> miette::Result
         ));
     }
     Ok(kept.clone())
-}
-
-/// The named scenario, or three brokers.
-pub(super) fn served_scenario(name: Option<&str>, settings: &[Setting]) -> miette::Result<NamedScenario> {
-    if let Some(name) = name {
-        return read_served_scenario(name, settings);
-    }
-    let text = settings.iter().try_fold(PLAIN.to_owned(), |text, setting| setting.apply("the cluster", &text))?;
-    Ok(NamedScenario { source: "the cluster".into(), scenario: ExtendedScenario::parse_ground("the cluster", &text)? })
 }
 
 fn parse_host(text: &str) -> Result<String, String> {

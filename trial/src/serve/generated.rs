@@ -1,14 +1,20 @@
 //! The faults of `trial test`. Each is aimed at a partition or a request that the application has used.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use audit::Traffic;
-use protocol::messages::ApiKey;
+use audit::{Checks, Partition, Usage};
+use scenarios::Scenario;
 use sim::Stream;
 
-use super::FaultProfile;
+use super::{FaultProfile, Plan, TestPlan};
 
-#[derive(Clone, Copy)]
+/// Longer than the default of `auto.commit.interval.ms`, so that such a commit passes a Produce that is held.
+const HOLD: Duration = Duration::from_secs(6);
+/// How long an application is given to react to an error that is not retriable.
+const REACTION: Duration = Duration::from_secs(3);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
     CrashLeader,
     IsolateLeader,
@@ -16,82 +22,172 @@ pub(super) enum Kind {
     SlowNetwork,
     DropProduceResponse,
     FailProduce,
+    RefuseProduce,
+    LateProduce,
     DropCommitResponse,
     DropEndTxnResponse,
-    KillAfterCommit,
     KillBeforeCommit,
+    KillAfterCommit,
+    HoldProduceAndKill,
+    Kill,
     Restart,
     Pause,
 }
 
 const BROKERS: &[Kind] = &[Kind::CrashLeader, Kind::IsolateLeader, Kind::MoveLeader, Kind::SlowNetwork];
-const REQUESTS: &[Kind] =
-    &[Kind::DropProduceResponse, Kind::FailProduce, Kind::DropCommitResponse, Kind::DropEndTxnResponse];
-const KILLS: &[Kind] = &[Kind::KillAfterCommit, Kind::KillBeforeCommit];
+const REQUESTS: &[Kind] = &[
+    Kind::DropProduceResponse,
+    Kind::FailProduce,
+    Kind::RefuseProduce,
+    Kind::LateProduce,
+    Kind::DropCommitResponse,
+    Kind::DropEndTxnResponse,
+];
+const KILLS: &[Kind] = &[Kind::KillBeforeCommit, Kind::KillAfterCommit, Kind::HoldProduceAndKill, Kind::Kill];
 const SIGNALS: &[Kind] = &[Kind::Restart, Kind::Pause];
 
-/// Every kind of the profile once, to be taken from the end. Kills come late, because a consumer may then wait for
-/// its predecessor's session to time out, which can take the rest of the test.
-pub(super) fn deck(profile: FaultProfile, stream: &mut Stream) -> Vec<Kind> {
-    let groups = match profile {
-        FaultProfile::Standard => vec![SIGNALS.to_vec(), KILLS.to_vec(), [BROKERS, REQUESTS].concat()],
-        FaultProfile::Brokers => vec![BROKERS.to_vec()],
-        FaultProfile::Requests => vec![REQUESTS.to_vec()],
-        FaultProfile::Application => vec![[KILLS, SIGNALS].concat()],
-        FaultProfile::None => Vec::new(),
-    };
-    let shuffled = |mut group: Vec<Kind>| {
-        stream.shuffle(&mut group);
-        group
-    };
-    groups.into_iter().flat_map(shuffled).collect()
-}
-
-/// The next fault of the deck that can affect this application, and how long it lasts.
-pub(super) fn draw(
-    deck: &mut Vec<Kind>,
-    traffic: &Traffic,
-    copies: u32,
-    stream: &mut Stream,
-) -> Option<(String, Duration)> {
-    std::iter::from_fn(|| deck.pop()).find_map(|kind| words(kind, traffic, copies, stream))
-}
-
-fn words(kind: Kind, traffic: &Traffic, copies: u32, stream: &mut Stream) -> Option<(String, Duration)> {
-    let (written, commits) = (traffic.written(), !(traffic.groups().is_empty() && traffic.share_groups().is_empty()));
-    let mut partitions: Vec<_> = written.iter().copied().collect();
-    if partitions.is_empty() || !matches!(kind, Kind::IsolateLeader) {
-        partitions.extend(traffic.fetched());
+impl Kind {
+    pub(super) fn ends_process(self) -> bool {
+        self == Kind::Restart || KILLS.contains(&self)
     }
-    let partition = stream.pick(&partitions).map(|one| format!("{}/{}", one.topic, one.index))?;
-    let copy =
-        if copies == 1 { "application".into() } else { format!("application {}", 1 + stream.below(copies.into())) };
-    let mut lasting = |words: String, tenths: std::ops::Range<u64>| {
-        let milliseconds = 100 * stream.between(tenths);
-        Some((format!("{words} for {milliseconds}ms"), Duration::from_millis(milliseconds)))
-    };
-    let once = |words: &str| Some((words.to_owned(), Duration::ZERO));
-    match kind {
-        Kind::CrashLeader => lasting(format!("crash leader of {partition}"), 10..25),
-        // Long enough for another controller, and then another leader, to be elected. Clients still reach the old one.
-        Kind::IsolateLeader => lasting(format!("partition {{ split = \"leader of {partition}\" }}"), 45..55),
-        Kind::MoveLeader => once(&format!("move leader of {partition}")),
-        Kind::SlowNetwork => {
-            lasting(format!("slow {{ of = \"leader of {partition}\", latency = \"50ms..200ms\" }}"), 10..20)
+
+    /// Whether it makes the application read again what it has not committed.
+    pub(super) fn needs_commit(self) -> bool {
+        self == Kind::RefuseProduce || self.ends_process() && self != Kind::KillAfterCommit
+    }
+}
+
+pub(super) struct Planned {
+    pub(super) words: String,
+    pub(super) lasts: Duration,
+    pub(super) waits_for_request: bool,
+}
+
+pub(super) struct Generator<'a> {
+    pub(super) scenario: &'a Scenario,
+    pub(super) plan: &'a Plan,
+    pub(super) test: &'a TestPlan,
+    pub(super) checks: &'a Checks,
+}
+
+impl Generator<'_> {
+    /// Every kind of the profile once. Kills come late, because each costs a session timeout.
+    pub(super) fn deck(&self, stream: &mut Stream) -> Vec<Kind> {
+        let mut groups = match self.test.profile {
+            FaultProfile::Standard => vec![[BROKERS, REQUESTS].concat(), KILLS.to_vec(), SIGNALS.to_vec()],
+            FaultProfile::Brokers => vec![BROKERS.to_vec()],
+            FaultProfile::Requests => vec![REQUESTS.to_vec()],
+            FaultProfile::Application => vec![[KILLS, SIGNALS].concat()],
+            FaultProfile::None => Vec::new(),
+        };
+        for group in &mut groups {
+            stream.shuffle(group);
+            // It is the likeliest to cause a duplicate, which ends the run.
+            group.sort_by_key(|kind| !(*kind == Kind::KillBeforeCommit && self.checks.has_exactly_once()));
         }
-        Kind::DropProduceResponse if !written.is_empty() => once("drop the response to the next Produce"),
-        Kind::FailProduce if !written.is_empty() => once("fail the next Produce with NOT_ENOUGH_REPLICAS"),
-        Kind::DropCommitResponse if commits => once("drop the response to the next commit"),
-        Kind::DropEndTxnResponse if traffic.uses(ApiKey::EndTxn) => once("drop the response to the next EndTxn"),
-        Kind::KillAfterCommit if commits => lasting("kill application after the next commit".into(), 5..15),
-        Kind::KillBeforeCommit if commits => lasting("kill application between a fetch and its commit".into(), 5..15),
-        Kind::KillBeforeCommit => lasting(format!("kill {copy}"), 5..15),
-        Kind::Restart => lasting(format!("restart {copy}"), 5..15),
-        Kind::Pause => lasting(format!("pause {copy}"), 10..40),
-        Kind::DropProduceResponse
-        | Kind::FailProduce
-        | Kind::DropCommitResponse
-        | Kind::DropEndTxnResponse
-        | Kind::KillAfterCommit => None,
+        groups.concat()
     }
+
+    /// Whether such a fault can affect an application that does this, in a way that something would show.
+    pub(super) fn applies(&self, kind: Kind, usage: &Usage) -> bool {
+        let writes = !usage.written.is_empty();
+        match kind {
+            Kind::CrashLeader | Kind::SlowNetwork | Kind::Restart | Kind::Pause => writes || !usage.read.is_empty(),
+            Kind::IsolateLeader | Kind::MoveLeader => !self.partitions(kind, usage).is_empty(),
+            Kind::DropProduceResponse | Kind::FailProduce => writes && usage.has_acks,
+            Kind::RefuseProduce => usage.has_acks && !self.judged_outputs(usage).is_empty(),
+            Kind::LateProduce | Kind::HoldProduceAndKill => writes,
+            Kind::DropCommitResponse | Kind::KillBeforeCommit => usage.commits,
+            Kind::DropEndTxnResponse => usage.has_transactions,
+            // For results that are records, the held Produce covers this.
+            Kind::KillAfterCommit => usage.commits && (!writes || self.checks.has_command),
+            Kind::Kill => !(usage.commits || writes || usage.is_early),
+        }
+    }
+
+    pub(super) fn draw(&self, kind: Kind, usage: &Usage, stream: &mut Stream) -> Option<Planned> {
+        let partition = stream.pick(&self.partitions(kind, usage)).map(|one| format!("{}/{}", one.topic, one.index))?;
+        let copy = match self.test.copies {
+            1 => "application".into(),
+            copies => format!("application {}", 1 + stream.below(copies.into())),
+        };
+        // Otherwise the busiest service would get every fault.
+        let mut aimed = |request: &str, used: &[(Partition, usize)]| match stream.pick(&busy_topics(used)) {
+            Some(topic) if 1 < self.plan.services.len() => format!("the next {request} {topic}"),
+            _ => format!("the next {}", request.split(' ').next().unwrap_or(request)),
+        };
+        let (produce, commit) = (aimed("Produce to", &usage.written), aimed("commit of", &usage.read));
+        let output = stream.pick(&busy_topics(&self.judged_outputs(usage))).map(|topic| topic.to_string());
+        let tenths = match kind {
+            Kind::CrashLeader => 10..25,
+            // Long enough for another controller, and then another leader, to be elected. Clients still reach the old one.
+            Kind::IsolateLeader => 45..55,
+            Kind::SlowNetwork | Kind::LateProduce => 10..20,
+            Kind::Pause => 10..40,
+            _ => 5..15,
+        };
+        let milliseconds = 100 * stream.between(tenths);
+        let (span, lasts) = (format!("{milliseconds}ms"), Duration::from_millis(milliseconds));
+        let at_once = |words: String| Planned { words, lasts, waits_for_request: false };
+        let armed = |words: String| Planned { words, lasts, waits_for_request: true };
+        Some(match kind {
+            Kind::CrashLeader => at_once(format!("crash leader of {partition} for {span}")),
+            Kind::IsolateLeader => at_once(format!("partition {{ split = \"leader of {partition}\" }} for {span}")),
+            Kind::MoveLeader => at_once(format!("move leader of {partition}")),
+            Kind::SlowNetwork => {
+                at_once(format!("slow {{ of = \"leader of {partition}\", latency = \"50ms..200ms\" }} for {span}"))
+            }
+            Kind::DropProduceResponse => armed(format!("drop the response to {produce}")),
+            Kind::FailProduce => armed(format!("fail {produce} with NOT_ENOUGH_REPLICAS")),
+            // Clients give up on this error at once, where a retriable one takes minutes. It says nothing against the
+            // record, so no application may drop that.
+            Kind::RefuseProduce => Planned {
+                lasts: REACTION,
+                ..armed(format!("fail the next Produce to {} with UNKNOWN_SERVER_ERROR", output?))
+            },
+            Kind::LateProduce => armed(format!("deliver {produce} {span} late")),
+            Kind::DropCommitResponse => armed(format!("drop the response to {commit}")),
+            Kind::DropEndTxnResponse => armed("drop the response to the next EndTxn".into()),
+            Kind::KillBeforeCommit if self.plan.services.len() <= 1 => {
+                armed(format!("kill application between a fetch and its commit for {span}"))
+            }
+            Kind::KillBeforeCommit => armed(format!("kill application before {commit} for {span}")),
+            Kind::KillAfterCommit => armed(format!("kill application after {commit} for {span}")),
+            Kind::HoldProduceAndKill => {
+                let words = format!("hold {produce} for {}s, then kill application for {span}", HOLD.as_secs());
+                Planned { lasts: HOLD + lasts, ..armed(words) }
+            }
+            Kind::Kill => at_once(format!("kill {copy} for {span}")),
+            Kind::Restart => at_once(format!("restart {copy} for {span}")),
+            Kind::Pause => at_once(format!("pause {copy} for {span}")),
+        })
+    }
+
+    /// The partitions whose leader such a fault may be aimed at.
+    fn partitions<'a>(&self, kind: Kind, usage: &'a Usage) -> Vec<&'a Partition> {
+        // An isolated leader matters most to its producers.
+        let read = usage.read.iter().filter(|_| kind != Kind::IsolateLeader || usage.written.is_empty());
+        let has_followers = |partition: &&Partition| {
+            1 < self.scenario.topic(&partition.topic).map_or(self.scenario.cluster.brokers, |topic| topic.replicas)
+        };
+        let needs_followers = matches!(kind, Kind::IsolateLeader | Kind::MoveLeader);
+        let all = usage.written.iter().chain(read).map(|(partition, _)| partition);
+        all.filter(|partition| !needs_followers || has_followers(partition)).collect()
+    }
+
+    /// The written partitions in which a check would miss a record. Elsewhere the wire cannot tell an error that was
+    /// swallowed from one that was handled.
+    fn judged_outputs(&self, usage: &Usage) -> Vec<(Partition, usize)> {
+        let judged = usage.written.iter().filter(|(partition, _)| self.checks.judges(&partition.topic));
+        let judged: Vec<_> = judged.cloned().collect();
+        if judged.is_empty() && self.checks.has_command { usage.written.clone() } else { judged }
+    }
+}
+
+/// Leaves out the topics that get few records, such as one for dead letters: a fault could wait long for their next request.
+fn busy_topics(partitions: &[(Partition, usize)]) -> Vec<&str> {
+    let mut records = BTreeMap::new();
+    partitions.iter().for_each(|(partition, count)| *records.entry(&*partition.topic).or_insert(0) += count);
+    let most = records.values().copied().max().unwrap_or(0);
+    records.into_iter().filter(|(_, count)| most <= count * 4).map(|(topic, _)| topic).collect()
 }

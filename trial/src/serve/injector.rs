@@ -12,11 +12,11 @@ use scenarios::{PartitionName, Span};
 use sim::World;
 use tokio::sync::oneshot;
 
-use super::Signal;
 use super::access::AccessFault;
 use super::gateway::Link;
 use super::wire::{Armed, Event, Wire};
 use super::words::{self, Action, Interception, Order};
+use super::{Plan, Signal};
 use crate::run::Simulation;
 use crate::run::drive::Workload;
 use crate::view::ClusterView;
@@ -26,6 +26,8 @@ use crate::workload::tasks;
 const ARMED_MAX: usize = 1_000;
 /// How long a message is held for a signal to reach the application.
 const SIGNAL_TIME: Duration = Duration::from_millis(200);
+/// The length of a fault that takes no time, for its effects to count as its own.
+const MOMENT: Duration = Duration::from_millis(100);
 /// Less than a command waits for its response.
 const MOVE_TIME_MAX: Duration = Duration::from_secs(5);
 const MOVE_BACKOFF: Duration = Duration::from_millis(10);
@@ -36,6 +38,10 @@ pub(super) struct Injector {
     link: Link,
     /// Of the application; zero if the session does not run one.
     copies: u32,
+    /// As in [`Plan::services`].
+    services: Vec<(String, u32)>,
+    /// The index of each fault in the traffic, by id.
+    indexes: BTreeMap<u32, usize>,
     /// The id that an armed fault got when it began, by the id under which it was armed.
     begun_as: BTreeMap<u32, u32>,
     /// The faults that were asked for and did not happen, a sentence each.
@@ -50,8 +56,18 @@ pub(super) struct Target<'a> {
 }
 
 impl Injector {
-    pub(super) fn new(world: World, wire: Wire, link: Link, copies: u32) -> Injector {
-        Injector { world, wire, link, copies, begun_as: BTreeMap::new(), missed: Vec::new() }
+    pub(super) fn new(world: World, wire: Wire, link: Link, plan: &Plan) -> Injector {
+        let (copies, services) = (plan.test.as_ref().map_or(0, |test| test.copies), plan.services.clone());
+        Injector {
+            world,
+            wire,
+            link,
+            copies,
+            services,
+            indexes: BTreeMap::new(),
+            begun_as: BTreeMap::new(),
+            missed: Vec::new(),
+        }
     }
 
     /// Returns the fault's id.
@@ -92,8 +108,9 @@ impl Injector {
         let (delay, interception) = match action {
             Action::Intercept(interception) => (Duration::ZERO, Some(interception)),
             // The process must not see the connection reset, and retry, before it is killed.
-            Action::Application(Signal::Kill { .. }) => (SIGNAL_TIME, Some(Interception::Drop)),
-            Action::Application(_) => (SIGNAL_TIME, None),
+            Action::Application(Signal::Kill { .. }, _) => (SIGNAL_TIME, Some(Interception::Drop)),
+            Action::HoldAndKill { holds, .. } => (holds + SIGNAL_TIME, Some(Interception::Drop)),
+            Action::Application(..) => (SIGNAL_TIME, None),
             Action::Cluster { .. } | Action::MoveLeader { .. } | Action::Access { .. } | Action::End(_) => {
                 (Duration::ZERO, None)
             }
@@ -113,6 +130,8 @@ impl Injector {
             self.expire(id, target).await;
         }
         self.give_up_armed();
+        self.wire.lock().failing.clear();
+        std::mem::take(&mut self.indexes).into_values().for_each(|index| self.note_end(index));
         self.link.signal(Signal::Healed);
     }
 
@@ -125,13 +144,18 @@ impl Injector {
     /// Finds the mistakes that do not depend on the moment at which a fault begins.
     fn check(&self, action: &Action, target: &Target<'_>) -> Result<(), String> {
         match action {
-            Action::Application(_) if self.copies == 0 => {
+            Action::Application(..) | Action::HoldAndKill { .. } if self.copies == 0 => {
                 Err("only `trial test` runs an application that it can stop".into())
             }
             Action::Application(
                 Signal::Kill { copy, .. } | Signal::Restart { copy, .. } | Signal::Pause { copy, .. },
+                _,
             ) if Some(self.copies) < *copy => {
                 Err(format!("the application has only {} copies; raise --copies", self.copies))
+            }
+            Action::Application(_, Some(name)) if self.copies_of(name).is_empty() => {
+                let names: Vec<&str> = self.services.iter().map(|(name, _)| name.as_str()).collect();
+                Err(format!("there is no service {name:?}; choose from: {}", names.join(", ")))
             }
             Action::Cluster { words, lasts } => cluster_fault(words, *lasts, target).map(drop),
             Action::Access { fault, .. } => match &self.wire.lock().access.users[..] {
@@ -158,10 +182,20 @@ impl Injector {
                 let fault = cluster_fault(words, *lasts, target)?;
                 target.workload.inject(fault, target.view)?
             }
-            Action::Intercept(_) | Action::MoveLeader { .. } | Action::Application(_) => {
+            Action::Intercept(_) | Action::MoveLeader { .. } | Action::Application(..) | Action::HoldAndKill { .. } => {
                 match action {
                     Action::MoveLeader { partition, to } => self.move_leader(partition, *to, target).await?,
-                    Action::Application(signal) => self.link.signal(*signal),
+                    Action::Application(signal, None) => self.link.signal(*signal),
+                    Action::Application(signal, Some(service)) => {
+                        self.copies_of(service).for_each(|copy| self.link.signal(signal.to(copy)));
+                    }
+                    &Action::HoldAndKill { holds, down } => {
+                        let (waiting, link) = (self.world.sleep(holds), self.link.clone());
+                        self.world.spawn(async move {
+                            waiting.await;
+                            link.signal(Signal::Kill { copy: None, down });
+                        });
+                    }
                     _ => {}
                 }
                 let id = target.workload.faults.take_id();
@@ -171,11 +205,28 @@ impl Injector {
             }
         };
         self.link.signal(Signal::Faulted);
-        let ends_process = matches!(action, Action::Application(Signal::Kill { .. } | Signal::Restart { .. }));
+        let ends_process = matches!(
+            action,
+            Action::Application(Signal::Kill { .. } | Signal::Restart { .. }, _) | Action::HoldAndKill { .. }
+        );
         if let Some(traffic) = self.wire.lock().tap.traffic_mut() {
-            traffic.faults.push(InjectedFault { words, armed, began, ends_process });
+            let ends = length(action).map(|length| self.world.now() + length);
+            self.indexes.insert(id, traffic.add_fault(InjectedFault { words, armed, began, ends_process }, ends));
         }
         Ok(id)
+    }
+
+    fn note_end(&self, index: usize) {
+        if let Some(traffic) = self.wire.lock().tap.traffic_mut() {
+            traffic.end_fault(index, self.world.now());
+        }
+    }
+
+    /// The numbers of a service's copies.
+    fn copies_of(&self, name: &str) -> std::ops::Range<u32> {
+        let before: u32 = self.services.iter().take_while(|(other, _)| other != name).map(|(_, copies)| copies).sum();
+        let own = self.services.iter().find(|(other, _)| other == name).map_or(0, |(_, copies)| *copies);
+        before + 1..before + 1 + own
     }
 
     async fn begin_access(
@@ -226,6 +277,7 @@ impl Injector {
     }
 
     async fn end(&mut self, id: u32, target: &mut Target<'_>) -> Result<u32, String> {
+        self.indexes.remove(self.begun_as.get(&id).unwrap_or(&id)).into_iter().for_each(|index| self.note_end(index));
         if self.end_access(*self.begun_as.get(&id).unwrap_or(&id), target).await? {
             return Ok(id);
         }
@@ -272,7 +324,23 @@ impl Injector {
     }
 }
 
+/// None if it lasts until it is ended.
+fn length(action: &Action) -> Option<Duration> {
+    match *action {
+        Action::Access { fault: AccessFault::ExpireLogins(_), .. } => Some(MOMENT),
+        Action::Cluster { lasts, .. } | Action::Access { lasts, .. } => lasts.map(|span| span.0),
+        Action::Intercept(Interception::FailAlways(_)) => None,
+        Action::Intercept(Interception::Delay(time) | Interception::Late(time))
+        | Action::Application(
+            Signal::Kill { down: time, .. } | Signal::Restart { down: time, .. } | Signal::Pause { lasts: time, .. },
+            _,
+        ) => Some(time),
+        Action::HoldAndKill { holds, down } => Some(holds + down),
+        Action::Intercept(_) | Action::Application(..) | Action::MoveLeader { .. } | Action::End(_) => Some(MOMENT),
+    }
+}
+
 fn cluster_fault(words: &str, lasts: Option<Span>, target: &Target<'_>) -> Result<scenarios::Fault, String> {
-    let others = "; or drop, delay, fail or move, as docs/serve.md shows";
+    let others = "; or drop, delay, deliver, hold, fail or move, as docs/serve.md shows";
     crate::faults::words::parse(words, lasts, &target.simulation.scenario, target.view, others)
 }

@@ -211,7 +211,11 @@ impl Outside for Live {
 impl Live {
     /// Clients must authenticate from now on. The session's plan must have the same users.
     pub fn secure(&self, terminator: Terminator) {
-        self.connections.terminator.get_or_init(|| Arc::new(terminator));
+        self.secure_with(Arc::new(terminator));
+    }
+
+    pub(super) fn secure_with(&self, terminator: Arc<Terminator>) {
+        self.connections.terminator.get_or_init(|| terminator);
     }
 
     pub(super) fn signals(&mut self) -> Receiver<Signal> {

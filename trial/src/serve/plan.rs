@@ -1,14 +1,15 @@
 //! What a session does besides serving a scenario. A recording keeps it, so that a replay does the same.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
-use audit::Expectation;
+use audit::{Checks, Expectation};
 use scenarios::{ConfigValue, Rate, Scenario, Span, Topic};
 use serde::{Deserialize, Serialize};
 
-use super::words;
+use super::{FeedContents, words};
 
 /// More than a simulated cluster takes in real time.
 const FEED_PER_SECOND_MAX: u32 = 10_000;
@@ -28,6 +29,15 @@ pub struct Plan {
     /// The users of external clients. If there are any, the session needs a [`Terminator`](super::Terminator).
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub users: Vec<String>,
+    /// What is checked besides the `expectations`.
+    #[serde(skip_serializing_if = "Checks::is_empty")]
+    pub checks: Checks,
+    /// By topic. A feed without an entry writes numbered records.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub feed_contents: BTreeMap<String, FeedContents>,
+    /// The name and the number of copies of each service. The copies are numbered in this order.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub services: Vec<(String, u32)>,
 }
 
 /// The course of `trial test`: wait for the application, feed it under faults, heal, and let it drain.
@@ -92,6 +102,16 @@ pub enum Signal {
     Stop,
 }
 
+impl Signal {
+    /// The same for one copy.
+    pub(super) fn to(mut self, number: u32) -> Signal {
+        if let Signal::Kill { copy, .. } | Signal::Restart { copy, .. } | Signal::Pause { copy, .. } = &mut self {
+            *copy = Some(number);
+        }
+        self
+    }
+}
+
 impl Plan {
     /// Gives a scenario the defaults of a test: three replicas, short broker sessions, and the topics that this plan names.
     pub fn complete(&self, scenario: &mut Scenario) {
@@ -105,13 +125,20 @@ impl Plan {
         if timers.iter().all(|(key, _)| !scenario.cluster.config.contains_key(*key)) {
             scenario.cluster.config.extend(timers.map(|(key, value)| (key.into(), ConfigValue::Number(value))));
         }
-        let fed = self.test.iter().flat_map(|test| &test.feeds).map(|feed| &feed.topic);
-        for name in fed.chain(self.expectations.iter().flat_map(|one| [&one.input, &one.output])) {
+        let (fed, checks) = (self.test.iter().flat_map(|test| &test.feeds), self.all_checks());
+        for name in fed.map(|feed| feed.topic.as_str()).chain(checks.topics()) {
             if scenario.topic(name).is_none() {
-                let name = name.clone();
+                let name = name.to_owned();
                 scenario.topics.push(Topic { name, partitions: PARTITIONS, replicas, min_insync_replicas: in_sync });
             }
         }
+    }
+
+    /// The `checks`, with the `expectations` among them.
+    pub(super) fn all_checks(&self) -> Checks {
+        let mut checks = self.checks.clone();
+        checks.pipelines.splice(..0, self.expectations.iter().cloned().map(Into::into));
+        checks
     }
 }
 

@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::time::Duration;
 
-use audit::{Origin, refuse};
+use audit::{Origin, batch_identities, refuse};
 use bytes::{Bytes, BytesMut};
 use futures_util::future::try_join;
 use futures_util::stream::{FuturesUnordered, StreamExt};
@@ -26,6 +26,8 @@ use super::words::{Action, Interception, Moment};
 const NEXT_BROKER_AFTER: Duration = Duration::from_millis(500);
 /// The most that is sent to a client at once.
 const CHUNK_BYTES: usize = 64 << 10;
+/// How long a connection stays open after a late request, so that the broker executes that.
+const LINGER: Duration = Duration::from_secs(5);
 /// The default of `socket.request.max.bytes`. A longer request is forwarded as it arrives, and not observed.
 pub(super) const REQUEST_BYTES_MAX: usize = 100 << 20;
 
@@ -43,6 +45,8 @@ pub(super) struct Proxy {
 struct Owed {
     responses: Mutex<VecDeque<Option<Bytes>>>,
     changed: Notify,
+    /// A request whose client has lost the connection, and after how long the broker is to get it.
+    late: Mutex<Option<(Bytes, Duration)>>,
 }
 
 impl Proxy {
@@ -51,8 +55,18 @@ impl Proxy {
         let result = async {
             let (broker, connection) = connect(&self.host, brokers, self.origin).await?;
             self.origin.broker = broker;
-            let ((reader, writer), owed) = (connection.split(), Owed::default());
-            try_join(self.inwards(input, writer, &owed), self.outwards(reader, &owed)).await
+            let ((mut reader, mut writer), owed) = (connection.split(), Owed::default());
+            let result = try_join(self.inwards(input, &mut writer, &owed), self.outwards(&mut reader, &owed)).await;
+            if let Some((frame, delay)) = owed.late.into_inner() {
+                let host = self.host.clone();
+                self.host.spawn_detached(async move {
+                    host.sleep(delay).await;
+                    let _the_broker_has_closed_it = writer.write(&[frame]).await;
+                    host.sleep(LINGER).await;
+                    drop(reader);
+                });
+            }
+            result
         };
         if result.await.is_err() {
             self.closed();
@@ -63,7 +77,7 @@ impl Proxy {
     async fn inwards(
         &self,
         mut input: mpsc::UnboundedReceiver<Bytes>,
-        mut writer: impl Writer,
+        writer: &mut impl Writer,
         owed: &Owed,
     ) -> io::Result<()> {
         let (mut buffer, mut is_framed, mut login) = (BytesMut::new(), true, None);
@@ -73,7 +87,7 @@ impl Proxy {
                 match frame_size(&buffer, REQUEST_BYTES_MAX) {
                     Ok(Some(size)) if size <= buffer.len() => {
                         let frame = self.wire.lock().access.pass(buffer.split_to(size).freeze(), &mut login)?;
-                        self.request(frame, &mut writer, owed).await?;
+                        self.request(frame, writer, owed).await?;
                     }
                     Ok(_) => break,
                     Err(_) => is_framed = false,
@@ -92,17 +106,28 @@ impl Proxy {
         let body = frame.slice(LENGTH_BYTES..);
         let observed = self.wire.lock().tap.request(self.origin, body.clone(), self.host.world_time());
         let is_possible = |action: &Action| match action {
-            Action::Intercept(Interception::Fail(code)) => refuse(body.clone(), *code).is_some(),
+            Action::Intercept(Interception::Fail(code) | Interception::FailAlways(code)) => {
+                refuse(body.clone(), *code).is_some()
+            }
             _ => true,
         };
-        let interception = match &observed {
-            Some(observed) => self.wire.trigger(Moment::Request, observed, is_possible).await,
-            None => None,
+        let interception = match (self.lasting_error(&body), &observed) {
+            (Some(code), _) => Some(Interception::Fail(code)),
+            (None, Some(observed)) => self.wire.trigger(Moment::Request, observed, is_possible).await,
+            (None, None) => None,
         };
-        if let Some(Interception::Fail(code)) = interception {
-            owed.responses.lock().push_back(refuse(body, code));
-            owed.changed.notify_one();
-            return Ok(());
+        match interception {
+            Some(Interception::Fail(code) | Interception::FailAlways(code)) => {
+                if interception == Some(Interception::FailAlways(code)) {
+                    let batches = batch_identities(body.clone()).into_iter();
+                    self.wire.lock().failing.extend(batches.map(|batch| ((self.origin.process, batch), code)));
+                }
+                owed.responses.lock().push_back(refuse(body, code));
+                owed.changed.notify_one();
+                return Ok(());
+            }
+            Some(Interception::Late(delay)) => *owed.late.lock() = Some((frame.clone(), delay)),
+            Some(Interception::Drop | Interception::Delay(_)) | None => {}
         }
         self.intercept(interception).await?;
         if observed.is_none_or(|observed| observed.expects_response) {
@@ -111,7 +136,15 @@ impl Proxy {
         writer.write(&[frame]).await
     }
 
-    async fn outwards(&self, mut reader: impl Reader, owed: &Owed) -> io::Result<()> {
+    /// The error for a Produce that retries a batch which is to fail until its client gives up.
+    fn lasting_error(&self, request: &Bytes) -> Option<i16> {
+        let failing = &self.wire.lock().failing;
+        let batches = if failing.is_empty() { Vec::new() } else { batch_identities(request.clone()) };
+        let code = batches.into_iter().find_map(|batch| failing.get(&(self.origin.process, batch)).copied());
+        code.filter(|code| refuse(request.clone(), *code).is_some())
+    }
+
+    async fn outwards(&self, reader: &mut impl Reader, owed: &Owed) -> io::Result<()> {
         let mut buffer = BytesMut::new();
         loop {
             let own = owed.responses.lock().pop_front_if(|first| first.is_some()).flatten();
@@ -149,9 +182,9 @@ impl Proxy {
 
     async fn intercept(&self, interception: Option<Interception>) -> io::Result<()> {
         match interception {
-            Some(Interception::Drop) => return Err(ErrorKind::ConnectionReset.into()),
+            Some(Interception::Drop | Interception::Late(_)) => return Err(ErrorKind::ConnectionReset.into()),
             Some(Interception::Delay(delay)) => self.host.sleep(delay).await,
-            Some(Interception::Fail(_)) | None => {}
+            Some(Interception::Fail(_) | Interception::FailAlways(_)) | None => {}
         }
         Ok(())
     }

@@ -2,6 +2,7 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::mpsc::Receiver;
 use std::thread::JoinHandle;
 
@@ -10,8 +11,8 @@ use scenarios::{ExtendedScenario, Scenario};
 use super::connections::thread;
 use super::live::{Hand, Live, Pace, ServeError, listen, now};
 use super::session::{Judged, run_extended};
-use super::{Command, Gate, Header, Plan, Processes, Signal};
-use crate::run::Options;
+use super::{Command, Gate, Header, Plan, Processes, Signal, Terminator};
+use crate::run::{Options, quoted};
 
 const PLAIN: &str =
     "title = \"A cluster for a test\"\nteaches = \"What an application does when its cluster fails.\"\n";
@@ -26,6 +27,15 @@ pub struct Served {
     session: Option<JoinHandle<Judged>>,
 }
 
+/// How a session meets the outside.
+#[derive(Default)]
+pub(crate) struct Site<'a> {
+    /// The bootstrap address. The brokers get free ports of its host.
+    pub(crate) listen: Option<SocketAddr>,
+    pub(crate) terminator: Option<Arc<Terminator>>,
+    pub(crate) record: Option<&'a Path>,
+}
+
 /// Runs `test` against a simulated cluster of three brokers, and judges what its Kafka clients did.
 ///
 /// `expectations` declare pipelines, such as `"orders -> invoices: exactly-once"`; their topics are created.
@@ -34,14 +44,30 @@ pub struct Served {
 /// With the findings if there are any, if the cluster violated an invariant, or if an expectation is not valid.
 #[track_caller]
 pub fn with_cluster<T>(expectations: &[&str], test: impl FnOnce(&Served) -> T) -> T {
+    judge_clients(1, None, expectations, test)
+}
+
+/// The same with a seed for the cluster, and with a recording in `folder` for `trial replay`.
+///
+/// # Panics
+/// As [`with_cluster`], and if the recording cannot be written.
+#[track_caller]
+pub fn with_recorded_cluster<T>(seed: u64, folder: &Path, expectations: &[&str], test: impl FnOnce(&Served) -> T) -> T {
+    judge_clients(seed, Some(folder), expectations, test)
+}
+
+#[track_caller]
+fn judge_clients<T>(seed: u64, record: Option<&Path>, expectations: &[&str], test: impl FnOnce(&Served) -> T) -> T {
     let parse = |text: &&str| text.parse().unwrap_or_else(|error| panic!("invalid expectation {text:?}: {error}"));
-    let plan = Plan { is_audited: true, expectations: expectations.iter().map(parse).collect(), ..Plan::default() };
+    let mut plan = Plan { is_audited: true, ..Plan::default() };
+    plan.checks.pipelines = expectations.iter().map(parse).collect();
     let mut scenario = Scenario::parse_ground("the cluster", PLAIN).unwrap_or_else(|error| panic!("{error}"));
     plan.complete(&mut scenario);
-    let served = Served::start(&scenario, 1, &plan, None).unwrap_or_else(|error| panic!("{error}"));
+    let served = Served::start(&scenario, seed, &plan, record).unwrap_or_else(|error| panic!("{error}"));
     let result = test(&served);
     let failures = served.finish().failures();
-    assert!(failures.is_empty(), "the test's clients or its cluster failed:\n{failures}");
+    let replay = record.map(|folder| format!("replay    trial replay {}\n", quoted(folder.display())));
+    assert!(failures.is_empty(), "the test's clients or its cluster failed:\n{failures}{}", replay.unwrap_or_default());
     result
 }
 
@@ -64,14 +90,26 @@ impl Served {
         plan: &Plan,
         record: Option<&Path>,
     ) -> Result<Served, ServeError> {
-        let listeners =
-            listen(&vec![SocketAddr::from((Ipv4Addr::LOCALHOST, 0)); 1 + scenario.cluster.brokers as usize])?;
+        Served::open(scenario, seed, plan, Site { record, ..Site::default() })
+    }
+
+    pub(crate) fn open(
+        scenario: &ExtendedScenario,
+        seed: u64,
+        plan: &Plan,
+        site: Site<'_>,
+    ) -> Result<Served, ServeError> {
+        let Site { listen: first, terminator, record } = site;
+        let first = first.unwrap_or((Ipv4Addr::LOCALHOST, 0).into());
+        let others = std::iter::repeat_n(SocketAddr::new(first.ip(), 0), scenario.cluster.brokers as usize);
+        let listeners = listen(&[first].into_iter().chain(others).collect::<Vec<_>>())?;
         let addresses: Result<Vec<_>, _> = listeners.iter().map(std::net::TcpListener::local_addr).collect();
         let mut brokers = addresses.map_err(ServeError::Door)?;
         let (bootstrap, source, epoch) = (brokers.remove(0), "the cluster".to_owned(), now());
         let mut header = Header::new(scenario.to_toml(), source.clone(), seed, brokers.clone(), true, epoch);
         header.plan = plan.clone();
         let (mut live, hand, pace) = Live::begin(listeners, record.map(|folder| (folder, &header)))?;
+        terminator.into_iter().for_each(|terminator| live.secure_with(terminator));
         let (signals, processes) = (live.signals(), live.processes());
         let gate = Gate { brokers, outside: Box::new(live), is_checked: true, epoch };
         let options = Options { source, without_trace: true, to_the_end: true, ..Options::default() };

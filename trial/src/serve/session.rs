@@ -5,13 +5,13 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use audit::{Audit, Tap, Traffic};
+use audit::{Audit, Checks, Logs, Tap, Traffic};
 use invariants::Outcome;
 use parking_lot::Mutex;
 use scenarios::{ExtendedScenario, Range, Scenario, Span, When};
 use tokio::sync::mpsc;
 
-use super::director::Director;
+use super::director::{Director, Remarks};
 use super::gateway::{self, Link};
 use super::injector::{Injector, Target};
 use super::wire::{Event, Wire};
@@ -24,7 +24,7 @@ use crate::run::{Clients, Options, Simulation, recover, setup, simulate};
 use crate::workload::clients;
 
 /// Replaces the scenario's duration: in practice a session lasts until it is stopped.
-const SESSION_MAX: Duration = Duration::from_secs(30 * 24 * 3_600);
+pub(super) const SESSION_MAX: Duration = Duration::from_secs(30 * 24 * 3_600);
 /// More than the interval at which a coordinator looks for transactions that have timed out.
 const ABORT_DELAY_MAX: Duration = Duration::from_secs(15);
 
@@ -36,6 +36,8 @@ pub struct Judged {
     pub finished: Finished,
     /// The verdict on the application. None if the session was resumed, or is neither checked nor traced.
     pub audit: Option<Audit>,
+    /// What the topics of the external clients hold in the end. None unless the session is checked.
+    pub logs: Option<Logs>,
 }
 
 /// Runs a scenario for the external clients that connect through `gate`, until it receives [`Command::Stop`].
@@ -69,8 +71,8 @@ pub fn run_extended(scenario: &ExtendedScenario, seed: u64, options: &Options, g
             verdict.detail = "not checked: the session started on stored disks".into();
         }
     }
-    let audit = audit.lock().take();
-    Judged { finished, audit }
+    let (audit, logs) = audit.lock().take().unzip();
+    Judged { finished, audit, logs: logs.flatten() }
 }
 
 /// Repeated faults still end with the scenario's own duration.
@@ -86,7 +88,12 @@ fn until_stopped(mut scenario: ExtendedScenario) -> ExtendedScenario {
     scenario
 }
 
-async fn steps(simulation: &mut Simulation, mut gate: Gate, plan: &Plan, tap: Tap) -> Result<Option<Audit>, String> {
+async fn steps(
+    simulation: &mut Simulation,
+    mut gate: Gate,
+    plan: &Plan,
+    tap: Tap,
+) -> Result<Option<(Audit, Option<Logs>)>, String> {
     let mut plans = cluster::plans_of(&simulation.scenario);
     let listeners =
         cluster::open_outside(&mut plans, &simulation.scenario.cluster, &gate.brokers, plan.advertised_host.as_deref());
@@ -104,12 +111,22 @@ async fn steps(simulation: &mut Simulation, mut gate: Gate, plan: &Plan, tap: Ta
     let (wire, events) = Wire::new(tap, plan.users.clone());
     let link = gateway::open(&mut workload.nodes, listeners, gate, wire.clone(), plan);
     let began = world.now();
+    let (checks, scenario) = (plan.all_checks(), simulation.scenario.clone());
     let director = plan.test.as_ref().map(|test| {
         let (world, wire, link, context) = (world.clone(), wire.clone(), link.clone(), workload.context.clone());
-        Director { world, wire, link, context, test, expectations: &plan.expectations, missed: Mutex::default() }
+        Director {
+            world,
+            wire,
+            link,
+            context,
+            scenario: &scenario,
+            plan,
+            test,
+            checks: &checks,
+            state: Default::default(),
+        }
     });
-    let injector =
-        Injector::new(world.clone(), wire.clone(), link.clone(), plan.test.as_ref().map_or(0, |test| test.copies));
+    let injector = Injector::new(world.clone(), wire.clone(), link.clone(), plan);
     let mut commands = Commands { events, wire: wire.clone(), link, addresses, injector };
     tokio::select! {
         biased;
@@ -121,7 +138,7 @@ async fn steps(simulation: &mut Simulation, mut gate: Gate, plan: &Plan, tap: Ta
     clients::end(&workload.nodes, |role| role == Role::Gateway, &simulation.recorder);
 
     commands.injector.give_up_armed();
-    let mut missed = director.map(Director::finish).unwrap_or_default();
+    let Remarks { mut missed, notes } = director.map(Director::finish).unwrap_or_default();
     missed.extend(commands.injector.missed);
     missed.extend(
         workload.faults.without_effect().map(|fault| format!("the scenario's fault '{fault}' never hit a node")).chain(
@@ -134,9 +151,10 @@ async fn steps(simulation: &mut Simulation, mut gate: Gate, plan: &Plan, tap: Ta
     let Some(mut traffic) = wire.lock().tap.take_traffic() else { return Ok(None) };
     traffic.began = traffic.began.max(began);
     traffic.ended.get_or_insert(world.now());
-    let mut audit = judge(simulation, workload, traffic, plan, is_checked).await;
+    let (mut audit, logs) = judge(simulation, workload, traffic, &checks, is_checked).await;
     audit.missed.extend(missed);
-    Ok(Some(audit))
+    audit.notes.extend(notes);
+    Ok(Some((audit, logs)))
 }
 
 /// If the session is checked, heals the cluster and reads its logs first.
@@ -144,18 +162,19 @@ async fn judge(
     simulation: &mut Simulation,
     mut workload: Workload,
     traffic: Traffic,
-    plan: &Plan,
+    checks: &Checks,
     is_checked: bool,
-) -> Audit {
+) -> (Audit, Option<Logs>) {
     let scenario = simulation.scenario.clone();
     let has_clients = !(scenario.producers.is_empty()
         && scenario.consumers.is_empty()
         && scenario.pipelines.is_empty()
         && scenario.workers.is_empty()
         && scenario.jobs.is_empty());
-    let declared =
-        plan.expectations.iter().flat_map(|one| [&one.input, &one.output]).map(|topic| topic.as_str().into());
-    let topics: BTreeSet<Arc<str>> = traffic.topics().into_iter().chain(declared).collect();
+    // A check command may look at any topic.
+    let others = scenario.topics.iter().map(|topic| topic.name.as_str()).filter(|_| checks.has_command);
+    let topics: BTreeSet<Arc<str>> =
+        traffic.topics().into_iter().chain(checks.topics().chain(others).map(Into::into)).collect();
     let mut logs = None;
     if is_checked {
         if !has_clients {
@@ -175,7 +194,7 @@ async fn judge(
     }
     let is_shared = |topic: &str| has_clients && scenario.topic(topic).is_some();
     simulation.add_external_clients(audit::history(&traffic, logs.as_ref(), &is_shared), &topics);
-    Audit::new(traffic, logs.as_ref(), &plan.expectations)
+    (Audit::with_checks(traffic, logs.as_ref(), checks), logs)
 }
 
 struct Commands {

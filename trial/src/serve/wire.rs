@@ -1,5 +1,6 @@
 //! What the gateway shares with the session: the tap on its traffic, and the faults that wait for a request.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use audit::{Observed, Tap, Trigger};
@@ -44,6 +45,8 @@ pub(super) struct Wire {
 pub(super) struct State {
     pub(super) tap: Tap,
     pub(super) armed: Vec<Armed>,
+    /// The error for each batch that fails until its client gives up, by process and [`audit::batch_identities`].
+    pub(super) failing: BTreeMap<(u32, u64), i16>,
     pub(super) access: Access,
 }
 
@@ -55,6 +58,7 @@ impl Wire {
                 state: Arc::new(Mutex::new(State {
                     tap,
                     armed: Vec::new(),
+                    failing: BTreeMap::new(),
                     access: Access { users, ..Access::default() },
                 })),
                 events,

@@ -5,11 +5,14 @@
 //! kill application between a fetch and its commit
 //! drop the response to the next EndTxn
 //! fail the next Produce with NOT_ENOUGH_REPLICAS
+//! deliver the next Produce 3s late
+//! hold the next Produce for 6s, then kill application
 //! ```
 
 use std::time::Duration;
 
 use audit::{REFUSABLE, Trigger, error_by_name};
+use protocol::messages::ApiKey;
 use scenarios::{PartitionName, Selector, Span};
 
 use super::Signal;
@@ -37,7 +40,13 @@ pub(super) enum Action {
         partition: PartitionName,
         to: Option<u32>,
     },
-    Application(Signal),
+    /// For all copies of the service with this name, or else for those that the signal says.
+    Application(Signal, Option<String>),
+    /// Holds a request, and then kills the application. The request dies with it.
+    HoldAndKill {
+        holds: Duration,
+        down: Duration,
+    },
     Access {
         fault: AccessFault,
         lasts: Option<Span>,
@@ -52,7 +61,11 @@ pub(super) enum Interception {
     /// Resets the connection instead of forwarding it, since TCP cannot lose one message alone.
     Drop,
     Delay(Duration),
+    /// Resets the client's connection at once, and forwards the request after this time all the same.
+    Late(Duration),
     Fail(i16),
+    /// Also fails every retry of the request's batches.
+    FailAlways(i16),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,6 +78,11 @@ pub(super) enum Moment {
 
 /// `lasts` is the fault's length if `words` do not have it.
 pub(super) fn parse(words: &str, lasts: Option<Span>) -> Result<Order, String> {
+    if let Some((held, then)) =
+        words.trim().strip_prefix("hold ").map(|rest| rest.split_once(", then ").unwrap_or((rest, "")))
+    {
+        return hold(held, then, lasts);
+    }
     let (words, lasts) = match (without_length(words.trim()), lasts) {
         ((_, Some(_)), Some(_)) => return Err("the fault has two lengths; give `for` once".into()),
         ((words, own), lasts) => (words, own.or(lasts)),
@@ -84,7 +102,29 @@ pub(super) fn parse(words: &str, lasts: Option<Span>) -> Result<Order, String> {
     Ok(Order { action: self::action(action, lasts)?, trigger })
 }
 
+fn hold(held: &str, then: &str, lasts: Option<Span>) -> Result<Order, String> {
+    let ((request, holds), (then, down)) = (without_length(held), without_length(then));
+    let Some(Span(holds)) = holds.filter(|_| then == "kill application") else {
+        return Err("write, for example: hold the next Produce for 6s, then kill application".into());
+    };
+    let action = Action::HoldAndKill { holds, down: down.or(lasts).map_or(DOWN_DEFAULT, |span| span.0) };
+    Ok(Order { action, trigger: Some((Moment::Request, request.parse()?)) })
+}
+
+fn late(words: &str, lasts: Option<Span>) -> Result<Order, String> {
+    let parts = words.strip_suffix(" late").and_then(|words| words.rsplit_once(' ')).filter(|_| lasts.is_none());
+    let parts = parts.and_then(|(request, delay)| Some((request, delay.parse::<Span>().ok()?)));
+    let (request, delay) = parts.ok_or("write, for example: deliver the next Produce 3s late")?;
+    Ok(Order {
+        action: Action::Intercept(Interception::Late(delay.0)),
+        trigger: Some((Moment::Request, request.parse()?)),
+    })
+}
+
 fn interception(words: &str, lasts: Option<Span>) -> Result<Option<Order>, String> {
+    if let Some(rest) = words.strip_prefix("deliver ") {
+        return late(rest, lasts).map(Some);
+    }
     let Some((verb @ ("drop" | "delay" | "fail"), rest)) = words.split_once(' ') else { return Ok(None) };
     let (moment, request) =
         rest.strip_prefix("the response to ").map_or((Moment::Request, rest), |rest| (Moment::Response, rest));
@@ -98,8 +138,14 @@ fn interception(words: &str, lasts: Option<Span>) -> Result<Option<Order>, Strin
             if !trigger.apis().iter().all(|api| REFUSABLE.contains(api)) {
                 return Err(format!("only these requests can be made to fail: {REFUSABLE:?}"));
             }
+            let (error, is_lasting) =
+                error.strip_suffix(" until the client gives up").map_or((error, false), |error| (error, true));
+            if is_lasting && trigger.apis() != [ApiKey::Produce] {
+                return Err("only a Produce can fail until the client gives up".into());
+            }
             let unknown = || format!("unknown error {error:?}; write Kafka's name, such as NOT_ENOUGH_REPLICAS");
-            Interception::Fail(error_by_name(error).ok_or_else(unknown)?)
+            let code = error_by_name(error).ok_or_else(unknown)?;
+            if is_lasting { Interception::FailAlways(code) } else { Interception::Fail(code) }
         }
         _ => {
             return Err(
@@ -138,14 +184,17 @@ fn action(words: &str, lasts: Option<Span>) -> Result<Action, String> {
             instant(Action::MoveLeader { partition, to })
         }
         [verb, "application", ref copy @ ..] if copy.len() <= 1 => {
-            let (copy, down) =
-                (copy.first().map(|copy| number(copy)).transpose()?, lasts.map_or(DOWN_DEFAULT, |span| span.0));
-            Ok(Action::Application(match (verb, lasts) {
+            let service =
+                copy.first().filter(|word| word.starts_with(char::is_alphabetic)).map(|name| (*name).to_owned());
+            let copy = copy.first().filter(|_| service.is_none()).map(|copy| number(copy)).transpose()?;
+            let down = lasts.map_or(DOWN_DEFAULT, |span| span.0);
+            let signal = match (verb, lasts) {
                 ("kill", _) => Signal::Kill { copy, down },
                 ("restart", _) => Signal::Restart { copy, down },
                 ("pause", Some(lasts)) => Signal::Pause { copy, lasts: lasts.0 },
                 _ => return Err("write: kill application, restart application, or pause application for 5s".into()),
-            }))
+            };
+            Ok(Action::Application(signal, service))
         }
         _ => Ok(Action::Cluster { words: words.into(), lasts }),
     }
@@ -185,6 +234,9 @@ mod tests {
             ("drop the 0th Produce", "neither"),
             ("move leader of orders/0 for 5s", "takes no time"),
             ("pause application", "pause application for 5s"),
+            ("hold the next Produce for 6s", "then kill application"),
+            ("deliver the next Produce late", "3s late"),
+            ("fail the next EndTxn with NOT_COORDINATOR until the client gives up", "only a Produce"),
             ("kill application 0", "not a number from 1"),
         ] {
             let error = parse(words, None).unwrap_err();

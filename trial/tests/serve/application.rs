@@ -4,7 +4,8 @@ use client::{Admin, ClientConfig, Message, Producer, ProducerConfig, Reason, Sen
 use host::real::RealHost;
 use protocol::ErrorCode;
 use serde_json::Value;
-use trial::serve::{Command as Order, Served as Cluster};
+use trial::application::{Options, Test};
+use trial::serve::{Command as Order, Recorded, Served as Cluster};
 use trial::with_cluster;
 
 use super::*;
@@ -147,4 +148,82 @@ fn an_application_that_fails_or_never_connects_does_not_pass() {
     }
     let junit = std::fs::read_to_string(folder.path().join("runs/test/junit.xml")).unwrap();
     assert!(junit.contains("failures=\"1\"") && junit.contains("exit status: 3"), "{junit}");
+}
+
+/// The exit code of `trial test`, and what it prints, in a folder with these files.
+fn test_in(files: &[(&str, &[u8])], arguments: &[&str]) -> (Option<i32>, String) {
+    let folder = tempfile::tempdir().unwrap();
+    files.iter().for_each(|(name, content)| std::fs::write(folder.path().join(name), content).unwrap());
+    let output = Command::new(TRIAL).current_dir(&folder).arg("test").args(arguments).output().unwrap();
+    let printed = text(&[output.stdout, output.stderr].concat()).replace(['│', '×'], " ");
+    (output.status.code(), printed.split_whitespace().collect::<Vec<_>>().join(" "))
+}
+
+#[test]
+fn a_mistake_in_a_test_file_is_shown_with_its_place_and_its_remedy() {
+    for (file, words) in [
+        ("command = 'true'\nexpects = 'a -> b'", ["t.toml:2:1: unknown key `expects`", "did you mean `expect`?"]),
+        (
+            "command = 'true'\nexpect = [\n  'a -> b: exactly-once',\n  'a -> c: once',\n]",
+            ["t.toml:4:3: unknown guarantee", "write"],
+        ),
+        ("command = 'true'\nfor = '5s'\nfault = 'at 9s: kill application'", ["t.toml:3:9: the fault", "raise --for"]),
+        ("command = 'true'\ncompare = 'totals'", ["t.toml:2:11", "add a feed"]),
+        ("command = 'true'\n[[services]]\nname = 'a'\ncommand = 'true'", ["t.toml:1:11", "move it into a service"]),
+        ("[[services]]\nname = '../a'\ncommand = 'true'", ["t.toml:2:8: invalid name", "begin with a letter"]),
+        ("seeds = 3", ["there is no command to run", "`command`"]),
+    ] {
+        let (code, printed) = test_in(&[("t.toml", file.as_bytes())], &["t.toml"]);
+        assert!(code == Some(2) && words.iter().all(|words| printed.contains(words)), "{file}: {printed}");
+    }
+}
+
+#[test]
+fn a_feed_that_cannot_be_written_is_refused_before_the_application_starts() {
+    for (feed, content, words) in [
+        ("from f", &b"{}\n\n{,}\n"[..], "f: line 3, column 2: key must be a string"),
+        ("from f", b"{}\r\n\"caf\xe9\"\r\n", "f: line 2 is not UTF-8"),
+        ("from f", b"\n", "f has no records"),
+        ("from f", br#"{"value": 1, "partition": 3}"#, "record 1 is for partition 3, but orders has 3"),
+        ("from missing", b"", "cannot read missing"),
+        ("run cat f; exit 3", b"{}", "the feed command of orders ended with exit status: 3"),
+        ("like {{id}}", b"", "unknown placeholder {{id}}"),
+    ] {
+        let (code, printed) = test_in(&[("f", content)], &["--feed", &format!("orders: 9/s {feed}"), "--", "./none"]);
+        assert!(code == Some(2) && printed.contains(words), "{feed}: {printed}");
+    }
+}
+
+#[test]
+fn commands_get_the_address_in_arguments_and_variables_and_the_setup_comes_first() {
+    let (port, _) = ports();
+    let file = format!(
+        "listen = '127.0.0.1:{port}'\nsetup = 'echo prepared > \"$TRIAL_STATE_DIR/note\"'\nenv = {{ URL = 'kafka://{{host}}:{{port}}' }}\n\
+         command = ['sh', '-c', 'echo \"$0 $URL ${{port}}.\" $(cat $1/note); exit 1', '{{bootstrap}}', '{{state_dir}}']"
+    );
+    let (code, printed) = test_in(&[("t.toml", file.as_bytes())], &["t.toml", "--seed", "4"]);
+    assert!(
+        code == Some(1) && printed.contains(&format!("127.0.0.1:{port} kafka://127.0.0.1:{port} . prepared")),
+        "{printed}"
+    );
+    assert!(printed.contains("test t.toml --seed 4 --for 40s --faults standard replay"), "{printed}");
+    let (code, printed) = test_in(&[], &["--setup", "echo no database; false", "--", "true"]);
+    assert!(
+        code == Some(2) && printed.contains("the setup command ended with") && printed.contains("no database"),
+        "{printed}"
+    );
+}
+
+#[test]
+fn the_rust_functions_run_a_test_file_and_keep_a_recording() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut options =
+        Options::parse("t.toml", "command = 'echo seed $TRIAL_SEED; exit 1'\nseed = 7", folder.path()).unwrap();
+    options.out = folder.path().join("out");
+    let results = Test::new(options).run(&|_| {}).unwrap();
+    assert!(!results.has_passed() && results.failures().contains("    seed 7\n"), "{}", results.failures());
+    assert!(Recorded::is_in(&folder.path().join("out/seed-7")));
+
+    trial::with_recorded_cluster(3, &folder.path().join("own"), &[], |_| {});
+    assert_eq!(Recorded::read(&folder.path().join("own")).unwrap().header.seed, 3);
 }

@@ -1,34 +1,30 @@
 //! Runs the copies of the application as an orchestrator would, and does to them what the simulation asks.
-//!
-//! Each process has a process group of its own, so that a signal reaches what a shell script has started, too.
 
-use std::ffi::OsString;
 use std::fs::File;
 use std::io::Write;
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::ExitStatus;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use miette::{IntoDiagnostic, WrapErr, miette};
-use rustix::process::{Pid, Signal as UnixSignal, kill_process_group};
-use trial::serve::{Served, Signal};
+use rustix::process::Signal as UnixSignal;
 
 use super::owners::Owners;
+use super::shell::{Environment, Group, POLL, last_lines};
+use super::{Options, Service};
+use crate::serve::{Served, Signal};
 
-const POLL: Duration = Duration::from_millis(10);
 /// How long a process has after SIGTERM, as in Docker.
 const GRACE: Duration = Duration::from_secs(10);
 const RESTART_BACKOFF: Duration = Duration::from_secs(1);
 /// A process may still fail of a fault just after it has ended, but not again and again.
 const EXITS_AFTER_HEALING_MAX: u32 = 2;
-const LOG_LINES_SHOWN: usize = 10;
 
 pub(super) struct Application<'a> {
-    command: &'a [OsString],
-    environment: Vec<(&'static str, OsString)>,
-    copies: Vec<Copy>,
+    copies: Vec<Copy<'a>>,
+    /// It is fed, so its work is not done when it exits.
+    is_service: bool,
     owners: Owners,
     phase: Phase,
     report: Report,
@@ -50,10 +46,17 @@ enum Phase {
     Stopping,
 }
 
-struct Copy {
+struct Copy<'a> {
+    service: &'a Service,
+    /// Among the copies of all services.
     number: u32,
+    /// How notes call it.
+    name: String,
+    environment: Environment,
     log: PathBuf,
-    child: Option<Child>,
+    group: Option<Group>,
+    /// The numbers of the processes that it has had.
+    processes: Vec<usize>,
     start_at: Option<Instant>,
     resume_at: Option<Instant>,
     /// It was told to stop: when it is killed, and how long it then stays down.
@@ -61,25 +64,29 @@ struct Copy {
 }
 
 impl<'a> Application<'a> {
-    pub(super) fn new(
-        command: &'a [OsString],
-        environment: Vec<(&'static str, OsString)>,
-        folder: &Path,
-        copies: u32,
-    ) -> Self {
-        let copy = |number| {
-            let log = folder.join(format!("application-{number}.log"));
-            Copy { number, log, child: None, start_at: Some(Instant::now()), resume_at: None, stopping: None }
-        };
-        let (copies, owners) = ((1..=copies).map(copy).collect(), Owners::new(copies));
-        Application { command, environment, copies, owners, phase: Phase::BeforeFaults, report: Report::default() }
+    pub(super) fn new(options: &'a Options, environment: &Environment, folder: &Path) -> Self {
+        let each = options.services.iter().flat_map(|service| (1..=service.copies).map(move |own| (service, own)));
+        let copies = (1..).zip(each).map(|(number, (service, own))| {
+            let mut environment = environment.with(&service.env);
+            environment.set("TRIAL_COPY", own.to_string());
+            let name = format!(
+                "copy {own} of {}",
+                if options.services.len() == 1 { "the application" } else { &service.name }
+            );
+            let (log, start_at) = (folder.join(format!("{}-{own}.log", service.name)), Some(Instant::now()));
+            let (group, processes, resume_at, stopping) = Default::default();
+            Copy { service, number, name, environment, log, group, processes, start_at, resume_at, stopping }
+        });
+        let copies: Vec<_> = copies.collect();
+        let (owners, is_service) = (Owners::new(copies.len() as u32), !options.feeds.is_empty());
+        Application { copies, is_service, owners, phase: Phase::BeforeFaults, report: Report::default() }
     }
 
     /// Returns when every copy has ended for good.
     pub(super) fn run(mut self, served: &Served, is_interrupted: &AtomicBool) -> miette::Result<Report> {
         let owners = self.owners.clone();
         served.processes().identify_with(move |client| owners.process_of(client));
-        let is_alive = |copy: &Copy| copy.child.is_some() || copy.start_at.is_some();
+        let is_alive = |copy: &Copy<'_>| copy.group.is_some() || copy.start_at.is_some();
         while self.copies.iter().any(is_alive)
             && self.report.failure.is_none()
             && served.is_running()
@@ -91,6 +98,11 @@ impl<'a> Application<'a> {
             if let Ok(signal) = served.signals().recv_timeout(POLL) {
                 self.obey(signal);
             }
+        }
+        if 1 < self.copies.len() {
+            let numbers = |copy: &Copy<'_>| copy.processes.iter().map(usize::to_string).collect::<Vec<_>>().join(", ");
+            let all: Vec<_> = self.copies.iter().map(|copy| format!("{} for {}", numbers(copy), copy.name)).collect();
+            self.report.notes.push(format!("the processes were {}", all.join("; ")));
         }
         Ok(self.report)
     }
@@ -133,10 +145,12 @@ impl<'a> Application<'a> {
         if copy.stopping.is_some_and(|(kill_at, _)| kill_at <= now) {
             copy.signal(UnixSignal::KILL);
         }
-        if let Some(status) = copy.child.as_mut().map(Child::try_wait).transpose().into_diagnostic()?.flatten() {
-            // Whatever it has left running.
-            copy.signal(UnixSignal::KILL);
-            copy.child = None;
+        if let Some(group) = &mut copy.group
+            && let Some(status) = group.status()?
+            // A wrapper such as `sh` or `npm start` may end before the service does. If it fails, the rest is killed.
+            && !((copy.stopping.is_some() || status.success()) && group.has_members())
+        {
+            copy.group = None;
             self.exited(index, status);
         }
         if self.copies[index].start_at.take_if(|at| *at <= now).is_some() {
@@ -149,26 +163,18 @@ impl<'a> Application<'a> {
         let copy = &mut self.copies[index];
         let log = File::options().create(true).append(true).open(&copy.log);
         let mut log = log.into_diagnostic().wrap_err_with(|| format!("cannot write {}", copy.log.display()))?;
-        let mut command = Command::new(&self.command[0]);
-        command
-            .args(&self.command[1..])
-            .envs(self.environment.iter().cloned())
-            .env("TRIAL_COPY", copy.number.to_string());
-        command
-            .stdin(Stdio::null())
-            .stdout(log.try_clone().into_diagnostic()?)
-            .stderr(log.try_clone().into_diagnostic()?);
+        let mut command = copy.environment.command(&copy.service.command);
+        command.stdout(log.try_clone().into_diagnostic()?).stderr(log.try_clone().into_diagnostic()?);
         let started = self.owners.start(|number| {
+            copy.processes.push(number);
             writeln!(log, "--- process {number} starts")?;
-            command.process_group(0).spawn()
+            command.spawn()
         });
-        copy.child = Some(started.map_err(|error| {
-            miette!(
-                help = "the words after -- are the program and its arguments",
-                "cannot run {}: {error}",
-                self.command[0].display()
-            )
-        })?);
+        let leader = started.map_err(|error| {
+            let help = "the first word of a command is the program, and the others are its arguments";
+            miette!(help = help, "cannot run {}: {error}", copy.service.command[0].display())
+        })?;
+        copy.group = Some(Group::new(leader));
         Ok(())
     }
 
@@ -177,7 +183,7 @@ impl<'a> Application<'a> {
         match (copy.stopping.take(), &mut self.phase) {
             (_, Phase::Stopping) => {}
             (Some((_, down)), _) => copy.start_at = Some(now + down),
-            (None, _) if status.success() => {}
+            (None, phase) if status.success() && !(self.is_service && *phase == Phase::UnderFaults) => {}
             (None, Phase::BeforeFaults) => self.report.failure = Some(copy.failure(status, "before any fault")),
             (None, Phase::Healed { exits }) if *exits == EXITS_AFTER_HEALING_MAX => {
                 self.report.failure = Some(copy.failure(status, "again and again after the faults had ended"));
@@ -186,8 +192,7 @@ impl<'a> Application<'a> {
                 if let Phase::Healed { exits } = phase {
                     *exits += 1;
                 }
-                let note =
-                    format!("copy {} of the application ended with {status}, and was started again", copy.number);
+                let note = format!("{} ended with {status}, and was started again", copy.name);
                 if !self.report.notes.contains(&note) {
                     self.report.notes.push(note);
                 }
@@ -197,9 +202,9 @@ impl<'a> Application<'a> {
     }
 }
 
-impl Copy {
+impl Copy<'_> {
     fn stop(&mut self, signal: UnixSignal, down: Duration) {
-        if self.child.is_some() {
+        if self.group.is_some() {
             self.signal(signal);
             self.signal(UnixSignal::CONT);
             self.stopping = Some((self.stopping.map_or(Instant::now() + GRACE, |(kill_at, _)| kill_at), down));
@@ -207,30 +212,11 @@ impl Copy {
     }
 
     fn signal(&self, signal: UnixSignal) {
-        if let Some(child) = &self.child {
-            let _gone_already = kill_process_group(Pid::from_child(child), signal);
-        }
+        self.group.iter().for_each(|group| group.signal(signal));
     }
 
     fn failure(&self, status: ExitStatus, when: &str) -> String {
-        let log = String::from_utf8_lossy(&std::fs::read(&self.log).unwrap_or_default()).into_owned();
-        let mut last: Vec<&str> = log.lines().rev().take(LOG_LINES_SHOWN).collect();
-        last.reverse();
-        let shown = |line: &&str| {
-            format!("\n    {}", line.chars().take(200).collect::<String>().replace(char::is_control, " "))
-        };
-        format!(
-            "the application ended with {status} {when}; the end of {}:{}",
-            self.log.display(),
-            last.iter().map(shown).collect::<String>()
-        )
-    }
-}
-
-/// No process outlives its run, whatever ends that.
-impl Drop for Copy {
-    fn drop(&mut self) {
-        self.signal(UnixSignal::KILL);
-        let _gone_already = self.child.as_mut().map(Child::wait);
+        let lines: String = last_lines(&self.log).iter().map(|line| format!("\n    {line}")).collect();
+        format!("the application ended with {status} {when}; the end of {}:{lines}", self.log.display())
     }
 }

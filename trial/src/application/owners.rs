@@ -2,7 +2,7 @@
 
 use std::io;
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Child;
 use std::sync::Arc;
 
@@ -47,12 +47,20 @@ fn group_of(client: SocketAddr, groups: &[u32]) -> Option<usize> {
     let rows = tables.iter().flat_map(|table| table.lines()).map(|row| row.split_whitespace().collect::<Vec<_>>());
     let with_port = rows.filter(|row| row.get(1).is_some_and(|local| local.ends_with(&port)));
     let sockets: Vec<String> = with_port.filter_map(|row| Some(format!("socket:[{}]", row.get(9)?))).collect();
-    std::fs::read_dir("/proc").ok()?.flatten().find_map(|process| {
-        let stat = std::fs::read_to_string(process.path().join("stat")).ok()?;
-        let group: u32 = stat.rsplit_once(')')?.1.split_whitespace().nth(2)?.parse().ok()?;
+    group_members()?.find_map(|(process, group)| {
         let index = groups.iter().rposition(|known| *known == group)?;
-        let mut files =
-            std::fs::read_dir(process.path().join("fd")).ok()?.flatten().flat_map(|file| file.path().read_link());
+        let mut files = std::fs::read_dir(process.join("fd")).ok()?.flatten().flat_map(|file| file.path().read_link());
         files.any(|target| sockets.iter().any(|socket| target == Path::new(socket))).then_some(index)
     })
+}
+
+/// The folder in `/proc` and the process group of each process that is no zombie. None on a system without `/proc`.
+pub(super) fn group_members() -> Option<impl Iterator<Item = (PathBuf, u32)>> {
+    let processes = std::fs::read_dir("/proc").ok().filter(|_| cfg!(target_os = "linux"))?;
+    Some(processes.flatten().filter_map(|process| {
+        let stat = std::fs::read_to_string(process.path().join("stat")).ok()?;
+        let mut fields = stat.rsplit_once(')')?.1.split_whitespace();
+        fields.next().filter(|state| *state != "Z")?;
+        Some((process.path(), fields.nth(1)?.parse().ok()?))
+    }))
 }

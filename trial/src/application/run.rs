@@ -1,0 +1,124 @@
+//! One run of the application: its cluster, its environment, and the user's commands before and after it.
+
+use std::ffi::OsString;
+use std::io::BufWriter;
+use std::path::{Path, PathBuf};
+use std::time::Instant;
+
+use audit::{Checks, json_lines};
+use miette::{IntoDiagnostic, WrapErr, miette};
+
+use super::processes::Application;
+use super::results::{self, Run};
+use super::shell::{Environment, Shell, last_lines};
+use super::{Message, Runner};
+use crate::serve::{Judged, Plan, Served, Site};
+
+impl Runner<'_> {
+    /// The folder is kept only if the run fails. If it passes, its outputs become the baselines of `baselines`.
+    pub(super) fn run(
+        &self,
+        seed: u64,
+        plan: &Plan,
+        folder: &Path,
+        baselines: Option<&mut Checks>,
+    ) -> miette::Result<Run> {
+        let (started, options) = (Instant::now(), self.options);
+        results::clear(folder)?;
+        let site = Site { listen: options.listen, terminator: self.terminator.clone(), record: Some(folder) };
+        let served = Served::open(&self.scenario, seed, plan, site).map_err(|error| miette!("{error}"))?;
+        let mut environment = self.environment(&served, seed, folder)?;
+        // What it leaves running, such as a database, lives until the run has been checked.
+        let _setup = options.setup.as_deref().map(|command| self.set_up(command, &environment, folder)).transpose()?;
+        let report = Application::new(options, &environment, folder).run(&served, self.is_interrupted);
+        if let Some(complaint) = served.pace().complaint().filter(|_| self.check_interruption().is_ok()) {
+            (self.say)(Message::Warning(&format!("seed {seed}: {complaint}; lower --jobs or the rate of the feed")));
+        }
+        let (mut judged, report) = (served.finish(), report?);
+        if let Some(command) =
+            options.check.as_deref().filter(|_| report.failure.is_none() && self.check_interruption().is_ok())
+        {
+            self.check(command, &mut judged, &mut environment, folder)?;
+        }
+        if let (Some(checks), Some(audit), Some(logs)) = (baselines, &mut judged.audit, &judged.logs) {
+            audit.missed.extend(checks.take_baselines(&audit.traffic, logs).err());
+        }
+        let run = Run::new(options, (seed, plan, folder), &judged, report, started.elapsed());
+        match run.has_failed() && self.check_interruption().is_ok() {
+            true => run.save(options, &judged)?,
+            false => results::clear(folder)?,
+        }
+        self.check_interruption().map(|()| run)
+    }
+
+    fn environment(&self, served: &Served, seed: u64, folder: &Path) -> miette::Result<Environment> {
+        let (address, state) = (served.address(), create(&folder.join("state"))?);
+        let clients = self.options.security.as_ref().map(|security| std::path::absolute(&security.client_files));
+        let clients = clients.transpose().into_diagnostic()?;
+        let mut placeholders: Vec<(&str, OsString)> = vec![
+            ("{bootstrap}", address.to_string().into()),
+            ("{host}", address.ip().to_string().into()),
+            ("{port}", address.port().to_string().into()),
+            ("{state_dir}", state.clone().into()),
+        ];
+        placeholders.extend(clients.clone().map(|folder| ("{client_files}", folder.into())));
+        let mut environment = Environment::new(self.options.directory.clone(), placeholders);
+        environment.set("KAFKA_BOOTSTRAP_SERVERS", address.to_string());
+        environment.set("TRIAL_SEED", seed.to_string());
+        environment.set("TRIAL_STATE_DIR", state);
+        clients.into_iter().for_each(|folder| environment.set("TRIAL_CLIENT_FILES", folder));
+        Ok(environment.with(&self.options.env))
+    }
+
+    fn set_up(&self, command: &str, environment: &Environment, folder: &Path) -> miette::Result<Shell> {
+        let log = folder.join("setup.log");
+        let mut shell = Shell::start(command, environment, &log)?;
+        match shell.wait(self.is_interrupted)? {
+            status if status.success() => Ok(shell),
+            status => Err(miette!(
+                "the setup command ended with {status}; the end of {}:\n{}",
+                log.display(),
+                last_lines(&log).join("\n")
+            )),
+        }
+    }
+
+    fn check(
+        &self,
+        command: &str,
+        judged: &mut Judged,
+        environment: &mut Environment,
+        folder: &Path,
+    ) -> miette::Result<()> {
+        let (Some(audit), Some(logs)) = (&mut judged.audit, &judged.logs) else { return Ok(()) };
+        if audit.traffic.is_cut_short {
+            return Ok(());
+        }
+        let topics = create(&folder.join("topics"))?;
+        for (partition, _) in logs.partitions.iter().filter(|(partition, _)| partition.index == 0) {
+            let path = topics.join(format!("{}.jsonl", partition.topic));
+            let write = || {
+                let mut file = BufWriter::new(std::fs::File::create(&path)?);
+                json_lines::write(logs, &partition.topic, &mut file).and_then(|()| std::io::Write::flush(&mut file))
+            };
+            write().into_diagnostic().wrap_err_with(|| format!("cannot write {}", path.display()))?;
+        }
+        environment.set("TRIAL_TOPICS_DIR", topics);
+        let log = folder.join("check.log");
+        let status = Shell::start(command, environment, &log)?.wait(self.is_interrupted)?;
+        // These are the shell's codes for a command that it cannot find or execute.
+        if matches!(status.code(), Some(126 | 127)) {
+            return Err(miette!("cannot run the check command: {}", last_lines(&log).join("\n")));
+        }
+        if !status.success() {
+            audit.fail_check(format!("the check command ended with {status}"), last_lines(&log));
+        }
+        Ok(())
+    }
+}
+
+/// Returns its absolute path.
+fn create(directory: &Path) -> miette::Result<PathBuf> {
+    let created = std::fs::create_dir(directory).and_then(|()| std::path::absolute(directory));
+    created.into_diagnostic().wrap_err_with(|| format!("cannot create {}", directory.display()))
+}

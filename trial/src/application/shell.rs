@@ -1,0 +1,178 @@
+//! Starts the user's commands, each in a process group of its own, so that a signal reaches all that it has started.
+
+use std::ffi::{OsStr, OsString};
+use std::fs::File;
+use std::io::{self, Read, Seek, SeekFrom};
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use miette::{IntoDiagnostic, WrapErr, bail};
+use rustix::process::{Pid, Signal, kill_process_group, test_kill_process_group};
+
+use super::Variable;
+use super::owners::group_members;
+
+pub(super) const POLL: Duration = Duration::from_millis(10);
+/// How long a command for the setup, a feed or the check may take.
+const COMMAND_TIME_MAX: Duration = Duration::from_secs(600);
+const LINES_SHOWN: usize = 10;
+const LINE_CHARS_MAX: usize = 200;
+/// Enough for those lines, unless they are very long.
+const TAIL_BYTES: u64 = 64 << 10;
+
+/// Where a command runs, and with which variables.
+#[derive(Clone, Default)]
+pub(super) struct Environment {
+    directory: Option<PathBuf>,
+    placeholders: Vec<(&'static str, OsString)>,
+    variables: Vec<(String, OsString)>,
+}
+
+impl Environment {
+    pub(super) fn new(directory: Option<PathBuf>, placeholders: Vec<(&'static str, OsString)>) -> Environment {
+        Environment { directory, placeholders, variables: Vec::new() }
+    }
+
+    pub(super) fn set(&mut self, name: &str, value: impl Into<OsString>) {
+        self.variables.push((name.into(), value.into()));
+    }
+
+    pub(super) fn with(&self, variables: &[Variable]) -> Environment {
+        let mut environment = self.clone();
+        variables.iter().for_each(|one| environment.set(&one.name, self.expand(one.value.as_ref())));
+        environment
+    }
+
+    /// `words` are the program and its arguments.
+    pub(super) fn command(&self, words: &[impl AsRef<OsStr>]) -> Command {
+        let mut words = words.iter().map(|word| self.expand(word.as_ref()));
+        let program = PathBuf::from(words.next().unwrap_or_default());
+        // Whether a relative path starts at `current_dir` depends on the system.
+        let base = self.directory.as_ref().filter(|_| 1 < program.components().count());
+        let mut command = Command::new(base.map_or(program.clone(), |directory| directory.join(&program)));
+        command.args(words).envs(self.variables.iter().cloned()).stdin(Stdio::null()).process_group(0);
+        self.directory.iter().for_each(|directory| _ = command.current_dir(directory));
+        command
+    }
+
+    fn expand(&self, word: &OsStr) -> OsString {
+        let Some(mut rest) = word.to_str() else { return word.into() };
+        let mut expanded = OsString::new();
+        let first = |rest: &str| self.placeholders.iter().filter_map(|one| Some((rest.find(one.0)?, one))).min();
+        while let Some((at, (name, value))) = first(rest) {
+            // `${port}` is a variable of a shell or of Spring.
+            let is_variable = rest[..at].ends_with('$');
+            expanded.extend([rest[..at].as_ref(), if is_variable { name.as_ref() } else { value.as_os_str() }]);
+            rest = &rest[at + name.len()..];
+        }
+        expanded.push(rest);
+        expanded
+    }
+}
+
+/// A process and all that it has started. None of them outlives this, unless it has left the group.
+pub(super) struct Group(Child);
+
+impl Group {
+    pub(super) fn new(leader: Child) -> Group {
+        Group(leader)
+    }
+
+    pub(super) fn signal(&self, signal: Signal) {
+        let _gone_already = kill_process_group(Pid::from_child(&self.0), signal);
+    }
+
+    /// That of the first process, once it has ended.
+    pub(super) fn status(&mut self) -> miette::Result<Option<ExitStatus>> {
+        self.0.try_wait().into_diagnostic()
+    }
+
+    /// A zombie still counts for kill(2), and the first process of a container may never reap it.
+    pub(super) fn has_members(&self) -> bool {
+        test_kill_process_group(Pid::from_child(&self.0)).is_ok()
+            && group_members().is_none_or(|mut members| members.any(|(_, group)| group == self.0.id()))
+    }
+}
+
+impl Drop for Group {
+    fn drop(&mut self) {
+        self.signal(Signal::KILL);
+        let _gone_already = self.0.wait();
+    }
+}
+
+/// A command line that `sh` runs to its end.
+pub(super) struct Shell {
+    group: Group,
+    line: String,
+}
+
+impl Shell {
+    /// Its output and its errors go to `log`.
+    pub(super) fn start(line: &str, environment: &Environment, log: &Path) -> miette::Result<Shell> {
+        let open = || File::create(log).and_then(|file| Ok((file.try_clone()?, file)));
+        let (output, errors) = open().into_diagnostic().wrap_err_with(|| format!("cannot write {}", log.display()))?;
+        Shell::spawn(line, environment, output.into(), errors.into())
+    }
+
+    /// Runs it, and returns at most `bytes_max` bytes of its output. Its errors go to ours.
+    pub(super) fn output(
+        line: &str,
+        environment: &Environment,
+        bytes_max: u64,
+        is_interrupted: &AtomicBool,
+    ) -> miette::Result<(Vec<u8>, ExitStatus)> {
+        let (reader, writer) = io::pipe().into_diagnostic()?;
+        let mut shell = Shell::spawn(line, environment, writer.into(), Stdio::inherit())?;
+        std::thread::scope(|scope| {
+            let read = scope.spawn(move || {
+                let mut bytes = Vec::new();
+                reader.take(bytes_max).read_to_end(&mut bytes).map(|_| bytes)
+            });
+            let status = shell.wait(is_interrupted);
+            // That closes the pipe.
+            drop(shell);
+            Ok((read.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)).into_diagnostic()?, status?))
+        })
+    }
+
+    fn spawn(line: &str, environment: &Environment, output: Stdio, errors: Stdio) -> miette::Result<Shell> {
+        let child = environment.command(&["sh", "-c", line]).stdout(output).stderr(errors).spawn();
+        Ok(Shell { group: Group(child.into_diagnostic().wrap_err("cannot run sh")?), line: line.into() })
+    }
+
+    pub(super) fn wait(&mut self, is_interrupted: &AtomicBool) -> miette::Result<ExitStatus> {
+        let deadline = Instant::now() + COMMAND_TIME_MAX;
+        loop {
+            if let Some(status) = self.group.status()? {
+                return Ok(status);
+            }
+            if is_interrupted.load(Ordering::SeqCst) {
+                bail!("the test was interrupted");
+            }
+            if deadline <= Instant::now() {
+                let (line, minutes) = (&self.line, COMMAND_TIME_MAX.as_secs() / 60);
+                bail!(
+                    help = "start a server in the background, with &",
+                    "'{line}' did not end within {minutes} minutes"
+                );
+            }
+            std::thread::sleep(POLL);
+        }
+    }
+}
+
+/// The end of a log, without characters that would control a terminal.
+pub(super) fn last_lines(log: &Path) -> Vec<String> {
+    let mut bytes = Vec::new();
+    let _shown_as_empty = File::open(log).and_then(|mut file| {
+        file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(TAIL_BYTES)))?;
+        file.take(TAIL_BYTES).read_to_end(&mut bytes)
+    });
+    let text = String::from_utf8_lossy(&bytes);
+    let shown = |line: &str| line.chars().take(LINE_CHARS_MAX).collect::<String>().replace(char::is_control, " ");
+    text.lines().skip(text.lines().count().saturating_sub(LINES_SHOWN)).map(shown).collect()
+}

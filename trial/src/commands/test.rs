@@ -1,0 +1,160 @@
+//! The flags of `trial test`. The library's module `application` runs the test.
+
+use std::ffi::OsString;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use audit::{Comparison, ExtendedExpectation};
+use clap::Args;
+use clap::builder::{PathBufValueParser, TypedValueParser};
+use miette::bail;
+use parking_lot::Mutex;
+use scenarios::{Setting, Span};
+use trial::application::{COPIES_MAX, ExtendedFeed, JOBS_MAX, Message, Options, SEEDS_MAX, Service, Test, Variable};
+use trial::serve::{FaultProfile, ScheduledFault};
+
+use super::campaign::interrupt;
+use super::run::parse_setting;
+use super::serve::Secure;
+use super::{Exit, folder, parse_span, print, print_stderr, program};
+
+#[derive(Args)]
+#[command(
+    after_help = "Examples:\n  trial test --feed 'orders: 20/s' --expect 'orders -> invoices: exactly-once' -- python3 billing.py\n  trial test trial.toml --seeds 5"
+)]
+pub(crate) struct Arguments {
+    /// A TOML file with these options, and with one or several services. Flags add to its lists, and replace its other
+    /// values and its faults
+    #[arg(value_name = "FILE")]
+    file: Option<PathBuf>,
+    /// The application. It finds the cluster in KAFKA_BOOTSTRAP_SERVERS or in an argument with {bootstrap}, and is
+    /// stopped with SIGTERM
+    #[arg(last = true, required_unless_present = "file", value_name = "COMMAND")]
+    command: Vec<OsString>,
+    /// Write input records, such as 'orders: 20/s'. 'from FILE', 'like TEMPLATE' or 'run COMMAND' after the rate gives
+    /// records of your own, as JSON
+    #[arg(long = "feed", value_name = "TOPIC: RATE")]
+    feeds: Vec<ExtendedFeed>,
+    /// Check a pipeline, such as 'orders -> invoices: exactly-once' or 'orders -> invoices | rejected: at-least-once'.
+    /// Records are matched by key, unless 'by header NAME', 'by field NAME' or 'by value' follows
+    #[arg(long = "expect", value_name = "PIPELINE")]
+    expectations: Vec<ExtendedExpectation>,
+    /// Compare an output topic with a run without faults, such as 'totals' or 'totals: last-value ignoring updated_at'
+    /// [default: every output topic]
+    #[arg(long = "compare", value_name = "TOPIC", num_args = 0..=1, default_missing_value = "*")]
+    comparisons: Vec<Comparison>,
+    /// A shell command that runs before each seed
+    #[arg(long, value_name = "COMMAND")]
+    setup: Option<String>,
+    /// A shell command that judges each seed, with each topic's records in $TRIAL_TOPICS_DIR/TOPIC.jsonl
+    #[arg(long, value_name = "COMMAND")]
+    check: Option<String>,
+    /// Set a variable for all commands, such as 'BROKERS={bootstrap}'
+    #[arg(long, value_name = "NAME=VALUE")]
+    env: Vec<Variable>,
+    /// The number of seeds. None is started after one has failed [default: 1]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=SEEDS_MAX))]
+    seeds: Option<u64>,
+    /// The first seed [default: 1]
+    #[arg(long, value_name = "N")]
+    seed: Option<u64>,
+    /// The least time that the faults and the feed go on, for each seed [default: 40s]
+    #[arg(long = "for", value_name = "SPAN", value_parser = parse_span)]
+    lasts: Option<Duration>,
+    /// The faults to generate: standard, brokers, requests, application or none [default: standard, or none with --fault]
+    #[arg(long = "faults", value_name = "PROFILE")]
+    profile: Option<FaultProfile>,
+    /// Inject this fault, such as 'at 5s: crash leader of orders/0 for 2s' or 'drop the response to the next EndTxn'
+    #[arg(long = "fault", value_name = "WORDS")]
+    faults: Vec<ScheduledFault>,
+    /// The longest wait for the application to finish its work, once no timeout holds it up [default: 70s]
+    #[arg(long, value_name = "SPAN", value_parser = parse_span)]
+    drain: Option<Duration>,
+    /// Run this many processes of the application at once [default: 1]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(COPIES_MAX)))]
+    copies: Option<u32>,
+    /// Run this many seeds at once, if the application allows that [default: 1]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=JOBS_MAX))]
+    jobs: Option<u64>,
+    /// A scenario file with the cluster and its topics [default: three brokers]
+    #[arg(long, value_name = "FILE")]
+    scenario: Option<String>,
+    /// Change a value of the scenario, such as cluster.brokers=5
+    #[arg(long = "set", value_name = "KEY=VALUE", value_parser = parse_setting)]
+    settings: Vec<Setting>,
+    /// The bootstrap address, such as 127.0.0.1:9092 [default: a free port]
+    #[arg(long, value_name = "ADDRESS")]
+    listen: Option<SocketAddr>,
+    /// The time after which no further run is started to reduce a failure; 0s turns that off [default: 60s]
+    #[arg(long, value_name = "SPAN", value_parser = |text: &str| text.parse::<Span>().map_err(|error| error.message))]
+    shrink_for: Option<Span>,
+    /// The folder for junit.xml, and for the recording, report and logs of a failure
+    #[arg(long, value_name = "DIR", default_value = "runs/test", value_parser = PathBufValueParser::new().try_map(folder))]
+    out: PathBuf,
+    /// Print one JSON object and nothing else
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    secure: Secure,
+}
+
+pub(crate) fn test(arguments: &Arguments) -> miette::Result<Exit> {
+    let say = |message: Message<'_>| match message {
+        Message::Run(text) if !arguments.json => print(text),
+        Message::Progress(text) if !arguments.json => print_stderr(text),
+        Message::Warning(text) => print_stderr(text),
+        _ => {}
+    };
+    let (test, results) = (Test::new(arguments.options()?), Mutex::new(None));
+    interrupt::work(1, || *results.lock() = Some(test.run(&say)), || test.interrupt())?;
+    let Some(results) = results.into_inner().transpose()? else { unreachable!("the work has ended without a signal") };
+    print(&if arguments.json { format!("{}\n", results.json()) } else { results.conclusion() });
+    Ok(if results.has_passed() { Exit::AsExpected } else { Exit::NotAsExpected })
+}
+
+impl Arguments {
+    fn options(&self) -> miette::Result<Options> {
+        let mut options = match &self.file {
+            Some(file) if !file.is_file() && !file.extension().is_some_and(|extension| extension == "toml") => {
+                bail!(help = "the application's command comes after --", "there is no test file {}", file.display())
+            }
+            Some(file) => Options::read(file)?,
+            None => Options::default(),
+        };
+        if options.services.is_empty() {
+            options.services.push(Service::new(&self.command));
+        }
+        match &mut options.services[..] {
+            [only] => {
+                only.command = if self.command.is_empty() { only.command.clone() } else { self.command.clone() };
+                only.copies = self.copies.unwrap_or(only.copies);
+            }
+            _ if self.command.is_empty() && self.copies.is_none() => {}
+            _ => {
+                bail!(help = "change the service in the file", "a command or --copies cannot apply to several services")
+            }
+        }
+        if self.profile.is_some() || !self.faults.is_empty() {
+            (options.profile, options.faults) = (self.profile, self.faults.clone());
+        }
+        options.feeds.extend_from_slice(&self.feeds);
+        options.expectations.extend_from_slice(&self.expectations);
+        options.comparisons.extend_from_slice(&self.comparisons);
+        options.env.extend_from_slice(&self.env);
+        options.settings.extend_from_slice(&self.settings);
+        options.setup = self.setup.clone().or(options.setup);
+        options.check = self.check.clone().or(options.check);
+        options.scenario = self.scenario.clone().or(options.scenario);
+        options.listen = self.listen.or(options.listen);
+        options.security = self.secure.security().or(options.security);
+        options.seed = self.seed.unwrap_or(options.seed);
+        options.seeds = self.seeds.unwrap_or(options.seeds);
+        options.jobs = self.jobs.unwrap_or(options.jobs);
+        options.lasts = self.lasts.unwrap_or(options.lasts);
+        options.drain = self.drain.unwrap_or(options.drain);
+        options.shrink_for = self.shrink_for.map_or(options.shrink_for, |span| span.0);
+        (options.out, options.program) = (self.out.clone(), program());
+        Ok(options)
+    }
+}
