@@ -1,4 +1,4 @@
-"""A simulated Kafka cluster for tests. Under pytest, use the `kafka` fixture."""
+"""A simulated Kafka cluster for tests. Under pytest, use the fixtures `kafka` and `trial_test`."""
 
 from trial_kafka.cluster import Cluster, ClusterError, RefusedError
 
