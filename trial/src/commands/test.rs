@@ -116,7 +116,7 @@ pub(crate) fn test(arguments: &Arguments) -> miette::Result<Exit> {
 impl Arguments {
     fn options(&self) -> miette::Result<Options> {
         let mut options = match &self.file {
-            Some(file) if !file.is_file() && !file.extension().is_some_and(|extension| extension == "toml") => {
+            Some(file) if !file.is_file() && file.extension().is_none_or(|extension| extension != "toml") => {
                 bail!(help = "the application's command comes after --", "there is no test file {}", file.display())
             }
             Some(file) => Options::read(file)?,

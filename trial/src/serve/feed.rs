@@ -59,7 +59,7 @@ impl Allowance {
             _ if self.is_abandoned => None,
             None => (!self.is_over).then_some(true),
             Some(count) => {
-                (written < count).then(|| written < self.shares || (written as f64) < self.fraction * count as f64)
+                (written < count).then_some(written < self.shares || (written as f64) < self.fraction * count as f64)
             }
         }
     }
