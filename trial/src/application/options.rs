@@ -12,7 +12,7 @@ use audit::{Comparison, ExtendedExpectation};
 use scenarios::{Setting, Span};
 
 use super::ExtendedFeed;
-use crate::quoted;
+use crate::run::quoted;
 use crate::serve::{FaultProfile, Plan, ScheduledFault, Security, TestPlan};
 
 pub const SEEDS_MAX: u64 = 1_000_000;

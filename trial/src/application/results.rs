@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::Options;
 use super::processes::Report;
 use crate::files::write_file;
-use crate::quoted;
+use crate::run::quoted;
 use crate::serve::{Judged, Plan, Recorded, ScheduledFault};
 
 const PAGE: &str = "report.html";

@@ -70,11 +70,11 @@ impl Runner<'_> {
         Ok(environment.with(&self.options.env))
     }
 
-    fn set_up(&self, command: &str, environment: &Environment, folder: &Path) -> miette::Result<Shell> {
+    fn set_up(&self, command: &str, environment: &Environment, folder: &Path) -> miette::Result<Option<Shell>> {
         let log = folder.join("setup.log");
         let mut shell = Shell::start(command, environment, &log)?;
         match shell.wait(self.is_interrupted)? {
-            status if status.success() => Ok(shell),
+            status if status.success() => Ok(shell.into_leftovers()),
             status => Err(miette!(
                 "the setup command ended with {status}; the end of {}:\n{}",
                 log.display(),

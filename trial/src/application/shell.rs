@@ -144,6 +144,11 @@ impl Shell {
         Ok(Shell { group: Group(child.into_diagnostic().wrap_err("cannot run sh")?), line: line.into() })
     }
 
+    /// None if it has left nothing running. The number of an empty group may soon be that of another.
+    pub(super) fn into_leftovers(self) -> Option<Shell> {
+        self.group.has_members().then_some(self)
+    }
+
     pub(super) fn wait(&mut self, is_interrupted: &AtomicBool) -> miette::Result<ExitStatus> {
         let deadline = Instant::now() + COMMAND_TIME_MAX;
         loop {
