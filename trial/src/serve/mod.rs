@@ -11,7 +11,7 @@
 //! fault, and the `injector` begins it, or arms it on the `wire`. Each `proxy` of the gateway shows its frames to the
 //! tap of the crate `audit`, which judges the application by them and by the `final_read`.
 //!
-//! A `plan` with a test adds the `director`, with its `feed` and its `generated` faults. `served` runs all of this in a
+//! A `plan` with a test adds the `director`, with its `feed`, and its scheduled and generated faults. `served` runs all of this in a
 //! thread of the caller.
 //!
 //! The `terminator` handles TLS and SASL on the real side of a connection; `access` has the users on the simulated side.
@@ -30,7 +30,6 @@ mod final_read;
 mod folder;
 mod frame;
 mod gateway;
-mod generated;
 mod injector;
 mod live;
 mod migration;

@@ -7,7 +7,7 @@ use audit::{Checks, Partition, Usage};
 use scenarios::Scenario;
 use sim::Stream;
 
-use super::{FaultProfile, Plan, TestPlan};
+use crate::serve::{FaultProfile, Plan, TestPlan};
 
 /// Longer than the default of `auto.commit.interval.ms`, so that such a commit passes a Produce that is held.
 const HOLD: Duration = Duration::from_secs(6);

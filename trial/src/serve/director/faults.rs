@@ -1,0 +1,216 @@
+//! Injects the faults of a test: the user's at their times, and the generated ones each into work in progress.
+
+use std::time::Duration;
+
+use audit::{Traffic, has_duplicate};
+use futures_util::future::{join, join_all};
+use model::Time;
+use sim::Stream;
+use tokio::sync::oneshot;
+
+use super::Director;
+use super::generated::{Generator, Kind, Planned};
+use super::waiting::PATIENCE_MIN;
+use crate::serve::ScheduledFault;
+use crate::serve::feed::Allowance;
+use crate::serve::wire::Event;
+
+const BETWEEN_FAULTS: std::ops::Range<Duration> = Duration::from_millis(300)..Duration::from_millis(900);
+/// The cluster may refuse a fault for a moment, such as while a replica is still out of sync.
+const REFUSED_MAX: Duration = Duration::from_secs(20);
+/// A process that is told to stop is killed after ten seconds, and its successor must start.
+const SUCCESSOR_MAX: Duration = Duration::from_secs(15);
+/// How long an application may take to resume after an error that is not retriable, before it is restarted.
+const RESUMING_MAX: Duration = Duration::from_secs(20);
+/// How long a run goes on after a fault of the user that had to wait for its request.
+const AFTER_LATE_FAULT: Duration = Duration::from_secs(7);
+
+/// Why no more faults are generated.
+pub(super) enum Halt {
+    /// The wire shows a finding already.
+    Duplicate,
+    Missed(String),
+}
+
+impl Director<'_> {
+    /// Heals the cluster and ends the feeds in any case.
+    pub(super) async fn inject_faults(&self, began: Time) -> Result<(), Halt> {
+        let end = began + self.test.lasts.0;
+        let scheduled = join_all(self.test.faults.iter().map(|fault| self.inject_scheduled(fault, began)));
+        let generated = async {
+            let result = self.inject_generated(end).await;
+            self.state.allowance.send_modify(Allowance::release_all);
+            result
+        };
+        let (scheduled, result) = join(scheduled, generated).await;
+        if !matches!(result, Err(Halt::Duplicate)) {
+            self.world.sleep_until(end).await;
+            let armed: Vec<u32> = scheduled.into_iter().flatten().filter(|id| self.is_armed(*id)).collect();
+            if !armed.is_empty()
+                && self.wait_patiently(self.patience(), || !armed.iter().any(|id| self.is_armed(*id))).await
+            {
+                self.world.sleep(AFTER_LATE_FAULT).await;
+            }
+        }
+        self.state.allowance.send_modify(if matches!(result, Err(Halt::Duplicate)) {
+            Allowance::abandon
+        } else {
+            Allowance::end
+        });
+        let _the_run_is_over = self.wire.events.send(Event::Heal);
+        result
+    }
+
+    async fn inject_scheduled(&self, fault: &ScheduledFault, began: Time) -> Option<u32> {
+        self.world.sleep_until(began + fault.at.0).await;
+        let missed =
+            |reason| self.state.remarks.lock().missed.push(format!("the fault '{fault}' was not injected: {reason}"));
+        let injected = match self.state.is_feed_over.get() {
+            true => Err("the feed had run out; inject it earlier, or give the feed more records".into()),
+            false => self.inject(&fault.words).await,
+        };
+        injected.map_err(missed).ok()
+    }
+
+    /// Every kind of the profile that can affect the application, however long that takes; then more until `end`.
+    async fn inject_generated(&self, end: Time) -> Result<(), Halt> {
+        let generator = Generator { scenario: self.scenario, plan: self.plan, test: self.test, checks: self.checks };
+        let mut stream = self.world.stream("test/faults");
+        let deck = generator.deck(&mut stream);
+        if deck.is_empty() {
+            return Ok(());
+        }
+        *self.state.deck.lock() = deck;
+        self.release_input();
+        if !self.wait_for_work(Time::ZERO).await {
+            return Err(Halt::Missed(
+                "no fault was injected, because the application neither fetched nor wrote a record".into(),
+            ));
+        }
+        while let Some(kind) = self.next_kind(&generator, &mut stream).await {
+            let rest = || self.state.deck.lock().len();
+            self.play(kind, &generator, &mut stream).await.map_err(|halt| match halt {
+                Halt::Missed(reason) if 1 < rest() => {
+                    Halt::Missed(format!("{reason}; the faults after it were skipped"))
+                }
+                other => other,
+            })?;
+            self.state.deck.lock().retain(|other| *other != kind);
+        }
+        self.state.deck.lock().clear();
+        // A finite feed has had all its shares.
+        while self.world.now() < end && self.plan.feed_contents.values().all(|contents| contents.count.is_none()) {
+            self.world.sleep(stream.duration(BETWEEN_FAULTS)).await;
+            let usage = self.usage();
+            let mut deck = generator.deck(&mut stream).into_iter();
+            let kind = deck.find(|kind| usage.as_ref().is_some_and(|usage| generator.applies(*kind, usage)));
+            let Some(kind) = kind else { break };
+            self.play(kind, &generator, &mut stream).await?;
+        }
+        Ok(())
+    }
+
+    /// The first kind of the deck that can affect the application. Waits while it may still show more of what it does.
+    async fn next_kind(&self, generator: &Generator<'_>, stream: &mut Stream) -> Option<Kind> {
+        let deadline = self.world.now() + self.patience();
+        loop {
+            self.world.sleep(stream.duration(BETWEEN_FAULTS)).await;
+            let (usage, deck) = (self.usage()?, self.state.deck.lock());
+            let kind = deck.iter().copied().find(|kind| generator.applies(*kind, &usage));
+            let is_known = !usage.is_early || usage.commits && !usage.written.is_empty();
+            if kind.is_some() || is_known || deck.is_empty() || deadline <= self.world.now() {
+                return kind;
+            }
+        }
+    }
+
+    /// Injects one fault into work in progress, and waits until the application has recovered.
+    async fn play(&self, kind: Kind, generator: &Generator<'_>, stream: &mut Stream) -> Result<(), Halt> {
+        if kind.needs_commit() {
+            // The successor would process again what an earlier fault has lost, and hide that.
+            let mark = self.mark();
+            self.wait(PATIENCE_MIN, |traffic| {
+                mark.as_ref().is_none_or(|mark| mark.is_committed(traffic, self.world.now()))
+            })
+            .await;
+        }
+        if self.with_traffic(|traffic| has_duplicate(traffic, self.checks)) == Some(true) {
+            return Err(Halt::Duplicate);
+        }
+        let processes = self.with_traffic(Traffic::process_count);
+        let has_successor = |traffic: &Traffic| processes < Some(traffic.process_count());
+        let Planned { words, lasts, .. } = self.hit(kind, generator, stream).await.map_err(Halt::Missed)?;
+        self.world.sleep(lasts).await;
+        if kind.ends_process() {
+            self.wait(SUCCESSOR_MAX, has_successor).await;
+        }
+        let mark = self.mark();
+        let has_recovered = |traffic: &Traffic| mark.as_ref().is_none_or(|mark| mark.is_fetched(traffic));
+        let has_resumed = |traffic: &Traffic| has_recovered(traffic) || has_successor(traffic);
+        if kind == Kind::RefuseProduce && !self.wait(RESUMING_MAX + self.state.startup.get(), has_resumed).await {
+            // To stop on such an error loses nothing, and a liveness probe or an operator would restart the process.
+            let _it_stays_stopped = self.inject("restart application").await;
+            self.state
+                .remarks
+                .lock()
+                .notes
+                .push(format!("the application stopped without exiting after '{words}', and was restarted"));
+        }
+        match self.wait_patiently(self.patience(), || self.with_traffic(has_recovered) != Some(false)).await {
+            true => Ok(()),
+            false => Err(Halt::Missed(format!("the application did not recover from the fault '{words}'"))),
+        }
+    }
+
+    /// Returns when the fault has begun.
+    async fn hit(&self, kind: Kind, generator: &Generator<'_>, stream: &mut Stream) -> Result<Planned, String> {
+        let draw = |stream: &mut Stream| {
+            let planned = self.usage().and_then(|usage| generator.draw(kind, &usage, stream));
+            planned.ok_or("a fault was not injected, because the application has deleted its topics")
+        };
+        let (mut planned, since) = (draw(stream)?, self.world.now());
+        let no_work = |words: &str| {
+            let is_feed_over = self.state.is_feed_over.get();
+            let why = if is_feed_over {
+                "the feed had run out; give it at least 100 records"
+            } else {
+                "the application did none"
+            };
+            format!("the fault '{words}' met no work in progress, because {why}")
+        };
+        if planned.waits_for_request {
+            let id = self.inject(&planned.words).await?;
+            self.release_input();
+            if !self.wait_patiently(self.patience(), || !self.is_armed(id)).await {
+                self.wire.lock().armed.retain(|armed| armed.id != id);
+                return Err(no_work(&planned.words));
+            }
+            return Ok(planned);
+        }
+        self.release_input();
+        if !self.wait_for_work(since).await {
+            return Err(no_work(&planned.words));
+        }
+        let deadline = self.world.now() + REFUSED_MAX;
+        while let Err(reason) = self.inject(&planned.words).await {
+            if deadline <= self.world.now() {
+                return Err(format!("the fault '{}' was not injected: {reason}", planned.words));
+            }
+            self.world.sleep(stream.duration(BETWEEN_FAULTS)).await;
+            planned = draw(stream)?;
+        }
+        Ok(planned)
+    }
+
+    /// Lets each finite feed write its share for one fault, and keeps one for after the last.
+    fn release_input(&self) {
+        let shares = self.state.deck.lock().len() + 1;
+        self.state.allowance.send_modify(|allowance| allowance.release_one_of(shares));
+    }
+
+    async fn inject(&self, words: &str) -> Result<u32, String> {
+        let (done, id) = oneshot::channel();
+        let _the_run_is_over = self.wire.events.send(Event::Inject(words.into(), done));
+        id.await.unwrap_or_else(|_| Err("the run has ended".into()))
+    }
+}
