@@ -56,6 +56,18 @@ fn a_disk_fault_excuses_a_stop_of_its_own_node_until_the_next_start_after_it() {
 }
 
 #[test]
+fn a_node_with_a_damaged_log_may_stop_only_for_a_later_fault_of_its_own_disk() {
+    const INVARIANT: &str = "damage stays with its log";
+    let finds_damage = |trace: TraceBuilder| trace.says(1, Event::LogDamaged { partition: P });
+    let damaged = || finds_damage(TraceBuilder::replicated().hurts(1, Harm::Rotted, "orders-0"));
+    let stops = |trace: TraceBuilder| trace.what(1, What::NodeStopped { error: Some("a sync failed".into()) });
+    let verdicts = stops(fault(damaged(), Effect::DiskFailure, 1)).keeps();
+    assert_eq!(verdicts.iter().find(|verdict| verdict.promise == INVARIANT).unwrap().outcome, Outcome::Allowed);
+    stops(fault(damaged(), Effect::DiskFailure, 2)).breaks(INVARIANT);
+    stops(finds_damage(fault(damaged(), Effect::DiskFailure, 1))).breaks(INVARIANT);
+}
+
+#[test]
 fn a_verdict_names_an_excuse_only_if_a_check_needed_it() {
     let recovers = |end| {
         let verdicts =

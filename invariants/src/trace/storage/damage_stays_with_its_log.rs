@@ -1,12 +1,13 @@
 //! Damage stays with its log: one wrong byte is a matter of one replica, and its node goes on.
 //!
 //! Broken if a node ends by itself, with an error, that has found the log of a partition damaged since it started, and whose disk failed it in
-//! nothing else. The metadata log is the node's own: without it a node cannot go on.
+//! nothing else. The metadata log is the node's own: without it a node cannot go on. A failed sync of the journal has no trace event, so a
+//! disk fault that begins on the node after it has found the damage excuses the stop.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use evidence::{Entry, What};
-use model::{Event, PartitionId, TopicId};
+use evidence::{Annotation, Effect, Entry, Excuse, What};
+use model::{Event, PartitionId, Time, TopicId};
 
 use crate::trace::{Invariant, NodeId, World};
 
@@ -16,6 +17,8 @@ pub(crate) struct DamageStaysWithItsLog {
     damaged: BTreeMap<NodeId, PartitionId>,
     /// Nodes whose disks failed since they started.
     failed: BTreeSet<NodeId>,
+    /// When a disk fault began on a node after it had last found damage.
+    later_faults: BTreeMap<NodeId, Time>,
     judged: u64,
 }
 
@@ -33,15 +36,24 @@ impl Invariant for DamageStaysWithItsLog {
             What::Witnessed(Event::LogDamaged { partition }) if partition.topic != TopicId::METADATA => {
                 self.judged += 1;
                 self.damaged.entry(node).or_insert(*partition);
+                self.later_faults.remove(&node);
             }
             What::Witnessed(
                 Event::LogDamaged { .. } | Event::StorageFailed { .. } | Event::LogDirectoryFailed { .. },
             ) => _ = self.failed.insert(node),
             What::NodeStopped { error: Some(error) } if !self.failed.contains(&node) => {
-                if let Some(partition) = self.damaged.get(&node) {
+                let later_fault = self.later_faults.get(&node).copied();
+                if let Some(partition) = self.damaged.get(&node)
+                    && !before.excuses_since(Excuse::DiskFault, Some(node), None, later_fault)
+                {
                     let name = before.name(node);
                     return Err(format!("{partition}: {name} stopped although only this log was damaged: {error}"));
                 }
+            }
+            what if !self.damaged.is_empty() => {
+                let Some(Annotation::Fault { effects, .. }) = what.annotation() else { return Ok(()) };
+                let is_hit = |node: &&NodeId| effects.contains(&(Effect::DiskFailure, before.name(**node).clone()));
+                self.later_faults.extend(self.damaged.keys().filter(is_hit).map(|node| (*node, entry.time)));
             }
             _ => {}
         }
