@@ -85,6 +85,13 @@ fn a_secured_cluster_serves_a_user_only_what_the_acls_allow() {
     assert!(said.contains("AuthorizationFailed"), "a denied topic is not reported as missing: {said}");
     assert_eq!(admin("acl list").lines().count(), 3);
     assert!(admin("quota list").contains("producer_byte_rate=1000"));
+
+    admin("topic create hidden --partitions 1");
+    admin("acl add --deny alice --operation Describe --topic hidden");
+    admin("acl add --allow alice --operation Delete --topic hidden");
+    soon(0, || call("admin", "acl explain alice Delete --topic hidden", ""));
+    let said = refused(call("alice", "topic delete hidden", ""), 1);
+    assert!(said.contains("AuthorizationFailed"), "deleting a topic by name also needs Describe: {said}");
     cluster.stop();
     assert!(!has_text(&directory.path().join("broker-1"), PASSWORD));
     assert!(refused(run(&arguments[..5]), 2).contains("with --secure"));

@@ -69,12 +69,13 @@ impl Guarded for DeleteTopicsRequest {
         if access.permits_on_cluster(Delete) {
             return Guard::Allowed;
         }
-        // As in Kafka, a client that may describe a topic learns that it does not exist.
-        let by_name = |name: &str| {
-            let is_missing = || access.permits(Describe, Topic, name) && !access.has_topic(name);
-            access
-                .denial(Topic, name)
-                .map(|code| if is_missing() { ErrorCode::UnknownTopicOrPartition.code() } else { code })
+        // As in Kafka, a name also needs Describe, and a client that has it learns that a topic does not exist.
+        let by_name = |name: &str| match access.denial(Topic, name) {
+            None => access.denial_of(Describe, Topic, name),
+            Some(_) if access.permits(Describe, Topic, name) && !access.has_topic(name) => {
+                Some(ErrorCode::UnknownTopicOrPartition.code())
+            }
+            denial => denial,
         };
         let mut denied = remove(
             &mut self.topic_names,
