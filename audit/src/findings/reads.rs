@@ -52,7 +52,7 @@ pub(super) fn skipped(traffic: &Traffic, logs: &Logs) -> Option<Finding> {
     })
 }
 
-/// The clients of a group, and their predecessors: those with the same client id in an earlier process that has ended.
+/// The clients of a group, including clients with the same client id in processes that exited before a restart.
 fn clients_of(traffic: &Traffic, group: &str) -> BTreeSet<usize> {
     let committers = traffic.commits.iter().filter(|commit| *commit.group == *group).map(|commit| commit.client);
     let members = traffic.assignments.iter().filter(|one| *one.group == *group).map(|one| one.client);
