@@ -1,5 +1,6 @@
-//! Runs a program as one more client of a simulated cluster with several brokers and faults. Responses are not judged:
-//! what counts is that the cluster's invariants hold, and that it serves the program's groups and transactions afterwards.
+//! Runs a program as one more client of a simulated cluster with several brokers and faults. Faults leave no one
+//! right response, so each must only be well-formed. The cluster's invariants must hold, and it must serve the program's
+//! groups and transactions afterwards.
 
 use std::time::Duration;
 
@@ -34,6 +35,7 @@ pub struct ProgramClient<H: Host> {
     symbols: Symbols,
     /// The program's topics, groups and transactional ids that have not been cleaned up.
     names: Vec<(Entity, String)>,
+    malformed: Vec<String>,
 }
 
 impl<H: Host> ProgramClient<H> {
@@ -41,7 +43,12 @@ impl<H: Host> ProgramClient<H> {
     pub fn new(host: H, brokers: &[Endpoint], name: &str) -> ProgramClient<H> {
         let sessions = brokers.iter().map(|endpoint| Session::new(host.clone(), endpoint.clone())).collect();
         let symbols = Symbols::new(format!("{PREFIX}{name}-"), 1, host.wall_clock().0);
-        ProgramClient { host, sessions, symbols, names: Vec::new() }
+        ProgramClient { host, sessions, symbols, names: Vec::new(), malformed: Vec::new() }
+    }
+
+    /// A sentence for each response that did not match Kafka's schema.
+    pub fn malformed_responses(&self) -> &[String] {
+        &self.malformed
     }
 
     /// Its topics get `replicas` replicas, and it leaves out the requests with which a client may legally lose records.
@@ -65,7 +72,10 @@ impl<H: Host> ProgramClient<H> {
                 waiting.push((step, request.clone(), connection));
             } else {
                 for (step, request) in steps.iter().zip(&requests).filter(|(step, _)| step.expects_response()) {
-                    self.receive(step, request, &mut connection, REQUEST_MAX).await;
+                    // A late response would be taken for that of the next request.
+                    if !self.receive(step, request, &mut connection, REQUEST_MAX).await {
+                        break;
+                    }
                 }
             }
             for (step, request, mut connection) in std::mem::take(&mut waiting) {
@@ -120,10 +130,12 @@ impl<H: Host> ProgramClient<H> {
     /// Returns false if the response may still come.
     async fn receive(&mut self, step: &Step, request: &Value, from: &mut Connection<H>, wait_max: Duration) -> bool {
         let received = from.receive(wait_max).await;
-        if let Received::Frame(frame) = &received
-            && let Ok(response) = decode_response(step.api.name, step.version, 0, frame)
-        {
-            self.symbols.bind(step, request, &response);
+        if let Received::Frame(frame) = &received {
+            let (api, version) = (step.api.name, step.version);
+            match decode_response(api, version, 0, frame) {
+                Ok(response) => self.symbols.bind(step, request, &response),
+                Err(error) => self.malformed.push(format!("a response to {api} v{version} is malformed: {error}")),
+            }
         }
         !matches!(received, Received::TimedOut)
     }

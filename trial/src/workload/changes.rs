@@ -27,8 +27,8 @@ type LastError = Arc<Mutex<Option<String>>>;
 #[derive(Clone, Default)]
 pub(crate) struct Changes {
     open: Arc<Mutex<BTreeMap<String, LastError>>>,
-    /// Changes that had to be refused, and were made.
-    accepted: Arc<Mutex<Vec<String>>>,
+    /// A sentence for each malformed response, and for each change that was made although it had to be refused.
+    wrong_responses: Arc<Mutex<Vec<String>>>,
     /// How many partitions topics were given.
     pub(crate) grown: Arc<Mutex<BTreeMap<String, i32>>>,
 }
@@ -82,13 +82,14 @@ impl Changes {
                         listeners: &listeners,
                         replicas,
                         last_error: &last_error,
+                        wrong_responses: &own.wrong_responses,
                     };
                     match &change.kind {
                         ChangeKind::Refused(kind) if administrator.is_refused(kind).await => {
                             host.note(What::Operator(OperatorStep::Refused));
                         }
                         ChangeKind::Refused(_) => own
-                            .accepted
+                            .wrong_responses
                             .lock()
                             .push(format!("the cluster accepted a change that it should refuse: {change}")),
                         _ => administrator.apply(&change, topic.as_ref(), creation).await,
@@ -108,7 +109,7 @@ impl Changes {
         changes
     }
 
-    /// Waits until all are done; returns which were not in time, and which were not refused as they had to be.
+    /// Waits until all are done; returns a sentence for each that is late or got a wrong response.
     pub(crate) async fn wait(&self, world: &World, wait_max: Duration) -> Vec<String> {
         let deadline = world.now() + wait_max;
         while world.now() < deadline && !self.open.lock().is_empty() {
@@ -120,7 +121,7 @@ impl Changes {
                 last_error.as_ref().map_or(String::new(), |last_error| format!(" (last error: {last_error})"));
             format!("not done {} s after the faults ended: {change}{last_error}", wait_max.as_secs())
         };
-        self.open.lock().iter().map(late).chain(self.accepted.lock().iter().cloned()).collect()
+        self.open.lock().iter().map(late).chain(self.wrong_responses.lock().iter().cloned()).collect()
     }
 }
 
@@ -142,6 +143,7 @@ struct Administrator<'a> {
     replicas: i16,
     /// What came of the last attempt.
     last_error: &'a LastError,
+    wrong_responses: &'a Mutex<Vec<String>>,
 }
 
 impl Administrator<'_> {
@@ -240,6 +242,7 @@ impl Administrator<'_> {
         let Administrator { host, config, .. } = *self;
         let mut client = ProgramClient::new(host.clone(), &config.bootstrap, &host.name().replace(' ', "-"));
         client.run(&conform::generate(seed, &conform::Options::new(Versions::all())), self.replicas).await;
+        self.wrong_responses.lock().extend_from_slice(client.malformed_responses());
         while let Err(error) = client.clean_up().await {
             *self.last_error.lock() = Some(error);
             host.sleep(PAUSE).await;
