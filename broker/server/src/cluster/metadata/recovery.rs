@@ -159,6 +159,13 @@ pub(super) async fn find<H: Host>(
     };
     let state = state_file::read(disk, &state_file::path(config.metadata_directory()))?;
     let is_empty = stored.log.end() == Offset::ZERO;
+    // Operators remove the file on all voters at once, as they do with Kafka. If each abstained, none could be elected.
+    if state == QuorumState::default() && !is_empty && has_other_voters && known_voters.contains(config.node_id) {
+        tracing::warn!(
+            directory = config.metadata_directory(),
+            "quorum-state is missing, so this voter does not know its last vote; continuing in the epoch of its log"
+        );
+    }
     let ignores_partitions = is_empty && host.planted().has(Bug::StartsWithoutMetadata);
     let marks = config.log_directories.iter().filter_map(|directory| CommitMark::read(disk, directory));
     for mark in marks.filter(|_| !ignores_partitions) {
