@@ -30,6 +30,7 @@ mod sources;
 mod throttle;
 mod triggers;
 mod verdicts;
+mod write_cost;
 
 #[global_allocator]
 static ALLOCATOR: allocator::Mimalloc = allocator::Mimalloc;

@@ -48,6 +48,8 @@ fn directories_of_earlier_formats_are_opened_whole() {
             node.stop();
         }
         assert!(!data.join("set-aside").exists());
+        let claim = std::fs::read_to_string(data.join("orders-0/partition.metadata")).unwrap();
+        assert!(claim.contains("\nchecksum: "), "format {format}: {claim}");
         let names = std::fs::read_dir(data.join("orders-0")).unwrap().map(|entry| entry.unwrap().file_name());
         assert!(
             !names.into_iter().any(|name| name.to_string_lossy().ends_with(".timeindex")),
