@@ -30,9 +30,9 @@ use evidence::History;
 use miette::IntoDiagnostic;
 use model::Bug;
 use reports::{Finding, Run};
+pub(crate) use runner::files::{NamedScenario, read_file, read_scenario, read_scenario_with, read_text, write_file};
 use scenarios::{ExtendedScenario, Span};
 use trial::Finished;
-pub(crate) use trial::files::{NamedScenario, read_file, read_scenario, read_scenario_with, read_text, write_file};
 
 /// How a command ends. A later one outweighs an earlier one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -1,6 +1,5 @@
 //! The binary `trial`: scenarios in, verdicts out.
 
-mod allocator;
 mod commands;
 
 use std::process::ExitCode;
@@ -8,9 +7,6 @@ use std::process::ExitCode;
 use clap::{CommandFactory, Parser, Subcommand};
 
 use self::commands::{Exit, bench, campaign, catalogue, conform, course, new, run, serve, test};
-
-#[global_allocator]
-static ALLOCATOR: allocator::Mimalloc = allocator::Mimalloc;
 
 /// Runs a replicated log on simulated machines, injects faults, and checks that its invariants hold.
 ///

@@ -29,9 +29,55 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("reports", &["model", "evidence", "invariants", "scenarios"]),
     ("conform", &["model", "compression", "host"]),
     ("audit", &["model", "protocol", "evidence", "invariants"]),
+    ("trial/allocator", &["sim"]),
+    ("trial/sim-server", &["server", "sim"]),
+    (
+        "trial/runner",
+        &[
+            "model",
+            "protocol",
+            "host",
+            "client",
+            "security",
+            "server",
+            "storage",
+            "evidence",
+            "sim",
+            "sim-server",
+            "scenarios",
+            "invariants",
+            "reports",
+            "conform",
+        ],
+    ),
+    ("trial/campaigns", &["model", "client", "evidence", "sim", "scenarios", "invariants", "reports", "runner"]),
+    (
+        "trial/gateway",
+        &[
+            "model",
+            "protocol",
+            "host",
+            "client",
+            "security",
+            "server",
+            "tls",
+            "evidence",
+            "sim",
+            "scenarios",
+            "invariants",
+            "reports",
+            "audit",
+            "runner",
+        ],
+    ),
     (
         "trial",
         &[
+            "allocator",
+            "sim-server",
+            "runner",
+            "campaigns",
+            "gateway",
             "audit",
             "conform",
             "model",
@@ -219,31 +265,16 @@ fn a_crate_that_only_runs_scenarios_builds_no_http_server_and_no_argument_parser
     }
 }
 
-/// The modules of trial's library, lowest layer first.
-const TRIAL_LAYERS: &[&str] = &[
-    "files",
-    "cluster",
-    "view",
-    "fork",
-    "nodes",
-    "workload",
-    "old",
-    "faults",
-    "results",
-    "run",
-    "subject",
-    "serve",
-    "shrink",
-    "assert",
-    "application",
-];
+/// The modules of the runner, lowest layer first.
+const RUNNER_LAYERS: &[&str] =
+    &["files", "cluster", "view", "fork", "nodes", "workload", "old", "faults", "results", "driver", "subject"];
 
 #[test]
-fn a_module_of_the_trial_library_imports_only_from_lower_layers() {
-    let layer = |module: &str| TRIAL_LAYERS.iter().position(|name| *name == module);
+fn a_module_of_the_runner_imports_only_from_lower_layers() {
+    let layer = |module: &str| RUNNER_LAYERS.iter().position(|name| *name == module);
     let mut seen = BTreeSet::new();
-    for (path, code) in crate::sources::below("trial/src") {
-        let Some(own) = path.split(['/', '.']).nth(2).and_then(layer) else { continue };
+    for (path, code) in crate::sources::below("trial/runner/src") {
+        let Some(own) = path.split(['/', '.']).nth(3).and_then(layer) else { continue };
         seen.insert(own);
         for import in code.split("crate::").skip(1) {
             // rustfmt joins `use crate::a; use crate::b;` into one list.
@@ -254,5 +285,5 @@ fn a_module_of_the_trial_library_imports_only_from_lower_layers() {
             }
         }
     }
-    assert_eq!(seen.len(), TRIAL_LAYERS.len(), "TRIAL_LAYERS names a module that does not exist");
+    assert_eq!(seen.len(), RUNNER_LAYERS.len(), "RUNNER_LAYERS names a module that does not exist");
 }

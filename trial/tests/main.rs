@@ -1,9 +1,6 @@
 //! The integration tests of `trial`, in one binary so that they are linked once and share the CPUs.
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking")]
 
-#[path = "../src/allocator.rs"]
-#[allow(dead_code, reason = "the tests need only the allocator itself")]
-mod allocator;
 mod campaign;
 mod conform;
 mod course;
@@ -32,5 +29,4 @@ mod triggers;
 mod verdicts;
 mod write_cost;
 
-#[global_allocator]
-static ALLOCATOR: allocator::Mimalloc = allocator::Mimalloc;
+use allocator as _;

@@ -25,5 +25,5 @@ fn guests_tell_allowed_from_denied_in_every_api_of_the_table() {
             unseen.remove(&(request.clone(), *is_allowed));
         }
     }
-    assert_eq!(unseen, BTreeSet::new(), "add a request to trial/src/workload/security/probes.txt");
+    assert_eq!(unseen, BTreeSet::new(), "add a request to trial/runner/src/workload/security/probes.txt");
 }

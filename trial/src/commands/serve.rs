@@ -16,10 +16,10 @@ use clap::builder::{PathBufValueParser, TypedValueParser};
 use miette::{IntoDiagnostic, WrapErr, miette};
 use model::Bug;
 use reports::{Finding, findings};
+use runner::files::served_scenario;
 use scenarios::{ExtendedScenario, Setting};
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::flag;
-use trial::files::served_scenario;
 use trial::serve::{
     Command, Folder, Gate, Hand, Header, Judged, Kept, Live, Outside, Pace, Plan, Replay, Security, ServeError, listen,
     now, run_extended,

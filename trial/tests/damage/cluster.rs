@@ -56,7 +56,7 @@ impl Cluster {
             ..scenarios::Cluster::default().node_config()
         };
         self.stops[index].send_replace(false);
-        trial::start_server(&self.nodes[index], config, self.stops[index].subscribe());
+        sim_server::start_server(&self.nodes[index], config, self.stops[index].subscribe());
     }
 
     pub(super) async fn stop(&self, index: usize) {

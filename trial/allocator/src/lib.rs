@@ -1,0 +1,65 @@
+//! Makes mimalloc the global allocator of a program that links this crate, and counts freed bytes for the simulator.
+//!
+//! A run makes about 150 allocations for each request, nearly all with the default alignment. The usual wrapper always
+//! requests aligned blocks, which takes twice as long. This is a crate so that it is optimized where its users are not.
+
+use std::alloc::{GlobalAlloc, Layout};
+
+use libmimalloc_sys::{
+    mi_free, mi_malloc, mi_malloc_aligned, mi_option_large_os_pages, mi_option_set, mi_option_t, mi_realloc,
+    mi_realloc_aligned, mi_zalloc, mi_zalloc_aligned,
+};
+
+/// What every block of at least that size is aligned to (`MI_MAX_ALIGN_SIZE`).
+const ALIGNED: usize = 16;
+
+/// `mi_option_purge_delay`, which the crate has no name for.
+const PURGE_DELAY: mi_option_t = 15;
+
+/// It reads randomness only when a process or thread starts, and its use of the clock has no effect on a run.
+struct Mimalloc;
+
+#[global_allocator]
+static ALLOCATOR: Mimalloc = Mimalloc;
+
+/// True if any block of this size is aligned well enough: a smaller one to its size at least.
+fn is_plain(align: usize, size: usize) -> bool {
+    align <= ALIGNED && align <= size
+}
+
+#[allow(unsafe_code, reason = "what an allocator is made of; each call hands on what it was given")]
+unsafe impl GlobalAlloc for Mimalloc {
+    #[inline]
+    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        let (size, align) = (layout.size(), layout.align());
+        unsafe { if is_plain(align, size) { mi_malloc(size) } else { mi_malloc_aligned(size, align) } }.cast()
+    }
+
+    #[inline]
+    unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
+        let (size, align) = (layout.size(), layout.align());
+        unsafe { if is_plain(align, size) { mi_zalloc(size) } else { mi_zalloc_aligned(size, align) } }.cast()
+    }
+
+    #[inline]
+    unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
+        sim::count_freed(layout.size());
+        unsafe { mi_free(block.cast()) }
+    }
+
+    #[inline]
+    unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
+        let (block, align) = (block.cast(), layout.align());
+        unsafe { if is_plain(align, size) { mi_realloc(block, size) } else { mi_realloc_aligned(block, size, align) } }
+            .cast()
+    }
+}
+
+/// Keeps freed memory for the next run, in large pages where the system has them. Call it before any thread starts.
+pub fn keep_memory() {
+    #[allow(unsafe_code, reason = "options of the allocator, set before any other thread is there")]
+    unsafe {
+        mi_option_set(PURGE_DELAY, -1);
+        mi_option_set(mi_option_large_os_pages, 1);
+    }
+}

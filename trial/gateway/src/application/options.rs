@@ -1,0 +1,266 @@
+//! Everything that a test can be told, by flags or by a file.
+
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+use std::fmt;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::str::FromStr;
+use std::time::Duration;
+
+use audit::{Comparison, ExtendedExpectation};
+use scenarios::{Setting, Span};
+
+use super::ExtendedFeed;
+use crate::serve::{FaultProfile, Plan, ScheduledFault, Security, TestPlan};
+use runner::driver::quoted;
+
+pub const SEEDS_MAX: u64 = 1_000_000;
+pub const JOBS_MAX: u64 = 64;
+/// Of all services together.
+pub const COPIES_MAX: u32 = 64;
+
+/// `docs/test.md` describes each option.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Options {
+    pub services: Vec<Service>,
+    pub env: Vec<Variable>,
+    pub feeds: Vec<ExtendedFeed>,
+    pub expectations: Vec<ExtendedExpectation>,
+    pub comparisons: Vec<Comparison>,
+    pub setup: Option<String>,
+    pub check: Option<String>,
+    /// None: `standard`, or `none` if there are `faults`.
+    pub profile: Option<FaultProfile>,
+    pub faults: Vec<ScheduledFault>,
+    pub lasts: Duration,
+    pub drain: Duration,
+    pub seed: u64,
+    pub seeds: u64,
+    pub jobs: u64,
+    pub scenario: Option<String>,
+    pub settings: Vec<Setting>,
+    pub listen: Option<SocketAddr>,
+    pub security: Option<Security>,
+    pub shrink_for: Duration,
+    pub out: PathBuf,
+    /// How the commands in the results call `trial`.
+    pub program: String,
+    /// Where commands run and feed files are, if not in the current directory.
+    pub(super) directory: Option<PathBuf>,
+    /// The file that these options began as, with what it says.
+    pub(super) file: Option<(PathBuf, Box<Options>)>,
+}
+
+/// One program of the application.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Service {
+    pub name: String,
+    /// The program and its arguments.
+    pub command: Vec<OsString>,
+    pub copies: u32,
+    pub env: Vec<Variable>,
+}
+
+/// `NAME=VALUE`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Variable {
+    pub(super) name: String,
+    pub(super) value: String,
+}
+
+/// Options that contradict each other.
+pub(super) struct Mistake {
+    /// The key of a file that it is about.
+    pub(super) key: &'static str,
+    pub(super) message: String,
+    pub(super) help: String,
+}
+
+impl Default for Options {
+    fn default() -> Options {
+        Options {
+            services: Vec::new(),
+            env: Vec::new(),
+            feeds: Vec::new(),
+            expectations: Vec::new(),
+            comparisons: Vec::new(),
+            setup: None,
+            check: None,
+            profile: None,
+            faults: Vec::new(),
+            lasts: Duration::from_secs(40),
+            drain: Duration::from_secs(70),
+            seed: 1,
+            seeds: 1,
+            jobs: 1,
+            scenario: None,
+            settings: Vec::new(),
+            listen: None,
+            security: None,
+            shrink_for: Duration::from_secs(60),
+            out: "runs/test".into(),
+            program: "trial".into(),
+            directory: None,
+            file: None,
+        }
+    }
+}
+
+impl Service {
+    /// The only service of an application.
+    pub fn new(command: impl IntoIterator<Item = impl Into<OsString>>) -> Service {
+        let command = command.into_iter().map(Into::into).collect();
+        Service { name: "application".into(), command, copies: 1, env: Vec::new() }
+    }
+}
+
+impl Options {
+    pub(super) fn check(&self) -> Result<(), Mistake> {
+        let refuse = |key, message: String, help: &str| Err(Mistake { key, message, help: help.into() });
+        let (mut topics, mut names) = (BTreeSet::new(), BTreeSet::new());
+        if self.services.is_empty() || self.services.iter().any(|service| service.command.is_empty()) {
+            return refuse(
+                "command",
+                "there is no command to run".into(),
+                "give it after --, or as `command` in a test file",
+            );
+        }
+        if let Some(service) = self.services.iter().find(|service| !names.insert(&service.name)) {
+            return refuse("services", format!("two services are called {}", service.name), "rename one of them");
+        }
+        let copies: u64 = self.services.iter().map(|service| u64::from(service.copies)).sum();
+        for (key, value, max) in
+            [("seeds", self.seeds, SEEDS_MAX), ("jobs", self.jobs, JOBS_MAX), ("copies", copies, COPIES_MAX.into())]
+        {
+            if !(1..=max).contains(&value) {
+                return refuse(key, format!("{value} {key} are not possible"), &format!("choose from 1 to {max}"));
+            }
+        }
+        if let Some(fault) = self.faults.iter().find(|fault| self.lasts <= fault.at.0) {
+            let message = format!("the fault '{fault}' comes after the end of the test");
+            return refuse("fault", message, "inject it earlier, or raise --for");
+        }
+        if let Some(feed) = self.feeds.iter().find(|feed| !topics.insert(feed.topic())) {
+            return refuse("feed", format!("{} is fed twice", feed.topic()), "feed it once, at the sum of the rates");
+        }
+        if !self.comparisons.is_empty() && self.feeds.is_empty() {
+            return refuse("compare", "two runs can be compared only on the same input".into(), "add a feed");
+        }
+        if self.listen.is_some_and(|address| address.port() != 0) && 1 < self.jobs.min(self.seeds) {
+            return refuse("listen", "only one seed at a time can have a fixed port".into(), "leave out --jobs");
+        }
+        Ok(())
+    }
+
+    /// Without the contents of the feeds, and without users.
+    pub(super) fn plan(&self) -> Plan {
+        let mut plan = Plan { is_audited: true, ..Plan::default() };
+        (plan.checks.pipelines, plan.checks.comparisons) = (self.expectations.clone(), self.comparisons.clone());
+        plan.checks.has_command = self.check.is_some();
+        plan.services = self.services.iter().map(|service| (service.name.clone(), service.copies)).collect();
+        let default = if self.faults.is_empty() { FaultProfile::Standard } else { FaultProfile::None };
+        plan.test = Some(TestPlan {
+            lasts: Span(self.lasts),
+            drain_max: Span(self.drain),
+            profile: self.profile.unwrap_or(default),
+            faults: self.faults.clone(),
+            feeds: self.feeds.iter().map(|feed| feed.base.clone()).collect(),
+            copies: self.services.iter().map(|service| service.copies).sum(),
+        });
+        plan
+    }
+
+    /// The command line that runs the application again with this seed and these faults. It leaves out passwords.
+    pub(super) fn command_line(&self, seed: u64, test: &TestPlan) -> String {
+        let (file, said) = self.file.as_ref().map(|(path, said)| (path, &**said)).unzip();
+        let known = said.map_or_else(|| Options::default().flags(), Options::flags);
+        let mut flags: Vec<_> = self.flags().into_iter().filter(|flag| !known.contains(flag)).collect();
+        flags.push(("--seed", seed.to_string()));
+        flags.extend(said.filter(|said| said.seeds != 1).map(|_| ("--seeds", "1".into())));
+        flags.extend([("--for", test.lasts.to_string()), ("--faults", format!("{:?}", test.profile).to_lowercase())]);
+        flags.extend(test.faults.iter().map(|fault| ("--fault", fault.to_string())));
+        let mut words = vec![self.program.clone(), "test".into()];
+        words.extend(file.map(|path| quoted(path.display())));
+        words.extend(flags.into_iter().flat_map(|(name, value)| [name.into(), quoted(value)]));
+        if let [only] = &self.services[..]
+            && said.and_then(|said| said.services.first()).is_none_or(|first| first.command != only.command)
+        {
+            words.push("--".into());
+            words.extend(only.command.iter().map(|word| quoted(word.display())));
+        }
+        words.join(" ")
+    }
+
+    /// What reports call the application.
+    pub(super) fn title(&self) -> String {
+        match &self.file {
+            Some((path, _)) => path.display().to_string(),
+            None => self
+                .services
+                .iter()
+                .flat_map(|one| &one.command)
+                .map(|word| word.to_string_lossy())
+                .collect::<Vec<_>>()
+                .join(" "),
+        }
+    }
+
+    /// The flags for all that two runs of one test have in common.
+    fn flags(&self) -> Vec<(&'static str, String)> {
+        fn all<T: fmt::Display>(
+            name: &'static str,
+            values: impl IntoIterator<Item = T>,
+        ) -> Vec<(&'static str, String)> {
+            values.into_iter().map(|value| (name, value.to_string())).collect()
+        }
+        let security = self.security.iter();
+        let flags = [
+            all("--scenario", &self.scenario),
+            all("--set", &self.settings),
+            all("--feed", &self.feeds),
+            all("--expect", &self.expectations),
+            all("--compare", &self.comparisons),
+            all("--setup", &self.setup),
+            all("--check", &self.check),
+            all("--env", &self.env),
+            all(
+                "--copies",
+                self.services.first().map(|only| only.copies).filter(|copies| *copies != 1 && self.services.len() == 1),
+            ),
+            all("--listen", self.listen),
+            all("--security-protocol", security.clone().map(|security| security.protocol.name())),
+            all(
+                "--user",
+                security
+                    .clone()
+                    .flat_map(|all| &all.users)
+                    .map(|user| format!("{}=PASSWORD", user.split('=').next().unwrap_or_default())),
+            ),
+            all("--client-files", security.clone().map(|security| security.client_files.display())),
+            all("--jwks", security.clone().flat_map(|security| &security.jwks).map(|file| file.display())),
+            all("--audience", security.flat_map(|security| &security.audiences)),
+            all("--drain", [Span(self.drain)]),
+        ];
+        flags.concat()
+    }
+}
+
+impl FromStr for Variable {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Variable, String> {
+        match text.split_once('=').filter(|(name, _)| !name.is_empty() && !text.contains('\0')) {
+            Some((name, value)) => Ok(Variable { name: name.into(), value: value.into() }),
+            None => Err("expected NAME=VALUE, such as 'BROKERS={bootstrap}'".into()),
+        }
+    }
+}
+
+impl fmt::Display for Variable {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}={}", self.name, self.value)
+    }
+}

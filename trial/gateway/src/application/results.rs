@@ -1,0 +1,190 @@
+//! What `trial test` prints and saves.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use audit::report::{self, TestCase};
+use audit::{Finding, InjectedFault};
+use miette::{IntoDiagnostic, WrapErr, miette};
+use scenarios::Span;
+use serde_json::{Value, json};
+
+use super::Options;
+use super::processes::Report;
+use crate::serve::{Judged, Plan, Recorded, ScheduledFault};
+use runner::driver::quoted;
+use runner::files::write_file;
+
+const PAGE: &str = "report.html";
+const JUNIT: &str = "junit.xml";
+
+/// The runs of a test, by seed.
+pub struct Results {
+    runs: Vec<Run>,
+    junit: PathBuf,
+}
+
+/// What is kept of one run of the application.
+pub(super) struct Run {
+    pub(super) seed: u64,
+    pub(super) folder: PathBuf,
+    pub(super) findings: Vec<Finding>,
+    /// The faults that began, as a user would schedule them, and whether each ends a process.
+    pub(super) faults: Vec<(ScheduledFault, bool)>,
+    /// A run with fewer faults and the same kind of finding.
+    pub(super) shrunk: Option<Box<Run>>,
+    time: Duration,
+    summary: String,
+    /// Empty if it passed.
+    failures: String,
+    notes: String,
+    /// The commands that run the application again, and that replay this run.
+    again: String,
+    replay: String,
+    json: Value,
+}
+
+impl Run {
+    pub(super) fn new(
+        options: &Options,
+        (seed, plan, folder): (u64, &Plan, &Path),
+        judged: &Judged,
+        application: Report,
+        time: Duration,
+    ) -> Run {
+        let audit = judged.audit.as_ref();
+        // Once the application has failed by itself, whatever else it left undone says nothing.
+        let failures = application.failure.as_ref().map_or_else(|| judged.failures(), |failure| format!("{failure}\n"));
+        let of_audit = audit.filter(|_| failures.is_empty()).map(report::text);
+        let notes =
+            of_audit.into_iter().chain(application.notes.iter().map(|note| format!("note: {note}\n"))).collect();
+        let began = audit.map(|audit| audit.traffic.began).unwrap_or_default();
+        let scheduled = |fault: &InjectedFault| {
+            let at = Duration::from_millis(fault.armed.since(began).as_millis() as u64 / 100 * 100);
+            (ScheduledFault { at: Span(at), words: fault.words.clone() }, fault.ends_process)
+        };
+        let mut json = audit.map_or(json!({}), report::json);
+        (json["seed"], json["passed"], json["seconds"]) =
+            (json!(seed), json!(failures.is_empty()), json!(time.as_secs_f64()));
+        json["application"] = json!({ "failure": application.failure, "notes": application.notes });
+        json["cluster"] = json!(judged.finished.run.disappointments());
+        Run {
+            seed,
+            folder: folder.into(),
+            findings: audit.map(|audit| audit.findings.clone()).unwrap_or_default(),
+            faults: audit.iter().flat_map(|audit| &audit.traffic.faults).map(scheduled).collect(),
+            shrunk: None,
+            time,
+            summary: audit.map(report::summary).unwrap_or_default(),
+            failures,
+            notes,
+            again: plan.test.as_ref().map(|test| options.command_line(seed, test)).unwrap_or_default(),
+            replay: format!("{} replay {}", options.program, quoted(folder.display())),
+            json,
+        }
+    }
+
+    pub(super) fn has_failed(&self) -> bool {
+        !self.failures.is_empty()
+    }
+
+    pub(super) fn text(&self, name: &str) -> String {
+        let Run { summary, failures, notes, .. } = self;
+        let verdict = if self.has_failed() { "FAILED" } else { "passed" };
+        format!("{name}  {verdict} in {} s: {summary}\n{failures}{notes}", self.time.as_secs())
+    }
+
+    /// Adds the report and the history to the recording of a failure.
+    pub(super) fn save(&self, options: &Options, judged: &Judged) -> miette::Result<()> {
+        let mut history = Vec::new();
+        judged.finished.history.write(&mut history).into_diagnostic()?;
+        write_file(&self.folder.join("history.jsonl"), &history)?;
+        let Some(audit) = &judged.audit else { return Ok(()) };
+        let commands = [
+            ("Run the application again", self.again.clone()),
+            (
+                "Replay this run without it, and write a report of what the brokers did",
+                format!("{} --report runs/replay", self.replay),
+            ),
+        ];
+        let title = format!("{}, seed {}", options.title(), self.seed);
+        write_file(&self.folder.join(PAGE), report::page(&title, audit, &commands).as_bytes())
+    }
+
+    fn json(&self) -> Value {
+        let mut value = self.json.clone();
+        if self.has_failed() {
+            (value["folder"], value["command"]) = (json!(self.folder.to_string_lossy()), json!(self.again));
+            value["shrunk"] = json!(self.shrunk.as_deref().map(Run::json));
+        }
+        value
+    }
+
+    /// The faults that its finding needs, and where to go on from here.
+    fn pointers(&self) -> String {
+        let faults = self.shrunk.iter().map(|run| match &run.faults[..] {
+            [] => "shrunk    it needs no fault\n".to_owned(),
+            faults => faults.iter().map(|(fault, _)| format!("shrunk    {fault}\n")).collect(),
+        });
+        let Run { again, replay, folder, .. } = self.shrunk.as_deref().unwrap_or(self);
+        let (faults, page) = (faults.collect::<String>(), folder.join(PAGE));
+        format!("{faults}again     {again}\nreplay    {replay}\nreport    {}\n", page.display())
+    }
+}
+
+impl Results {
+    /// Writes `junit.xml`.
+    pub(super) fn write(options: &Options, mut runs: Vec<Run>) -> miette::Result<Results> {
+        runs.sort_by_key(|run| run.seed);
+        let case = |run: &Run| {
+            let failure = run.has_failed().then(|| format!("{}{}", run.failures, run.pointers()));
+            TestCase { name: format!("seed {}", run.seed), time: run.time, failure }
+        };
+        let junit = options.out.join(JUNIT);
+        write_file(&junit, report::junit(&options.title(), &runs.iter().map(case).collect::<Vec<_>>()).as_bytes())?;
+        Ok(Results { runs, junit })
+    }
+
+    pub fn has_passed(&self) -> bool {
+        self.failed().is_none()
+    }
+
+    /// The findings of the failed run, and the commands that repeat it. Empty if all have passed.
+    pub fn failures(&self) -> String {
+        self.failed().map(|run| run.text(&format!("seed {}", run.seed)) + &run.pointers()).unwrap_or_default()
+    }
+
+    /// What follows the lines of the runs.
+    pub fn conclusion(&self) -> String {
+        match self.failed() {
+            Some(failed) => format!("\n{}junit     {}\n", failed.pointers(), self.junit.display()),
+            None => format!("\nNo findings. {}\n", report::LIMITS),
+        }
+    }
+
+    /// As `trial test --json` prints it.
+    pub fn json(&self) -> Value {
+        json!({ "passed": self.has_passed(), "runs": self.runs.iter().map(Run::json).collect::<Value>() })
+    }
+
+    fn failed(&self) -> Option<&Run> {
+        self.runs.iter().filter(|run| run.has_failed()).min_by_key(|run| run.shrunk.is_none())
+    }
+}
+
+/// Removes the folder of a run. One that has no recording was not written here.
+pub(super) fn clear(folder: &Path) -> miette::Result<()> {
+    if Recorded::is_in(folder) {
+        return std::fs::remove_dir_all(folder)
+            .into_diagnostic()
+            .wrap_err_with(|| format!("cannot remove {}", folder.display()));
+    }
+    match folder.read_dir().is_ok_and(|mut entries| entries.next().is_some()) {
+        true => Err(miette!(
+            help = "choose another folder with --out",
+            "{} has files that are not from a test",
+            folder.display()
+        )),
+        false => Ok(()),
+    }
+}

@@ -1,0 +1,10 @@
+//! Connects real processes to a simulated cluster. [`serve`] opens the cluster to external clients, and [`application`]
+//! runs the user's programs against it for `trial test`.
+//!
+//! This crate is internal. `trial` re-exports the part of it that is offered to users.
+
+pub mod application;
+pub mod serve;
+
+pub use application::assert_application;
+pub use serve::{with_cluster, with_recorded_cluster};

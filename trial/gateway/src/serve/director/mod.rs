@@ -1,0 +1,179 @@
+//! The course of `trial test`. It runs inside the simulation, so a replay repeats it.
+//!
+//! ```text
+//! wait for the application ─▶ feed it under faults ─▶ heal ─▶ let it drain ─▶ tell the outside to stop it
+//!                              └─ for each generated fault: wait for work, inject, wait for the recovery
+//! ```
+//! Each step waits for a state of the application, not for a time, so a slow machine only makes the run longer.
+
+mod faults;
+mod generated;
+mod waiting;
+
+use std::cell::Cell;
+use std::time::Duration;
+
+use audit::{Checks, Mark, Traffic, is_complete, is_quiet};
+use futures_util::future::{join, join_all};
+use model::Time;
+use parking_lot::Mutex;
+use scenarios::Scenario;
+use sim::World;
+use tokio::sync::watch;
+
+use self::faults::Halt;
+use self::generated::Kind;
+use super::feed::{self, Allowance};
+use super::gateway::Link;
+use super::wire::Wire;
+use super::{FaultProfile, Plan, ScheduledFault, Signal, TestPlan};
+use runner::workload::WorkloadContext;
+
+/// Allows for a command that compiles the application first, and for an application that warms up.
+const START_MAX: Duration = Duration::from_secs(120);
+/// How long after its first fetch an application may take to fetch from the other partitions of the feed.
+const POSITIONING_MAX: Duration = Duration::from_secs(10);
+/// Lets the signals that end the faults reach the application.
+const HEALING: Duration = Duration::from_millis(300);
+/// The check for complete outputs reads all the traffic.
+const COMPLETENESS_POLL: Duration = Duration::from_secs(1);
+
+pub(super) struct Director<'a> {
+    pub(super) world: World,
+    pub(super) wire: Wire,
+    pub(super) link: Link,
+    pub(super) context: WorkloadContext,
+    pub(super) scenario: &'a Scenario,
+    pub(super) plan: &'a Plan,
+    pub(super) test: &'a TestPlan,
+    pub(super) checks: &'a Checks,
+    pub(super) state: State,
+}
+
+#[derive(Default)]
+pub(super) struct State {
+    allowance: watch::Sender<Allowance>,
+    is_feed_over: Cell<bool>,
+    /// How long the application took to start. It needs that again after each restart.
+    startup: Cell<Duration>,
+    /// The generated faults that are still to come, the next one first.
+    deck: Mutex<Vec<Kind>>,
+    remarks: Mutex<Remarks>,
+}
+
+/// A sentence each.
+#[derive(Default)]
+pub(super) struct Remarks {
+    /// What the test was asked to do and did not.
+    pub(super) missed: Vec<String>,
+    pub(super) notes: Vec<String>,
+}
+
+impl Director<'_> {
+    /// Never returns: the outside ends the session when the application has stopped.
+    pub(super) async fn run(&self) {
+        let started = self.world.now();
+        if self.wait_for_application().await {
+            let began = self.world.now();
+            self.state.startup.set(began.since(started));
+            self.change_traffic(|traffic| traffic.began = began);
+            let feeds = self.test.feeds.iter().map(|one| {
+                let contents = self.plan.feed_contents.get(&one.topic).cloned().unwrap_or_default();
+                let (context, wire, allowance) =
+                    (self.context.clone(), self.wire.clone(), self.state.allowance.subscribe());
+                feed::run(&self.world, feed::Feeder { context, wire, feed: one.clone(), contents, allowance })
+            });
+            let feeds = async {
+                self.state.is_feed_over.set(!join_all(feeds).await.is_empty());
+            };
+            match join(feeds, self.inject_faults(began)).await.1 {
+                Err(Halt::Duplicate) => self.change_traffic(|traffic| traffic.is_cut_short = true),
+                Err(Halt::Missed(reason)) => {
+                    self.state.remarks.lock().missed.push(reason);
+                    self.drain().await;
+                }
+                Ok(()) => self.drain().await,
+            }
+        }
+        let now = self.world.now();
+        self.change_traffic(|traffic| traffic.ended = Some(now));
+        self.link.signal(Signal::Stop);
+        std::future::pending().await
+    }
+
+    /// Adds what is missing if the application has ended the session early.
+    pub(super) fn finish(self) -> Remarks {
+        let (mut remarks, wire) = (self.state.remarks.into_inner(), self.wire.lock());
+        let (Some(traffic), missed) = (wire.tap.traffic(), &mut remarks.missed) else { return remarks };
+        let ended = format!("the application exited after {}", traffic.clock(self.world.now()));
+        if !traffic.has_clients() {
+            missed.push(
+                "the application sent no request; it must connect to the address in KAFKA_BOOTSTRAP_SERVERS, or to \
+                 {bootstrap} in an argument or in --env"
+                    .into(),
+            );
+        } else if traffic.written().is_empty() && traffic.fetched().is_empty() {
+            missed.push("the application neither produced nor fetched".into());
+        } else if traffic.ended.is_none() {
+            let is_late =
+                |fault: &&ScheduledFault| traffic.began == Time::ZERO || self.world.now() < traffic.began + fault.at.0;
+            missed.extend(
+                self.test.faults.iter().filter(is_late).map(|fault| format!("{ended}, before the fault '{fault}'")),
+            );
+            if self.test.profile != FaultProfile::None
+                && (traffic.faults.is_empty() || !self.state.deck.lock().is_empty())
+            {
+                let which = if traffic.faults.is_empty() { "first" } else { "last" };
+                missed.push(format!("{ended}, before the {which} fault; keep it running, or pass --faults none"));
+            }
+        }
+        remarks
+    }
+
+    /// Nothing is fed before the application has its positions, since it may begin at the latest offsets.
+    async fn wait_for_application(&self) -> bool {
+        let is_fed = |topic: &str| self.test.feeds.iter().any(|feed| feed.topic == topic);
+        let fed = |traffic: &Traffic| traffic.fetched().iter().filter(|partition| is_fed(&partition.topic)).count();
+        let has_begun = |traffic: &Traffic| match self.test.feeds.is_empty() {
+            true => !(traffic.fetched().is_empty() && traffic.written().is_empty()),
+            false => 0 < fed(traffic),
+        };
+        if !self.wait(START_MAX, Traffic::has_clients).await {
+            return false;
+        }
+        self.wait(START_MAX, has_begun).await;
+        let partitions: i32 = self.test.feeds.iter().map(|feed| self.context.partitions(&feed.topic)).sum();
+        self.wait(POSITIONING_MAX, |traffic| partitions as usize <= fed(traffic)).await;
+        true
+    }
+
+    /// Ends when the application has processed all input and written what is expected, or when its time is up.
+    async fn drain(&self) {
+        let Some(healed) = self.mark() else { return };
+        self.change_traffic(|traffic| traffic.drain = Some(healed.clone()));
+        let looked = Cell::new(Time::ZERO);
+        let is_over = |traffic: &Traffic| {
+            let now = self.world.now();
+            // Input may pass through topics of the application. Without a feed, it may write to those for ever.
+            let mark = if self.test.feeds.is_empty() { healed.clone() } else { Mark::new(traffic, now) };
+            let is_idle =
+                mark.is_fetched(traffic) && mark.is_committed(traffic, now) && is_quiet(traffic, self.checks, now);
+            if !is_idle || now < looked.get() + COMPLETENESS_POLL {
+                return false;
+            }
+            looked.set(now);
+            is_complete(traffic, self.checks)
+        };
+        // Without a feed, nothing else shows that a producer has survived.
+        let last = self.with_traffic(|traffic| traffic.faults.last().cloned()).flatten();
+        if let Some(fault) = last.filter(|_| self.test.feeds.is_empty())
+            && !self.wait_for_work(fault.began).await
+        {
+            let reason =
+                format!("the application neither fetched nor wrote a record after the fault '{}'", fault.words);
+            self.state.remarks.lock().missed.push(reason);
+        }
+        self.world.sleep(HEALING).await;
+        self.wait_patiently(self.test.drain_max.0, || self.with_traffic(is_over) != Some(false)).await;
+    }
+}

@@ -1,0 +1,205 @@
+//! A simulated cluster on free ports, in a thread of this process: for `cargo test`, and for `trial test`.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::mpsc::Receiver;
+use std::thread::JoinHandle;
+
+use scenarios::{ExtendedScenario, Scenario};
+
+use super::connections::thread;
+use super::live::{Hand, Live, Pace, ServeError, listen, now};
+use super::session::{Judged, run_extended};
+use super::{Command, Gate, Header, Plan, Processes, Signal, Terminator};
+use runner::driver::{Options, quoted};
+
+const PLAIN: &str =
+    "title = \"A cluster for a test\"\nteaches = \"What an application does when its cluster fails.\"\n";
+
+/// A running session that is checked when it ends. Dropping it stops the cluster.
+pub struct Served {
+    bootstrap: SocketAddr,
+    hand: Hand,
+    pace: Pace,
+    signals: Receiver<Signal>,
+    processes: Processes,
+    session: Option<JoinHandle<Judged>>,
+}
+
+/// How a session meets the outside.
+#[derive(Default)]
+pub(crate) struct Site<'a> {
+    /// The bootstrap address. The brokers get free ports of its host.
+    pub(crate) listen: Option<SocketAddr>,
+    pub(crate) terminator: Option<Arc<Terminator>>,
+    pub(crate) record: Option<&'a Path>,
+}
+
+/// Runs `test` against a simulated cluster of three brokers, and judges what its Kafka clients did.
+///
+/// `expectations` declare pipelines, such as `"orders -> invoices: exactly-once"`; their topics are created.
+///
+/// # Panics
+/// With the findings if there are any, if the cluster violated an invariant, or if an expectation is not valid.
+#[track_caller]
+pub fn with_cluster<T>(expectations: &[&str], test: impl FnOnce(&Served) -> T) -> T {
+    judge_clients(1, None, expectations, test)
+}
+
+/// The same with a seed for the cluster, and with a recording in `folder` for `trial replay`.
+///
+/// # Panics
+/// As [`with_cluster`], and if the recording cannot be written.
+#[track_caller]
+pub fn with_recorded_cluster<T>(seed: u64, folder: &Path, expectations: &[&str], test: impl FnOnce(&Served) -> T) -> T {
+    judge_clients(seed, Some(folder), expectations, test)
+}
+
+#[track_caller]
+fn judge_clients<T>(seed: u64, record: Option<&Path>, expectations: &[&str], test: impl FnOnce(&Served) -> T) -> T {
+    let parse = |text: &&str| text.parse().unwrap_or_else(|error| panic!("invalid expectation {text:?}: {error}"));
+    let mut plan = Plan { is_audited: true, ..Plan::default() };
+    plan.checks.pipelines = expectations.iter().map(parse).collect();
+    let mut scenario = Scenario::parse_ground("the cluster", PLAIN).unwrap_or_else(|error| panic!("{error}"));
+    plan.complete(&mut scenario);
+    let served = Served::start(&scenario, seed, &plan, record).unwrap_or_else(|error| panic!("{error}"));
+    let result = test(&served);
+    let failures = served.finish().failures();
+    let replay = record.map(|folder| format!("replay    trial replay {}\n", quoted(folder.display())));
+    assert!(failures.is_empty(), "the test's clients or its cluster failed:\n{failures}{}", replay.unwrap_or_default());
+    result
+}
+
+impl Served {
+    /// Returns when the cluster is ready. Records the session if `record` names a directory.
+    ///
+    /// # Errors
+    /// If there are no free ports or threads, or the recording cannot be written.
+    pub fn start(scenario: &Scenario, seed: u64, plan: &Plan, record: Option<&Path>) -> Result<Served, ServeError> {
+        Served::start_extended(&scenario.clone().into(), seed, plan, record)
+    }
+
+    /// The same for everything that a scenario file can say.
+    ///
+    /// # Errors
+    /// As [`Served::start`].
+    pub fn start_extended(
+        scenario: &ExtendedScenario,
+        seed: u64,
+        plan: &Plan,
+        record: Option<&Path>,
+    ) -> Result<Served, ServeError> {
+        Served::open(scenario, seed, plan, Site { record, ..Site::default() })
+    }
+
+    pub(crate) fn open(
+        scenario: &ExtendedScenario,
+        seed: u64,
+        plan: &Plan,
+        site: Site<'_>,
+    ) -> Result<Served, ServeError> {
+        let Site { listen: first, terminator, record } = site;
+        let first = first.unwrap_or((Ipv4Addr::LOCALHOST, 0).into());
+        let others = std::iter::repeat_n(SocketAddr::new(first.ip(), 0), scenario.cluster.brokers as usize);
+        let listeners = listen(&[first].into_iter().chain(others).collect::<Vec<_>>())?;
+        let addresses: Result<Vec<_>, _> = listeners.iter().map(std::net::TcpListener::local_addr).collect();
+        let mut brokers = addresses.map_err(ServeError::Door)?;
+        let (bootstrap, source, epoch) = (brokers.remove(0), "the cluster".to_owned(), now());
+        let mut header = Header::new(scenario.to_toml(), source.clone(), seed, brokers.clone(), true, epoch);
+        header.plan = plan.clone();
+        let (mut live, hand, pace) = Live::begin(listeners, record.map(|folder| (folder, &header)))?;
+        terminator.into_iter().for_each(|terminator| live.secure_with(terminator));
+        let (signals, processes) = (live.signals(), live.processes());
+        let gate = Gate { brokers, outside: Box::new(live), is_checked: true, epoch };
+        let options = Options { source, without_trace: true, to_the_end: true, ..Options::default() };
+        let (scenario, plan) = (scenario.clone(), plan.clone());
+        let session =
+            thread("session").stack_size(8 << 20).spawn(move || run_extended(&scenario, seed, &options, gate, &plan));
+        let served =
+            Served { bootstrap, hand, pace, signals, processes, session: Some(session.map_err(ServeError::Thread)?) };
+        // The first response comes when the cluster has formed.
+        while served.hand.ask(Command::Status).is_err() && served.is_running() {}
+        Ok(served)
+    }
+
+    /// For `bootstrap.servers`.
+    pub fn address(&self) -> SocketAddr {
+        self.bootstrap
+    }
+
+    /// Injects a fault in the syntax of `trial fault`, and returns its id.
+    ///
+    /// # Errors
+    /// If the fault is not valid, or would have no effect.
+    pub fn fault(&self, words: &str) -> Result<u32, String> {
+        let status = self.hand.ask(Command::Fault { fault: words.into(), lasts: None })?;
+        let status: serde_json::Value = serde_json::from_str(&status).map_err(|error| error.to_string())?;
+        serde_json::from_value(status["id"].clone()).map_err(|error| error.to_string())
+    }
+
+    /// Ends every fault.
+    ///
+    /// # Errors
+    /// If the session has ended.
+    pub fn heal(&self) -> Result<(), String> {
+        self.hand.ask(Command::Heal).map(drop)
+    }
+
+    /// For other commands, from any thread.
+    pub fn hand(&self) -> &Hand {
+        &self.hand
+    }
+
+    pub fn pace(&self) -> &Pace {
+        &self.pace
+    }
+
+    /// What a [`TestPlan`](super::TestPlan) asks of the application.
+    pub fn signals(&self) -> &Receiver<Signal> {
+        &self.signals
+    }
+
+    pub fn processes(&self) -> &Processes {
+        &self.processes
+    }
+
+    pub fn is_running(&self) -> bool {
+        self.session.as_ref().is_some_and(|session| !session.is_finished())
+    }
+
+    /// Heals the cluster, and judges it and the application.
+    ///
+    /// # Panics
+    /// If the simulator did.
+    pub fn finish(mut self) -> Judged {
+        self.hand.stop();
+        let joined =
+            self.session.take().map(JoinHandle::join).unwrap_or_else(|| unreachable!("only `finish` takes it"));
+        let judged = joined.unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        // It only fails for a cluster that is kept.
+        let _ = self.hand.end(&judged.finished.run.digest);
+        judged
+    }
+}
+
+impl Drop for Served {
+    fn drop(&mut self) {
+        self.hand.stop();
+    }
+}
+
+impl Judged {
+    /// The findings about the application and the violations of the cluster, for people. Empty if there are none.
+    pub fn failures(&self) -> String {
+        let of_application = self.audit.as_ref().filter(|audit| !audit.has_passed()).map(audit::report::text);
+        let run = &self.finished.run;
+        let of_cluster = (!self.finished.is_as_expected()).then(|| {
+            let conclusion = reports::conclusion(run, &reports::findings(run, &self.finished.history));
+            let reasons = conclusion.trim_start().trim_start_matches("Not as expected:\n").lines();
+            let reasons: Vec<&str> = reasons.filter(|line| !line.starts_with("replay ")).collect();
+            format!("the simulated cluster failed, which is no mistake of the application:\n{}\n", reasons.join("\n"))
+        });
+        of_application.into_iter().chain(of_cluster).collect()
+    }
+}

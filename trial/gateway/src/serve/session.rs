@@ -1,0 +1,256 @@
+//! One session of `trial serve` or `trial test`: the steps of a run, with a gateway for external clients and a loop for commands.
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use audit::{Audit, Checks, Logs, Tap, Traffic};
+use invariants::Outcome;
+use parking_lot::Mutex;
+use scenarios::{ExtendedScenario, Range, Scenario, Span, When};
+use tokio::sync::mpsc;
+
+use super::director::{Director, Remarks};
+use super::gateway::{self, Link};
+use super::injector::{Injector, Target};
+use super::wire::{Event, Wire};
+use super::{Command, Gate, Output, Plan, access, control, final_read, resume};
+use runner::Finished;
+use runner::cluster;
+use runner::driver::drive::Workload;
+use runner::driver::{Clients, Options, Simulation, recover, setup, simulate};
+use runner::nodes::Role;
+use runner::workload::clients;
+
+/// Replaces the scenario's duration: in practice a session lasts until it is stopped.
+pub(super) const SESSION_MAX: Duration = Duration::from_secs(30 * 24 * 3_600);
+/// More than the interval at which a coordinator looks for transactions that have timed out.
+const ABORT_DELAY_MAX: Duration = Duration::from_secs(15);
+
+/// A session that has ended.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Judged {
+    /// The verdicts on the cluster.
+    pub finished: Finished,
+    /// The verdict on the application. None if the session was resumed, or is neither checked nor traced.
+    pub audit: Option<Audit>,
+    /// What the topics of the external clients hold in the end. None unless the session is checked.
+    pub logs: Option<Logs>,
+}
+
+/// Runs a scenario for the external clients that connect through `gate`, until it receives [`Command::Stop`].
+pub fn run(scenario: &Scenario, seed: u64, options: &Options, gate: Gate) -> Finished {
+    run_with(scenario, seed, options, gate, &Plan::default()).finished
+}
+
+/// The same with a plan, and with the verdict on the application.
+pub fn run_with(scenario: &Scenario, seed: u64, options: &Options, gate: Gate, plan: &Plan) -> Judged {
+    run_extended(&scenario.clone().into(), seed, options, gate, plan)
+}
+
+/// As [`run_with`], for everything that a scenario file can say.
+pub fn run_extended(scenario: &ExtendedScenario, seed: u64, options: &Options, gate: Gate, plan: &Plan) -> Judged {
+    let is_resumed = gate.outside.is_resumed();
+    let scenario = until_stopped(if is_resumed { resume::cluster_only(scenario).into() } else { scenario.clone() });
+    let clients = Clients::External { epoch: gate.epoch };
+    // A session that is never judged may run for weeks.
+    let tap = if !is_resumed && (gate.is_checked || !options.without_trace) { Tap::keeping() } else { Tap::default() };
+    let audit = Arc::new(Mutex::new(None));
+    let (result, plan) = (audit.clone(), plan.clone());
+    let mut finished = simulate(&scenario, seed, options, clients, async move |simulation| {
+        *result.lock() = steps(simulation, gate, &plan, tap).await?;
+        Ok(())
+    });
+    if is_resumed {
+        // The invariants assume that they have seen every log from its first record.
+        finished.violation = None;
+        for verdict in finished.run.verdicts.iter_mut().filter(|verdict| verdict.outcome == Outcome::Broken) {
+            verdict.outcome = Outcome::Unknown;
+            verdict.detail = "not checked: the session started on stored disks".into();
+        }
+    }
+    let (audit, logs) = audit.lock().take().unzip();
+    Judged { finished, audit, logs: logs.flatten() }
+}
+
+/// Repeated faults still end with the scenario's own duration.
+fn until_stopped(mut scenario: ExtendedScenario) -> ExtendedScenario {
+    let duration = scenario.cluster.duration.replace(Span(SESSION_MAX));
+    let mut faults = scenario.all_faults();
+    for fault in faults.iter_mut().filter(|fault| fault.during.is_none()) {
+        if let (When::Every { between: between @ None, .. }, Some(duration)) = (&mut fault.when, duration) {
+            *between = Some(Range { from: Duration::ZERO, to: duration.0 });
+        }
+    }
+    scenario.set_faults(faults);
+    scenario
+}
+
+async fn steps(
+    simulation: &mut Simulation,
+    mut gate: Gate,
+    plan: &Plan,
+    tap: Tap,
+) -> Result<Option<(Audit, Option<Logs>)>, String> {
+    let mut plans = cluster::plans_of(&simulation.scenario);
+    let listeners =
+        cluster::open_outside(&mut plans, &simulation.scenario.cluster, &gate.brokers, plan.advertised_host.as_deref());
+    if !plan.users.is_empty() {
+        plans.iter_mut().for_each(|node| access::secure(&mut node.config, &plan.users));
+    }
+    gate.outside.mount(&plans.iter().map(|plan| simulation.world.node(&plan.name)).collect::<Vec<_>>());
+    let cluster = setup::start_cluster(simulation, plans).await?;
+    let mut workload = Workload::start(simulation, cluster);
+    if !plan.users.is_empty() {
+        access::allow_all(&simulation.world, &workload.context, &plan.users).await?;
+    }
+
+    let (world, addresses, is_checked) = (simulation.world.clone(), gate.brokers.clone(), gate.is_checked);
+    let (wire, events) = Wire::new(tap, plan.users.clone());
+    let link = gateway::open(&mut workload.nodes, listeners, gate, wire.clone(), plan);
+    let began = world.now();
+    let (checks, scenario) = (plan.all_checks(), simulation.scenario.clone());
+    let director = plan.test.as_ref().map(|test| {
+        let (world, wire, link, context) = (world.clone(), wire.clone(), link.clone(), workload.context.clone());
+        Director {
+            world,
+            wire,
+            link,
+            context,
+            scenario: &scenario,
+            plan,
+            test,
+            checks: &checks,
+            state: Default::default(),
+        }
+    });
+    let injector = Injector::new(world.clone(), wire.clone(), link.clone(), plan);
+    let mut commands = Commands { events, wire: wire.clone(), link, addresses, injector };
+    tokio::select! {
+        biased;
+        () = commands.run(simulation, &mut workload) => {}
+        Some(()) = futures_util::future::OptionFuture::from(director.as_ref().map(Director::run)) => {}
+    }
+    workload.end_now(simulation);
+    // Without the gateway, simulated time no longer waits for real time.
+    clients::end(&workload.nodes, |role| role == Role::Gateway, &simulation.recorder);
+
+    commands.injector.give_up_armed();
+    let Remarks { mut missed, notes } = director.map(Director::finish).unwrap_or_default();
+    missed.extend(commands.injector.missed);
+    missed.extend(
+        workload.faults.without_effect().map(|fault| format!("the scenario's fault '{fault}' never hit a node")).chain(
+            workload
+                .faults
+                .unmet_conditions()
+                .map(|condition| format!("a fault never began; it waited for: {condition}")),
+        ),
+    );
+    let Some(mut traffic) = wire.lock().tap.take_traffic() else { return Ok(None) };
+    traffic.began = traffic.began.max(began);
+    traffic.ended.get_or_insert(world.now());
+    let (mut audit, logs) = judge(simulation, workload, traffic, &checks, is_checked).await;
+    audit.missed.extend(missed);
+    audit.notes.extend(notes);
+    Ok(Some((audit, logs)))
+}
+
+/// If the session is checked, heals the cluster and reads its logs first.
+async fn judge(
+    simulation: &mut Simulation,
+    mut workload: Workload,
+    traffic: Traffic,
+    checks: &Checks,
+    is_checked: bool,
+) -> (Audit, Option<Logs>) {
+    let scenario = simulation.scenario.clone();
+    let has_clients = !(scenario.producers.is_empty()
+        && scenario.consumers.is_empty()
+        && scenario.pipelines.is_empty()
+        && scenario.workers.is_empty()
+        && scenario.jobs.is_empty());
+    // A check command may look at any topic.
+    let others = scenario.topics.iter().map(|topic| topic.name.as_str()).filter(|_| checks.has_command);
+    let topics: BTreeSet<Arc<str>> =
+        traffic.topics().into_iter().chain(checks.topics().chain(others).map(Into::into)).collect();
+    let mut logs = None;
+    if is_checked {
+        if !has_clients {
+            // The records of the recovery's probes would count as input or output.
+            workload.context = workload.context.without(&topics.iter().map(|topic| &**topic).collect());
+        }
+        if let Some(timeout) = traffic.open_transaction_timeout() {
+            // It hides the records behind it, and the cluster is not to blame for it before its timeout.
+            simulation.world.sleep(timeout + ABORT_DELAY_MAX).await;
+        }
+        let context = workload.context.clone();
+        recover::recover(simulation, workload).await;
+        logs = final_read::read(&simulation.world, &context, &traffic, topics.clone()).await;
+        if logs.is_none() {
+            simulation.miss("the topics of the external clients could not be read after the faults ended".into());
+        }
+    }
+    let is_shared = |topic: &str| has_clients && scenario.topic(topic).is_some();
+    simulation.add_external_clients(audit::history(&traffic, logs.as_ref(), &is_shared), &topics);
+    (Audit::with_checks(traffic, logs.as_ref(), checks), logs)
+}
+
+struct Commands {
+    events: mpsc::UnboundedReceiver<Event>,
+    wire: Wire,
+    link: Link,
+    addresses: Vec<SocketAddr>,
+    injector: Injector,
+}
+
+impl Commands {
+    /// Injects the scenario's faults and executes commands, until one of them is [`Command::Stop`].
+    async fn run(&mut self, simulation: &Simulation, workload: &mut Workload) {
+        loop {
+            let event = tokio::select! {
+                biased;
+                event = self.events.recv() => event,
+                () = workload.next_fault() => None,
+            };
+            let Some(view) = workload.step(simulation) else { return };
+            let mut target = Target { simulation, workload, view: &view };
+            let (number, command) = match event {
+                Some(Event::Command(number, command)) => (number, command),
+                Some(Event::Inject(words, done)) => {
+                    let _the_test_is_over = done.send(self.injector.inject(&words, None, target).await);
+                    continue;
+                }
+                Some(Event::Triggered(armed, done)) => {
+                    self.injector.trigger(armed, done, target).await;
+                    continue;
+                }
+                Some(Event::Heal) => {
+                    self.injector.heal(&mut target).await;
+                    continue;
+                }
+                Some(Event::Expired(id)) => {
+                    self.injector.expire(id, &target).await;
+                    continue;
+                }
+                None => continue,
+            };
+            let id = match command {
+                Command::Stop => return,
+                Command::Status => Ok(None),
+                Command::GoOn { now } => {
+                    simulation.world.catch_up_with(now);
+                    Ok(None)
+                }
+                Command::Heal => {
+                    self.injector.heal(&mut target).await;
+                    Ok(None)
+                }
+                Command::Fault { fault, lasts } => self.injector.inject(&fault, lasts, target).await.map(Some),
+            };
+            let status = |id| control::status(workload, &simulation.view(), &self.addresses, &self.wire.lock(), id);
+            self.link.send(Output::Answered { number, answer: id.map(status) });
+        }
+    }
+}

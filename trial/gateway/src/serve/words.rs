@@ -1,0 +1,246 @@
+//! The syntax of `trial fault`: the faults of scenario files, and those that only a served cluster has.
+//!
+//! ```text
+//! crash leader of orders/0 for 5s after the 100th Produce to orders
+//! kill application between a fetch and its commit
+//! drop the response to the next EndTxn
+//! fail the next Produce with NOT_ENOUGH_REPLICAS
+//! deliver the next Produce 3s late
+//! hold the next Produce for 6s, then kill application
+//! ```
+
+use std::time::Duration;
+
+use audit::{REFUSABLE, Trigger, error_by_name};
+use protocol::messages::ApiKey;
+use scenarios::{PartitionName, Selector, Span};
+
+use super::Signal;
+use super::access::AccessFault;
+use runner::faults::words::{split, without_length};
+
+/// How long a process stays down, unless the fault says.
+const DOWN_DEFAULT: Duration = Duration::from_millis(500);
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Order {
+    pub(super) action: Action,
+    pub(super) trigger: Option<(Moment, Trigger)>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum Action {
+    /// A fault of scenario files. It is parsed when it is injected, because it names the topics of that moment.
+    Cluster {
+        words: String,
+        lasts: Option<Span>,
+    },
+    Intercept(Interception),
+    MoveLeader {
+        partition: PartitionName,
+        to: Option<u32>,
+    },
+    /// For all copies of the service with this name, or else for those that the signal says.
+    Application(Signal, Option<String>),
+    /// Holds a request, and then kills the application. The request dies with it.
+    HoldAndKill {
+        holds: Duration,
+        down: Duration,
+    },
+    Access {
+        fault: AccessFault,
+        lasts: Option<Span>,
+    },
+    /// Ends the fault with this id.
+    End(u32),
+}
+
+/// What the gateway does with the selected request or response.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Interception {
+    /// Resets the connection instead of forwarding it, since TCP cannot lose one message alone.
+    Drop,
+    Delay(Duration),
+    /// Resets the client's connection at once, and forwards the request after this time all the same.
+    Late(Duration),
+    Fail(i16),
+    /// Also fails every retry of the request's batches.
+    FailAlways(i16),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Moment {
+    /// Before the broker gets the request.
+    Request,
+    /// Before the client gets the response.
+    Response,
+}
+
+/// `lasts` is the fault's length if `words` do not have it.
+pub(super) fn parse(words: &str, lasts: Option<Span>) -> Result<Order, String> {
+    if let Some((held, then)) =
+        words.trim().strip_prefix("hold ").map(|rest| rest.split_once(", then ").unwrap_or((rest, "")))
+    {
+        return hold(held, then, lasts);
+    }
+    let (words, lasts) = match (without_length(words.trim()), lasts) {
+        ((_, Some(_)), Some(_)) => return Err("the fault has two lengths; give `for` once".into()),
+        ((words, own), lasts) => (words, own.or(lasts)),
+    };
+    if let Some(order) = interception(&words, lasts)? {
+        return Ok(order);
+    }
+    let (action, trigger) = if let Some((action, "")) = split(&words, " between a fetch and its commit") {
+        (action, Some((Moment::Request, "the next commit".parse()?)))
+    } else if let Some((action, request)) = split(&words, " after ") {
+        (action, Some((Moment::Response, request.parse()?)))
+    } else if let Some((action, request)) = split(&words, " before ") {
+        (action, Some((Moment::Request, request.parse()?)))
+    } else {
+        (words.as_str(), None)
+    };
+    Ok(Order { action: self::action(action, lasts)?, trigger })
+}
+
+fn hold(held: &str, then: &str, lasts: Option<Span>) -> Result<Order, String> {
+    let ((request, holds), (then, down)) = (without_length(held), without_length(then));
+    let Some(Span(holds)) = holds.filter(|_| then == "kill application") else {
+        return Err("write, for example: hold the next Produce for 6s, then kill application".into());
+    };
+    let action = Action::HoldAndKill { holds, down: down.or(lasts).map_or(DOWN_DEFAULT, |span| span.0) };
+    Ok(Order { action, trigger: Some((Moment::Request, request.parse()?)) })
+}
+
+fn late(words: &str, lasts: Option<Span>) -> Result<Order, String> {
+    let parts = words.strip_suffix(" late").and_then(|words| words.rsplit_once(' ')).filter(|_| lasts.is_none());
+    let parts = parts.and_then(|(request, delay)| Some((request, delay.parse::<Span>().ok()?)));
+    let (request, delay) = parts.ok_or("write, for example: deliver the next Produce 3s late")?;
+    Ok(Order {
+        action: Action::Intercept(Interception::Late(delay.0)),
+        trigger: Some((Moment::Request, request.parse()?)),
+    })
+}
+
+fn interception(words: &str, lasts: Option<Span>) -> Result<Option<Order>, String> {
+    if let Some(rest) = words.strip_prefix("deliver ") {
+        return late(rest, lasts).map(Some);
+    }
+    let Some((verb @ ("drop" | "delay" | "fail"), rest)) = words.split_once(' ') else { return Ok(None) };
+    let (moment, request) =
+        rest.strip_prefix("the response to ").map_or((Moment::Request, rest), |rest| (Moment::Response, rest));
+    let (request, error) =
+        request.split_once(" with ").map_or((request, None), |(request, error)| (request, Some(error.trim())));
+    let trigger: Trigger = request.parse()?;
+    let interception = match (verb, lasts, error, moment) {
+        ("drop", None, None, _) => Interception::Drop,
+        ("delay", Some(lasts), None, _) => Interception::Delay(lasts.0),
+        ("fail", None, Some(error), Moment::Request) => {
+            if !trigger.apis().iter().all(|api| REFUSABLE.contains(api)) {
+                return Err(format!("only these requests can be made to fail: {REFUSABLE:?}"));
+            }
+            let (error, is_lasting) =
+                error.strip_suffix(" until the client gives up").map_or((error, false), |error| (error, true));
+            if is_lasting && trigger.apis() != [ApiKey::Produce] {
+                return Err("only a Produce can fail until the client gives up".into());
+            }
+            let unknown = || format!("unknown error {error:?}; write Kafka's name, such as NOT_ENOUGH_REPLICAS");
+            let code = error_by_name(error).ok_or_else(unknown)?;
+            if is_lasting { Interception::FailAlways(code) } else { Interception::Fail(code) }
+        }
+        _ => {
+            return Err(
+                "write, for example: drop the response to the next EndTxn; delay the next Produce for 5s; fail \
+                        the next Produce with NOT_ENOUGH_REPLICAS"
+                    .into(),
+            );
+        }
+    };
+    Ok(Some(Order { action: Action::Intercept(interception), trigger: Some((moment, trigger)) }))
+}
+
+fn action(words: &str, lasts: Option<Span>) -> Result<Action, String> {
+    let number = |text: &str| {
+        text.parse().ok().filter(|number| *number > 0).ok_or_else(|| format!("{text:?} is not a number from 1"))
+    };
+    let instant =
+        |action| if lasts.is_some() { Err(format!("{words:?} takes no time; leave out `for`")) } else { Ok(action) };
+    let each: Vec<&str> = words.split_whitespace().collect();
+    match AccessFault::parse(&each).transpose()? {
+        Some(fault @ AccessFault::ExpireLogins(_)) => return instant(Action::Access { fault, lasts }),
+        Some(fault) => return Ok(Action::Access { fault, lasts }),
+        None => {}
+    }
+    match *each {
+        ["end", id] | ["end", "fault", id] => instant(Action::End(number(id)?)),
+        ["move", "leader", "of", partition, ref rest @ ..] => {
+            let Ok(Selector::LeaderOf(partition)) = format!("leader of {partition}").parse() else {
+                return Err(format!("{partition:?} is not a partition such as orders/0"));
+            };
+            let to = match *rest {
+                [] => None,
+                ["to", "broker", id] => Some(number(id)?),
+                _ => return Err("write, for example: move leader of orders/0 to broker 2".into()),
+            };
+            instant(Action::MoveLeader { partition, to })
+        }
+        [verb, "application", ref copy @ ..] if copy.len() <= 1 => {
+            let service =
+                copy.first().filter(|word| word.starts_with(char::is_alphabetic)).map(|name| (*name).to_owned());
+            let copy = copy.first().filter(|_| service.is_none()).map(|copy| number(copy)).transpose()?;
+            let down = lasts.map_or(DOWN_DEFAULT, |span| span.0);
+            let signal = match (verb, lasts) {
+                ("kill", _) => Signal::Kill { copy, down },
+                ("restart", _) => Signal::Restart { copy, down },
+                ("pause", Some(lasts)) => Signal::Pause { copy, lasts: lasts.0 },
+                _ => return Err("write: kill application, restart application, or pause application for 5s".into()),
+            };
+            Ok(Action::Application(signal, service))
+        }
+        _ => Ok(Action::Cluster { words: words.into(), lasts }),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_length_may_stand_before_or_after_the_trigger() {
+        let action = Action::Cluster { words: "crash leader of orders/0".into(), lasts: "5s".parse().ok() };
+        let order = Order { action, trigger: Some((Moment::Response, "the 100th Produce to orders".parse().unwrap())) };
+        assert_eq!(
+            parse("crash leader of orders/0 for 5s after the 100th produce to orders", None).as_ref(),
+            Ok(&order)
+        );
+        assert_eq!(parse("crash leader of orders/0 after the 100th Produce to orders for 5s", None), Ok(order));
+    }
+
+    #[test]
+    fn words_inside_a_table_are_not_a_trigger() {
+        let words = r#"slow { of = "coordinator of a after b for 5s", latency = "1s" }"#;
+        assert_eq!(
+            parse(words, None),
+            Ok(Order { action: Action::Cluster { words: words.into(), lasts: None }, trigger: None })
+        );
+    }
+
+    #[test]
+    fn what_would_be_ignored_is_refused() {
+        for (words, message) in [
+            ("drop the next Produce for 5s", "write, for example"),
+            ("fail the next Metadata with NOT_CONTROLLER", "only these requests"),
+            ("fail the next Produce with NO_SUCH_ERROR", "unknown error"),
+            ("drop the next EndTxn to orders", "cannot be selected by topic"),
+            ("drop the 0th Produce", "neither"),
+            ("move leader of orders/0 for 5s", "takes no time"),
+            ("pause application", "pause application for 5s"),
+            ("hold the next Produce for 6s", "then kill application"),
+            ("deliver the next Produce late", "3s late"),
+            ("fail the next EndTxn with NOT_COORDINATOR until the client gives up", "only a Produce"),
+            ("kill application 0", "not a number from 1"),
+        ] {
+            let error = parse(words, None).unwrap_err();
+            assert!(error.contains(message), "{words}: {error}");
+        }
+    }
+}

@@ -1,0 +1,139 @@
+//! Step 2: runs the clients, the administrative changes and the faults of a scenario.
+
+use std::sync::Arc;
+
+use evidence::{Order, What};
+use model::Time;
+use scenarios::Fault;
+use sim::Node;
+use tokio::sync::watch;
+
+use super::Simulation;
+use super::setup::ReadyCluster;
+use crate::cluster;
+use crate::faults::Faults;
+use crate::faults::operator::Operator;
+use crate::nodes::{Nodes, disk_use};
+use crate::results::WORKLOAD_BEGINS;
+use crate::view::ClusterView;
+use crate::workload::WorkloadContext;
+use crate::workload::admin_log::{self, AdminLog};
+use crate::workload::changes::Changes;
+use crate::workload::clients::ClientStarter;
+use crate::workload::consumer::EndOffsets;
+use crate::workload::phases::Windows;
+use crate::workload::written::Written;
+use crate::workload::{job, security};
+
+/// A cluster under its workload and its faults.
+pub struct Workload {
+    pub nodes: Nodes,
+    pub faults: Faults,
+    pub(super) operator: Operator,
+    pub(super) changes: Changes,
+    pub context: WorkloadContext,
+    /// Tells the consumers up to which offsets they must read before they stop.
+    pub(super) consumer_ends: watch::Sender<EndOffsets>,
+    /// The same for each pipeline of the scenario.
+    pub(super) pipeline_ends: Vec<watch::Sender<EndOffsets>>,
+    pub(super) jobs: Vec<Node>,
+    start: Time,
+    end: Time,
+}
+
+impl Workload {
+    /// Starts the clients and the changes, and schedules the faults. This is the scenario's time zero.
+    pub fn start(simulation: &mut Simulation, cluster: ReadyCluster) -> Workload {
+        let Simulation { world, scenario, recorder, monitor, progress, triggers, .. } = simulation;
+        let ReadyCluster { mut nodes, bootstrap, topics } = cluster;
+        let (start, end) = (world.now(), world.now() + scenario.length());
+        world.count_points_anew();
+        world.note(What::Note { text: WORKLOAD_BEGINS.into() });
+        monitor.watch_truncations(&nodes);
+
+        let log = AdminLog::new(world, recorder);
+        log.completed(log.requested(Order::Configure { settings: cluster::configuration(&scenario.cluster) }));
+        for topic in &scenario.topics {
+            log.completed(log.requested(admin_log::create_topic(topic, scenario)));
+        }
+        let changes = Changes::start(world, scenario, start, &bootstrap, &log);
+        let monitor = monitor.clone();
+        let operator = Operator::new(move || monitor.view(), &log, &bootstrap);
+        let windows = Windows::new(scenario, start, world);
+        let mut faults =
+            Faults::new(&scenario.all_faults(), &windows, &nodes, recorder.clone(), operator.clone(), triggers.clone());
+
+        let compacting = scenario.changes.iter().filter(|change| change.compacts_topic());
+        let context = WorkloadContext {
+            bootstrap,
+            recorder: recorder.clone(),
+            topics: Arc::new(topics),
+            grown: changes.grown.clone(),
+            probes: Arc::default(),
+            written: Written::new(scenario),
+            compacted: Arc::new(compacting.filter_map(|change| Some(change.topic()?.to_owned())).collect()),
+        };
+        let consumer_ends = watch::Sender::new(EndOffsets::None);
+        let mut starter = ClientStarter { nodes: &mut nodes, scenario, context: &context, windows: &windows };
+        starter.producers();
+        let (readers, sleepers) = starter.consumers(&consumer_ends);
+        let pipeline_ends = starter.pipelines();
+        starter.workers();
+        let mut jobs = job::start_all(world, scenario, &context, end);
+        jobs.extend(security::start_all(world, scenario, &context, end));
+        if scenario.expect.levels_off {
+            world.spawn(disk_use::measure(nodes.clone(), scenario.length()));
+        }
+        sleepers.into_iter().for_each(|sleeper| faults.add_sleeper(sleeper, &nodes));
+        (progress.workload, progress.readers) = (Some((start, end)), readers);
+        Workload { nodes, faults, operator, changes, context, consumer_ends, pipeline_ends, jobs, start, end }
+    }
+
+    /// Injects each fault when it is due, until the scenario's time is up.
+    pub(super) async fn run(&mut self, simulation: &Simulation) {
+        let forks = &simulation.forks;
+        forks.watch_steps(simulation, &self.nodes);
+        loop {
+            tokio::select! {
+                biased;
+                () = forks.next_fault() => {}
+                () = self.next_fault() => {}
+            }
+            forks.begin_faults(simulation, self);
+            if self.step(simulation).is_none() {
+                return forks.end_workload();
+            }
+        }
+    }
+
+    /// Postpones the end of the workload. Clients still stop at their planned times.
+    pub(super) fn last_until(&mut self, end: Time) {
+        self.end = self.end.max(end);
+    }
+
+    /// Waits until a fault is due to begin or end, or the scenario's time is up.
+    pub async fn next_fault(&mut self) {
+        self.faults.next(self.end, &self.nodes.world).await;
+    }
+
+    /// Begins and ends the faults that are due. Returns the view that selected their targets, or none if time is up.
+    pub fn step(&mut self, simulation: &Simulation) -> Option<ClusterView> {
+        if self.end <= simulation.world.now() {
+            return None;
+        }
+        let view = simulation.monitor.view();
+        self.faults.step(&mut self.nodes, &view);
+        Some(view)
+    }
+
+    /// Begins a fault that is not in the scenario. See [`Faults::begin_now`].
+    pub fn inject(&mut self, fault: Fault, view: &ClusterView) -> Result<u32, String> {
+        self.faults.begin_now(fault, &mut self.nodes, view)
+    }
+
+    /// Ends the workload before the scenario's time is up.
+    pub fn end_now(&mut self, simulation: &mut Simulation) {
+        self.end = simulation.world.now();
+        simulation.progress.workload = Some((self.start, self.end));
+    }
+}

@@ -1,0 +1,298 @@
+//! One run of a scenario, in four steps.
+//!
+//! ```text
+//! setup     start the servers and create the topics
+//! drive     run the workload and inject the faults; the scenario's time zero is its start
+//! recover   heal the faults, wait for the cluster to converge, read every record, inspect the disks
+//! judge     turn the trace and the history into verdicts
+//! ```
+//! The first three run inside the simulation. The `monitor` checks each trace event meanwhile, and the first violation
+//! of an invariant ends them.
+
+mod claims;
+mod degraded;
+pub mod drive;
+mod forks;
+pub(crate) mod goals;
+mod heap;
+mod judge;
+mod monitor;
+pub mod recover;
+pub mod setup;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use client::TopicInfo;
+use evidence::{Entry, History, Recorder};
+use invariants::Clue;
+use model::{Bug, Planted, Time, Timestamp};
+use scenarios::{ExtendedScenario, Scenario, Setting};
+use sim::{WORLD_EPOCH, World};
+
+use self::drive::Workload;
+use self::forks::Forks;
+pub use self::judge::quoted;
+use self::monitor::{Monitor, Observations};
+use crate::faults::triggers::Triggers;
+use crate::fork::Branch;
+use crate::results::branch::BranchResults;
+use crate::results::reach::Reached;
+use crate::results::{Finished, bounds};
+use crate::view::ClusterView;
+use crate::workload::clients::Readers;
+use crate::{cluster, old};
+
+/// Added to the time limit, for the short waits between the steps.
+const SLACK: Duration = Duration::from_secs(60);
+
+/// How a scenario is run.
+#[derive(Clone, Debug, Default)]
+pub struct Options {
+    /// Where the scenario came from, for reports and replay commands.
+    pub source: String,
+    /// The bug to plant in every node.
+    pub plant: Option<Bug>,
+    /// The overrides that were applied to the scenario file, for replay commands.
+    pub settings: Vec<Setting>,
+    /// Keep every simulator event, to find the first one that differs from another run's.
+    pub record: bool,
+    /// Do not keep the trace: [`reports::Run::entries`] stays empty, unless a scenario bound is measured from it.
+    pub without_trace: bool,
+    /// Continue after an invariant is violated.
+    pub to_the_end: bool,
+}
+
+/// Runs a scenario with one seed, on a thread of its own.
+pub fn run(scenario: &Scenario, seed: u64, options: &Options) -> Finished {
+    run_branch(scenario, seed, options, &Branch::default())
+}
+
+/// The same with forks. Check [`BranchResults::errors`] for those that could not take effect.
+pub fn run_branch(scenario: &Scenario, seed: u64, options: &Options, branch: &Branch) -> Finished {
+    run_extended_branch(&scenario.clone().into(), seed, options, branch)
+}
+
+/// As [`run()`], for everything that a scenario file can say.
+pub fn run_extended(scenario: &ExtendedScenario, seed: u64, options: &Options) -> Finished {
+    run_extended_branch(scenario, seed, options, &Branch::default())
+}
+
+/// As [`run_branch`], for everything that a scenario file can say.
+pub fn run_extended_branch(scenario: &ExtendedScenario, seed: u64, options: &Options, branch: &Branch) -> Finished {
+    simulate(scenario, seed, options, Clients::Simulated(branch), async |simulation| {
+        let cluster = setup::start_cluster(simulation, cluster::plans_of(&simulation.scenario)).await?;
+        let mut workload = Workload::start(simulation, cluster);
+        workload.run(simulation).await;
+        simulation.progress.branch.unmet_conditions = workload.faults.unmet_conditions().cloned().collect();
+        recover::recover(simulation, workload).await;
+        Ok(())
+    })
+}
+
+/// Which clients use the cluster.
+#[derive(Clone, Copy)]
+pub enum Clients<'a> {
+    /// Only those of the scenario, so the run can be forked.
+    Simulated(&'a Branch),
+    /// External ones too. They write no trace events, and their clocks read `epoch` when the run starts.
+    External { epoch: Timestamp },
+}
+
+/// A run in progress.
+pub struct Simulation {
+    pub world: World,
+    pub scenario: ExtendedScenario,
+    pub recorder: Recorder,
+    monitor: Monitor,
+    forks: Forks,
+    triggers: Triggers,
+    progress: Progress,
+}
+
+/// What the steps have established so far. A violation can cancel them at any `await`, so they record it as they go.
+#[derive(Default)]
+struct Progress {
+    topics: BTreeMap<String, TopicInfo>,
+    /// Failed expectations other than invariants, a sentence each.
+    missed: Vec<String>,
+    /// What the first of them is about.
+    clue: Option<Clue>,
+    /// Start and end of the workload, if it started.
+    workload: Option<(Time, Time)>,
+    readers: Readers,
+    has_consumer_slept: bool,
+    /// The history process that read every record at the end, if it finished.
+    last_reader: Option<u64>,
+    /// What external clients did, if it is known.
+    external: Option<History>,
+    branch: BranchResults,
+    heaps: sim::Heaps,
+}
+
+/// Runs `steps` in a new simulation and judges the run. An error from them counts as a failed expectation.
+pub fn simulate(
+    scenario: &ExtendedScenario,
+    seed: u64,
+    options: &Options,
+    clients: Clients,
+    steps: impl AsyncFnOnce(&mut Simulation) -> Result<(), String> + Send + 'static,
+) -> Finished {
+    #[allow(clippy::disallowed_methods, reason = "reports say how long a run took in real time")]
+    let started = Instant::now();
+    let recorder = Recorder::new(claims::claims(scenario));
+    let monitor = Monitor::new(scenario, options, clients);
+    let forks = match clients {
+        Clients::Simulated(branch) => Forks::new(branch),
+        Clients::External { .. } => Forks::new(&Branch::default()),
+    };
+    let (triggers, mut events) = (Triggers::new(scenario), Reached::default());
+    events.begin();
+    let observers = (forks.clone(), monitor.clone(), triggers.clone());
+    let observer = Box::new(move |entry: &Entry| {
+        observers.0.observe(entry)?;
+        observers.2.observe(entry, |transitions| {
+            events.observe(entry, transitions);
+            events.take()
+        });
+        observers.1.observe(entry)
+    });
+    let sim_options = sim::Options { observer, ..sim_options(scenario, seed, options, clients) };
+    let moved = (scenario.clone(), recorder.clone());
+    #[allow(clippy::disallowed_methods, reason = "a panic in a process is read from the trace and fails the run")]
+    let result = sim::run(sim_options, move |world| {
+        let (scenario, recorder) = moved;
+        forks.watch_states(&world);
+        Simulation { world, scenario, recorder, monitor, forks, triggers, progress: Progress::default() }.execute(steps)
+    });
+    let outcome = result.unwrap_or_else(|failure| salvage(failure, Monitor::new(scenario, options, clients)));
+    judge::judge(scenario, options, clients, outcome, recorder.into_history(), started.elapsed())
+}
+
+impl Simulation {
+    pub fn view(&self) -> ClusterView {
+        self.monitor.view()
+    }
+
+    /// Notes a failed expectation.
+    pub fn miss(&mut self, sentence: String) {
+        self.progress.missed.push(sentence);
+    }
+
+    /// Notes failed expectations, if there are any, and what they are about.
+    fn miss_all(&mut self, sentences: impl IntoIterator<Item = String>, clue: &Clue) {
+        for sentence in sentences {
+            self.progress.clue.get_or_insert_with(|| clue.clone());
+            self.miss(sentence);
+        }
+    }
+
+    /// Adds the history of external clients, which have used these topics, to what is judged.
+    pub fn add_external_clients(&mut self, history: History, topics: &BTreeSet<Arc<str>>) {
+        let used = self.monitor.topics().into_iter().filter(|(name, _)| topics.contains(name.as_str()));
+        used.for_each(|(name, id)| self.monitor.name_topic(&name, id));
+        self.progress.external = Some(history);
+    }
+
+    /// Runs `steps` until they finish, an invariant is violated, or the time limit passes.
+    async fn execute(
+        mut self,
+        steps: impl AsyncFnOnce(&mut Simulation) -> Result<(), String>,
+    ) -> (Progress, Observations) {
+        let (world, limit) = (self.world.clone(), time_limit(&self.scenario));
+        let result = tokio::select! {
+            biased;
+            () = world.stopped() => Ok(()),
+            result = steps(&mut self) => result,
+            () = world.sleep_until(Time::ZERO + limit) => {
+                Err(format!("the run did not finish within {} s of simulated time", limit.as_secs()))
+            }
+        };
+        self.progress.missed.extend(result.err());
+        let unmet_conditions = std::mem::take(&mut self.progress.branch.unmet_conditions);
+        let unmet = unmet_conditions.iter().map(|condition| format!("a fault never began; it waited for: {condition}"));
+        self.progress.missed.extend(unmet);
+        self.progress.branch = BranchResults { unmet_conditions, ..self.forks.finish() };
+        self.progress.heaps = world.heaps();
+        (self.progress, self.monitor.finish())
+    }
+}
+
+fn time_limit(scenario: &Scenario) -> Duration {
+    setup::STARTUP_MAX + old::duration_max(scenario) + scenario.length() + recover::duration_max(scenario) + SLACK
+}
+
+fn sim_options(scenario: &Scenario, seed: u64, options: &Options, clients: Clients) -> sim::Options {
+    let (more_bugs, epoch) = match clients {
+        Clients::Simulated(branch) => (&branch.plant[..], WORLD_EPOCH),
+        Clients::External { epoch } => (&[][..], epoch),
+    };
+    sim::Options {
+        // Only a backstop: `Simulation::execute` enforces the limit, and can still return its results.
+        time_limit: time_limit(scenario) + SLACK,
+        planted: options.plant.iter().chain(more_bugs).copied().fold(Planted::NONE, Planted::with),
+        buggify: scenario.cluster.buggify,
+        epoch,
+        record: options.record,
+        keep_trace: !options.without_trace || bounds::need_trace(&scenario.expect),
+        ..sim::Options::new(seed)
+    }
+}
+
+/// A panic outside the simulated processes ends a simulation without results. A new monitor checks its trace again.
+fn salvage(failure: sim::Failure, monitor: Monitor) -> sim::Outcome<(Progress, Observations)> {
+    let sim::Outcome { seed, value: (), digest, events, world_time, entries, points, tally, recording } =
+        *failure.outcome;
+    let _first_violation = entries.iter().try_for_each(|entry| monitor.observe(entry));
+    let progress = Progress { missed: vec![format!("the run {}", failure.reason)], ..Progress::default() };
+    let value = (progress, monitor.finish());
+    sim::Outcome { seed, value, digest, events, world_time, entries, points, tally, recording }
+}
+
+#[cfg(test)]
+mod tests {
+    use host::Host;
+    use invariants::Outcome;
+    use model::{BrokerId, Event, LeaderEpoch};
+    use scenarios::catalogue;
+
+    use super::*;
+
+    fn simulate_steps(steps: impl AsyncFnOnce(&mut Simulation) -> Result<(), String> + Send + 'static) -> Finished {
+        simulate(
+            &catalogue()[0].extended().unwrap(),
+            1,
+            &Options::default(),
+            Clients::Simulated(&Branch::default()),
+            steps,
+        )
+    }
+
+    #[test]
+    fn a_run_that_exceeds_its_time_limit_keeps_its_earlier_findings() {
+        let finished = simulate_steps(async |simulation| {
+            simulation.progress.missed.push("an earlier finding".into());
+            std::future::pending().await
+        });
+        let [earlier, limit] = &finished.run.missed[..] else { panic!("{:?}", finished.run.missed) };
+        assert_eq!(earlier, "an earlier finding");
+        assert!(limit.starts_with("the run did not finish within"), "{limit}");
+    }
+
+    #[test]
+    fn a_run_that_panics_fails_and_its_trace_is_still_checked() {
+        let finished = simulate_steps(async |simulation| {
+            // Not a real cluster, or the unit tests would compile the whole broker a second time.
+            simulation.world.node("broker 1").start(async |host| {
+                host.witness(Event::VoteCast { epoch: LeaderEpoch(1), candidate: BrokerId(1) });
+                Ok(())
+            });
+            simulation.world.sleep_until(Time::ZERO + Duration::from_secs(1)).await;
+            panic!("a bug in a step");
+        });
+        let [panic] = &finished.run.missed[..] else { panic!("{:?}", finished.run.missed) };
+        assert!(panic.starts_with("the run panicked: a bug in a step"), "{panic}");
+        assert!(finished.run.verdicts.iter().any(|verdict| verdict.outcome == Outcome::Kept));
+    }
+}

@@ -1,0 +1,691 @@
+//! Schedules the faults of a scenario. Each draws from its own random stream, so removing one does not change the rest.
+//!
+//! Time zero is the start of the workload. A fault with a named target is injected whatever else is broken at that
+//! moment, but a node that is already down or paused is not crashed or paused again.
+//!
+//! What a fault does, and how it is undone, is in the module of its family.
+
+mod clock;
+mod damage_limits;
+mod damaged_file;
+mod disk;
+pub(crate) mod effects;
+pub(crate) mod intact_records;
+mod network;
+mod node;
+pub(crate) mod operator;
+pub(crate) mod selection;
+pub(crate) mod triggers;
+pub mod words;
+
+use std::collections::BTreeMap;
+use std::future::poll_fn;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+pub(crate) use damage_limits::may_replace_disk;
+pub(crate) use disk::{restart_after_disk_error, restart_if_failed};
+use evidence::{Effect, Recorder, What};
+use model::Time;
+pub(crate) use node::start_if_allowed;
+use scenarios::{Condition, ExtendedFault, ExtendedKind, Fault, FaultKind, Moment, NodeFault, Selector, Sleep, When};
+use sim::{DiskState, ProcessId, Stream, Streams, World};
+use storage::journal;
+
+use crate::faults::operator::{Job, Operator};
+use crate::faults::selection::select;
+use crate::faults::triggers::Triggers;
+use crate::nodes::{Nodes, Role};
+use crate::view::ClusterView;
+use crate::workload::clients::SleepingConsumer;
+use crate::workload::phases::{Windows, draw};
+
+/// A server that was asked to stop and has not, or that may not come back yet, is asked about again after this.
+const STOP_POLL: Duration = Duration::from_millis(100);
+
+/// How long a fault waits for its moment.
+const WRITES_MAX: Duration = Duration::from_secs(2);
+const ELECTION_MAX: Duration = Duration::from_secs(5);
+const START_MAX: Duration = Duration::from_secs(5);
+
+/// How often a fault that waits for a start looks for a node that is down.
+const START_POLL: Duration = Duration::from_millis(50);
+/// It strikes up to one of these times after the node's first write: while the journal is replayed or removed, or the logs are opened.
+const START_LOOKS: [Duration; 3] = [Duration::from_micros(500), Duration::from_millis(3), Duration::from_millis(300)];
+
+/// How long after a write it strikes: before its sync begins, or while that runs. If it was over by then, the next write is awaited.
+const WRITES_LOOK: std::ops::Range<Duration> = Duration::ZERO..Duration::from_micros(500);
+
+/// How often it looks for a new leader. Drawn, so that one is met before its first record or a few records later.
+const ELECTION_POLL: std::ops::Range<Duration> = Duration::from_millis(1)..Duration::from_millis(150);
+
+/// What the trace names as the target of a fault whose selector matched nothing.
+pub(crate) const NO_TARGET: &str = "no node";
+
+/// Drives the faults of one run.
+pub struct Faults {
+    faults: Vec<PlannedFault>,
+    sleepers: Vec<Sleeper>,
+    /// No sleep begins after this.
+    end: Time,
+    /// A sleeping consumer has woken up.
+    pub(crate) has_consumer_slept: bool,
+    schedule: BTreeMap<(Time, u64), Action>,
+    /// Faults that strike after the next write.
+    waiting: Vec<AwaitingWrites>,
+    /// Active faults by id: their index in `faults`, and how to undo them.
+    active: BTreeMap<u32, (usize, Undo)>,
+    next_action: u64,
+    next_id: u32,
+    recorder: Recorder,
+    operator: Operator,
+    triggers: Triggers,
+}
+
+/// A consumer that sleeps.
+struct Sleeper {
+    member: usize,
+    sleep: Sleep,
+    stream: Stream,
+}
+
+struct PlannedFault {
+    fault: ExtendedFault,
+    /// It has a trigger that must fire for the run to pass, and has not fired yet.
+    must_trigger: bool,
+    stream: Stream,
+    /// No repetition begins after this.
+    until: Time,
+    /// Without a length of its own it ends then, with its phase; none: with the run.
+    ends: Option<Time>,
+    /// Whether it has ever had a target; none before it is first injected.
+    has_hit: Option<bool>,
+}
+
+enum Action {
+    /// A note for the trace.
+    Note(String),
+    Begin(usize),
+    /// The trigger of a fault has fired, and its delay is over. With `same_node`, the target is known.
+    Triggered(usize, Option<usize>),
+    /// Something was written: the fault that awaited it looks whether it is still unsynced.
+    LookForWrites(AwaitingWrites),
+    /// A fault waits for a leader of later than `since`.
+    AwaitElection {
+        fault: usize,
+        since: Time,
+    },
+    /// The next step of a fault that goes on.
+    Step(u32),
+    End(u32),
+    /// A consumer is paused.
+    Sleep(usize),
+    Wake(usize),
+}
+
+/// A fault whose victims are drawn waits for their writes.
+struct AwaitingWrites {
+    fault: usize,
+    members: Vec<usize>,
+    until: Time,
+    /// The disks of the victims, and how much had happened to each when it last looked.
+    disks: Vec<(DiskState, u64)>,
+}
+
+/// The targets of a fault, and how to undo it.
+struct Injected {
+    /// By name.
+    targets: Vec<String>,
+    undo: Undo,
+}
+
+/// What must be done to end a fault.
+enum Undo {
+    Nothing,
+    Node(node::Undo),
+    Network(network::Undo),
+    Disk(disk::Undo),
+    DamagedFile(damaged_file::Undo),
+    Clock(clock::Undo),
+}
+
+/// What a fault's family needs to inject it.
+struct FaultContext<'a> {
+    nodes: &'a mut Nodes,
+    view: &'a ClusterView,
+    /// The fault's own.
+    stream: &'a mut Stream,
+    recorder: &'a Recorder,
+    /// The targets, if they were selected before the fault waited for their writes.
+    chosen: Option<Vec<usize>>,
+}
+
+impl FaultContext<'_> {
+    /// The nodes that a selector matches now.
+    fn choose(&mut self, selector: &Selector) -> Vec<usize> {
+        if let Some(chosen) = self.chosen.take() {
+            return chosen;
+        }
+        let nodes = &*self.nodes;
+        select(selector, nodes.roles(), &|member| nodes.is_up(member), self.view, self.stream)
+    }
+
+    /// The same for process and clock faults, which skip the gateway: it ties simulated time to real time.
+    fn choose_simulated(&mut self, selector: &Selector) -> Vec<usize> {
+        let mut members = self.choose(selector);
+        members.retain(|&member| self.nodes.roles()[member] != Role::Gateway);
+        members
+    }
+
+    /// For what is drawn while the fault lasts.
+    fn own_stream(&mut self, member: usize) -> Stream {
+        Streams::new(self.stream.bits()).stream(self.nodes.node(member).name())
+    }
+
+    fn names(&self, members: &[usize]) -> Vec<String> {
+        members.iter().map(|&member| self.nodes.node(member).name().to_owned()).collect()
+    }
+}
+
+impl Faults {
+    /// The faults of a scenario whose workload takes place in `windows`.
+    pub(crate) fn new(
+        faults: &[ExtendedFault],
+        windows: &Windows,
+        nodes: &Nodes,
+        recorder: Recorder,
+        operator: Operator,
+        triggers: Triggers,
+    ) -> Faults {
+        triggers.watch_points();
+        let mut driver = Faults {
+            faults: Vec::new(),
+            sleepers: Vec::new(),
+            end: windows.whole().end,
+            has_consumer_slept: false,
+            schedule: BTreeMap::new(),
+            waiting: Vec::new(),
+            active: BTreeMap::new(),
+            next_action: 0,
+            next_id: 1,
+            recorder,
+            operator,
+            triggers,
+        };
+        for (name, window) in windows.phases() {
+            driver.plan(window.begin, Action::Note(format!("the phase \"{name}\" begins")));
+        }
+        for (index, fault) in faults.iter().enumerate() {
+            let mut stream = nodes.world.stream(&label(faults, index));
+            let window = windows.of(fault.during.as_deref());
+            let (zero, length) = (window.begin, window.length());
+            let ends = fault.during.is_some().then_some(window.end);
+            let (first, until) = match &fault.when {
+                When::At(at) => (draw(*at, &mut stream), Duration::ZERO),
+                When::Every { every, between } => {
+                    let (from, to) = between.map_or((Duration::ZERO, length), |between| (between.from, between.to));
+                    // The first comes within one period.
+                    let period = draw(*every, &mut stream);
+                    (from + stream.duration(Duration::ZERO..period), to.min(length))
+                }
+            };
+            let is_late = matches!(fault.when, When::Every { .. }) && first > until;
+            let must_trigger = fault.trigger.as_ref().is_some_and(|trigger| !trigger.optional);
+            driver.faults.push(PlannedFault {
+                fault: fault.clone(),
+                must_trigger,
+                stream,
+                until: zero + until,
+                ends,
+                has_hit: None,
+            });
+            if !is_late {
+                driver.plan(zero + first, Action::Begin(index));
+            }
+        }
+        driver
+    }
+
+    /// A consumer that sleeps; `from` is when it begins its work.
+    pub(crate) fn add_sleeper(&mut self, consumer: SleepingConsumer, nodes: &Nodes) {
+        let SleepingConsumer { member, sleep, from } = consumer;
+        let mut stream = nodes.world.stream(&format!("sleep/{}", nodes.node(member).name()));
+        let first = match sleep {
+            Sleep::Once { at, .. } => draw(at, &mut stream),
+            Sleep::Repeated { every, .. } => draw(every, &mut stream),
+        };
+        self.sleepers.push(Sleeper { member, sleep, stream });
+        self.plan(from + first, Action::Sleep(self.sleepers.len() - 1));
+    }
+
+    /// Waits until the next thing is to be done, or `end`.
+    pub(crate) async fn next(&mut self, end: Time, world: &World) {
+        while let Some(met) = self.next_write_before(self.next_time().min(end), world).await {
+            let waiting = self.waiting.swap_remove(met);
+            let PlannedFault { fault, stream, .. } = &mut self.faults[waiting.fault];
+            let delays = match fault.moment {
+                Some(Moment::NodeIsStarting) => Duration::ZERO..START_LOOKS[stream.below(3) as usize],
+                _ => WRITES_LOOK,
+            };
+            let look = world.now() + stream.duration(delays);
+            self.plan(look.min(waiting.until), Action::LookForWrites(waiting));
+        }
+    }
+
+    fn next_time(&self) -> Time {
+        let planned = self.schedule.first_key_value().map(|((time, _), _)| *time);
+        let given_up = self.waiting.iter().map(|waiting| waiting.until);
+        planned.into_iter().chain(given_up).min().unwrap_or(Time(u64::MAX))
+    }
+
+    /// Which of those that wait for writes is met by one; none if it is `time` before, or a trigger fires.
+    async fn next_write_before(&self, time: Time, world: &World) -> Option<usize> {
+        let is_written = |waiting: &AwaitingWrites, context: &mut Context<'_>| {
+            waiting.disks.iter().any(|(disk, changes)| disk.poll_written(*changes, context).is_ready())
+        };
+        let write = poll_fn(|context| match self.waiting.iter().position(|waiting| is_written(waiting, context)) {
+            Some(met) => Poll::Ready(met),
+            None => Poll::Pending,
+        });
+        tokio::select! {
+            biased;
+            met = write => Some(met),
+            () = self.triggers.next() => None,
+            () = world.sleep_until(time) => None,
+        }
+    }
+
+    /// Does what is due.
+    pub(crate) fn step(&mut self, nodes: &mut Nodes, view: &ClusterView) {
+        let now = nodes.world.now();
+        while let Some((fault, process)) = self.triggers.take_met() {
+            self.fire(fault, process, nodes, view);
+        }
+        while let Some(late) = self.waiting.iter().position(|waiting| waiting.until <= now) {
+            let AwaitingWrites { fault, members, .. } = self.waiting.remove(late);
+            self.inject(fault, Some(members), nodes, view);
+        }
+        while let Some(entry) = self.schedule.first_entry().filter(|entry| entry.key().0 <= now) {
+            match entry.remove() {
+                Action::Note(text) => nodes.world.note(What::Note { text }),
+                Action::Begin(fault) => self.begin(fault, nodes, view),
+                Action::Triggered(fault, None) => self.await_moment(fault, nodes, view),
+                Action::Triggered(fault, Some(member)) => self.inject(fault, Some(vec![member]), nodes, view),
+                Action::LookForWrites(waiting) => self.look_for_writes(waiting, nodes, view),
+                Action::AwaitElection { fault, since } => self.await_election(fault, since, nodes, view),
+                Action::Step(id) => self.advance(id, nodes),
+                Action::End(id) => self.end(id, nodes, view),
+                Action::Sleep(sleeper) => self.sleep(sleeper, nodes),
+                Action::Wake(sleeper) => self.wake(sleeper, nodes),
+            }
+        }
+    }
+
+    fn sleep(&mut self, sleeper: usize, nodes: &Nodes) {
+        let now = nodes.world.now();
+        let Sleeper { member, sleep, stream } = &mut self.sleepers[sleeper];
+        let (Sleep::Once { lasts, .. } | Sleep::Repeated { lasts, .. }) = *sleep;
+        let lasts = draw(lasts, stream);
+        if now <= self.end {
+            nodes.node(*member).pause();
+            self.plan(now + lasts, Action::Wake(sleeper));
+        }
+    }
+
+    fn wake(&mut self, sleeper: usize, nodes: &Nodes) {
+        let now = nodes.world.now();
+        let Sleeper { member, sleep, stream } = &mut self.sleepers[sleeper];
+        if nodes.node(*member).is_paused() {
+            nodes.node(*member).resume();
+            self.has_consumer_slept = true;
+        }
+        if let Sleep::Repeated { every, .. } = *sleep {
+            let next = now + draw(every, stream);
+            self.plan(next, Action::Sleep(sleeper));
+        }
+    }
+
+    /// Ends every fault that goes on, and lets none begin.
+    pub(crate) fn heal(&mut self, nodes: &mut Nodes, view: &ClusterView) {
+        nodes.repair_disks();
+        self.waiting.clear();
+        self.triggers.disarm(|_| true);
+        let schedule = std::mem::take(&mut self.schedule);
+        for action in schedule.into_values() {
+            match action {
+                Action::End(id) => {
+                    match self.active.get_mut(&id) {
+                        // A server that is on its way down is given no more time.
+                        Some((_, Undo::Node(undo))) => undo.finish_now(nodes, &self.recorder),
+                        Some((_, Undo::DamagedFile(undo))) => undo.finish_now(nodes),
+                        Some((_, Undo::Network(undo))) => undo.finish_now(nodes),
+                        _ => {}
+                    }
+                    self.end(id, nodes, view);
+                }
+                Action::Wake(sleeper) => {
+                    nodes.node(self.sleepers[sleeper].member).resume();
+                    self.has_consumer_slept = true;
+                }
+                Action::Note(_)
+                | Action::Begin(_)
+                | Action::Triggered(..)
+                | Action::LookForWrites(_)
+                | Action::AwaitElection { .. }
+                | Action::Step(_)
+                | Action::Sleep(_) => {}
+            }
+        }
+        // What could not be undone at once.
+        for action in std::mem::take(&mut self.schedule).into_values() {
+            if let Action::End(id) = action {
+                nodes.world.note(What::FaultEnded { id });
+            }
+        }
+        nodes.crash_brokers_with_failed_directory(view);
+        nodes.heal();
+    }
+
+    /// Begins a fault that is not in the scenario, and returns its id.
+    ///
+    /// # Errors
+    /// If it would hit no node, or if its end and that of another fault would cancel each other.
+    pub(crate) fn begin_now(&mut self, fault: Fault, nodes: &mut Nodes, view: &ClusterView) -> Result<u32, String> {
+        let (index, id) = (self.faults.len(), self.next_id);
+        let stream = nodes.world.stream(&format!("faults/by hand/{index}"));
+        let stops = matches!(&fault.kind, FaultKind::Node(fault) if !matches!(fault, NodeFault::Reconfigure(_)));
+        for (_, selector) in fault.kind.selectors() {
+            let mut members = select(selector, nodes.roles(), &|member| nodes.is_up(member), view, &mut stream.clone());
+            members.retain(|&member| !(stops && nodes.roles()[member] == Role::Gateway));
+            if members.is_empty() {
+                return Err(format!("\"{selector}\" selects no node now, so the fault would have no effect"));
+            }
+            if let Some(&member) = members.iter().find(|&&member| stops && !nodes.is_up(member)) {
+                return Err(format!("{} is already down or paused; end that fault first", nodes.node(member).name()));
+            }
+        }
+        self.faults.push(PlannedFault {
+            fault: fault.into(),
+            must_trigger: false,
+            stream,
+            until: nodes.world.now(),
+            ends: None,
+            has_hit: None,
+        });
+        self.begin(index, nodes, view);
+        match self.faults[index].has_hit.take() {
+            Some(true) => Ok(id),
+            _ => {
+                self.end_one(id, nodes, view);
+                Err("the fault has no effect on the cluster as it is now".into())
+            }
+        }
+    }
+
+    /// An id for a fault that is injected elsewhere.
+    pub fn take_id(&mut self) -> u32 {
+        self.next_id += 1;
+        self.next_id - 1
+    }
+
+    /// Ends every active fault, and all repetitions. Single faults that are still to come stay.
+    pub fn end_all(&mut self, nodes: &mut Nodes, view: &ClusterView) {
+        let repeats = |fault: usize| matches!(self.faults[fault].fault.when, When::Every { .. });
+        self.waiting.retain(|waiting| !repeats(waiting.fault));
+        self.triggers.disarm(repeats);
+        self.schedule.retain(|_, action| match action {
+            Action::Begin(fault)
+            | Action::Triggered(fault, _)
+            | Action::AwaitElection { fault, .. }
+            | Action::LookForWrites(AwaitingWrites { fault, .. }) => !repeats(*fault),
+            Action::Note(_) | Action::Step(_) | Action::End(_) | Action::Sleep(_) | Action::Wake(_) => true,
+        });
+        for id in self.active.keys().copied().collect::<Vec<_>>() {
+            self.end_one(id, nodes, view);
+        }
+    }
+
+    /// Lets no further fault or sleep begin. Those that are active end as planned.
+    pub(crate) fn begin_no_more(&mut self, now: Time) {
+        self.end = self.end.min(now);
+        self.faults.iter_mut().for_each(|planned| planned.must_trigger = false);
+        self.waiting.clear();
+        self.triggers.disarm(|_| true);
+        self.schedule.retain(|_, action| match action {
+            Action::Begin(_)
+            | Action::Triggered(..)
+            | Action::AwaitElection { .. }
+            | Action::LookForWrites(_)
+            | Action::Sleep(_) => false,
+            Action::Note(_) | Action::Step(_) | Action::End(_) | Action::Wake(_) => true,
+        });
+    }
+
+    /// False if no such fault is active.
+    pub fn end_one(&mut self, id: u32, nodes: &mut Nodes, view: &ClusterView) -> bool {
+        match self.active.get_mut(&id) {
+            Some((_, Undo::Node(undo))) => undo.finish_now(nodes, &self.recorder),
+            Some((_, Undo::Network(undo))) => undo.finish_now(nodes),
+            Some(_) => {}
+            None => return false,
+        }
+        self.end(id, nodes, view);
+        true
+    }
+
+    /// Describes the active faults, by their ids.
+    pub fn active_faults(&self) -> BTreeMap<u32, String> {
+        self.active.iter().map(|(id, (index, _))| (*id, self.faults[*index].fault.kind.to_string())).collect()
+    }
+
+    /// The scenario's faults that were injected and never had a target.
+    pub fn without_effect(&self) -> impl Iterator<Item = &ExtendedKind> {
+        self.faults.iter().filter(|planned| planned.has_hit == Some(false)).map(|planned| &planned.fault.kind)
+    }
+
+    /// The conditions that faults have waited for in vain.
+    pub fn unmet_conditions(&self) -> impl Iterator<Item = &Condition> {
+        let waiting = self.faults.iter().filter(|planned| planned.must_trigger);
+        waiting.filter_map(|planned| Some(&planned.fault.trigger.as_ref()?.after))
+    }
+
+    fn plan(&mut self, time: Time, action: Action) {
+        self.schedule.insert((time, self.next_action), action);
+        self.next_action += 1;
+    }
+
+    fn begin(&mut self, index: usize, nodes: &mut Nodes, view: &ClusterView) {
+        let now = nodes.world.now();
+        let PlannedFault { fault, stream, until, .. } = &mut self.faults[index];
+        if let When::Every { every, .. } = fault.when {
+            let next = now + draw(every, stream).max(Duration::from_millis(1));
+            if next <= *until {
+                self.schedule.insert((next, self.next_action), Action::Begin(index));
+                self.next_action += 1;
+            }
+        }
+        match &fault.trigger {
+            Some(trigger) => self.triggers.arm(index, trigger.after.clone()),
+            None => self.await_moment(index, nodes, view),
+        }
+    }
+
+    /// `process` has met the condition of a fault.
+    fn fire(&mut self, index: usize, process: Option<ProcessId>, nodes: &mut Nodes, view: &ClusterView) {
+        let now = nodes.world.now();
+        let PlannedFault { fault, must_trigger, stream, until, ends, .. } = &mut self.faults[index];
+        let deadline = if matches!(fault.when, When::Every { .. }) { Some(*until) } else { *ends };
+        let Some(trigger) = fault.trigger.as_ref().filter(|_| deadline.is_none_or(|deadline| now <= deadline)) else {
+            return self.triggers.disarm(|other| other == index);
+        };
+        let mut target = None;
+        if let Some((_, selector)) = fault.kind.selectors().first().filter(|_| trigger.same_node) {
+            let selected = select(selector, nodes.roles(), &|member| nodes.is_up(member), view, stream);
+            target = selected.into_iter().find(|&member| process.is_some() && nodes.node(member).process() == process);
+            if target.is_none() {
+                return;
+            }
+        }
+        let begin = now + trigger.delay.map_or(Duration::ZERO, |delay| draw(delay, stream));
+        *must_trigger &= self.end <= begin;
+        self.triggers.disarm(|other| other == index);
+        self.plan(begin, Action::Triggered(index, target));
+    }
+
+    fn await_moment(&mut self, index: usize, nodes: &mut Nodes, view: &ClusterView) {
+        let now = nodes.world.now();
+        let PlannedFault { fault, stream, .. } = &mut self.faults[index];
+        let wait_max = match fault.moment {
+            None => return self.inject(index, None, nodes, view),
+            Some(Moment::LeaderIsNew) => return self.await_election(index, now, nodes, view),
+            Some(Moment::WritesInFlight) => WRITES_MAX,
+            Some(Moment::NodeIsStarting) => START_MAX,
+        };
+        let selectors = fault.kind.selectors();
+        let of = selectors.first().map(|(_, of)| (*of).clone());
+        let members = of.map_or_else(Vec::new, |of| {
+            FaultContext { nodes, view, stream, recorder: &self.recorder, chosen: None }.choose(&of)
+        });
+        let waiting = AwaitingWrites { fault: index, members, until: now + wait_max, disks: Vec::new() };
+        self.look_for_writes(waiting, nodes, view);
+    }
+
+    /// Strikes if the moment has come, or will not.
+    fn look_for_writes(&mut self, mut waiting: AwaitingWrites, nodes: &mut Nodes, view: &ClusterView) {
+        if self.faults[waiting.fault].fault.moment == Some(Moment::NodeIsStarting) {
+            return self.look_for_start(waiting, nodes, view);
+        }
+        let disk_of = |&member: &usize| nodes.node(member).disk().clone();
+        let has_writes_in_flight = |member: &usize| {
+            let disk = disk_of(member);
+            let has_journal = |directory: &String| disk.has_directory(&format!("{directory}/{}", journal::DIRECTORY));
+            // With a journal, segments nearly always have unsynced writes that nobody waits for.
+            if nodes.log_dirs(*member).iter().any(has_journal) { disk.is_syncing() } else { disk.has_unsynced_writes() }
+        };
+        let mut up = waiting.members.iter().filter(|&&member| nodes.is_up(member)).peekable();
+        if up.peek().is_none() || up.any(has_writes_in_flight) {
+            return self.inject(waiting.fault, Some(waiting.members), nodes, view);
+        }
+        waiting.disks = waiting.members.iter().map(disk_of).map(|disk| (disk.clone(), disk.changes())).collect();
+        self.waiting.push(waiting);
+    }
+
+    /// Waits until a target is down, and then for the next write to its disk.
+    fn look_for_start(&mut self, mut waiting: AwaitingWrites, nodes: &mut Nodes, view: &ClusterView) {
+        let now = nodes.world.now();
+        if !waiting.disks.is_empty() || waiting.until <= now {
+            return self.inject(waiting.fault, Some(waiting.members), nodes, view);
+        }
+        let down = waiting.members.iter().filter(|&&member| !nodes.is_running(member));
+        waiting.disks =
+            down.map(|&member| nodes.node(member).disk()).map(|disk| (disk.clone(), disk.changes())).collect();
+        if waiting.disks.is_empty() {
+            self.plan(now + START_POLL, Action::LookForWrites(waiting));
+        } else {
+            self.waiting.push(waiting);
+        }
+    }
+
+    /// Strikes if there is a new leader, or will not be; whom it strikes is found then.
+    fn await_election(&mut self, fault: usize, since: Time, nodes: &mut Nodes, view: &ClusterView) {
+        let now = nodes.world.now();
+        let PlannedFault { fault: awaiting, stream, .. } = &mut self.faults[fault];
+        let led = awaiting.kind.selectors().into_iter().find_map(|(_, selector)| selector.partition());
+        if since + ELECTION_MAX <= now || view.has_elected(led, since) {
+            return self.inject(fault, None, nodes, view);
+        }
+        let next = now + stream.duration(ELECTION_POLL);
+        self.plan(next, Action::AwaitElection { fault, since });
+    }
+
+    fn inject(&mut self, index: usize, chosen: Option<Vec<usize>>, nodes: &mut Nodes, view: &ClusterView) {
+        let now = nodes.world.now();
+        let PlannedFault { fault, stream, ends, has_hit, .. } = &mut self.faults[index];
+        let lasts = fault.lasts.map(|lasts| draw(lasts, stream));
+        let kind = fault.kind.clone();
+        let mut context = FaultContext { nodes, view, stream, recorder: &self.recorder, chosen };
+        let mut job = None;
+        let Injected { targets, undo } = match &kind {
+            ExtendedKind::Base(FaultKind::Node(fault)) => node::begin(fault, context),
+            ExtendedKind::Base(FaultKind::Network(fault)) => network::begin(fault, context),
+            ExtendedKind::Base(FaultKind::Disk(fault)) => disk::begin(fault, context),
+            ExtendedKind::Base(FaultKind::Clock(fault)) => clock::begin(fault, context),
+            ExtendedKind::Base(FaultKind::Operator(fault)) if self.operator.is_busy_with(fault) => return,
+            ExtendedKind::Base(FaultKind::Operator(fault)) => {
+                let members = context.choose(fault.of());
+                let (targets, stream) = (context.names(&members), context.own_stream(0));
+                job = Some(Job { id: self.next_id, fault: fault.clone(), members, lasts, stream });
+                Injected { targets, undo: Undo::Nothing }
+            }
+            ExtendedKind::DamagedFile(fault) => damaged_file::begin(fault, context),
+            other => unreachable!("the simulator cannot inject {other}"),
+        };
+        let id = self.next_id;
+        self.next_id += 1;
+        *has_hit = (*has_hit).max(Some(!targets.is_empty()));
+        let names = if targets.is_empty() { NO_TARGET.to_owned() } else { targets.join(", ") };
+        nodes.world.note(What::FaultBegan { id, text: format!("{kind}: {names}") });
+        let effect = match &kind {
+            ExtendedKind::DamagedFile(_) => Effect::Disk,
+            other => other.base().map_or(Effect::Unknown, effects::of),
+        };
+        effects::announce(id, effect, &targets, nodes);
+        if let Some(job) = job {
+            return self.operator.begin(job, nodes);
+        }
+        let end = match lasts {
+            _ if kind.is_instant() => now,
+            Some(lasts) => now + lasts,
+            // Until the world is healed.
+            None => ends.unwrap_or(Time(u64::MAX)),
+        };
+        let next = if let Undo::Network(undo) = &undo { undo.first_step(stream) } else { None };
+        self.active.insert(id, (index, undo));
+        if let Some(next) = next {
+            self.plan(now + next, Action::Step(id));
+        }
+        self.plan(end, Action::End(id));
+    }
+
+    fn advance(&mut self, id: u32, nodes: &Nodes) {
+        if let Some((index, Undo::Network(undo))) = self.active.get_mut(&id)
+            && let Some(next) = undo.step(nodes, &mut self.faults[*index].stream)
+        {
+            self.plan(nodes.world.now() + next, Action::Step(id));
+        }
+    }
+
+    fn end(&mut self, id: u32, nodes: &mut Nodes, view: &ClusterView) {
+        let Some((index, undo)) = self.active.remove(&id) else { return };
+        // What is left to undo, and after how long.
+        let rest = match undo {
+            Undo::Nothing => None,
+            Undo::Node(undo) => undo.undo(nodes, view).map(|rest| (STOP_POLL, Undo::Node(rest))),
+            Undo::Network(undo) => {
+                let rest = undo.undo(nodes, &mut self.faults[index].stream);
+                rest.map(|(wait, rest)| (wait, Undo::Network(rest)))
+            }
+            Undo::Disk(undo) => undo.undo(nodes, view).map(|rest| (STOP_POLL, Undo::Disk(rest))),
+            Undo::DamagedFile(undo) => {
+                undo.undo(nodes, view, &mut self.faults[index].stream).map(|rest| (STOP_POLL, Undo::DamagedFile(rest)))
+            }
+            Undo::Clock(undo) => {
+                undo.undo(nodes);
+                None
+            }
+        };
+        if let Some((wait, rest)) = rest {
+            self.active.insert(id, (index, rest));
+            return self.plan(nodes.world.now() + wait, Action::End(id));
+        }
+        nodes.world.note(What::FaultEnded { id });
+    }
+}
+
+/// The label of a fault's random stream. It depends on the fault's kind and not on its position, so that it survives
+/// shrinking. Rewording a kind's description would change the run of every seed, so a test of `scenarios` pins them.
+fn label(faults: &[ExtendedFault], index: usize) -> String {
+    let kind = faults[index].kind.to_string();
+    let twins = faults[..index].iter().filter(|other| other.kind.to_string() == kind).count();
+    format!("faults/{kind}/{twins}")
+}

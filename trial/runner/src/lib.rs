@@ -1,0 +1,42 @@
+//! Runs one scenario with one seed, and judges it.
+//!
+//! ```text
+//! subject    one node, for the comparison with Apache Kafka
+//! run        one run: setup, drive, recover, judge
+//! results    what is computed from a finished run
+//! faults     node, network, disk and clock faults, and the operator
+//! old        the past of a cluster that starts old
+//! workload   clients and administrators
+//! nodes      the simulated machines, and what can be done to them
+//! fork       changes in the middle of a run
+//! view       leaders and in-sync sets, according to the trace
+//! cluster    the configuration of each server
+//! files      reading and writing the user's files
+//! ```
+//! A module imports only from those below it; `trial/tests/dependencies.rs` checks that.
+//!
+//! This crate is internal. `trial` re-exports the part of it that is offered to users.
+
+pub mod cluster;
+pub mod driver;
+pub mod faults;
+pub mod files;
+mod fork;
+pub mod nodes;
+mod old;
+mod results;
+mod subject;
+pub mod view;
+pub mod workload;
+
+pub use driver::goals::reach_goals;
+pub use driver::{Options, quoted, run, run_branch, run_extended, run_extended_branch};
+pub use fork::{Branch, Fork, StepFault};
+pub use results::Finished;
+pub use results::branch::{BranchResults, Placements};
+pub use results::lesson::{is_green, shows_surprise};
+pub use results::reason::Reason;
+pub use results::records::Records;
+pub use subject::SimulatedBroker;
+
+model::links_all_points!();

@@ -1,0 +1,485 @@
+//! The simulated machines of a run, and what faults can do to them. [`Nodes::heal`] undoes it.
+//!
+//! A node is addressed by its index in [`Nodes`], called `member`.
+
+pub(crate) mod disk_use;
+pub(crate) mod stored_logs;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use evidence::{Action, Recorder};
+use host::Disk as _;
+use model::BrokerId;
+use parking_lot::Mutex;
+use scenarios::{ConfigValue, LogDir, PartitionName};
+use server::Config;
+use sim::{LinkSettings, Links, Node, NodeIndex, Operation, SimHost, World};
+use tokio::sync::watch;
+
+use crate::cluster::{self, Plan};
+use crate::view::ClusterView;
+
+/// The capacity of a disk that no fault has filled.
+const DISK_CAPACITY: u64 = 1 << 40;
+
+/// All nodes of a run: brokers, controllers, then clients. A clone acts on the same nodes, but must not change links.
+#[derive(Clone)]
+pub struct Nodes {
+    pub world: World,
+    members: Vec<Member>,
+    roles: Vec<Role>,
+    /// Changes to links, in the order in which they came.
+    overlays: Vec<(u32, Overlay)>,
+    next_overlay: u32,
+    /// Logs whose disk was replaced while their broker was in the in-sync set.
+    reset_logs: Arc<Mutex<BTreeSet<(usize, PartitionName)>>>,
+    /// The one voter that may lose its quorum state in this run.
+    voter_without_state: Option<usize>,
+}
+
+#[derive(Clone)]
+struct Member {
+    node: Node,
+    /// Requests a controlled shutdown. Only servers listen.
+    stop: watch::Sender<bool>,
+    /// Unused for servers.
+    status: ClientStatus,
+    /// What a server starts with.
+    config: Option<Arc<Mutex<Config>>>,
+    /// The damage limits apply to its disk.
+    is_protected: bool,
+    /// The operator keeps it down: nothing else starts it.
+    is_held: Arc<AtomicBool>,
+}
+
+/// A node's role in the scenario.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Role {
+    Broker(BrokerId),
+    Controller(BrokerId),
+    /// By its place in the file, from 1.
+    Producer(u32),
+    Consumer(u32),
+    Pipeline(u32),
+    Worker(u32),
+    /// The node through which external clients connect.
+    Gateway,
+}
+
+impl Role {
+    pub(crate) fn is_client(self) -> bool {
+        matches!(self, Role::Producer(_) | Role::Consumer(_) | Role::Pipeline(_) | Role::Worker(_) | Role::Gateway)
+    }
+
+    pub(crate) fn is_broker(self) -> bool {
+        matches!(self, Role::Broker(_))
+    }
+
+    pub(crate) fn is_node(self, id: BrokerId) -> bool {
+        matches!(self, Role::Broker(own) | Role::Controller(own) if own == id)
+    }
+}
+
+/// A change to some links.
+#[derive(Clone)]
+pub(crate) struct Overlay {
+    pub(crate) links: Vec<(NodeIndex, NodeIndex)>,
+    /// Whole network cards, for a bandwidth.
+    pub(crate) cards: Vec<NodeIndex>,
+    pub(crate) change: LinkChange,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) enum LinkChange {
+    Latency {
+        min: Duration,
+        max: Duration,
+    },
+    Loss(f64),
+    /// Bytes a second.
+    Bandwidth(u64),
+}
+
+/// What a client reports about itself.
+#[derive(Clone, Default)]
+pub struct ClientStatus(Arc<Mutex<Status>>);
+
+#[derive(Default)]
+struct Status {
+    /// Its current process in the history, if it has one.
+    process: Option<u64>,
+    /// What it still waits for, and the result of its last attempt.
+    waiting_for: Option<String>,
+}
+
+impl ClientStatus {
+    /// The client acts as `process` from now on.
+    pub(crate) fn is(&self, process: u64) {
+        self.0.lock().process = Some(process);
+    }
+
+    /// The client acts no more as `process`.
+    pub(crate) fn ended(&self, process: u64) {
+        self.0.lock().process.take_if(|current| *current == process);
+    }
+
+    /// Notes what the client still waits for.
+    pub(crate) fn set_waiting_for(&self, what: String) {
+        self.0.lock().waiting_for = Some(what);
+    }
+}
+
+impl Nodes {
+    pub fn new(world: World) -> Nodes {
+        Nodes {
+            world,
+            members: Vec::new(),
+            roles: Vec::new(),
+            overlays: Vec::new(),
+            next_overlay: 0,
+            reset_logs: Arc::default(),
+            voter_without_state: None,
+        }
+    }
+
+    /// Starts a broker or a controller.
+    pub fn start_server(&mut self, plan: &Plan) {
+        let member = self.add_server(plan);
+        self.start_if_down(member);
+    }
+
+    /// Adds a broker or a controller that is not started yet.
+    pub(crate) fn add_server(&mut self, plan: &Plan) -> usize {
+        let node = self.world.node(&plan.name);
+        let role = if plan.config.is_broker { Role::Broker(plan.id) } else { Role::Controller(plan.id) };
+        let stop = watch::Sender::new(false);
+        let config = Arc::new(Mutex::new(plan.config.clone()));
+        self.add(role, node, stop, ClientStatus::default());
+        if let Some(member) = self.members.last_mut() {
+            member.config = Some(config);
+        }
+        self.members.len() - 1
+    }
+
+    /// Starts a client that runs `program` from the beginning each time its node starts.
+    pub fn start_client<F, P>(&mut self, role: Role, name: &str, status: ClientStatus, program: F)
+    where
+        F: Fn(SimHost) -> P + Send + Sync + 'static,
+        P: Future<Output = Result<(), String>> + Send + 'static,
+    {
+        let node = self.world.node(name);
+        node.start(program);
+        self.add(role, node, watch::Sender::new(false), status);
+    }
+
+    fn add(&mut self, role: Role, node: Node, stop: watch::Sender<bool>, status: ClientStatus) {
+        self.members.push(Member { node, stop, status, config: None, is_protected: true, is_held: Arc::default() });
+        self.roles.push(role);
+    }
+
+    pub fn roles(&self) -> &[Role] {
+        &self.roles
+    }
+
+    /// What a client last reported to be waiting for.
+    pub(crate) fn waiting_for(&self, member: usize) -> Option<String> {
+        let Member { node, status, .. } = &self.members[member];
+        Some(format!("{}: {}", node.name(), status.0.lock().waiting_for.clone()?))
+    }
+
+    /// The broker id of a node; none for other roles.
+    pub(crate) fn broker(&self, member: usize) -> Option<BrokerId> {
+        match self.roles[member] {
+            Role::Broker(id) => Some(id),
+            Role::Controller(_)
+            | Role::Producer(_)
+            | Role::Consumer(_)
+            | Role::Pipeline(_)
+            | Role::Worker(_)
+            | Role::Gateway => None,
+        }
+    }
+
+    /// The index of this broker.
+    pub(crate) fn member_of(&self, broker: BrokerId) -> Option<usize> {
+        self.roles.iter().position(|role| *role == Role::Broker(broker))
+    }
+
+    /// Where a server keeps the log of a partition.
+    pub(crate) fn log_directory(&self, member: usize, partition: &PartitionName) -> String {
+        let roots = self.log_dirs(member);
+        let mut places = roots.iter().map(|root| format!("{root}/{}-{}", partition.topic, partition.index)).rev();
+        let disk = self.node(member).disk();
+        let first = places.next_back().unwrap_or_default();
+        places.find(|place| disk.has_directory(place)).unwrap_or(first)
+    }
+
+    /// The log directories of a server.
+    pub(crate) fn log_dirs(&self, member: usize) -> Vec<String> {
+        self.members[member].config.as_ref().map_or_else(Vec::new, |config| config.lock().log_directories.clone())
+    }
+
+    /// The log directory that a fault means.
+    pub(crate) fn log_dir(&self, member: usize, named: &LogDir) -> String {
+        match named {
+            LogDir::Number(number) => {
+                let place = usize::try_from(*number).unwrap_or(usize::MAX).saturating_sub(1);
+                self.log_dirs(member).get(place).cloned().unwrap_or_default()
+            }
+            LogDir::Of(partition) => {
+                let log = self.log_directory(member, partition);
+                log.rsplit_once('/').map_or_else(String::new, |(root, _)| root.to_owned())
+            }
+        }
+    }
+
+    /// Whether this node may lose its metadata log and its vote. A quorum of three or more can tolerate that for one
+    /// voter until it has caught up, so it is the same voter throughout a run. After the voters have changed, no voter
+    /// may.
+    pub(crate) fn may_lose_quorum_state(&mut self, member: usize, view: &ClusterView) -> bool {
+        let Some(config) = &self.members[member].config else { return true };
+        let config = config.lock();
+        if config.is_controller() {
+            let are_enough = 3 <= config.voters.len() && !view.have_voters_changed();
+            are_enough && *self.voter_without_state.get_or_insert(member) == member
+        } else {
+            !config.may_join_quorum
+        }
+    }
+
+    /// Brokers and controllers.
+    pub(crate) fn servers(&self) -> impl Iterator<Item = usize> + Send + use<'_> {
+        (0..self.roles.len()).filter(|&member| !self.roles[member].is_client())
+    }
+
+    /// The configuration that a server will start with.
+    ///
+    /// # Panics
+    /// If the member is a client.
+    pub(crate) fn config(&self, member: usize) -> Config {
+        let Member { node, config, .. } = &self.members[member];
+        config.as_ref().map_or_else(|| panic!("{} is no server", node.name()), |config| config.lock().clone())
+    }
+
+    /// Changes the configuration that a server will start with.
+    pub(crate) fn edit(&self, member: usize, change: impl FnOnce(&mut Config)) {
+        if let Some(config) = &self.members[member].config {
+            change(&mut config.lock());
+        }
+    }
+
+    /// Sets keys of the configuration that it will start with.
+    pub(crate) fn configure(&self, member: usize, with: &BTreeMap<String, ConfigValue>) {
+        if let Some(config) = &self.members[member].config {
+            with.iter().for_each(|(key, value)| cluster::set(&mut config.lock(), key, value));
+        }
+    }
+
+    /// Whether the damage limits apply to its disk.
+    pub(crate) fn is_protected(&self, member: usize) -> bool {
+        self.members[member].is_protected
+    }
+
+    /// This log no longer counts as a copy, even if the metadata lists its broker as in sync.
+    pub(crate) fn mark_log_reset(&self, member: usize, partition: PartitionName) {
+        self.reset_logs.lock().insert((member, partition));
+    }
+
+    pub(crate) fn was_log_reset(&self, member: usize, partition: &PartitionName) -> bool {
+        self.reset_logs.lock().contains(&(member, partition.clone()))
+    }
+
+    /// For faults with `atlas = "off"`, which may destroy the last copy.
+    pub(crate) fn unprotect(&mut self, member: usize) {
+        self.members[member].is_protected = false;
+    }
+
+    pub(crate) fn node(&self, member: usize) -> &Node {
+        &self.members[member].node
+    }
+
+    pub(crate) fn indexes(&self, members: &[usize]) -> Vec<NodeIndex> {
+        members.iter().map(|&member| self.node(member).index()).collect()
+    }
+
+    /// Whether a process runs there and is not paused.
+    pub fn is_up(&self, member: usize) -> bool {
+        self.node(member).is_running() && !self.node(member).is_paused()
+    }
+
+    /// Whether a process runs there, paused or not.
+    pub fn is_running(&self, member: usize) -> bool {
+        self.node(member).is_running()
+    }
+
+    pub(crate) fn crash(&self, member: usize, recorder: &Recorder) {
+        self.record_client_crash(member, recorder);
+        self.members[member].node.crash();
+    }
+
+    pub(crate) fn power_loss(&self, member: usize, recorder: &Recorder) {
+        self.record_client_crash(member, recorder);
+        self.members[member].node.power_loss();
+    }
+
+    /// Requests a controlled shutdown of a server. A client has none, and crashes.
+    pub(crate) fn stop(&self, member: usize, recorder: &Recorder) {
+        if self.roles[member].is_client() {
+            self.crash(member, recorder);
+        } else {
+            self.members[member].stop.send_replace(true);
+        }
+    }
+
+    /// Starts a node that is down, unless the operator holds it.
+    pub(crate) fn start_if_down(&self, member: usize) {
+        let Member { node, stop, config, .. } = &self.members[member];
+        if node.is_running() || self.is_held(member) {
+            return;
+        }
+        stop.send_replace(false);
+        // The last program on a server may have been an offline command.
+        let Some(config) = config else { return node.restart() };
+        let config = config.lock().clone();
+        sim_server::start_server(node, config, stop.subscribe());
+    }
+
+    /// From now on [`Nodes::start_if_down`] leaves this member down.
+    pub(crate) fn hold(&self, member: usize) {
+        self.members[member].is_held.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn release(&self, member: usize) {
+        self.members[member].is_held.store(false, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_held(&self, member: usize) -> bool {
+        self.members[member].is_held.load(Ordering::Relaxed)
+    }
+
+    /// Records a client's crash in the history. Call it before the crash, which drops the client's process number.
+    fn record_client_crash(&self, member: usize, recorder: &Recorder) {
+        if let Some(process) = self.members[member].status.0.lock().process.take() {
+            recorder.notice(self.world.now(), process, Action::Crash);
+        }
+    }
+
+    /// Changes links until [`Nodes::remove`].
+    pub(crate) fn overlay(&mut self, overlay: Overlay) -> u32 {
+        let id = self.next_overlay;
+        self.next_overlay += 1;
+        self.overlays.push((id, overlay.clone()));
+        self.set_links(&overlay);
+        id
+    }
+
+    pub(crate) fn remove(&mut self, id: u32) {
+        if let Some(place) = self.overlays.iter().position(|(known, _)| *known == id) {
+            let (_, overlay) = self.overlays.remove(place);
+            self.set_links(&overlay);
+        }
+    }
+
+    /// Each link and card of a change as the changes in force make it. The worst of each kind counts.
+    fn set_links(&self, changed: &Overlay) {
+        for card in &changed.cards {
+            let in_force = self.overlays.iter().filter(|(_, overlay)| overlay.cards.contains(card));
+            let limits = in_force.filter_map(|(_, overlay)| match overlay.change {
+                LinkChange::Bandwidth(rate) => Some(rate),
+                LinkChange::Latency { .. } | LinkChange::Loss(_) => None,
+            });
+            self.world.network().set_card(*card, limits.min());
+        }
+        for link in &changed.links {
+            let (mut settings, mut latency) = (LinkSettings::LOCAL, (Duration::ZERO, Duration::ZERO));
+            for (_, overlay) in self.overlays.iter().filter(|(_, overlay)| overlay.links.contains(link)) {
+                match overlay.change {
+                    LinkChange::Latency { min, max } => {
+                        latency = latency.max((min, (max - min) / 2));
+                        (settings.latency_min, settings.latency_mean_extra) = latency;
+                        settings.tail_chance = 0.0;
+                    }
+                    LinkChange::Loss(loss) => settings.loss = settings.loss.max(loss),
+                    LinkChange::Bandwidth(rate) => {
+                        settings.bandwidth = Some(settings.bandwidth.unwrap_or(rate).min(rate))
+                    }
+                }
+            }
+            self.world.network().set_links(&Links::one_way(&[link.0], &[link.1]), settings);
+        }
+    }
+
+    /// Not a byte more can be written to the disk of a node.
+    pub(crate) fn fill_disk(&self, member: usize) {
+        self.node(member).disk().fill();
+    }
+
+    /// Whether it has reserved space for a full disk. Without it, it could not even append metadata.
+    pub(crate) fn has_reserve(&self, member: usize) -> bool {
+        let disk = self.node(member).disk().look();
+        self.log_dirs(member).iter().all(|directory| disk.open(&format!("{directory}/.reserve")).is_ok())
+    }
+
+    pub(crate) fn free_disk(&self, member: usize) {
+        self.node(member).disk().set_capacity(DISK_CAPACITY);
+        self.node(member).disk().lift_limits();
+    }
+
+    pub(crate) fn reset_clock(&self, member: usize) {
+        self.node(member).set_clock_drift(0);
+        self.node(member).set_clock_offset(0);
+    }
+
+    /// Ends all disk faults, and undoes the corruption on protected disks.
+    pub(crate) fn repair_disks(&self) {
+        let servers = self.roles.iter().enumerate().filter(|(_, role)| !role.is_client());
+        for (member, _) in servers {
+            let disk = self.node(member).disk();
+            [Operation::Read, Operation::Write, Operation::Sync]
+                .iter()
+                .for_each(|&operation| disk.fail_no_more(operation));
+            disk.come_back();
+            disk.go_on();
+            disk.set_slowness(1);
+            disk.tell_the_truth();
+            if self.is_protected(member) {
+                disk.undo_damage();
+            }
+        }
+    }
+
+    /// Reattaches the disks of failed log directories.
+    pub(crate) fn restore_disks(&self) {
+        let servers = self.roles.iter().enumerate().filter(|(_, role)| !role.is_client());
+        servers.for_each(|(member, _)| self.node(member).disk().come_back());
+    }
+
+    /// A broker uses a failed log directory again only after a restart.
+    pub(crate) fn crash_brokers_with_failed_directory(&self, view: &ClusterView) {
+        for member in &self.members {
+            if view.has_lost_directory(member.node.name()) && member.node.is_running() {
+                member.node.crash();
+            }
+        }
+    }
+
+    /// Ends all network, clock and disk-space faults, resumes paused nodes, and starts the servers that are down.
+    pub(crate) fn heal(&mut self) {
+        self.world.network().lift_all();
+        while let Some((id, _)) = self.overlays.first() {
+            self.remove(*id);
+        }
+        for (member, role) in self.roles.iter().enumerate() {
+            let node = self.node(member);
+            self.reset_clock(member);
+            node.resume();
+            if !role.is_client() {
+                self.free_disk(member);
+                self.start_if_down(member);
+            }
+        }
+    }
+}

@@ -1,0 +1,470 @@
+//! The cluster view: leaders, in-sync sets and node states according to the trace. Faults select their targets from it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use evidence::{Entry, Harm, NodeName, OperatorStep, What};
+use model::{BrokerId, Event, LeaderEpoch, Offset, PartitionEpoch, PartitionId, Time, TopicId};
+use scenarios::PartitionName;
+use server::{GROUPS_TOPIC, TRANSACTIONS_TOPIC, partition_of_group};
+
+/// What the trace has shown of the cluster so far. Cheap to clone.
+#[derive(Clone, Debug, Default)]
+pub struct ClusterView {
+    topics: Arc<BTreeMap<String, TopicId>>,
+    /// Deleted topics. A later topic may have the same name.
+    removed: Arc<BTreeSet<TopicId>>,
+    partitions: Arc<BTreeMap<PartitionId, PartitionState>>,
+    controller: Option<(LeaderEpoch, BrokerId)>,
+    /// The voter set has changed, or is about to.
+    have_voters_changed: bool,
+    /// Nodes that stopped with an error and have not been restarted.
+    stopped_with_error: Arc<BTreeSet<String>>,
+    /// Nodes with a log directory that failed since their last start.
+    lost_directory: Arc<BTreeSet<String>>,
+    /// Nodes that have had a disk replaced by an empty one.
+    wiped: Arc<BTreeSet<NodeName>>,
+    /// Logs that a process has opened and that still runs, by node.
+    opened: Arc<BTreeMap<String, BTreeSet<PartitionId>>>,
+    /// Logs that a node found damaged since it started, by node.
+    damaged: Arc<BTreeMap<String, BTreeSet<PartitionId>>>,
+    /// Nodes that have hosted a replica or led the quorum since they started.
+    served: Arc<BTreeSet<NodeName>>,
+    /// Nodes that run outside the cluster: what they report about it is ignored.
+    outsiders: Arc<BTreeSet<NodeName>>,
+    /// Where the metadata log ends that was last appended to by a leader, and up to where each node has synced its own.
+    metadata_end: Offset,
+    metadata_synced: Arc<BTreeMap<NodeName, Offset>>,
+    /// The view at the last backup.
+    backup: Option<Arc<ClusterView>>,
+}
+
+/// A partition, according to the newest metadata that any node has applied.
+#[derive(Clone, Debug, Default)]
+pub struct PartitionState {
+    version: (LeaderEpoch, PartitionEpoch),
+    pub leader: Option<BrokerId>,
+    pub in_sync: BTreeSet<BrokerId>,
+    /// The in-sync set, and former members until a leader has stopped waiting for them.
+    pub(crate) electable: BTreeSet<BrokerId>,
+    /// When each broker last left the in-sync set.
+    left_at: BTreeMap<BrokerId, Time>,
+    /// When the current leader epoch began; none in the first.
+    elected_at: Option<Time>,
+    /// When it last got a leader after having none.
+    online_at: Option<Time>,
+    /// The partition epoch of `replicas`.
+    placed: PartitionEpoch,
+    /// During a reassignment the target replicas come first, then those that are being removed.
+    pub replicas: Vec<BrokerId>,
+    /// Replicas that a reassignment is adding.
+    pub(crate) adding: BTreeSet<BrokerId>,
+}
+
+/// What a trace event changed in the view.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Transition {
+    Leader,
+    Offline,
+    InSyncShrank,
+    InSyncGrew,
+    Controller,
+}
+
+/// The number of a server by its name: `broker 2`, `controller 4`.
+pub(crate) fn number_of(node: &str) -> Option<BrokerId> {
+    let (role, number) = node.rsplit_once(' ')?;
+    matches!(role, "broker" | "controller").then(|| number.parse().ok().map(BrokerId))?
+}
+
+impl ClusterView {
+    pub(crate) fn name_topic(&mut self, name: &str, id: TopicId) {
+        Arc::make_mut(&mut self.topics).insert(name.to_owned(), id);
+    }
+
+    /// Applies the next trace event, and returns what it changed.
+    pub(crate) fn observe(&mut self, entry: &Entry) -> Vec<Transition> {
+        let event = match &entry.what {
+            What::Witnessed(event) => event,
+            What::Operator(step) => {
+                self.observe_operator(step, &entry.node);
+                return Vec::new();
+            }
+            What::NodeStopped { error } => {
+                Arc::make_mut(&mut self.opened).remove(&*entry.node.0);
+                if error.is_some() {
+                    Arc::make_mut(&mut self.stopped_with_error).insert(entry.node.0.to_string());
+                }
+                return Vec::new();
+            }
+            What::NodeCrashed | What::PowerLost => {
+                Arc::make_mut(&mut self.opened).remove(&*entry.node.0);
+                return Vec::new();
+            }
+            What::DiskHurt { harm: Harm::Wiped, .. } => {
+                Arc::make_mut(&mut self.wiped).insert(entry.node.clone());
+                return Vec::new();
+            }
+            What::NodeStarted => {
+                Arc::make_mut(&mut self.served).remove(&entry.node);
+                Arc::make_mut(&mut self.opened).remove(&*entry.node.0);
+                Arc::make_mut(&mut self.stopped_with_error).remove(&*entry.node.0);
+                Arc::make_mut(&mut self.lost_directory).remove(&*entry.node.0);
+                Arc::make_mut(&mut self.damaged).remove(&*entry.node.0);
+                return Vec::new();
+            }
+            _ => return Vec::new(),
+        };
+        if matches!(event, Event::ReplicaPlaced { .. } | Event::QuorumLeader { .. }) {
+            Arc::make_mut(&mut self.served).insert(entry.node.clone());
+        }
+        if self.outsiders.contains(&entry.node) {
+            return Vec::new();
+        }
+        match event {
+            Event::Appended { partition: PartitionId::METADATA, end, .. } => {
+                if self.controller() == number_of(&entry.node.0) {
+                    self.metadata_end = *end;
+                }
+                Vec::new()
+            }
+            Event::Synced { partition: PartitionId::METADATA, end } => {
+                Arc::make_mut(&mut self.metadata_synced).insert(entry.node.clone(), *end);
+                Vec::new()
+            }
+            Event::Recovered { partition, .. } => {
+                Arc::make_mut(&mut self.opened).entry(entry.node.0.to_string()).or_default().insert(*partition);
+                Vec::new()
+            }
+            Event::LogDamaged { partition } => {
+                Arc::make_mut(&mut self.damaged).entry(entry.node.0.to_string()).or_default().insert(*partition);
+                Vec::new()
+            }
+            Event::LogBegunAnew { partition, .. } => {
+                if let Some(damaged) = Arc::make_mut(&mut self.damaged).get_mut(&*entry.node.0) {
+                    damaged.remove(partition);
+                }
+                Vec::new()
+            }
+            Event::LogDirectoryFailed { replicas, .. } => {
+                Arc::make_mut(&mut self.lost_directory).insert(entry.node.0.to_string());
+                if let Some(opened) = Arc::make_mut(&mut self.opened).get_mut(&*entry.node.0) {
+                    opened.retain(|partition| !replicas.contains(partition));
+                }
+                Vec::new()
+            }
+            Event::ReplicaRemoved { partition } => {
+                if let Some(opened) = Arc::make_mut(&mut self.opened).get_mut(&*entry.node.0) {
+                    opened.remove(partition);
+                }
+                Vec::new()
+            }
+            Event::TopicMade { topic, name } => {
+                // A node that restarts replays the creation of deleted topics too.
+                if !self.removed.contains(topic) {
+                    Arc::make_mut(&mut self.topics).insert(name.clone(), *topic);
+                }
+                Vec::new()
+            }
+            Event::TopicRemoved { topic } => {
+                Arc::make_mut(&mut self.removed).insert(*topic);
+                Vec::new()
+            }
+            Event::VotersChanged { .. } => {
+                self.have_voters_changed = true;
+                Vec::new()
+            }
+            Event::QuorumLeader { epoch, .. } => self.controller_is(*epoch, number_of(&entry.node.0)),
+            Event::InSyncKnown { partition, epoch, partition_epoch, at_most, .. } => {
+                let state = Arc::make_mut(&mut self.partitions).get_mut(partition);
+                if let Some(state) = state.filter(|state| state.version == (*epoch, *partition_epoch)) {
+                    state.electable = at_most.iter().copied().collect();
+                }
+                Vec::new()
+            }
+            Event::ReplicasChanged { partition, partition_epoch, replicas, adding } => {
+                let state = Arc::make_mut(&mut self.partitions).entry(*partition).or_default();
+                state.place(*partition_epoch, replicas, adding);
+                Vec::new()
+            }
+            Event::PartitionChanged { partition, leader, leader_epoch, partition_epoch, in_sync } => {
+                let state = Arc::make_mut(&mut self.partitions).entry(*partition).or_default();
+                state.change((*leader_epoch, *partition_epoch), *leader, in_sync.iter().copied().collect(), entry.time)
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    fn observe_operator(&mut self, step: &OperatorStep, node: &NodeName) {
+        match step {
+            OperatorStep::LeftCluster => _ = Arc::make_mut(&mut self.outsiders).insert(node.clone()),
+            OperatorStep::ReturnedToCluster => _ = Arc::make_mut(&mut self.outsiders).remove(node),
+            OperatorStep::BackupTaken => self.backup = Some(Arc::new(self.clone())),
+            OperatorStep::BackupRestored => {
+                if let Some(backup) = self.backup.take() {
+                    *self = ClusterView { opened: Arc::default(), ..Arc::unwrap_or_clone(backup) };
+                }
+            }
+            OperatorStep::DiskSaved
+            | OperatorStep::DiskPutBack { .. }
+            | OperatorStep::MistakeMade
+            | OperatorStep::MistakeCorrected
+            | OperatorStep::Refused
+            | OperatorStep::Done
+            | OperatorStep::DisksInspected { .. } => {}
+        }
+    }
+
+    /// Has the last process of this node hosted a replica, or led the quorum?
+    pub(crate) fn has_served(&self, node: &str) -> bool {
+        self.served.contains(&NodeName(node.into()))
+    }
+
+    /// Has this node synced everything that the controller has written?
+    pub(crate) fn has_all_metadata(&self, node: &str) -> bool {
+        self.metadata_synced.get(&NodeName(node.into())) == Some(&self.metadata_end)
+    }
+
+    /// A partition with a leader whose in-sync set this broker left before `time`, and has not rejoined. One that has been
+    /// offline since does not count, because a broker does not wait long for a partition without a leader.
+    pub(crate) fn out_of_sync_since(&self, broker: BrokerId, time: Time) -> Option<PartitionName> {
+        let is_missing = |state: &PartitionState| {
+            let was_online = state.leader.is_some() && state.online_at.is_none_or(|at| at <= time);
+            let is_expected = was_online && state.replicas.contains(&broker) && !state.adding.contains(&broker);
+            is_expected && !state.in_sync.contains(&broker) && state.left_at.get(&broker).is_some_and(|at| *at <= time)
+        };
+        self.partitions().find(|(_, state)| is_missing(state)).map(|(name, _)| name)
+    }
+
+    fn controller_is(&mut self, epoch: LeaderEpoch, node: Option<BrokerId>) -> Vec<Transition> {
+        let Some(node) = node else { return Vec::new() };
+        if self.controller.is_some_and(|(known, _)| epoch < known) {
+            return Vec::new();
+        }
+        let before = self.controller.replace((epoch, node));
+        if before.is_some_and(|(_, before)| before != node) { vec![Transition::Controller] } else { Vec::new() }
+    }
+
+    /// The coordinator of a group.
+    pub(crate) fn coordinator(&self, group: &str) -> Option<BrokerId> {
+        self.coordinator_in(GROUPS_TOPIC, group)
+    }
+
+    /// The coordinator of a transactional id.
+    pub(crate) fn transaction_coordinator(&self, id: &str) -> Option<BrokerId> {
+        self.coordinator_in(TRANSACTIONS_TOPIC, id)
+    }
+
+    /// The leader of the partition of the internal `topic` that `name` maps to.
+    fn coordinator_in(&self, topic: &str, name: &str) -> Option<BrokerId> {
+        let topic = *self.topics.get(topic)?;
+        let partitions = self.partitions.keys().filter(|id| id.topic == topic).count();
+        let index = partition_of_group(name, i32::try_from(partitions).ok()?)?;
+        self.partitions.get(&PartitionId { topic, index })?.leader
+    }
+
+    pub(crate) fn was_wiped(&self, node: &str) -> bool {
+        self.wiped.contains(&NodeName(node.into()))
+    }
+
+    /// The newest leader of the metadata quorum.
+    pub(crate) fn controller(&self) -> Option<BrokerId> {
+        self.controller.map(|(_, node)| node)
+    }
+
+    pub(crate) fn have_voters_changed(&self) -> bool {
+        self.have_voters_changed
+    }
+
+    /// Did this node end by itself, with an error?
+    pub(crate) fn stopped_with_error(&self, node: &str) -> bool {
+        self.stopped_with_error.contains(node)
+    }
+
+    /// Does it go on without a log directory whose disk failed?
+    pub(crate) fn has_lost_directory(&self, node: &str) -> bool {
+        self.lost_directory.contains(node)
+    }
+
+    /// Has the process that runs on this node opened its log of the partition?
+    pub(crate) fn has_opened(&self, node: &str, partition: &PartitionName) -> bool {
+        self.is_among(&self.opened, node, partition)
+    }
+
+    /// Has it found that log damaged since it started?
+    pub(crate) fn has_found_damaged(&self, node: &str, partition: &PartitionName) -> bool {
+        self.is_among(&self.damaged, node, partition)
+    }
+
+    fn is_among(&self, logs: &BTreeMap<String, BTreeSet<PartitionId>>, node: &str, partition: &PartitionName) -> bool {
+        let id = self.id(partition);
+        id.is_some_and(|id| logs.get(node).is_some_and(|logs| logs.contains(&id)))
+    }
+
+    pub(crate) fn id(&self, name: &PartitionName) -> Option<PartitionId> {
+        let topic = *self.topics.get(&name.topic)?;
+        Some(PartitionId { topic, index: i32::try_from(name.index).ok()? })
+    }
+
+    pub(crate) fn name(&self, partition: PartitionId) -> Option<PartitionName> {
+        let (topic, _) = self.topics.iter().find(|(_, id)| **id == partition.topic)?;
+        Some(PartitionName { topic: topic.clone(), index: u32::try_from(partition.index).ok()? })
+    }
+
+    /// Every partition, by its name.
+    pub fn partitions(&self) -> impl Iterator<Item = (PartitionName, &PartitionState)> {
+        self.topics.iter().flat_map(|(topic, id)| {
+            let of_topic = self.partitions.iter().filter(move |(partition, _)| partition.topic == *id);
+            of_topic.filter_map(move |(partition, state)| {
+                Some((PartitionName { topic: topic.clone(), index: u32::try_from(partition.index).ok()? }, state))
+            })
+        })
+    }
+
+    /// True if a partition has another leader since then: this one, or any if none is named.
+    pub(crate) fn has_elected(&self, name: Option<&PartitionName>, since: Time) -> bool {
+        let is_new = |state: &PartitionState| state.elected_at.is_some_and(|at| since <= at);
+        match name {
+            Some(name) => self.partition(name).is_some_and(is_new),
+            None => self.partitions().any(|(_, state)| is_new(state)),
+        }
+    }
+
+    pub fn partition(&self, name: &PartitionName) -> Option<&PartitionState> {
+        self.partitions.get(&self.id(name)?)
+    }
+}
+
+impl PartitionState {
+    fn place(&mut self, epoch: PartitionEpoch, replicas: &[BrokerId], adding: &[BrokerId]) {
+        if self.replicas.is_empty() || self.placed < epoch {
+            self.placed = epoch;
+            self.replicas = replicas.to_vec();
+            self.adding = adding.iter().copied().collect();
+        }
+    }
+
+    fn change(
+        &mut self,
+        version: (LeaderEpoch, PartitionEpoch),
+        leader: Option<BrokerId>,
+        in_sync: BTreeSet<BrokerId>,
+        now: Time,
+    ) -> Vec<Transition> {
+        let is_first = self.in_sync.is_empty();
+        if !is_first && version <= self.version {
+            return Vec::new();
+        }
+        if version.0 != self.version.0 && leader.is_some() && !is_first {
+            self.elected_at = Some(now);
+        }
+        if self.leader.is_none() && leader.is_some() && !is_first {
+            self.online_at = Some(now);
+        }
+        self.version = version;
+        self.electable.extend(&in_sync);
+        self.left_at.extend(self.in_sync.difference(&in_sync).map(|broker| (*broker, now)));
+        let before = (std::mem::replace(&mut self.leader, leader), std::mem::replace(&mut self.in_sync, in_sync));
+        if is_first {
+            return Vec::new();
+        }
+        let transitions = [
+            (leader.is_some() && leader != before.0 && before.0.is_some(), Transition::Leader),
+            (leader.is_none() && before.0.is_some(), Transition::Offline),
+            (!before.1.is_subset(&self.in_sync), Transition::InSyncShrank),
+            (!self.in_sync.is_subset(&before.1), Transition::InSyncGrew),
+        ];
+        transitions.into_iter().filter_map(|(is_so, change)| is_so.then_some(change)).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn entry(node: &str, event: Event) -> Entry {
+        Entry { index: 0, time: Time(0), node: NodeName(node.into()), what: What::Witnessed(event) }
+    }
+
+    fn changed(leader: Option<i32>, epochs: (i32, i32), in_sync: &[i32]) -> Entry {
+        entry(
+            "broker 1",
+            Event::PartitionChanged {
+                partition: PartitionId { topic: TopicId(7), index: 0 },
+                leader: leader.map(BrokerId),
+                leader_epoch: LeaderEpoch(epochs.0),
+                partition_epoch: PartitionEpoch(epochs.1),
+                in_sync: in_sync.iter().copied().map(BrokerId).collect(),
+            },
+        )
+    }
+
+    fn placed(epoch: i32, replicas: &[i32], adding: &[i32]) -> Entry {
+        let ids = |ids: &[i32]| ids.iter().copied().map(BrokerId).collect();
+        entry(
+            "broker 1",
+            Event::ReplicasChanged {
+                partition: PartitionId { topic: TopicId(7), index: 0 },
+                partition_epoch: PartitionEpoch(epoch),
+                replicas: ids(replicas),
+                adding: ids(adding),
+            },
+        )
+    }
+
+    #[test]
+    fn who_gave_its_replica_up_holds_none() {
+        let mut view = ClusterView::default();
+        view.name_topic("payments", TopicId(7));
+        let moves = [placed(0, &[5, 2, 3], &[]), placed(1, &[1, 2, 5, 3], &[1]), placed(2, &[1, 2, 5], &[])];
+        // Whoever starts again tells all of it once more.
+        for entry in moves.iter().chain(&moves) {
+            assert_eq!(view.observe(entry), []);
+        }
+        let state = view.partition(&"payments/0".parse().unwrap()).unwrap();
+        assert_eq!(state.replicas, [1, 2, 5].map(BrokerId));
+        assert!(state.adding.is_empty());
+    }
+
+    #[test]
+    fn the_newest_metadata_counts_and_stale_copies_of_it_do_not() {
+        let mut view = ClusterView::default();
+        view.name_topic("orders", TopicId(7));
+        assert_eq!(view.observe(&changed(Some(1), (0, 0), &[1, 2, 3])), []);
+        assert_eq!(view.observe(&changed(Some(2), (1, 1), &[2, 3])), [Transition::Leader, Transition::InSyncShrank]);
+        assert_eq!(view.observe(&changed(Some(1), (0, 0), &[1, 2, 3])), []);
+        let orders = "orders/0".parse().unwrap();
+        assert!(view.has_elected(Some(&orders), Time(0)) && !view.has_elected(Some(&orders), Time(1)));
+        assert!(view.has_elected(None, Time(0)) && !view.has_elected(Some(&"orders/1".parse().unwrap()), Time(0)));
+        let state = view.partition(&orders).unwrap();
+        assert_eq!((state.leader, state.in_sync.len()), (Some(BrokerId(2)), 2));
+    }
+
+    #[test]
+    fn a_broker_is_not_expected_in_sync_for_a_partition_that_was_offline_meanwhile() {
+        let mut view = ClusterView::default();
+        view.name_topic("orders", TopicId(7));
+        for entry in [placed(0, &[1, 2], &[]), changed(Some(1), (0, 0), &[1, 2]), changed(Some(1), (0, 1), &[1])] {
+            view.observe(&entry);
+        }
+        let missing = |view: &ClusterView, time| view.out_of_sync_since(BrokerId(2), Time(time));
+        assert_eq!(missing(&view, 10), Some("orders/0".parse().unwrap()));
+
+        view.observe(&Entry { time: Time(20), ..changed(None, (1, 2), &[1]) });
+        view.observe(&Entry { time: Time(30), ..changed(Some(1), (2, 3), &[1]) });
+        assert_eq!(missing(&view, 10), None);
+        assert_eq!(missing(&view, 30), Some("orders/0".parse().unwrap()));
+    }
+
+    #[test]
+    fn another_node_that_leads_the_quorum_is_another_controller() {
+        let mut view = ClusterView::default();
+        let leads = |node: &str, epoch| {
+            entry(node, Event::QuorumLeader { epoch: LeaderEpoch(epoch), log_end: model::Offset(0) })
+        };
+        assert_eq!(view.observe(&leads("controller 4", 1)), []);
+        assert_eq!(view.observe(&leads("controller 5", 2)), [Transition::Controller]);
+        assert_eq!(view.observe(&leads("controller 4", 1)), []);
+        assert_eq!(view.controller(), Some(BrokerId(5)));
+    }
+}

@@ -1,0 +1,194 @@
+//! A consumer: reads every partition of its topics, and after the run goes on until it has read all.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use client::{ClientConfig, ConsumeError, ConsumerConfig, Position, TopicPartition};
+use evidence::{Action, Annotation, MicroOperation};
+use host::Host;
+use model::{Offset, Time};
+use parking_lot::Mutex;
+use scenarios::ReadFrom;
+use sim::SimHost;
+use tokio::sync::watch;
+
+use super::member::one_of;
+use super::{Identity, WorkloadContext, key_of, polled, sleep_until};
+use crate::nodes::ClientStatus;
+
+/// How long one poll waits for records.
+pub(super) const POLL_WAIT: Duration = Duration::from_secs(1);
+
+/// How long a consumer works on what a poll brought.
+pub(super) const WORK: Duration = Duration::from_millis(100);
+
+/// Where every partition ends, once the run is over: reading up to there is reading all.
+pub(crate) type EndOffsets = Option<Arc<BTreeMap<TopicPartition, Offset>>>;
+
+/// One consumer of a run.
+#[derive(Clone)]
+pub(crate) struct ConsumerTask {
+    pub(crate) context: WorkloadContext,
+    pub(crate) plan: scenarios::Consumer,
+    pub(crate) groups: Arc<Vec<scenarios::Group>>,
+    pub(crate) from: Time,
+    /// None: until all is read.
+    pub(crate) to: Option<Time>,
+    pub(crate) workload_ends: Time,
+    pub(crate) ends: watch::Receiver<EndOffsets>,
+    pub(crate) status: ClientStatus,
+    /// Every process of the history that this consumer was.
+    pub(crate) processes: Arc<Mutex<BTreeSet<u64>>>,
+}
+
+impl ConsumerTask {
+    pub(crate) async fn run(self, host: SimHost) -> Result<(), String> {
+        if let Some(group) = self.plan.group.clone() {
+            return self.run_in_group(host, &group).await;
+        }
+        let identity = Identity::new(&self.context.recorder, self.status.clone());
+        self.processes.lock().insert(identity.process());
+        sleep_until(&host, self.from).await;
+        let config = ClientConfig { rack: self.plan.rack.clone(), ..self.context.client(&host) };
+        let mut config = ConsumerConfig::new(config);
+        if let Some(bytes) = self.plan.fetch_bytes {
+            config.partition_bytes_max = i32::try_from(bytes).unwrap_or(i32::MAX);
+        }
+        let mut consumer = client::Consumer::new(host.clone(), config);
+        let partitions = self.context.all_of(&self.plan.topics);
+        let mut begins = Vec::new();
+        for partition in &partitions {
+            let position = match self.plan.from {
+                ReadFrom::Earliest => Position::Earliest,
+                ReadFrom::Latest => Position::Latest,
+                ReadFrom::Anywhere => anywhere(&host, &mut consumer, partition).await,
+            };
+            begins.push((partition.clone(), position));
+        }
+        let mut looks_at = self.plan.looks.map(|looks| host.now() + one_of(&host, looks));
+        let keys = Action::Assign(partitions.iter().map(key_of).collect());
+        identity.invoke(&host, keys.clone());
+        consumer.assign(begins);
+        identity.ok(&host, keys);
+        let mut failed = None;
+        while !self.is_done(&host, &consumer, &partitions, failed.as_deref()) {
+            failed = poll(&self.context, &identity, &host, &mut consumer, POLL_WAIT).await;
+            if let Some(looks) = self.plan.looks.filter(|_| looks_at.is_some_and(|at| at <= host.now())) {
+                look(&host, &mut consumer, &partitions).await;
+                looks_at = Some(host.now() + one_of(&host, looks));
+            }
+            // After the run there is nothing to do but to read.
+            if self.ends.borrow().is_none() {
+                host.sleep(WORK).await;
+            }
+        }
+        Ok(())
+    }
+
+    /// `failed` is why the last poll did, if it did.
+    fn is_done(
+        &self,
+        host: &SimHost,
+        consumer: &client::Consumer<SimHost>,
+        partitions: &[TopicPartition],
+        failed: Option<&str>,
+    ) -> bool {
+        if self.to.is_some_and(|to| to <= host.world_time()) {
+            return true;
+        }
+        let ends = self.ends.borrow();
+        let Some(ends) = &*ends else { return false };
+        let Some((partition, position, end)) = unread(consumer, partitions, ends) else { return true };
+        let position = position.map_or("unknown".into(), |position| position.to_string());
+        let failed = failed.map_or(String::new(), |error| format!(", last poll failed: {error}"));
+        self.status.set_waiting_for(format!("position in {partition} is {position}, end offset is {end}{failed}"));
+        false
+    }
+}
+
+/// Any offset that the partition has, or will have next; its first one if nobody tells.
+async fn anywhere(host: &SimHost, consumer: &mut client::Consumer<SimHost>, partition: &TopicPartition) -> Position {
+    match list_offsets(host, consumer, partition).await {
+        Some((start, end)) => {
+            let width = u64::try_from(end.0 - start.0).unwrap_or(0) + 1;
+            Position::Offset(start.plus(i64::try_from(host.entropy() % width).unwrap_or(0)))
+        }
+        None => Position::Earliest,
+    }
+}
+
+/// The earliest and the latest offset. They go to the trace and not to the history, where the response of a deposed leader
+/// would look like a stale read.
+async fn list_offsets(
+    host: &SimHost,
+    consumer: &mut client::Consumer<SimHost>,
+    partition: &TopicPartition,
+) -> Option<(Offset, Offset)> {
+    host.note(Annotation::OffsetsRequested { topic: partition.topic.to_string(), index: partition.partition }.into());
+    let (start, end) = consumer.range(partition).await.ok()?;
+    host.note(Annotation::OffsetsListed { start, end }.into());
+    Some((start, end))
+}
+
+/// Lists the offsets of one of its partitions.
+async fn look(host: &SimHost, consumer: &mut client::Consumer<SimHost>, partitions: &[TopicPartition]) {
+    if let Some(partition) = partitions.get(host.entropy() as usize % partitions.len().max(1)) {
+        list_offsets(host, consumer, partition).await;
+    }
+}
+
+/// True if a consumer's positions are at the ends, or beyond.
+pub fn has_read(
+    consumer: &client::Consumer<SimHost>,
+    partitions: &[TopicPartition],
+    ends: &BTreeMap<TopicPartition, Offset>,
+) -> bool {
+    unread(consumer, partitions, ends).is_none()
+}
+
+/// The first partition that is not read to its end: where the consumer stands, if it stands anywhere, and that end.
+fn unread(
+    consumer: &client::Consumer<SimHost>,
+    partitions: &[TopicPartition],
+    ends: &BTreeMap<TopicPartition, Offset>,
+) -> Option<(TopicPartition, Option<Offset>, Offset)> {
+    partitions.iter().find_map(|partition| {
+        let end = ends.get(partition).copied().filter(|end| *end != Offset::ZERO)?;
+        let position = consumer.position(partition);
+        position.is_none_or(|position| position < end).then(|| (partition.clone(), position, end))
+    })
+}
+
+/// One poll, taken down. Says why it failed.
+pub(crate) async fn poll(
+    context: &WorkloadContext,
+    identity: &Identity,
+    host: &SimHost,
+    consumer: &mut client::Consumer<SimHost>,
+    wait_max: Duration,
+) -> Option<String> {
+    let asked = Action::Poll(vec![MicroOperation::Poll]);
+    identity.invoke(host, asked.clone());
+    match consumer.poll(wait_max).await {
+        Ok(batches) => {
+            context.written.compare(host, &batches);
+            identity.ok(host, Action::Poll(vec![polled(&batches)]));
+            None
+        }
+        Err(error) => {
+            identity.fail(host, asked, error.to_string());
+            if let ConsumeError::Truncated { partition, .. } = &error {
+                // It goes back by its own decision, as if it were assigned anew there.
+                let keys = |of: &dyn Fn(&&TopicPartition) -> bool| {
+                    Action::Assign(consumer.assignment().filter(of).map(key_of).collect())
+                };
+                for assign in [keys(&|other| *other != partition), keys(&|_| true)] {
+                    identity.invoke(host, assign.clone());
+                    identity.ok(host, assign);
+                }
+            }
+            Some(error.to_string())
+        }
+    }
+}
