@@ -1,6 +1,6 @@
 //! Speed: an echo between two nodes on plain madsim, and the same on our network, in real time.
 //!
-//! Their ratio is what our network costs; a round trip on plain madsim is the unit in which bigger things are measured.
+//! Their ratio is the overhead of our network. Larger benchmarks use a round trip on plain madsim as their unit.
 
 use std::future::poll_fn;
 use std::io;
@@ -17,12 +17,12 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use crate::run::{Options, run_strict};
 
-/// What goes round: about a small request.
+/// About the size of a small request.
 const MESSAGE: &[u8] = &[7; 64];
 
 const PORT: u16 = 9_000;
 
-/// Of world time: longer than any number of round trips takes.
+/// Limit on world time, longer than any benchmark needs.
 const A_DAY: Duration = Duration::from_secs(86_400);
 
 /// An echo on plain madsim: how long `round_trips` took.

@@ -1,8 +1,8 @@
-//! Buggify: what a broker may do at any time and hardly ever does, made common (after FoundationDB).
+//! Buggify makes rare but legal broker behaviour common (after FoundationDB).
 //!
-//! Two levels. A *site* in the broker is in use or not for a whole run, so that runs differ in kind and no site hides another; one
-//! that is in use fires with a probability of its own. Whatever it then does is legal: an answer with less than there is, a wait
-//! that is longer, a connection that ends. Each site draws from a stream of its own, so that a new one moves no other draw.
+//! Each *site* in the broker is enabled or disabled for a whole run, so that runs differ in kind and no site hides
+//! another. An enabled site fires with its own probability, and does something legal: a partial response, a longer
+//! wait, a closed connection. Each site has its own random stream, so adding one changes no other draw.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -10,7 +10,7 @@ use crate::confined::Confined;
 
 use crate::streams::{Stream, Streams};
 
-/// How likely a site is in use.
+/// Probability that a site is enabled.
 const IN_USE: f64 = 0.25;
 
 pub(crate) struct Buggify {
@@ -21,9 +21,9 @@ pub(crate) struct Buggify {
 
 #[derive(Default)]
 struct Sites {
-    /// Apart from their streams, which are large: they are looked through at each call.
+    /// Searched on every call, so kept apart from the large streams.
     names: Vec<&'static str>,
-    /// None of one that is not in use.
+    /// `None` for a disabled site.
     streams: Vec<Option<Stream>>,
 }
 
@@ -42,7 +42,7 @@ impl Buggify {
             return false;
         }
         let sites = &mut *self.sites.lock();
-        // Nearly always the very text that its first call had, and the texts need not be compared.
+        // The pointer nearly always matches, which saves comparing strings.
         let known = sites.names.iter().position(|known| std::ptr::eq(*known, site));
         let known = known.or_else(|| sites.names.iter().position(|known| *known == site)).unwrap_or_else(|| {
             let mut stream = self.streams.stream(&format!("buggify/{site}"));

@@ -1,4 +1,4 @@
-//! World time: one clock behind all clocks, and the waits on it.
+//! World time, from which all node clocks derive, and its timers.
 //!
 //! madsim's sleeps have a floor of one millisecond and each poll costs 50 to 100 nanoseconds of its time. So the world runs
 //! *dilated*: one world microsecond is one madsim millisecond. Waits are right to the microsecond, and a poll costs less than a
@@ -6,8 +6,8 @@
 //!
 //! The system's clocks, which madsim intercepts, run too fast by the same factor in here: nothing may read them.
 //!
-//! madsim never forgets a timer, even if nobody waits for it any more. So near deadlines go straight to madsim; far ones (mostly
-//! time-outs that will be called off) stay in a book of ours, and a housekeeper hands them on when they come near.
+//! madsim cannot cancel a timer, so only near deadlines go straight to it. Far ones (mostly timeouts that will be
+//! cancelled) stay in our `Book`, and the housekeeper passes them to madsim when they come near.
 
 use std::borrow::Borrow;
 use std::collections::BTreeMap;
@@ -27,16 +27,16 @@ use crate::confined::Confined;
 /// World time runs slower than madsim's by this factor.
 const DILATION: u64 = 1_000;
 
-/// The shortest wait: what is due already happens this much later, so that a loop of empty waits lets time pass.
+/// The shortest wait, even for a deadline that has passed, so that a loop of empty waits advances time.
 const WAIT_MIN: Duration = Duration::from_micros(1);
 
-/// Deadlines nearer than this are madsim's.
+/// Deadlines nearer than this go straight to madsim.
 const NEAR: Duration = Duration::from_millis(10);
 
-/// Of madsim's time: longer than any world, and no more than its nanoseconds can count a few of.
+/// In madsim time: longer than any run, yet a few of these fit in its nanosecond counter.
 const AGES: Duration = Duration::from_secs(1 << 32);
 
-/// Nanoseconds of deadlines that stand on one page of the book.
+/// The span of deadlines on one page of the book, in nanoseconds.
 const PAGE: u64 = NEAR.as_nanos() as u64;
 
 /// World time: nanoseconds since the run began. Cheap to clone.
@@ -45,14 +45,14 @@ pub struct Clock(Arc<Shared>);
 
 struct Shared {
     time: TimeHandle,
-    /// madsim's time in nanoseconds while a task is polled, which takes none; else [`NO_POLL`].
+    /// madsim's time in nanoseconds during a poll, which takes no time; otherwise [`NO_POLL`].
     polled_at: AtomicU64,
-    /// Asks madsim for one timer after another.
+    /// Reused to register each timer with madsim.
     alarm: Confined<Alarm>,
     book: Confined<Book>,
 }
 
-/// Nobody is polled: time moves, and madsim must be asked for it.
+/// No task is being polled, so the time must be read from madsim.
 const NO_POLL: u64 = u64::MAX;
 
 struct Alarm {
@@ -61,31 +61,31 @@ struct Alarm {
     sleep: Pin<Box<madsim::time::Sleep>>,
 }
 
-/// A wait in the book: its number in the order of writing, and its place in `wakers`, which is another's once this one is over.
+/// A timer in the book: its sequence number and its slot in `wakers`. Slots are reused.
 type Written = (u64, usize);
 
-/// The waits that are not near yet. Nearly all are called off, so that must be cheap: it leaves the line in the book, without a waker,
-/// until its page is the first.
+/// Timers that are not near yet. Nearly all are cancelled, so that must be cheap: it removes only the waker, and the
+/// entry stays until its page is the first.
 #[derive(Default)]
 struct Book {
-    /// Deadline and entry; those on one page in no order.
+    /// Deadlines and their timers, unordered within a page.
     pages: BTreeMap<u64, Vec<(Time, Written)>>,
-    /// Pages that are over, for the next ones.
+    /// Kept for reuse.
     empty_pages: Vec<Vec<(Time, Written)>>,
     wakers: Vec<Option<Waits>>,
-    /// Places in `wakers` of which no line speaks, and at which nobody waits.
+    /// Empty slots of `wakers` that no page refers to.
     free: Vec<usize>,
     sequence: u64,
     housekeeper: Option<Waker>,
-    /// When the housekeeper will look next.
+    /// When the housekeeper runs next.
     next_look: Option<Time>,
 }
 
-/// Who waits for a line of the book, until it is called off.
+/// The waker of a timer, kept until the timer is cancelled.
 struct Waits {
     sequence: u64,
     waker: Waker,
-    /// It was near, and has no line any more.
+    /// The timer was passed to madsim and removed from its page.
     is_handed_on: bool,
 }
 
@@ -103,7 +103,7 @@ impl Book {
         written
     }
 
-    /// Nobody waits for it any more. Gives its waker, for whoever lets go of the book first.
+    /// Cancels a timer. Returns its waker, for the caller to drop after unlocking the book.
     fn call_off(&mut self, (sequence, place): Written) -> Option<Waker> {
         let waits = self.wakers.get_mut(place)?.take_if(|waits| waits.sequence == sequence)?;
         if waits.is_handed_on {
@@ -112,13 +112,13 @@ impl Book {
         Some(waits.waker)
     }
 
-    /// Will this line wake the same as `waker`?
+    /// Whether this timer wakes the same task as `waker`.
     fn wakes(&self, (sequence, place): Written, waker: &Waker) -> bool {
         let waits = self.wakers.get(place).and_then(Option::as_ref);
         waits.is_some_and(|waits| waits.sequence == sequence && waits.waker.will_wake(waker))
     }
 
-    /// The soonest deadline that somebody waits for.
+    /// The earliest deadline that is not cancelled.
     fn soonest(&mut self) -> Option<Time> {
         while let Some(mut first) = self.pages.first_entry() {
             first.get_mut().retain(|&(_, (_, place))| {
@@ -136,7 +136,7 @@ impl Book {
         None
     }
 
-    /// Takes the line of the soonest wait out, if it is not later than `latest`.
+    /// Removes the earliest timer from its page, if it is due by `latest`.
     fn take(&mut self, latest: Time) -> Option<(Time, &Waker)> {
         let _there_is_one = self.soonest().filter(|deadline| *deadline <= latest)?;
         let first = self.pages.first_entry()?.into_mut();
@@ -159,7 +159,7 @@ impl Clock {
         clock
     }
 
-    /// On the thread of its world: see [`Clock::now_elsewhere`].
+    /// Call only on the simulation's thread; otherwise use [`Clock::now_elsewhere`].
     #[inline]
     pub fn now(&self) -> Time {
         Time(self.elapsed() / DILATION)
@@ -183,7 +183,7 @@ impl Clock {
         elapsed.as_secs() * 1_000_000_000 + u64::from(elapsed.subsec_nanos())
     }
 
-    /// A task is polled from now on. Time stands still meanwhile, so it is asked for once.
+    /// Caches the time, which does not advance during a poll.
     pub(crate) fn begin_poll(&self) {
         self.0.polled_at.store(self.asked(), Ordering::Relaxed);
     }
@@ -200,12 +200,14 @@ impl Clock {
         Sleep { clock: self.clone(), deadline, waiting: None }
     }
 
-    /// The same, for who has a clock for as long: most waits are called off, and would cost no more than the copy of it.
+    /// Like `sleep_until`, but borrows the clock: most waits are cancelled, and cloning it would cost as much as the
+    /// wait.
     pub(crate) fn wait_until(&self, deadline: Time) -> Sleep<&Clock> {
         Sleep { clock: self, deadline, waiting: None }
     }
 
-    /// Wakes at `deadline`, or in a moment if that has passed. Cannot be called off: for what is near and sure to matter.
+    /// Wakes at `deadline`, or shortly if that has passed. Cannot be cancelled, so use it only for near, certain
+    /// deadlines.
     pub(crate) fn wake_at(&self, deadline: Time, waker: &Waker) {
         let elapsed = self.elapsed();
         let wait = deadline.0.saturating_sub(elapsed / DILATION).max(WAIT_MIN.as_nanos() as u64);
@@ -214,8 +216,8 @@ impl Clock {
         let _pending = sleep.as_mut().poll(&mut Context::from_waker(waker));
     }
 
-    /// The world is over. Forgets all waits, and with them the tasks that they hold, which hold this clock: the far ones, and those that
-    /// madsim forgets only when their time has come.
+    /// Drops all timers at the end of a run, because they hold tasks that hold this clock. madsim drops its own only
+    /// when they expire.
     pub(crate) fn clear(&self) {
         let book = std::mem::take(&mut *self.0.book.lock());
         drop(book);
@@ -236,7 +238,7 @@ impl Clock {
     }
 }
 
-/// Hands waits on to madsim when they come near.
+/// Passes timers to madsim when they come near.
 struct Housekeeper(Clock);
 
 impl Future for Housekeeper {
@@ -246,7 +248,7 @@ impl Future for Housekeeper {
         let clock = &self.0;
         let mut book = clock.0.book.lock();
         let now = clock.now();
-        // Twice as far as needed, so that looks are at least `NEAR` apart.
+        // Twice as far as needed, so that passes are at least `NEAR` apart.
         let near = now + 2 * NEAR;
         while let Some((deadline, waker)) = book.take(near) {
             clock.wake_at(deadline, waker);
@@ -266,7 +268,7 @@ impl Future for Housekeeper {
     }
 }
 
-/// Waits until a deadline. Dropping it calls the wait off.
+/// Waits until a deadline. Dropping it cancels the wait.
 #[must_use = "a sleep does nothing unless awaited"]
 pub struct Sleep<C: Borrow<Clock> + Unpin = Clock> {
     clock: C,
@@ -275,7 +277,7 @@ pub struct Sleep<C: Borrow<Clock> + Unpin = Clock> {
 }
 
 enum Waiting {
-    /// madsim will wake it, whatever comes.
+    /// Registered with madsim; cannot be cancelled.
     Near(Waker),
     Far(Written),
 }

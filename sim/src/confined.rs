@@ -1,7 +1,7 @@
-//! A lock that one thread alone can take: the one on which its world lives.
+//! A lock that only the simulation's own thread can take.
 //!
-//! A run is one thread from its beginning to its end, and takes hundreds of locks for one request of a client. What makes a lock safe among
-//! threads are two instructions that wait for all that the core wrote before. This one asks on whose thread it is, and waits for nothing.
+//! A run is single-threaded and takes hundreds of locks per client request. A mutex costs two atomic instructions, each
+//! of which waits for the core's earlier writes. This lock only checks the thread's identity.
 
 use std::cell::{Cell, UnsafeCell};
 use std::marker::PhantomData;
@@ -9,7 +9,7 @@ use std::ops::{Deref, DerefMut};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 thread_local! {
-    /// Its place is the thread's name: no other that lives at the same time has it.
+    /// Its address identifies the thread among all live threads.
     static HERE: Cell<u8> = const { Cell::new(0) };
 }
 
@@ -17,17 +17,17 @@ fn here() -> usize {
     HERE.with(|here| std::ptr::from_ref(here).addr())
 }
 
-/// What only one thread may look at, the first that did, and one at a time.
+/// A value that only the first thread to lock it may access. Not reentrant.
 pub struct Confined<T> {
     thread: AtomicUsize,
     is_taken: Cell<bool>,
     value: UnsafeCell<T>,
 }
 
-/// No thread's name.
+/// No thread has locked the value yet.
 const NOBODY: usize = 0;
 
-/// Gives it back when it is dropped. It stays on its thread.
+/// Unlocks on drop. Not `Send`.
 pub struct Taken<'a, T>(&'a Confined<T>, PhantomData<*const ()>);
 
 #[allow(unsafe_code, reason = "only the first thread accesses any field but `thread`, which changes once")]
@@ -43,7 +43,7 @@ impl<T> Confined<T> {
     }
 
     /// # Panics
-    /// On another thread than the first, and while somebody has it.
+    /// If another thread locked it first, or it is already locked.
     #[inline]
     pub fn lock(&self) -> Taken<'_, T> {
         let here = here();

@@ -1,6 +1,7 @@
 //! The digest: one number that a whole run folds into, and the recording that names the first event in which two runs differ.
 //!
-//! Every event of network, disk, timers, nodes and brokers is charged here. Same binary, scenario and seed: same digest.
+//! Every network, disk, timer, node and broker event is hashed. The same binary, scenario and seed give the same
+//! digest.
 
 use std::fmt;
 use std::hash::{Hash, Hasher};
@@ -12,13 +13,13 @@ use model::Time;
 use crate::clock::Clock;
 use crate::tally::{Counts, Tally};
 
-/// A node, by the order in which the world made them.
+/// A node's index, in order of creation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeIndex(pub u16);
 
 macro_rules! kinds {
     ($($(#[doc = $doc:literal])+ $name:ident = $word:literal,)+) => {
-        /// What happened. The two numbers of an event mean what each line says.
+        /// The kind of an event. Each variant documents the event's two numbers; unused ones are zero.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         #[repr(u8)]
         pub enum Kind { $($(#[doc = $doc])+ $name,)+ }
@@ -34,65 +35,65 @@ macro_rules! kinds {
 }
 
 kinds! {
-    /// A process started: its how many-th, nothing.
+    /// The node's start count.
     Started = "started",
-    /// Nothing, nothing.
+    /// No numbers.
     Stopped = "stopped",
-    /// Nothing, nothing.
+    /// No numbers.
     Crashed = "crashed",
-    /// Nothing, nothing.
+    /// No numbers.
     PowerLost = "lost power",
-    /// Nothing, nothing.
+    /// No numbers.
     Paused = "paused",
-    /// Nothing, nothing.
+    /// No numbers.
     Resumed = "resumed",
-    /// A new offset of the wall clock: milliseconds, nothing.
+    /// New wall-clock offset or epoch, in milliseconds.
     ClockSet = "set its clock",
-    /// The wall clock runs wrong: millionths, nothing.
+    /// Wall-clock drift in ppm.
     ClockDrifts = "drifts",
-    /// A task of a node: nothing, nothing.
+    /// A node spawned a task. No numbers.
     Spawned = "spawned",
-    /// Deadline in world time, nothing.
+    /// Deadline in world time.
     Waited = "waits until",
-    /// The bits, nothing.
+    /// The random bits.
     Entropy = "drew",
     /// Hash of the event, its index in the trace.
     Witnessed = "witnessed",
     /// Hash of the entry, its index in the trace.
     Noted = "noted",
 
-    /// Port, nothing.
+    /// Port.
     Listened = "listens on port",
-    /// Node asked for, port.
+    /// Target node, port.
     Connecting = "connects to node and port",
-    /// Node asked for, port.
+    /// Target node, port.
     Refused = "was refused by node and port",
     /// Connection, port.
     Connected = "connected",
-    /// Connection, nothing.
+    /// Connection.
     Accepted = "accepted",
     /// Connection, length.
     Sent = "sent (connection, bytes)",
-    /// When what was sent last arrives, nothing.
+    /// Arrival time of the last send.
     Arrives = "scheduled delivery at",
     /// Connection, length.
     Received = "received (connection, bytes)",
-    /// Connection, nothing: nothing more will be sent.
+    /// Connection. The node will send nothing more.
     Finished = "finished",
-    /// Connection, nothing.
+    /// Connection.
     Closed = "closed",
-    /// Connection, nothing: the peer will be told that there is no such connection.
+    /// Connection. The peer will receive a reset.
     Reset = "reset",
     /// Links to this node are blocked: from node, identity of the fault.
     Blocked = "is cut off from node",
     /// Links to this node are free again: from node, identity of the fault.
     Unblocked = "is no longer cut off from node",
-    /// Other settings of the links to this node: from node, nothing.
+    /// A link to this node has new settings: source node.
     LinkSet = "has new link settings from node",
 
-    /// Hash of the path, nothing.
+    /// Hash of the path.
     DiskOpened = "opened",
-    /// Hash of the path, nothing.
+    /// Hash of the path.
     DiskCreated = "created",
     /// Position, length.
     DiskRead = "read (position, bytes)",
@@ -100,34 +101,34 @@ kinds! {
     DiskWrote = "wrote (position, bytes)",
     /// File, new length.
     DiskLength = "set the length of",
-    /// File, bytes made safe.
+    /// File, bytes made durable.
     DiskSynced = "synced",
     /// Hash of both paths.
     DiskRenamed = "renamed",
-    /// Hash of the path, nothing.
+    /// Hash of the path.
     DiskRemoved = "removed",
-    /// Hash of the path, nothing.
+    /// Hash of the path.
     DiskDirectory = "changed or synced directory",
-    /// Hash of the path, nothing.
+    /// Hash of the path.
     DiskLocked = "locked",
-    /// What a loss of power left: sectors kept, sectors lost.
+    /// After a power loss: sectors kept, sectors lost.
     DiskTorn = "kept and lost sectors",
     /// An operation that a fault made fail: kind of fault, position.
     DiskFailed = "had a disk error",
-    /// A device stands still (1) or not (0), how many times slower it is.
+    /// Stalled (1) or not (0), slowdown factor.
     DiskStalled = "stalls or is slow",
-    /// Stored bytes were hurt: hash of the path, position. The page cache forgets, damage is undone: nothing, which of them.
+    /// Stored bytes were damaged: hash of the path, position. Zeros if the page cache was dropped.
     DiskHurt = "had its disk corrupted",
 
-    /// Another bandwidth of its network card: bytes a second, nothing.
+    /// New bandwidth of the network card, in bytes per second.
     CardSet = "has a bandwidth (bytes/s) of",
-    /// Connection, how.
+    /// Connection, kind of fault.
     Severed = "lost a connection to a fault",
-    /// Connection, nothing: nobody answered for too long.
+    /// Connection. Its retransmissions timed out.
     GivenUp = "timed out on connection",
 }
 
-/// Where events are charged. Cheap to clone.
+/// The running hash of all events. Cheap to clone.
 #[derive(Clone)]
 pub struct Digest {
     clock: Clock,
@@ -157,7 +158,7 @@ impl Digest {
         Digest { clock, roll: Arc::new(Confined::new(roll)) }
     }
 
-    /// Charges an event that happens now.
+    /// Adds an event at the current time.
     pub fn event(&self, kind: Kind, node: NodeIndex, a: u64, b: u64) {
         self.event_at(self.clock.now(), kind, node, a, b);
     }
@@ -199,7 +200,7 @@ fn fold(a: u64, b: u64) -> u64 {
     product as u64 ^ (product >> 64) as u64
 }
 
-/// A number for anything that can be hashed: the same in every process that runs the same binary.
+/// A hash that is the same in every process that runs the same binary.
 pub fn fingerprint(what: &(impl Hash + ?Sized)) -> u64 {
     struct Folding(u64);
     impl Hasher for Folding {
@@ -258,7 +259,7 @@ impl Recording {
         format!("{}.{:09} {node} {} {a} {b}", time.0 / 1_000_000_000, time.0 % 1_000_000_000, kind.name())
     }
 
-    /// For a file that another process compares with: see [`Recording::from_bytes`].
+    /// Serializes it for comparison in another process. See [`Recording::from_bytes`].
     pub fn to_bytes(&self) -> Vec<u8> {
         let names = self.nodes.join("\n");
         let mut bytes = (names.len() as u64).to_le_bytes().to_vec();
@@ -270,7 +271,7 @@ impl Recording {
         bytes
     }
 
-    /// What [`Recording::to_bytes`] wrote; none if it is anything else.
+    /// Parses the output of [`Recording::to_bytes`]. `None` if malformed.
     pub fn from_bytes(bytes: &[u8]) -> Option<Recording> {
         let (length, rest) = bytes.split_first_chunk::<8>()?;
         let (names, rest) = rest.split_at_checked(usize::try_from(u64::from_le_bytes(*length)).ok()?)?;
@@ -287,12 +288,12 @@ impl Recording {
     }
 }
 
-/// Where two runs part.
+/// Where two runs diverge.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Difference {
     /// Events before it, the same in both.
     pub index: u64,
-    /// The event of the one run; none if it has ended.
+    /// The first run's event; `None` if that run has ended.
     pub one: Option<String>,
     pub other: Option<String>,
 }

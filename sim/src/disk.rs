@@ -1,27 +1,27 @@
 //! A simulated disk: the files of one node, in memory, which outlive its processes.
 //!
-//! Fault model. Three truths are kept apart: the *page cache*, which is what any process reads; the *device*, which has what
-//! was synced; and *directories*, which are safe only by a sync of their own.
+//! Fault model. There are three separate states: the *page cache*, which processes read; the *device*, which has the
+//! synced data; and *directories*, which need their own sync to be durable.
 //!
-//! - A process crash keeps the page cache. Its locks are free again.
-//! - A loss of power keeps what was synced. Of the rest each file keeps all, nothing, a beginning, or any of its sectors of
-//!   512 bytes, as the seed says; one sector is whole or not written at all, and one that was never written reads as zeros. A
-//!   file that grew or shrank has the old length, the new one, or one between. Creations, renames and removals in one
-//!   directory happen in their order up to some point; directories do not wait for each other, nor files for directories. A
-//!   file whose directory is gone is gone.
-//! - A sync makes safe what was written before it began. While it runs, what it will make safe is in doubt.
-//! - A device has one queue. Syncs take their turn for the time to write their bytes, and a file whose length changed costs
-//!   extra. Flushing the device's cache is shared: syncs wait for that side by side. Each top-level directory is a device.
-//! - Space, a quota or inodes run out, for writes and for names: see `space.rs`.
-//! - Reads, writes and syncs can be made to fail, to stall or to be slow: see `trouble.rs`. After a failed sync the page cache
-//!   shows every byte and counts none of them as dirty: any sector of what was not safe may never reach the device, whatever
-//!   later syncs say, until it is written again.
-//! - The disk of one directory can die: nothing works there any more, and what was stored is there again when it comes back.
-//! - Stored bytes rot, become unreadable, or were never what the device said: see `damage.rs`. A whole disk can be replaced by
-//!   an empty one.
+//! - A process crash keeps the page cache and releases the process's locks.
+//! - A power loss keeps synced data. Of the rest, each file keeps all, nothing, a prefix, or any subset of its 512-byte
+//!   sectors, depending on the seed. Sector writes are atomic, and an unwritten sector reads as zeros. A resized file
+//!   has the old length, the new one, or one in between. Each directory keeps a prefix of its creations, renames and
+//!   removals; there is no ordering between directories, or between files and directories. A file is lost with its
+//!   directory.
+//! - A sync makes durable what was written before it began. Until it completes, that data may be lost.
+//! - Each top-level directory is a device with one queue. Syncs queue to write their bytes, and a changed file length
+//!   costs extra. They wait for the device's cache flush concurrently.
+//! - Space, a quota or inodes can run out, for writes and for names: see `space.rs`.
+//! - Reads, writes and syncs can fail, stall or be slow: see `trouble.rs`. After a failed sync the page cache shows
+//!   every byte as clean, but any unsynced sector may never reach the device until it is rewritten, even if later syncs
+//!   succeed.
+//! - One directory's disk can fail: every operation there fails until it returns, with its data intact.
+//! - Stored bytes can rot, become unreadable, or be lost or misdirected: see `damage.rs`. A whole disk can be replaced
+//!   by an empty one.
 //!
-//! A broker must survive the first four without losing what it called synced, and treat as lost what a failed sync left in
-//! doubt. What was destroyed no single disk can give back: a cluster must survive that where enough copies are left elsewhere.
+//! A broker must survive the first four without losing data it reported as synced, and must treat the data of a failed
+//! sync as lost. A single disk cannot recover destroyed data; a cluster must, if enough replicas remain.
 
 mod backup;
 mod content;
@@ -61,8 +61,8 @@ use names::Names;
 use space::Limits;
 use trouble::Trouble;
 
-/// How long syncs take: the time to write what is dirty, after what the device has queued, then `least` plus an exponential
-/// share. One in a hundred takes twenty times as long, as devices do when they clean up behind themselves.
+/// Sync latency: the device's queue, the time to write the dirty bytes, then `least` plus an exponential term. In 1% of
+/// syncs those last two take twenty times as long, as during a device's garbage collection.
 #[derive(Clone, Copy, Debug)]
 pub struct SyncDelay {
     pub least: Duration,
@@ -71,7 +71,7 @@ pub struct SyncDelay {
 }
 
 impl Default for SyncDelay {
-    /// A middling solid-state drive.
+    /// A mid-range SSD.
     fn default() -> SyncDelay {
         SyncDelay {
             least: Duration::from_micros(100),
@@ -87,7 +87,7 @@ const GROWTH_COST: Duration = Duration::from_micros(100);
 const SLOW_SYNC_CHANCE: f64 = 0.01;
 const SLOW_SYNC_FACTOR: u32 = 20;
 
-/// Bytes that a disk holds unless told otherwise.
+/// Default capacity in bytes.
 const CAPACITY: u64 = 1 << 40;
 
 /// What can be made to fail.
@@ -116,10 +116,11 @@ struct State {
     used: u64,
     capacity: u64,
     limits: Limits,
-    /// Writes and syncs so far, and how many there were when no file had anything that was not safe: none but they change that.
+    /// The count of writes and syncs, and its value when all files were last found clean. Nothing else makes a file
+    /// dirty.
     changes: u64,
     clean_at: Option<u64>,
-    /// Who waits for a write.
+    /// Tasks waiting for a write.
     awaiting: Vec<Waker>,
     sync_delay: SyncDelay,
     /// When each device will have written what it has queued.
@@ -183,7 +184,7 @@ impl DiskState {
         SimDisk { state: self.clone(), life }
     }
 
-    /// As it is for whoever looks at what is stored, and is no process of its node.
+    /// A handle for inspecting the disk from outside the node's processes.
     pub fn look(&self) -> SimDisk {
         self.mount(Life::begin())
     }
@@ -210,12 +211,12 @@ impl DiskState {
         seam.digest.event(Kind::DiskTorn, seam.node, kept, lost);
     }
 
-    /// Bytes that the disk holds from now on. What is there stays, even if it is more.
+    /// Existing data stays, even if it exceeds the new capacity.
     pub fn set_capacity(&self, bytes: u64) {
         self.0.state.lock().capacity = bytes;
     }
 
-    /// Somebody else takes all that is free: there is room again only for as much as is removed.
+    /// Takes all free space, so that only removing data frees any.
     pub fn fill(&self) {
         let state = &mut *self.0.state.lock();
         state.capacity = state.used;
@@ -230,7 +231,7 @@ impl DiskState {
         seam.digest.event(kind, seam.node, a, b);
     }
 
-    /// The error of an operation that is told to fail.
+    /// Returns an error if a fault makes this operation fail.
     fn trouble(&self, operation: Operation, path: &str, position: u64) -> io::Result<()> {
         if !self.0.state.lock().trouble.strikes(operation, path) {
             return Ok(());
@@ -278,7 +279,7 @@ impl SimDisk {
         if self.life.is_on() { Ok(()) } else { Err(io::Error::other("the process has ended")) }
     }
 
-    /// The same, and the disk of this path must work.
+    /// Like `check`, and also fails if the disk of `path` is dead.
     fn check_at(&self, path: &str) -> io::Result<()> {
         self.check()?;
         self.state.check_alive(path)
@@ -306,7 +307,7 @@ impl SimDisk {
         SimFile::new(self.clone(), path, inode)
     }
 
-    /// Does something with the names, and accounts for the file that lost its last name by it.
+    /// Applies a directory change, and frees the space of a file that it unlinks.
     fn change<T>(&self, change: impl FnOnce(&mut Names) -> io::Result<(T, Option<Inode>)>) -> io::Result<T> {
         let state = &mut *self.state.0.state.lock();
         let (value, gone) = change(&mut state.names)?;

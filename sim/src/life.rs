@@ -1,12 +1,12 @@
-//! The life of one process: what outlives it must ask whether it still runs.
+//! A liveness flag, for objects that outlive their process.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 /// True until the process that it was made for has ended. Clones share it.
 ///
-/// The tasks of a dead process are dropped a moment after its death, and their `Drop`s run then: nothing that they do may reach
-/// the world any more, nor free what the next process took.
+/// A dead process's tasks are dropped shortly after it dies. Their `Drop`s must not affect the simulation, or free what
+/// the next process has acquired.
 #[derive(Clone, Debug)]
 pub struct Life(Arc<AtomicBool>);
 

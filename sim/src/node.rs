@@ -1,13 +1,13 @@
 //! A node: a machine that may lose its power, with a process on it that may crash, pause and start again.
 //!
-//! Fault model. A *crash* ends the process at once: sockets are closed, the page cache lives on. A *loss of power* is silent:
-//! peers see no end of their connections, and the disk keeps what its own model says; several nodes on one line lose it at the
-//! same moment. A *paused* process (a long collection, a laptop lid, a virtual machine that moves house) runs no task until it
-//! is resumed, late by as much, while its machine still answers for it. A *restart* may run another program than before:
-//! another version, or another configuration. The disk may be another one too: empty (see `disk.rs`).
+//! Fault model. A *crash* ends the process at once: sockets are closed and the page cache survives. A *power loss* is
+//! silent: peers see no connection close, and the disk follows its own fault model. Several nodes can lose power
+//! together. A *paused* process (a long GC, a suspended laptop, a VM migration) runs no task until it is resumed, while
+//! its TCP stack still responds. A *restart* may use another version, another configuration or an empty disk (see
+//! `disk.rs`).
 //!
-//! A broker must survive any of this on any node, at any moment, also in the middle of the next start. While too few nodes run
-//! there need be no service, and nothing that was acknowledged may be lost.
+//! A broker must survive all of this on any node at any time, including during startup. With too few nodes the cluster
+//! may be unavailable, but it must not lose acknowledged data.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -32,7 +32,7 @@ use crate::world::Core;
 /// How far apart the origins of monotonic clocks may be: one node's time means nothing to another.
 const ORIGIN_MAX: Duration = Duration::from_secs(1_000);
 
-/// What a process runs, made anew for every start.
+/// Creates a process's main future on each start.
 type Program = Arc<dyn Fn(SimHost) -> Pin<Box<dyn Future<Output = Result<(), String>> + Send>> + Send + Sync>;
 
 /// A node of the world. Cheap to clone.
@@ -52,7 +52,7 @@ pub(crate) struct NodeState {
 
 struct Machine {
     has_power: bool,
-    /// Of the monotonic clock; another one after each loss of power.
+    /// Origin of the monotonic clock. It changes after each power loss.
     origin: Duration,
     boots: u32,
     starts: u32,
@@ -76,7 +76,7 @@ impl Node {
         &self.state.name.0
     }
 
-    /// Its place in [`crate::Links`].
+    /// Identifies the node in [`crate::Links`].
     pub fn index(&self) -> NodeIndex {
         self.state.index
     }
@@ -100,7 +100,7 @@ impl Node {
         self.launch();
     }
 
-    /// Starts the last program again, ends it before if it still runs, and brings back the power if that is lost.
+    /// Starts the last program again, first crashing a running process or restoring power.
     ///
     /// # Panics
     /// If nothing was ever started here.
@@ -119,7 +119,7 @@ impl Node {
         }
     }
 
-    /// The machine goes dark, silently. Synced bytes stay, and of the others what chance leaves.
+    /// Cuts power without notifying peers. Synced bytes survive, and a random part of the rest.
     pub fn power_loss(&self) {
         if !std::mem::replace(&mut self.state.machine.lock().has_power, false) {
             return;
@@ -131,7 +131,7 @@ impl Node {
         self.note(What::PowerLost);
     }
 
-    /// The process stands still: no task of it runs until [`Node::resume`]. Its machine still answers for it.
+    /// Runs none of the process's tasks until [`Node::resume`]. Its TCP stack still responds.
     pub fn pause(&self) {
         if let Some(running) = &mut self.state.machine.lock().process
             && !std::mem::replace(&mut running.is_paused, true)
@@ -170,7 +170,7 @@ impl Node {
         self.state.machine.lock().has_power
     }
 
-    /// What this node takes for the time.
+    /// The node's wall-clock time, which may be wrong.
     pub fn wall_clock(&self) -> Timestamp {
         self.state.wall_clock.lock().read(self.core.clock.now())
     }
@@ -257,7 +257,7 @@ impl Node {
         }
     }
 
-    /// True if there was one.
+    /// True if a process was running.
     fn end_process(&self) -> bool {
         self.state.kill(&self.core.madsim)
     }
@@ -295,7 +295,7 @@ impl NodeState {
         core.streams.stream(&format!("origin/{}/{boots}", self.name)).duration(Duration::ZERO..ORIGIN_MAX)
     }
 
-    /// Nothing runs there any more, or ever will: what it would run may hold the world that it is in.
+    /// Kills the process and drops the program, which may hold a reference to the world.
     pub(crate) fn end(&self, madsim: &Handle) {
         self.kill(madsim);
         let program = self.machine.lock().program.take();

@@ -1,14 +1,13 @@
-//! Panics of simulated processes: each ends its own process, as a crash would, and says what and where it was.
+//! Catches a simulated process's panic, which ends that process like a crash, and reports its message and location.
 //!
-//! The place is known to the panic hook alone, so a hook of ours notes it for the thread; panics elsewhere go to the hook that was
-//! there before.
+//! Only a panic hook sees the location, so ours stores it in a thread-local. Other panics go to the previous hook.
 
 use std::any::Any;
 use std::cell::{Cell, RefCell};
 use std::panic::{AssertUnwindSafe, catch_unwind, set_hook, take_hook};
 use std::sync::Once;
 
-/// How the end of a process that panicked begins to be told.
+/// Prefix of the error of a process that panicked.
 pub const PANICKED: &str = "panicked at ";
 
 /// What a panic in a simulated process ends.
@@ -19,12 +18,12 @@ pub(crate) enum PanicEnds {
 }
 
 thread_local! {
-    /// How many simulated processes this thread polls: one at most, but for a poll within a poll.
+    /// Nesting depth of process polls on this thread.
     static POLLING: Cell<u32> = const { Cell::new(0) };
     static PLACE: RefCell<Option<String>> = const { RefCell::new(None) };
 }
 
-/// Sees to it that places are noted, from now on.
+/// Installs the panic hook, once.
 pub(crate) fn watch() {
     static WATCHED: Once = Once::new();
     WATCHED.call_once(|| {
@@ -41,7 +40,7 @@ pub(crate) fn watch() {
 /// Polls a task of a simulated process.
 ///
 /// # Errors
-/// If it panics: where, and with which message.
+/// The location and message of a panic.
 pub(crate) fn caught<T>(poll: impl FnOnce() -> T) -> Result<T, String> {
     POLLING.set(POLLING.get() + 1);
     let result = catch_unwind(AssertUnwindSafe(poll));
@@ -52,7 +51,6 @@ pub(crate) fn caught<T>(poll: impl FnOnce() -> T) -> Result<T, String> {
     })
 }
 
-/// What a panic said.
 pub(crate) fn message(payload: &(dyn Any + Send)) -> String {
     let text = payload.downcast_ref::<&str>().map(|text| (*text).to_owned());
     text.or_else(|| payload.downcast_ref::<String>().cloned()).unwrap_or_else(|| "no panic message".to_owned())

@@ -1,4 +1,4 @@
-//! What a simulated process is given of its world.
+//! The `Host` of a simulated process.
 
 use std::future::Future;
 use std::io;
@@ -45,7 +45,7 @@ impl SimHost {
         &self.0.name.0
     }
 
-    /// World time, which no node can know: for what records what clients did.
+    /// World time, for recording client histories. A real node could not know it.
     pub fn world_time(&self) -> Time {
         self.0.core.clock.now()
     }
@@ -99,7 +99,7 @@ impl host::Host for SimHost {
         }
     }
 
-    /// A disk here never keeps anybody waiting but by its syncs: a task like any other, which goes on when the world lets it.
+    /// A simulated disk never blocks a thread, so this is an ordinary task.
     fn spawn_on_disk(&self, _path: &str, future: impl Future<Output = ()> + Send + 'static) {
         self.spawn_detached(future);
     }

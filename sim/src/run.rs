@@ -1,4 +1,4 @@
-//! One run of a world: a fresh thread, a fresh runtime, and a watch from outside.
+//! One simulation run: a fresh thread, a fresh runtime and a watchdog.
 
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
@@ -28,23 +28,23 @@ use crate::world::{Core, Nodes, World};
 /// Stack of a run's thread: scenarios and brokers are deep futures, deeper without optimisation.
 const STACK_LENGTH: usize = 16 << 20;
 
-/// A run that gets less far than this while the watchdog waits is stuck.
+/// A run that advances less than this in one watchdog interval is stuck.
 const PROGRESS_MIN: Duration = Duration::from_millis(1);
 
 /// Sees every entry of the trace as it is made, and may ask the run to stop: [`World::stopped`] then ends. It only looks: it must
 /// not call back into the world.
 pub type Observer = Box<dyn FnMut(&Entry) -> ControlFlow<()> + Send>;
 
-/// What a run is given.
+/// The settings of a run.
 pub struct Options {
     pub seed: u64,
     /// A run that takes longer than this, in world time, fails.
     pub time_limit: Duration,
     /// The bugs planted in every node.
     pub planted: Planted,
-    /// Whether brokers do, now and then, what they may do and hardly ever do: see [`host::Host::buggify`].
+    /// Whether brokers sometimes take rare but legal paths: see [`host::Host::buggify`].
     pub buggify: bool,
-    /// What clocks on walls say when the run begins.
+    /// Wall-clock time at the start of the run.
     pub epoch: Timestamp,
     /// Keep every event, for [`Recording::first_difference`].
     pub record: bool,
@@ -78,27 +78,27 @@ impl Options {
     }
 }
 
-/// What is left of a run.
+/// The result of a run.
 #[derive(Debug)]
 pub struct Outcome<T> {
     pub seed: u64,
-    /// What the scenario answered.
+    /// The scenario's return value.
     pub value: T,
     pub digest: u64,
     /// Events in the digest.
     pub events: u64,
     pub world_time: Time,
-    /// The trace, unless nobody asked for it.
+    /// The trace, if [`Options::keep_trace`] is set.
     pub entries: Vec<Entry>,
-    /// The points in the code that were passed, and how often, since the run began or [`World::count_points_anew`].
+    /// Hits per coverage point, since the start or [`World::count_points_anew`].
     pub points: BTreeMap<&'static str, u64>,
     pub tally: Tally,
-    /// Every event, if it was asked for.
+    /// Every event, if [`Options::record`] is set.
     pub recording: Option<Recording>,
 }
 
 impl Outcome<()> {
-    /// What is left where nothing was.
+    /// An empty outcome.
     fn nothing(seed: u64) -> Outcome<()> {
         Outcome {
             seed,
@@ -114,7 +114,7 @@ impl Outcome<()> {
     }
 }
 
-/// Why a run did not come to its end.
+/// Why a run did not finish.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Reason {
     #[error("panicked: {0}")]
@@ -125,11 +125,11 @@ pub enum Reason {
     Stuck(Duration),
 }
 
-/// A run that did not come to its end.
+/// A run that did not finish.
 #[derive(Debug)]
 pub struct Failure {
     pub reason: Reason,
-    /// What is left of it; only seed and time if it was stuck.
+    /// The partial outcome; only seed and time if the run was stuck.
     pub outcome: Box<Outcome<()>>,
 }
 
@@ -141,7 +141,7 @@ impl fmt::Display for Failure {
 
 impl std::error::Error for Failure {}
 
-/// Lives one world until `scenario` is done. Everything in it dies with it.
+/// Runs a simulation until `scenario` returns, then drops everything in it.
 ///
 /// A panic in a simulated process ends only that process, as a crash would. The run goes on and returns `Ok`; the caller must
 /// look for a [`evidence::What::NodeStopped`] whose error begins with [`crate::PANICKED`]. **Tests use [`run_strict`]**: here an
@@ -207,7 +207,7 @@ where
     }
 }
 
-/// What of a run is kept for later.
+/// What to keep in the outcome.
 #[derive(Clone, Copy)]
 pub(crate) struct Keep {
     pub(crate) every_event: bool,
@@ -227,7 +227,7 @@ enum News<T> {
     Ended(Result<Outcome<T>, Failure>),
 }
 
-/// Waits for the end, or until no progress is made: then says how far the run came.
+/// Waits for the run to end. If it is stuck, the error is the world time it reached.
 fn watch<T>(news: &Receiver<News<T>>, patience: Duration) -> Result<Result<Outcome<T>, Failure>, Time> {
     let mut clock: Option<Clock> = None;
     let mut reached = Time::ZERO;
@@ -271,7 +271,7 @@ where
     let result = result.unwrap_or_else(|payload| Err(Reason::Panicked(message(&*payload))));
     let left = core.get().map(|core| core.take_outcome());
     if let Some(core) = core.get() {
-        // Futures that are dropped late may panic as well: the run is over, and has said why.
+        // Ignore panics from dropping futures: the run already has its result.
         let _over = catch_unwind(AssertUnwindSafe(|| {
             core.end();
             runtime.block_on(async { madsim::time::sleep(Duration::from_millis(1)).await });

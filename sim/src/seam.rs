@@ -1,9 +1,9 @@
-//! What a simulated disk is given by its world.
+//! The interface between a simulated disk and the rest of the simulation.
 //!
-//! A node makes one `disk::DiskState::new(DiskSeam)` in its life. Each process of the node gets its own `SimDisk` by
-//! `DiskState::mount(Life)`, and a `SimDisk` or file whose life has ended does nothing any more. When a process ends, in order
-//! or not, the node calls `DiskState::crash()` (locks are free again, written bytes stay); when the machine goes dark,
-//! `DiskState::power_loss()`. Both come after the life has ended and before the next process is mounted.
+//! A node calls `DiskState::new(DiskSeam)` once. Each process gets its own `SimDisk` from `DiskState::mount(Life)`; it
+//! and its files stop working when the process ends. After an exit or crash the node calls `DiskState::crash()`, which
+//! releases locks and keeps written bytes; after a power loss, `DiskState::power_loss()`. Both come after the `Life`
+//! has ended and before the next mount.
 
 use std::sync::Arc;
 
@@ -15,18 +15,18 @@ use crate::hooks::Hooks;
 use crate::streams::Stream;
 use crate::trace::Trace;
 
-/// The world of one disk.
+/// The parts of the simulation that a disk uses.
 #[derive(Clone)]
 pub struct DiskSeam {
     pub node: NodeIndex,
     pub name: NodeName,
-    /// For waits: a sync takes its time.
+    /// For sync latency.
     pub clock: Clock,
-    /// Where operations are charged.
+    /// Records operations.
     pub digest: Digest,
-    /// Where harm is told.
+    /// Records damage.
     pub(crate) trace: Arc<Trace>,
     pub(crate) hooks: Hooks,
-    /// The chance of this disk alone.
+    /// This disk's own randomness.
     pub stream: Stream,
 }

@@ -1,4 +1,4 @@
-//! Streams of chance: one root seed, an independent stream for each label.
+//! Random streams: one root seed, and an independent stream per label.
 //!
 //! A stream depends on the seed and on its label alone, so taking one fault out of a scenario moves no other draw.
 //!

@@ -1,28 +1,28 @@
-//! The tally: how much of each thing a run was made of.
+//! Counts of a run's operations.
 
 use std::collections::BTreeMap;
 
 use crate::digest::{Kind, NodeIndex};
 
-/// What a run was made of: where its time went, as far as counting tells.
+/// Operation counts, a rough guide to where a run spent its time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Tally {
-    /// Times that a task was asked to go on.
+    /// Task polls.
     pub polls: u64,
-    /// Tasks that processes began.
+    /// Tasks spawned by processes.
     pub tasks: u64,
-    /// Waits for a moment that processes began; most are called off.
+    /// Timers started by processes; most are cancelled.
     pub waits: u64,
     /// Writes to connections, by the node that made them.
     pub messages: BTreeMap<String, u64>,
     pub disk_reads: u64,
     pub disk_writes: u64,
     pub disk_syncs: u64,
-    /// What brokers bore witness of.
+    /// Trace events reported by brokers.
     pub witnessed: u64,
 }
 
-/// Events by kind and messages by node, as they are charged.
+/// Running counts of events by kind and messages by node.
 pub(crate) struct Counts {
     kinds: [u64; Kind::ALL.len()],
     messages: Vec<u64>,

@@ -1,14 +1,12 @@
 //! Tasks. A process is *one* task of madsim, and runs its own tasks within that, as a real process runs them on its runtime.
 //!
-//! madsim chooses by chance which process goes on, lets time pass, and stops, pauses and drops processes whole. Which of its tasks a
-//! process polls is chance as well; it goes on while one of them is ready, but gives way to the others now and then, so that what another
-//! does may come in between.
+//! madsim picks the next process at random, advances time, and stops, pauses and drops whole processes. A process polls
+//! its ready tasks in random order, and yields now and then so that processes interleave.
 //!
-//! A task has a number, by its birth, and its waker is this number: a copy of it counts nothing and holds nothing. Who is woken during one
-//! poll is woken after it, in the order of birth: some primitives wake their waiters in an order that no seed chose
-//! (`tokio::sync::watch` spreads them by a generator that is seeded from a counter of the whole program). The set is always the
-//! same, so sorting it is enough. (Not enough for futures that share one task, as in `FuturesUnordered`: no two of them may
-//! wait for one `watch`.)
+//! Tasks are numbered in spawn order, and a waker is just that number, with no reference count. Wake-ups during a poll
+//! are deferred until it ends and then sorted, because some primitives wake in an order independent of the seed
+//! (`tokio::sync::watch` uses a generator seeded from a global counter). The set is always the same, so sorting is
+//! enough, except for futures that share a task, as in `FuturesUnordered`: no two of them may wait on one `watch`.
 
 use std::cell::{Cell, RefCell};
 use std::future::{Future, poll_fn};
@@ -29,13 +27,13 @@ use crate::panics::caught;
 use crate::stalls::Stalls;
 use crate::streams::Stream;
 
-/// A process gives way after so many polls at most, though another of its tasks is ready.
+/// A process yields after at most this many polls, even if it has ready tasks.
 const STRETCH_MAX: u64 = 16;
 
 /// The first crew runs the world's own tasks, such as faults, which are never stalled.
 const WORLD_CREW: usize = 0;
 
-/// A waker has room for two numbers.
+/// A waker's pointer must hold two `u32`s.
 const _: () = assert!(usize::BITS == 64, "the simulator needs a 64-bit target");
 
 /// All tasks of one world. Cheap to clone.
@@ -43,14 +41,14 @@ const _: () = assert!(usize::BITS == 64, "the simulator needs a 64-bit target");
 pub(crate) struct Tasks(Arc<Shared>);
 
 pub(crate) struct Shared {
-    /// Tells worlds apart, for wakers that stray into another.
+    /// Identifies the world, so that wakers from another are ignored.
     world: u32,
     clock: Clock,
     heaps: Heaps,
     state: Confined<State>,
 }
 
-/// The tasks of one process, among all crews of the world.
+/// Identifies the tasks of one process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Crew(usize);
 
@@ -66,10 +64,10 @@ impl ProcessId {
 }
 
 struct State {
-    /// By their births.
+    /// In spawn order.
     tasks: Vec<Task>,
     crews: Vec<CrewState>,
-    /// During a poll, who is to be woken after it.
+    /// Tasks to wake after the current poll.
     woken: Vec<u32>,
     is_polling: bool,
     polls: u64,
@@ -89,7 +87,7 @@ type Body = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 enum Progress {
     Waits(Body),
-    /// Or it is polled where it is: see [`Tasks::alone`].
+    /// Being polled, or owned by [`Tasks::alone`].
     IsPolled,
     Over,
 }
@@ -98,7 +96,7 @@ struct CrewState {
     ready: Vec<u32>,
     /// madsim's; none before the first poll and after the last.
     waker: Option<Waker>,
-    /// madsim will poll it, or does.
+    /// madsim has scheduled it or is polling it.
     is_called: bool,
 }
 
@@ -109,7 +107,7 @@ thread_local! {
 }
 
 impl Tasks {
-    /// Of a world that lives on this thread until [`Tasks::clear`].
+    /// Binds the world to this thread until [`Tasks::clear`].
     pub(crate) fn new(clock: Clock, chance: Stream, stalls: Option<Stalls>) -> Tasks {
         static WORLDS: AtomicU32 = AtomicU32::new(0);
         let world = WORLDS.fetch_add(1, Ordering::Relaxed);
@@ -119,7 +117,7 @@ impl Tasks {
         tasks
     }
 
-    /// A crew that runs on `node` until that is killed. Once `life` has ended it polls nobody any more.
+    /// Starts a crew that runs until `node` is killed. It polls no task after `life` has ended.
     pub(crate) fn begin(&self, node: &NodeHandle, name: &str, life: Life, on_panic: OnPanic) -> Crew {
         let crew = self.0.state.lock().add_crew();
         node.spawn(Running { tasks: self.clone(), name: name.into(), crew, life, on_panic });
@@ -133,7 +131,7 @@ impl Tasks {
         state.call(birth);
     }
 
-    /// `future`, as the only task of a crew that whoever polls it is.
+    /// Runs `future` as the only task of a new crew, polled by the caller.
     pub(crate) async fn alone<T>(self, future: impl Future<Output = T>) -> T {
         let (crew, birth) = {
             let state = &mut *self.0.state.lock();
@@ -152,7 +150,7 @@ impl Tasks {
         .await
     }
 
-    /// The crew is polled. Gives how many of its tasks may be before it gives way.
+    /// Begins a poll of the crew. Returns how many tasks it may poll before yielding.
     fn enter(&self, crew: Crew, waker: &Waker) -> u64 {
         self.0.clock.begin_poll();
         POLLED.set(Some(crew));
@@ -191,17 +189,17 @@ impl Tasks {
         self.0.state.lock().stalls = None;
     }
 
-    /// Tells whether anything of the world is still held.
+    /// A weak reference, to detect a leaked world.
     pub(crate) fn ghost(&self) -> Weak<Shared> {
         Arc::downgrade(&self.0)
     }
 
-    /// Times that a task was polled so far.
+    /// Task polls so far.
     pub(crate) fn polls(&self) -> u64 {
         self.0.state.lock().polls
     }
 
-    /// Forgets that somebody was polled and panicked, and whom that had woken.
+    /// Discards the state and wake-ups of a poll that panicked.
     pub(crate) fn forget_poll(&self) {
         self.0.clock.end_poll();
         POLLED.set(None);
@@ -210,7 +208,7 @@ impl Tasks {
         state.woken.clear();
     }
 
-    /// The world is over.
+    /// Drops all tasks at the end of a run.
     pub(crate) fn clear(&self) {
         HERE.set(None);
         self.drop_tasks(|_| true);
@@ -220,7 +218,7 @@ impl Tasks {
         let births = self.0.state.lock().tasks.len();
         for birth in 0..births {
             let future = self.0.state.lock().end_task(birth, &which);
-            // Not under the lock: what it held may wake somebody.
+            // Outside the lock, because dropping it may wake a task.
             drop(future);
         }
     }
@@ -256,7 +254,7 @@ impl State {
         self.woken = woken;
     }
 
-    /// Sees to it that the task is polled.
+    /// Schedules the task.
     fn call(&mut self, birth: u32) {
         let Some(task) = self.tasks.get_mut(birth as usize) else { return };
         if matches!(task.future, Progress::Over) || std::mem::replace(&mut task.is_ready, true) {
@@ -271,7 +269,7 @@ impl State {
         }
     }
 
-    /// It is polled now, and is the only one of its crew.
+    /// Begins a poll of a crew's only task.
     fn begin_alone(&mut self, birth: u32) {
         let task = &mut self.tasks[birth as usize];
         task.is_ready = false;
@@ -312,7 +310,7 @@ impl State {
         }
     }
 
-    /// It was polled, and this is left of it.
+    /// Stores a task's state after a poll.
     fn put_back(&mut self, (birth, left): (u32, Progress)) {
         self.tasks[birth as usize].future = left;
         self.end_poll();
@@ -324,13 +322,13 @@ impl State {
     }
 }
 
-/// Told what a task said when it panicked, and where; without it the whole run panics.
+/// Called with a task's panic message and location. If `None`, the whole run panics.
 pub(crate) type OnPanic = Option<Box<dyn Fn(String) + Send>>;
 
 /// A crew, as a task of madsim.
 struct Running {
     tasks: Tasks,
-    /// Of its node.
+    /// The node's name.
     name: String,
     crew: Crew,
     life: Life,
@@ -338,7 +336,7 @@ struct Running {
 }
 
 impl Running {
-    /// Polls one task, and says what is left of it.
+    /// Polls one task and returns its new state.
     fn poll_one(&self, birth: u32, mut body: Body) -> Progress {
         let waker = self.tasks.waker(birth);
         let context = &mut Context::from_waker(&waker);

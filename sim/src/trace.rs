@@ -1,4 +1,4 @@
-//! The trace of a run as it grows: shown to the observer, charged to the digest, and kept if somebody asked for it.
+//! The trace of a run. Each entry goes to the observer and the digest, and is optionally kept.
 
 use std::future::poll_fn;
 use std::ops::ControlFlow;
@@ -19,12 +19,12 @@ pub(crate) struct Trace {
 
 struct Written {
     count: u64,
-    /// What nodes are called, by index: lent to each entry while it is shown, for to copy one costs as much as to show it.
+    /// Node names by index, lent to each entry because cloning one costs as much as observing the entry.
     names: Vec<Option<NodeName>>,
-    /// None if nobody asked for them.
+    /// `None` if the trace is not kept.
     entries: Option<Vec<Entry>>,
     observer: Option<Observer>,
-    /// The observer has seen enough.
+    /// The observer has asked the run to stop.
     stopped: bool,
     waiting: Vec<Waker>,
 }
@@ -43,7 +43,7 @@ impl Trace {
         let time = self.clock.now();
         match &what {
             What::Witnessed(event) => self.digest.event_at(time, Kind::Witnessed, node, fingerprint(event), index),
-            // Many numbers, which need no words.
+            // Hashed directly: too many numbers to format.
             What::LogStored { directory, start, end, batches } => {
                 let stored = fingerprint(&(directory, start, end, batches));
                 self.digest.event_at(time, Kind::Noted, node, stored, index);
@@ -68,7 +68,7 @@ impl Trace {
         }
     }
 
-    /// Waits until the observer has seen enough.
+    /// Waits until the observer asks the run to stop.
     pub(crate) async fn stopped(&self) {
         poll_fn(|context| {
             let written = &mut *self.written.lock();

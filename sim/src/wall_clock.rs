@@ -1,19 +1,18 @@
-//! The wall clock of one node: what it says, and how wrong it is.
+//! A node's wall clock, with its offset and drift.
 //!
-//! Fault model. A wall clock may be off by any amount, forwards or backwards, from one moment to the next (somebody sets it, a time
-//! server is found, a leap second), and it may drift: run faster or slower than time by so many millionths. A broker must do
-//! nothing by it but write it into records. The monotonic clock, by which everything is waited for, never goes back and does not
-//! drift; each loss of power gives it another origin, and a process that was paused finds that it has gone on.
+//! Fault model. A wall clock may jump by any amount in either direction (an operator, NTP, a leap second), and may
+//! drift. A broker must use it only for record timestamps. All waits use the monotonic clock, which never goes back or
+//! drifts, gets a new origin after each power loss, and keeps running while a process is paused.
 
 use model::{Time, Timestamp};
 
-/// Wall-clock time when a run begins, unless it is told another: the first of January 2026.
+/// Default wall-clock time at the start of a run: 1 January 2026.
 pub const WORLD_EPOCH: Timestamp = Timestamp(1_767_225_600_000);
 
 pub(crate) struct WallClock {
-    /// What the right time was when the run began.
+    /// The true time at the start of the run.
     epoch: Timestamp,
-    /// Ahead of the truth if positive, at the moment `since`.
+    /// The error at `since`; positive is ahead.
     offset_ms: i64,
     drift_ppm: i64,
     since: Option<Time>,
@@ -32,13 +31,13 @@ impl WallClock {
         self.epoch = epoch;
     }
 
-    /// Sets it wrong by so much, once; it drifts on from there.
+    /// Sets the current error. Drift continues from there.
     pub(crate) fn set_offset(&mut self, milliseconds: i64, now: Time) {
         self.offset_ms = milliseconds;
         self.since = Some(now);
     }
 
-    /// It gains so many microseconds in a second, or loses them if negative.
+    /// Sets the drift in microseconds per second; negative is slow.
     pub(crate) fn set_drift(&mut self, ppm: i64, now: Time) {
         self.offset_ms = self.error_ms(now);
         self.drift_ppm = ppm;

@@ -34,7 +34,7 @@ pub struct World {
     network: Network,
 }
 
-/// What holds for every node of a world.
+/// Settings common to all nodes.
 #[derive(Clone, Copy)]
 pub(crate) struct Nodes {
     pub(crate) planted: Planted,
@@ -47,7 +47,7 @@ pub(crate) struct Nodes {
 pub(crate) struct Core {
     seed: u64,
     pub(crate) planted: Planted,
-    /// What the right time was when the run began.
+    /// The true time at the start of the run.
     pub(crate) epoch: Confined<Timestamp>,
     pub(crate) buggify: Buggify,
     pub(crate) panic_ends: PanicEnds,
@@ -61,7 +61,7 @@ pub(crate) struct Core {
     /// Where tasks of the world itself run.
     keeper: NodeHandle,
     own_tasks: Crew,
-    /// By name, in the order of their making; the world itself is not among them.
+    /// In order of creation, without the world's own node.
     nodes: Confined<Vec<Arc<NodeState>>>,
     pub(crate) tasks: Tasks,
 }
@@ -76,7 +76,7 @@ impl World {
         self.core.seed
     }
 
-    /// The node of this name: a machine with its disk. Made if there is none, with power and without a process.
+    /// The node of this name. A missing one is created, powered on and without a process.
     pub fn node(&self, name: &str) -> Node {
         let nodes = &mut *self.core.nodes.lock();
         if let Some(state) = nodes.iter().find(|state| *state.name.0 == *name) {
@@ -88,7 +88,7 @@ impl World {
         Node::new(self.core.clone(), state)
     }
 
-    /// All nodes, in the order of their making.
+    /// All nodes, in order of creation.
     pub fn nodes(&self) -> Vec<Node> {
         self.core.nodes.lock().iter().map(|state| Node::new(self.core.clone(), state.clone())).collect()
     }
@@ -97,7 +97,7 @@ impl World {
         &self.network
     }
 
-    /// A stream of chance: the same label gives the same draws again.
+    /// A random stream. The same label gives the same draws.
     pub fn stream(&self, label: &str) -> Stream {
         self.core.streams.stream(label)
     }
@@ -115,13 +115,13 @@ impl World {
         self.core.clock.sleep_until(deadline)
     }
 
-    /// The world stood still, and time outside went on until `now`: no wall clock here is behind it from now on. Each stays as wrong as it was.
+    /// Advances the true time to at least `now`, after the simulation was suspended. Each wall clock keeps its error.
     pub fn catch_up_with(&self, now: Timestamp) {
         let right = self.core.epoch.lock().0 + (self.now().0 / 1_000_000) as i64;
         self.set_time(Timestamp(right.max(now.0)));
     }
 
-    /// Sets the right time, forwards or backwards. Each wall clock stays as wrong as it was.
+    /// Sets the true time, forwards or backwards. Each wall clock keeps its error.
     pub fn set_time(&self, now: Timestamp) {
         let epoch = &mut *self.core.epoch.lock();
         epoch.0 = now.0 - (self.now().0 / 1_000_000) as i64;
@@ -138,7 +138,7 @@ impl World {
         self.core.trace.write(NodeIndex(0), &NodeName(WORLD.into()), what);
     }
 
-    /// From now on no broker does what it may do and hardly ever does.
+    /// Disables buggify sites and task stalls.
     pub fn stop_buggify(&self) {
         self.core.buggify.stop();
         self.core.tasks.stop_stalls();
@@ -160,7 +160,7 @@ impl World {
         self.core.hooks.set_truncation(Box::new(hook));
     }
 
-    /// Forgets which points of the code were passed: what was preparation does not count.
+    /// Resets the coverage counters, so that setup does not count.
     pub fn count_points_anew(&self) {
         coverage::begin();
     }
@@ -213,7 +213,7 @@ impl Core {
         })
     }
 
-    /// What is left of the run; it is over.
+    /// Collects the outcome of a finished run.
     pub(crate) fn take_outcome(&self) -> Outcome<()> {
         let mut nodes = vec![WORLD.to_owned()];
         nodes.extend(self.nodes.lock().iter().map(|state| state.name.0.to_string()));
@@ -240,7 +240,7 @@ impl Core {
         self.forget_waits();
     }
 
-    /// Lets go of all that waits for something, or the world would hold its tasks and they the world.
+    /// Drops all waiters, to break reference cycles between the world and its tasks.
     pub(crate) fn forget_waits(&self) {
         self.fabric.clear();
         self.clock.clear();

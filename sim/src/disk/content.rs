@@ -1,7 +1,7 @@
 //! The bytes of one file: as processes see them, and as the device has them.
 //!
-//! Only the seen bytes are held whole. What the device has is told by its length and by *images* (`images.rs`): the content of each
-//! sector that was written over since. So an append costs nothing but its bytes, and a sync copies nothing.
+//! Only the visible bytes are stored in full. The device's state is a length plus *images* (`images.rs`): the old
+//! content of each sector overwritten since. So an append costs only its bytes, and a sync copies nothing.
 
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,28 +13,28 @@ use super::images::Images;
 use super::pages::Pages;
 use crate::streams::Stream;
 
-/// What the device writes whole or not at all.
+/// The unit of atomic writes, in bytes.
 pub(super) const SECTOR: u64 = 512;
 
 #[derive(Default)]
 pub(super) struct Content {
     seen: Pages,
     safe: Snapshot,
-    /// Syncs that run, oldest first, each with what the file was when it began.
+    /// Running syncs, oldest first, each with the file's state at its start.
     syncs: Vec<(SyncId, Snapshot)>,
     syncs_begun: u64,
-    /// What the device has of sectors that a failed sync lost. The page cache thinks them safe.
+    /// On-device content of sectors that a failed sync lost. The page cache considers them clean.
     stuck: BTreeMap<u64, Vec<u8>>,
     damage: Damage,
-    /// It has no name any more, and does not count.
+    /// An unlinked file does not count as used space.
     is_unlinked: bool,
 }
 
-/// What a file was, told by what has changed since.
+/// An earlier state of a file, stored as a difference from the current one.
 #[derive(Default)]
 struct Snapshot {
     length: u64,
-    /// Sectors that have changed since, as they were: up to the length of that time.
+    /// Old content of the sectors changed since, up to `length`.
     images: Images,
 }
 
@@ -48,7 +48,7 @@ pub(super) struct Dirty {
     pub(super) has_new_length: bool,
 }
 
-/// What a loss of power did: counts of sectors.
+/// Sector counts after a power loss.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Torn {
     pub(super) kept: u64,
@@ -56,7 +56,7 @@ pub(super) struct Torn {
 }
 
 impl Snapshot {
-    /// Keeps what is about to change in `from..`, up to `until`.
+    /// Saves the old content of `from..until` before it changes.
     fn preserve(&mut self, seen: &Pages, from: u64, until: u64) {
         let until = until.min(self.length);
         if from < until {
@@ -71,7 +71,7 @@ pub(super) fn bounds(sector: u64, length: u64) -> (usize, usize) {
     (from as usize, (from + SECTOR).min(length) as usize)
 }
 
-/// Puts an image in the place of a sector that may be longer or shorter by now.
+/// Overwrites a sector with an image, truncated or zero-padded to fit.
 pub(super) fn replace(sector: &mut [u8], image: &[u8]) {
     let (told, rest) = sector.split_at_mut(image.len().min(sector.len()));
     told.copy_from_slice(&image[..told.len()]);
@@ -99,7 +99,7 @@ impl Content {
         bytes
     }
 
-    /// Writes, and says by how much the disk is fuller.
+    /// Returns the bytes allocated.
     pub(super) fn write(&mut self, position: u64, bytes: &[u8]) -> u64 {
         let length = self.length();
         let end = position + bytes.len() as u64;
@@ -110,7 +110,7 @@ impl Content {
         self.counted(end.saturating_sub(length))
     }
 
-    /// Says by how much the disk is fuller, and by how much emptier.
+    /// Returns the bytes allocated and the bytes freed.
     pub(super) fn set_length(&mut self, length: u64) -> (u64, u64) {
         let before = self.length();
         self.preserve(length.min(before), before.max(length));
@@ -119,7 +119,7 @@ impl Content {
         (self.counted(length.saturating_sub(before)), self.counted(before.saturating_sub(length)))
     }
 
-    /// Takes away its last name, and says what that frees.
+    /// Returns the bytes freed.
     pub(super) fn unlink(&mut self) -> u64 {
         let freed = self.counted(self.length());
         self.is_unlinked = true;
@@ -143,7 +143,7 @@ impl Content {
         if self.damage.has_lies() {
             self.written_by(id).into_iter().for_each(|sector| self.damage.make_true(sector));
         }
-        // An older sync that is still running can only say less.
+        // This supersedes older syncs that are still running.
         let (_, snapshot) = self.syncs.drain(..=index).next_back().unwrap_or_default();
         self.safe = snapshot;
         for (sector, image) in &self.stuck {
@@ -151,10 +151,10 @@ impl Content {
         }
     }
 
-    /// As [`Content::finish_sync`], but some of the sectors that are safe by it are not: which, and what was done to them.
+    /// Like [`Content::finish_sync`], but loses or misdirects some sectors. Returns each fault and its position.
     pub(super) fn finish_sync_lying(&mut self, id: SyncId, lying: &mut Lying) -> Vec<(Harm, u64)> {
         let written = self.written_by(id);
-        // Found only when somebody asks: a lie is rare, and a file long.
+        // Lazy, because these faults are rare and files are long.
         let untouched = LazyCell::new(|| {
             let written: BTreeSet<&u64> = written.iter().collect();
             self.clean_sectors().filter(|sector| !written.contains(sector)).collect::<Vec<u64>>()
@@ -180,7 +180,7 @@ impl Content {
         told
     }
 
-    /// The sectors that a running sync will make safe.
+    /// The sectors that a running sync will make durable.
     fn written_by(&self, id: SyncId) -> Vec<u64> {
         let Some((_, snapshot)) = self.syncs.iter().find(|(running, _)| *running == id) else { return Vec::new() };
         let end = snapshot.length.div_ceil(SECTOR);
@@ -192,7 +192,7 @@ impl Content {
         self.syncs.retain(|(running, _)| *running != id);
     }
 
-    /// Each sector that is not safe reaches the device now, or never unless it is written again.
+    /// Each unsynced sector reaches the device now, or not until it is rewritten.
     pub(super) fn fail_sync(&mut self, stream: &mut Stream) {
         for sector in self.unsafe_sectors() {
             if stream.chance(0.5) {
@@ -201,7 +201,7 @@ impl Content {
         }
     }
 
-    /// What was not safe is decided: see the disk's fault model.
+    /// Decides which unsynced data survives: see the disk's fault model.
     pub(super) fn lose_power(&mut self, stream: &mut Stream) -> Torn {
         let before = self.safe.length;
         let length = match stream.below(4) {
@@ -215,7 +215,7 @@ impl Content {
         };
         let sectors = self.unsafe_sectors();
         let count = sectors.len() as u64;
-        // All, nothing, a beginning, or any.
+        // Keep all, nothing, a prefix, or a random subset.
         let (sure, chance) = match stream.below(4) {
             0 => (count, 0.0),
             1 => (0, 0.0),
@@ -255,7 +255,7 @@ impl Content {
         self.safe.length != self.length() || !self.safe.images.is_empty()
     }
 
-    /// Whole sectors that are safe and as they should be.
+    /// Full sectors that are durable and undamaged.
     pub(super) fn clean_sectors(&self) -> impl Iterator<Item = u64> {
         let whole = self.length().min(self.safe.length) / SECTOR;
         (0..whole).filter(|sector| {
@@ -264,7 +264,7 @@ impl Content {
         })
     }
 
-    /// Changes a bit of a sector; says at which position.
+    /// Flips a bit in a sector and returns its position.
     pub(super) fn rot(&mut self, sector: u64, stream: &mut Stream) -> u64 {
         self.damage.rot(&mut self.seen, sector, stream)
     }
@@ -286,7 +286,7 @@ impl Content {
         self.damage.can_be_written(position, position + length as u64, self.length())
     }
 
-    /// The page cache forgets what is safe, and reads it from the device when it is asked again.
+    /// Evicts clean sectors from the page cache, so that reads see the device's content.
     pub(super) fn forget_cache(&mut self) {
         let dirty: BTreeSet<u64> = self.unsafe_sectors().into_iter().collect();
         self.damage.forget_cache(&mut self.seen, |sector| dirty.contains(&sector));
@@ -300,7 +300,7 @@ impl Content {
         self.damage.undo(&mut self.seen);
     }
 
-    /// Sectors that the device may not have as they are seen, in order.
+    /// Sectors that may differ between the page cache and the device, in order.
     fn unsafe_sectors(&self) -> Vec<u64> {
         let longest = self.length().max(self.safe.length);
         let shortest = self.length().min(self.safe.length);
@@ -313,7 +313,7 @@ impl Content {
         images.chain(ends).collect()
     }
 
-    /// What the device has of a sector.
+    /// A sector's content on the device.
     fn safe_sector(&self, sector: u64) -> Vec<u8> {
         match self.safe.images.get(sector) {
             Some(image) => image.to_vec(),

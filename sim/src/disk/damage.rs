@@ -1,12 +1,11 @@
-//! What is wrong with the stored bytes of one file, kept apart from the bytes, so that it can be undone.
+//! Damage to one file, tracked separately from its bytes so that it can be undone.
 //!
-//! Fault model. *Rot* changes a byte of a sector that was safe. A *latent error* makes a sector unreadable until it is written
-//! again, whole; a write of a part of it fails, since the rest must be read first. A device that *lies* calls a sector written
-//! that it has left as it was (a lost write), or has put where another one belongs (a misdirected write: both are wrong then).
-//! The page cache hides a lie until it forgets the sector: at the loss of power at the latest. Any sector is right again once
-//! it is written again.
+//! Fault model. *Rot* changes a byte of a durable sector. A *latent error* makes a sector unreadable until it is fully
+//! rewritten; a partial write fails, since the rest must be read first. A *lying* device acknowledges a sector that it
+//! did not write (a lost write) or wrote over another (a misdirected write, which damages both). The page cache hides
+//! this until it evicts the sector, at the latest on power loss. Rewriting a sector repairs it.
 //!
-//! No disk tells of any of this but the latent error; a broker finds the rest by its checksums, or not at all.
+//! The disk reports only latent errors. A broker can detect the rest only by checksums.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,10 +17,10 @@ use crate::streams::Stream;
 
 #[derive(Default)]
 pub(super) struct Damage {
-    /// Sectors that read as something else than they should, and what they should be.
+    /// The correct content of corrupted sectors.
     pristine: BTreeMap<u64, Vec<u8>>,
     unreadable: BTreeSet<u64>,
-    /// What the device has of sectors that it said it wrote. The page cache still shows them as they should be.
+    /// On-device content after lost or misdirected writes. The page cache still shows the correct content.
     lies: BTreeMap<u64, Vec<u8>>,
 }
 
@@ -42,7 +41,7 @@ impl Damage {
         self.pristine.contains_key(&sector) || self.unreadable.contains(&sector) || self.lies.contains_key(&sector)
     }
 
-    /// Changes one bit of a sector; says at which position.
+    /// Flips a bit in a sector and returns its position.
     pub(super) fn rot(&mut self, seen: &mut Pages, sector: u64, stream: &mut Stream) -> u64 {
         let bytes = seen.sector_mut(sector);
         self.pristine.insert(sector, bytes.to_vec());
@@ -77,17 +76,17 @@ impl Damage {
         !self.lies.is_empty()
     }
 
-    /// What the device really has of a sector that it lied about.
+    /// A sector's on-device content after a lost or misdirected write.
     pub(super) fn lie_about(&self, sector: u64) -> Option<&Vec<u8>> {
         self.lies.get(&sector)
     }
 
-    /// The sector was written again, and is there.
+    /// The sector was rewritten and has reached the device.
     pub(super) fn make_true(&mut self, sector: u64) {
         self.lies.remove(&sector);
     }
 
-    /// What was written to the sector since is lost, and the lie about it shows: it should be `pristine`.
+    /// Later writes to the sector were lost, which exposes the damage. `pristine` is the correct content.
     pub(super) fn reveal(&mut self, sector: u64, pristine: Vec<u8>) {
         if self.lies.remove(&sector).is_some() {
             self.pristine.entry(sector).or_insert(pristine);
@@ -124,7 +123,7 @@ impl Damage {
         }
     }
 
-    /// The page cache forgets all sectors but the dirty ones: what the device has is seen.
+    /// Evicts clean sectors from the page cache, exposing the device's content.
     pub(super) fn forget_cache(&mut self, seen: &mut Pages, is_dirty: impl Fn(u64) -> bool) {
         let (dirty, clean): (BTreeMap<_, _>, BTreeMap<_, _>) =
             std::mem::take(&mut self.lies).into_iter().partition(|(sector, _)| is_dirty(*sector));
@@ -146,7 +145,7 @@ impl Damage {
         }
     }
 
-    /// Everything is as it should be.
+    /// Repairs all damage.
     pub(super) fn undo(&mut self, seen: &mut Pages) {
         for (sector, pristine) in std::mem::take(self).pristine {
             let bytes = seen.sector_mut(sector);

@@ -17,12 +17,12 @@ pub struct SimFile(Arc<Opened>);
 
 struct Opened {
     disk: SimDisk,
-    /// As it was called when it was opened.
+    /// The path at the time it was opened.
     path: String,
     inode: Uncounted<Inode>,
 }
 
-/// A sync that is running. Dropped before its end, it has made nothing safe.
+/// A running sync. If dropped early, it makes nothing durable.
 struct Running<'a> {
     inode: &'a Inode,
     id: SyncId,
@@ -41,7 +41,7 @@ impl SimFile {
 }
 
 impl Opened {
-    /// The sync has ended; on a lying disk it has not made safe all that it says.
+    /// Completes a sync. A lying disk may lose or misdirect some sectors.
     fn finish(&self, id: SyncId) {
         let state = &mut *self.disk.state.0.state.lock();
         state.changes += 1;
@@ -94,8 +94,8 @@ impl host::File for SimFile {
         if 0 < refused { Err(state.no_space()) } else { Ok(()) }
     }
 
-    /// Not of bytes that have rotted. Whoever is sent them must find that by their checksum, which does not cover a batch's offset: neither
-    /// Kafka nor this broker looks at what it sends in this way, so no invariant is judged by it.
+    /// Refuses rotted bytes. Neither Kafka nor this broker verifies what it sends this way, and the receiver's checksum
+    /// does not cover a batch's offset, so no invariant could hold for them.
     fn range(&self, position: u64, length: usize) -> Option<FileRange> {
         let has_rotted = |file: &SimFile, position, length| file.0.inode.lock().has_rotted(position, length);
         if has_rotted(self, position, length) {

@@ -1,6 +1,6 @@
-//! Doing harm to stored bytes, and undoing it. The fault model of each harm is in `damage.rs`.
+//! Damaging and repairing stored bytes. The fault model is in `damage.rs`.
 //!
-//! Whatever is done is told to the trace, with file and place, so that nobody is blamed for what the world destroyed.
+//! All damage is traced with its file and position, so that invariants do not blame a broker for it.
 
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -13,7 +13,7 @@ use super::{DiskState, Inode};
 use crate::digest::{Kind, fingerprint};
 use crate::streams::Stream;
 
-/// Which files may be hurt.
+/// The files that a fault may affect.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Scope {
     Everything,
@@ -31,7 +31,7 @@ impl Scope {
 }
 
 impl Scope {
-    /// The same, and the directories themselves.
+    /// Like `covers`, but includes the directories themselves.
     pub(super) fn reaches(&self, path: &str) -> bool {
         match self {
             Scope::Everything => true,
@@ -49,7 +49,7 @@ fn is_inside(path: &str, directory: &str) -> bool {
 }
 
 impl DiskState {
-    /// A bit flips in so many safe sectors, drawn from all files of `scope`; fewer if there are not so many.
+    /// Flips a bit in up to `sectors` random durable sectors in `scope`.
     pub fn rot(&self, scope: &Scope, sectors: u32, stream: &mut Stream) {
         for _ in 0..sectors {
             let Some((path, inode, sector)) = self.some_sector(scope, stream) else { return };
@@ -58,7 +58,7 @@ impl DiskState {
         }
     }
 
-    /// So many safe sectors cannot be read any more.
+    /// Makes up to `sectors` durable sectors unreadable.
     pub fn make_unreadable(&self, scope: &Scope, sectors: u32, stream: &mut Stream) {
         for _ in 0..sectors {
             let Some((path, inode, sector)) = self.some_sector(scope, stream) else { return };
@@ -72,18 +72,18 @@ impl DiskState {
         self.0.state.lock().lying = Some((scope, Lying { harm, chance, stream }));
     }
 
-    /// No lie from now on; what was lied about stays as it is.
+    /// Stops losing and misdirecting writes. Existing damage stays.
     pub fn tell_the_truth(&self) {
         self.0.state.lock().lying = None;
     }
 
-    /// The page cache forgets what is safe: what is on the device is seen.
+    /// Evicts clean sectors from the page cache, exposing the device's content.
     pub fn forget_cache(&self) {
         self.charge(Kind::DiskHurt, 0, 0);
         self.each_file(|content| content.forget_cache());
     }
 
-    /// True if anything is wrong with a file in this directory, or may be while the device lies about it.
+    /// Whether a file in this directory is damaged, or writes to it may be lost or misdirected.
     pub fn is_hurt(&self, directory: &str) -> bool {
         let state = self.0.state.lock();
         let lies = state.lying.as_ref().is_some_and(|(scope, _)| match scope {
@@ -93,12 +93,11 @@ impl DiskState {
         lies || state.names.files_within(directory).any(|inode| inode.lock().is_damaged())
     }
 
-    /// True if there is such a directory.
     pub fn has_directory(&self, path: &str) -> bool {
         self.0.state.lock().names.list(path).is_ok()
     }
 
-    /// All stored bytes are what they should be again, and are read as such.
+    /// Repairs all damaged sectors.
     pub fn undo_damage(&self) {
         let is_hurt = self.0.state.lock().names.files().any(|inode| inode.lock().is_damaged());
         if is_hurt {
@@ -108,7 +107,7 @@ impl DiskState {
         }
     }
 
-    /// Takes out a directory with all in it, as an operator does who moves a damaged log away. No process may run.
+    /// Removes a directory recursively, like an operator moving a damaged log away. No process may be running.
     pub fn remove_directory(&self, path: &str) {
         let state = &mut *self.0.state.lock();
         for inode in state.names.discard(path) {
@@ -117,7 +116,7 @@ impl DiskState {
         self.tell(Harm::MovedAway, &format!("{path}/"), 0, 0);
     }
 
-    /// Another, empty disk is put in the place of this one. No process may run.
+    /// Replaces the disk with an empty one. No process may be running.
     pub fn wipe(&self) {
         let state = &mut *self.0.state.lock();
         let used = std::mem::take(&mut state.used);
@@ -125,7 +124,7 @@ impl DiskState {
         self.tell(Harm::Wiped, "", 0, used);
     }
 
-    /// Another, empty disk is put in the place of the one that has this directory. No process may run.
+    /// Replaces this directory's disk with an empty one. No process may be running.
     pub fn wipe_directory(&self, directory: &str) {
         let inside = self.0.state.lock().names.list(directory).unwrap_or_default();
         for name in inside {
@@ -162,7 +161,7 @@ impl DiskState {
         self.0.state.lock().changes
     }
 
-    /// Ready if there was a write or a sync since there were so many; else who asks is woken by the next write or sync.
+    /// Ready if the change count differs from `since`. Otherwise the next write or sync wakes the caller.
     pub fn poll_written(&self, since: u64, context: &mut Context<'_>) -> Poll<()> {
         let state = &mut *self.0.state.lock();
         if state.changes != since {

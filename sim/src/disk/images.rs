@@ -1,6 +1,6 @@
-//! Sectors as they were: what a file had, kept when it is written over.
+//! The old content of overwritten sectors.
 //!
-//! Neighbours are kept in one piece, since what is written over is nearly always a stretch: a log's tail that a start writes again.
+//! Adjacent sectors are stored together, because most overwrites are contiguous: recovery rewrites a log's tail.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use super::pages::Pages;
 
 #[derive(Default)]
 pub(super) struct Images {
-    /// The bytes of sectors that follow each other, by the first of them. The last one may be short, or empty: so far the file went.
+    /// Runs of consecutive sectors, keyed by the first. The last may be short or empty if the file ended there.
     stretches: BTreeMap<u64, Vec<u8>>,
 }
 
@@ -22,7 +22,7 @@ impl Images {
         self.stretches.values().map(|bytes| sectors_in(bytes)).sum()
     }
 
-    /// What a sector was, if it is kept.
+    /// A sector's old content, if saved.
     pub(super) fn get(&self, sector: u64) -> Option<&[u8]> {
         let (first, bytes) = self.stretches.range(..=sector).next_back()?;
         let (from, until) = bounds(sector - first, bytes.len() as u64);
@@ -33,12 +33,12 @@ impl Images {
         self.get(sector).is_some()
     }
 
-    /// All that are kept, in order.
+    /// The saved sectors, in order.
     pub(super) fn sectors(&self) -> impl Iterator<Item = u64> {
         self.stretches.iter().flat_map(|(&first, bytes)| first..first + sectors_in(bytes))
     }
 
-    /// Keeps what the first `length` of the bytes have in `first..end`, but for sectors that are kept already.
+    /// Saves sectors `first..end` of the first `length` bytes, except those already saved.
     pub(super) fn keep(&mut self, bytes: &Pages, length: u64, first: u64, end: u64) {
         let length = length.min(bytes.length());
         let before = self.stretches.range(..first).next_back();
@@ -54,7 +54,7 @@ impl Images {
         }
     }
 
-    /// Keeps a sector as it is given, unless it is kept already.
+    /// Saves a sector unless it is already saved.
     pub(super) fn keep_one(&mut self, sector: u64, image: &[u8]) {
         if !self.contains(sector) {
             self.stretches.insert(sector, image.to_vec());
@@ -62,7 +62,7 @@ impl Images {
     }
 }
 
-/// How many sectors a stretch has, of which there is one at least.
+/// The number of sectors in a run, at least one.
 fn sectors_in(stretch: &[u8]) -> u64 {
     (stretch.len() as u64).div_ceil(SECTOR).max(1)
 }

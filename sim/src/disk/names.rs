@@ -14,7 +14,7 @@ use crate::streams::Stream;
 pub(super) struct Names {
     seen: Tree,
     safe: Tree,
-    /// Changes that are not safe, in their order.
+    /// Unsynced changes, in order.
     journal: Vec<Entry>,
     changes: u64,
     pub(super) locks: BTreeSet<String>,
@@ -23,7 +23,7 @@ pub(super) struct Names {
 struct Entry {
     number: u64,
     change: Change,
-    /// The directory whose sync makes it safe, as so many bytes of the path.
+    /// Length of the path prefix that names the directory whose sync makes the change durable.
     directory_length: usize,
 }
 
@@ -33,13 +33,13 @@ impl Entry {
     }
 }
 
-/// In no order: whoever needs one sorts.
+/// Unordered; callers sort if they need to.
 #[derive(Clone, Default)]
 struct Tree(IndexMap<Box<str>, Directory, FixedState>);
 
 #[derive(Clone, Default)]
 struct Directory {
-    /// Its own name is here. What was made safe in it may be here before.
+    /// Whether the directory's own entry exists. Its contents may become durable first.
     is_there: bool,
     files: IndexMap<Box<str>, Inode, FixedState>,
 }
@@ -64,7 +64,7 @@ enum Change {
     RemoveDirectory {
         path: Box<str>,
     },
-    /// With all that is in it.
+    /// Includes its contents.
     RenameDirectory {
         from: Box<str>,
         to: Box<str>,
@@ -72,7 +72,7 @@ enum Change {
 }
 
 impl Change {
-    /// What it is about; the directory where that lies makes it safe.
+    /// The affected path. Syncing its parent makes the change durable.
     fn path(&self) -> &str {
         match self {
             Change::Create { path, .. }
@@ -85,14 +85,14 @@ impl Change {
     }
 }
 
-/// The directory that `path` lies in; the empty string is the root.
+/// The parent of `path`; the empty string is the root.
 pub(super) fn directory_of(path: &str) -> &str {
     split(path).0
 }
 
-/// The directory that `path` lies in, and its name there.
+/// Splits `path` into parent and name.
 fn split(path: &str) -> (&str, &str) {
-    // Names are short: it is found sooner byte by byte.
+    // Names are short, so a bytewise search is faster.
     match path.bytes().rposition(|byte| byte == b'/') {
         Some(slash) => (&path[..slash], &path[slash + 1..]),
         None => ("", path),
@@ -172,7 +172,6 @@ impl Tree {
         files
     }
 
-    /// Drops what no directory leads to.
     fn drop_unreachable(&mut self) {
         // Parents come before their children in the order of names.
         self.0.sort_unstable_keys();
@@ -211,7 +210,7 @@ impl Names {
         within.flat_map(|(_, directory)| directory.files.values())
     }
 
-    /// Takes out a directory with all in it, safely and at once. The files that lost their names by it.
+    /// Removes a directory recursively and durably. Returns the unlinked files.
     pub(super) fn discard(&mut self, path: &str) -> Vec<Inode> {
         let gone = self.remove_directory(path).unwrap_or_default();
         for entry in self.journal.drain(..) {
@@ -275,7 +274,7 @@ impl Names {
         Ok(names)
     }
 
-    /// The file that lost its name by it, if there was one.
+    /// Returns the replaced file, if any.
     pub(super) fn rename(&mut self, from: &str, to: &str) -> io::Result<Option<Inode>> {
         if self.seen.has_directory(from) {
             return self.rename_directory(from, to).map(|()| None);
@@ -295,7 +294,7 @@ impl Names {
         Ok(replaced)
     }
 
-    /// What is not safe inside of it becomes so: a device may do that at any time, and names in the journal need not move.
+    /// Makes unsynced changes inside it durable, as a device may at any time, so that journal paths need no rewriting.
     fn rename_directory(&mut self, from: &str, to: &str) -> io::Result<()> {
         if from.is_empty() || !self.seen.has_directory(directory_of(to)) {
             return Err(io::ErrorKind::NotFound.into());
@@ -321,7 +320,7 @@ impl Names {
         Ok(inode)
     }
 
-    /// The files that lost their names by it.
+    /// Returns the unlinked files.
     pub(super) fn remove_directory(&mut self, path: &str) -> io::Result<Vec<Inode>> {
         if path.is_empty() || !self.seen.has_directory(path) {
             return Err(io::ErrorKind::NotFound.into());
@@ -332,7 +331,7 @@ impl Names {
         Ok(gone)
     }
 
-    /// Changes up to here are safe when the sync has ended.
+    /// Returns the number of the last change that this sync covers.
     pub(super) fn begin_sync(&self, directory: &str) -> io::Result<u64> {
         if self.seen.has_directory(directory) { Ok(self.changes) } else { Err(io::ErrorKind::NotFound.into()) }
     }
@@ -341,7 +340,7 @@ impl Names {
         self.make_safe(changes, |changed| changed == directory);
     }
 
-    /// The same for all directories below, too.
+    /// Like `finish_sync`, but recursive.
     pub(super) fn finish_sync_below(&mut self, directory: &str, changes: u64) {
         self.make_safe(changes, |changed| directory.is_empty() || is_within(changed, directory));
     }
@@ -357,7 +356,7 @@ impl Names {
         });
     }
 
-    /// Of each directory's changes, those up to some point have happened.
+    /// Keeps a random prefix of each directory's unsynced changes.
     pub(super) fn lose_power(&mut self, stream: &mut Stream) {
         let mut left: BTreeMap<String, u64> = BTreeMap::new();
         for entry in &self.journal {

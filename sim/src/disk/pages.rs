@@ -1,10 +1,10 @@
-//! The bytes of a file, in pages: one that grows is not copied, and what it gives back another can have at once.
+//! The bytes of a file, in pages, so that growth does not copy the file and freed memory is reusable at once.
 
 use std::ops::Range;
 
 use super::content::bounds;
 
-/// Whole sectors.
+/// A multiple of the sector size.
 const PAGE: usize = 64 << 10;
 
 /// Every page is full but the last.
@@ -21,7 +21,7 @@ impl Pages {
         self.length as u64
     }
 
-    /// Reads what there is, at most a whole buffer, and says how much.
+    /// Returns the number of bytes read.
     pub(super) fn read(&self, position: u64, buffer: &mut [u8]) -> usize {
         let from = position.min(self.length()) as usize;
         let count = buffer.len().min(self.length - from);
@@ -34,14 +34,14 @@ impl Pages {
         count
     }
 
-    /// A copy of what lies between two positions, neither beyond the end.
+    /// Copies `from..until`, which must be within the file.
     pub(super) fn copy(&self, from: usize, until: usize) -> Vec<u8> {
         let mut copy = Vec::with_capacity(until - from);
         self.pieces(from, until).for_each(|piece| copy.extend_from_slice(piece));
         copy
     }
 
-    /// Writes over what is there, and goes on where it ends. What lies between the old end and `position` becomes zeros.
+    /// Overwrites or extends the file. A gap before `position` is zero-filled.
     pub(super) fn write(&mut self, position: u64, bytes: &[u8]) {
         let position = position as usize;
         if self.length < position {
@@ -100,7 +100,7 @@ impl Pages {
         }
     }
 
-    /// What is there from one position to another, page by page.
+    /// The bytes of `from..until`, page by page.
     fn pieces(&self, from: usize, until: usize) -> impl Iterator<Item = &[u8]> {
         let pages = self.pages.iter().enumerate().take(until.div_ceil(PAGE)).skip(from / PAGE);
         pages.map(move |(number, page)| {
@@ -109,7 +109,7 @@ impl Pages {
         })
     }
 
-    /// Makes the file longer: `fill` adds so many of the new bytes to a page, after so many that were added before.
+    /// Extends the file. `fill(page, done, count)` appends the new bytes `done..done + count` to a page.
     fn extend(&mut self, bytes: usize, mut fill: impl FnMut(&mut Vec<u8>, usize, usize)) {
         self.note_change(self.length, self.length + bytes);
         let mut done = 0;

@@ -1,9 +1,9 @@
-//! What makes operations of a disk fail or wait.
+//! Faults that make disk operations fail or wait.
 //!
-//! Fault model. An operation of a kind fails the next so many times, or by chance for as long as the trouble lasts; a read or a
-//! write that fails has done nothing, and a sync that fails leaves in doubt what was not safe (see the disk). A *stalled* device
-//! ends no sync until it goes on; what is in the page cache can be read and written meanwhile. A *slow* one takes so many times
-//! longer for each sync, for as long as it is slow: it works, every health check finds it alive, and whoever waits for it is late.
+//! Fault model. One kind of operation fails a given number of times, or randomly while the fault lasts. A failed read
+//! or write has no effect; a failed sync may lose unsynced data (see `disk.rs`). A *stalled* device completes no sync
+//! until it resumes, though the page cache can still be read and written. A *slow* device multiplies the time of each
+//! sync, but still passes every health check.
 
 use std::collections::BTreeSet;
 use std::future::poll_fn;
@@ -21,7 +21,7 @@ pub(super) struct Trouble {
     by_chance: [Option<(f64, Stream)>; 3],
     /// Where they fail.
     scopes: [Scope; 3],
-    /// Directories with a disk of their own, on which nothing works.
+    /// Directories whose disk has failed completely.
     dead: BTreeSet<String>,
     is_stalled: bool,
     waiting: Vec<Waker>,
@@ -70,25 +70,25 @@ impl DiskState {
         self.0.state.lock().trouble.next[operation as usize] = times;
     }
 
-    /// Operations of this kind fail in these directories alone, until none fails any more.
+    /// Limits failures of this operation to `scope`, until `fail_no_more`.
     pub fn fail_only_in(&self, operation: Operation, scope: Scope) {
         self.0.state.lock().trouble.scopes[operation as usize] = scope;
     }
 
-    /// Nothing works on the disk that has this directory from now on.
+    /// Makes every operation on this directory's disk fail.
     pub fn die(&self, directory: &str) {
         self.0.state.lock().trouble.dead.insert(directory.to_owned());
         self.charge(Kind::DiskStalled, 2, fingerprint(directory));
     }
 
-    /// What died works again, with what was stored.
+    /// Restores dead disks with their data intact.
     pub fn come_back(&self) {
         if !std::mem::take(&mut self.0.state.lock().trouble.dead).is_empty() {
             self.charge(Kind::DiskStalled, 3, 0);
         }
     }
 
-    /// The error of doing anything on a dead disk.
+    /// Fails if the disk of `path` is dead.
     pub(super) fn check_alive(&self, path: &str) -> io::Result<()> {
         if self.0.state.lock().trouble.is_dead(path) { Err(io::Error::other("input/output error")) } else { Ok(()) }
     }
@@ -120,7 +120,7 @@ impl DiskState {
         }
     }
 
-    /// Syncs take so many times longer; 1 is as always.
+    /// Multiplies sync latency by `factor`; 1 is normal.
     pub fn set_slowness(&self, factor: u32) {
         let trouble = &mut self.0.state.lock().trouble;
         trouble.slowness = factor.max(1);

@@ -17,7 +17,7 @@ use crate::digest::NodeIndex;
 /// Bytes that a writer may be ahead of its peer's reading: both sockets' buffers.
 pub const WINDOW: usize = 512 * 1024;
 
-/// A sender that hears nothing of what it sent gives its connection up after this: fifteen retransmissions, as Linux has it.
+/// A sender times out after this long without an acknowledgement: fifteen retransmissions, as in Linux.
 pub const GIVEN_UP_AFTER: Duration = Duration::from_millis(924_600);
 
 /// Bytes that one read appends at most.
@@ -26,37 +26,37 @@ const READ_MAX: usize = 128 * 1024;
 /// Not sent at all.
 pub(super) const NEVER: Time = Time(u64::MAX);
 
-/// Sent, and kept from arriving by a fault: sent again when that is over.
+/// Sent, but blocked by a fault. Retransmitted when the fault ends.
 pub(super) const HELD: Time = Time(u64::MAX - 1);
 
 pub(super) struct Connection {
-    /// Its how many-th of the world: no two have the same.
+    /// Unique within the run.
     pub(super) serial: u64,
     pub(super) ends: [End; 2],
     /// `pipes[side]` flows towards `ends[side]`.
     pub(super) pipes: [Pipe; 2],
-    /// Nothing passes any more, and nobody is told.
+    /// All traffic is silently dropped.
     pub(super) is_stranded: bool,
 }
 
 impl Connection {
-    /// When `side` will give the connection up, because what it sent is not answered.
+    /// When `side` will time out waiting for an acknowledgement.
     pub(super) fn gives_up(&self, side: Side) -> Time {
         self.pipes[1 - side].given_up
     }
 
-    /// When a reader at `side` will next have something: bytes, the end, a reset, or no more patience.
+    /// When a reader at `side` next sees bytes, EOF, a reset or a timeout.
     pub(super) fn next_for_reader(&self, side: Side) -> Time {
         self.pipes[side].next_arrival().min(self.gives_up(side))
     }
 
-    /// When a writer at `side` learns that it writes in vain.
+    /// When a writer at `side` sees a reset or a timeout.
     pub(super) fn next_for_writer(&self, side: Side) -> Time {
         self.pipes[side].reset.min(self.gives_up(side))
     }
 }
 
-/// One of the two ends of a connection: 0 asked for it, 1 was asked.
+/// One end of a connection: 0 is the client, 1 the server.
 pub(super) type Side = usize;
 
 pub(super) struct End {
@@ -67,16 +67,16 @@ pub(super) struct End {
     pub(super) has_writer: bool,
     pub(super) reader: Waiter,
     pub(super) writer: Waiter,
-    /// Somebody here has been told of the reset.
+    /// The reset has been reported to the process.
     knows_of_reset: bool,
-    /// The reset is none: this end has given up.
+    /// The reset stands for a local timeout.
     pub(super) has_given_up: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum EndState {
     Open,
-    /// The process is done with it; the machine knows that it was.
+    /// The process has closed the socket.
     Closed,
     /// The machine lost its power and with it all knowledge of this connection.
     Forgotten,
@@ -99,7 +99,7 @@ impl End {
         }
     }
 
-    /// Nothing can come of this end any more.
+    /// Whether this end can be discarded.
     pub(super) fn is_over(&self) -> bool {
         match self.state {
             EndState::Open => false,
@@ -108,7 +108,7 @@ impl End {
         }
     }
 
-    /// The error that a reset is to whoever comes next: news to the first, unless the stream had ended before.
+    /// The first caller gets the reset or timeout, unless the stream had ended. All others get a broken pipe.
     pub(super) fn reset_error(&mut self, had_ended: bool) -> io::Error {
         let is_news = !std::mem::replace(&mut self.knows_of_reset, true) && !had_ended;
         match is_news {
@@ -119,7 +119,7 @@ impl End {
     }
 }
 
-/// Who waits for something on a pipe, and when they will be woken.
+/// The task waiting on a pipe, and its wake-up time.
 #[derive(Default)]
 pub(super) struct Waiter {
     waker: Option<Waker>,
@@ -142,7 +142,7 @@ impl Waiter {
         self.alarm = at;
     }
 
-    /// Something will be there at `at`.
+    /// Wakes the task no later than `at`.
     pub(super) fn announce(&mut self, at: Time, clock: &Clock) {
         if let Some(waker) = &self.waker
             && at < HELD
@@ -153,7 +153,6 @@ impl Waiter {
         }
     }
 
-    /// Something is there now.
     pub(super) fn wake(&mut self) {
         if let Some(waker) = self.waker.take() {
             waker.wake();
@@ -170,7 +169,7 @@ pub(super) struct Pipe {
     segments: VecDeque<Segment>,
     /// When the end of the stream arrives.
     pub(super) finish: Time,
-    /// When the word arrives that the connection is gone.
+    /// When a reset arrives.
     pub(super) reset: Time,
     /// Nothing overtakes this.
     last_arrival: Time,
@@ -178,7 +177,7 @@ pub(super) struct Pipe {
     in_window: usize,
     /// Bytes read, of which the sender does not know because the way back is blocked.
     unacknowledged: usize,
-    /// When the sender gives up because nothing that it sent since a blockage began is answered.
+    /// When the sender times out on a blocked link.
     given_up: Time,
 }
 
@@ -221,25 +220,25 @@ impl Pipe {
         }
     }
 
-    /// Something was sent at `now` that cannot be answered.
+    /// Starts the sender's timeout, unless it is running.
     pub(super) fn is_unanswered(&mut self, now: Time) {
         if self.given_up == NEVER {
             self.given_up = now + GIVEN_UP_AFTER;
         }
     }
 
-    /// Whatever was sent will be answered.
+    /// Cancels the sender's timeout.
     pub(super) fn is_answered(&mut self) {
         self.given_up = NEVER;
     }
 
-    /// Puts bytes on their way; `arrival` is in order.
+    /// Queues bytes. `arrival` must come from `in_order`.
     pub(super) fn push(&mut self, bytes: Bytes, departure: Time, arrival: Time) {
         self.in_window += bytes.len();
         self.segments.push_back(Segment { departure, arrival, bytes });
     }
 
-    /// Appends what has arrived by `now` to `buffer`, and says how much.
+    /// Appends what has arrived by `now` to `buffer`, and returns its length.
     pub(super) fn pull(&mut self, now: Time, buffer: &mut BytesMut) -> usize {
         let mut length = 0;
         while let Some(segment) = self.segments.front_mut().filter(|segment| segment.arrival <= now) {
@@ -265,14 +264,14 @@ impl Pipe {
         self.unacknowledged += length;
     }
 
-    /// The way back is free: true if the sender has room because of it.
+    /// Delivers delayed acknowledgements. True if that frees window space.
     pub(super) fn acknowledge_now(&mut self) -> bool {
         let length = std::mem::take(&mut self.unacknowledged);
         self.in_window -= length;
         length > 0
     }
 
-    /// When the first bytes arrive at an end that does not want them, if any are on their way.
+    /// When the first bytes in flight, if any, reach a closed end.
     pub(super) fn first_unwanted(&self) -> Option<Time> {
         self.segments.front().map(|segment| segment.arrival)
     }
@@ -298,7 +297,7 @@ impl Pipe {
         }
     }
 
-    /// Keeps from arriving what has not arrived by `now`.
+    /// Holds back everything still in flight at `now`.
     pub(super) fn hold(&mut self, now: Time) {
         for segment in self.segments.iter_mut().filter(|segment| segment.arrival > now) {
             segment.arrival = HELD;
@@ -317,7 +316,7 @@ impl Pipe {
         finish.or(self.segments.back().map(|segment| segment.arrival)).is_some_and(|last| last > now)
     }
 
-    /// Takes back what has not left by `now`, to be sent anew. False if there is nothing.
+    /// Holds back what has not left by `now`, to be resent. False if there is nothing.
     pub(super) fn hold_unsent(&mut self, now: Time) -> bool {
         let waits = |segment: &Segment| segment.departure > now && segment.arrival < HELD;
         let Some(first) = self.segments.iter().position(waits) else { return false };
@@ -353,7 +352,7 @@ impl Pipe {
         }
     }
 
-    /// The sender is no more from `now` on: what has not left never will.
+    /// The sender is gone: drops what has not left by `now`.
     pub(super) fn cut_off(&mut self, now: Time) {
         let has_left = |segment: &&Segment| segment.departure <= now && segment.arrival < HELD;
         let left = self.segments.iter().take_while(has_left).count();
@@ -366,7 +365,7 @@ impl Pipe {
         self.segments.truncate(left);
     }
 
-    /// The receiving machine goes dark at `now`: what it had is gone, what it had not acknowledged will be sent again.
+    /// The receiver loses power at `now`. Received bytes are lost; those in flight will be retransmitted.
     pub(super) fn lose_received(&mut self, now: Time) {
         self.segments.retain(|segment| segment.arrival > now);
         self.hold(now);

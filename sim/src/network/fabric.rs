@@ -23,10 +23,10 @@ use crate::digest::{Digest, Kind, NodeIndex};
 use crate::hooks::Hooks;
 use crate::streams::Stream;
 
-/// Connections that wait to be accepted; one more is not answered.
+/// Limit of the accept queue. Further connection attempts get no response.
 const BACKLOG_MAX: usize = 1024;
 
-/// Ports that the system gives away by itself.
+/// Ephemeral ports.
 const FREE_PORTS: std::ops::Range<u16> = 32_768..61_000;
 
 #[derive(Clone)]
@@ -66,14 +66,14 @@ struct Listening {
     acceptors: Vec<Waker>,
 }
 
-/// A connection: where it is kept, and its serial, which proves that it is still the same.
+/// A connection's slot, and its serial to detect reuse of the slot.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ConnectionId {
     pub(super) slot: usize,
     pub(super) serial: u64,
 }
 
-/// What a machine says to somebody who knocks.
+/// The result of a connection attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Knock {
     Listening,
@@ -107,7 +107,7 @@ impl Fabric {
         self.state().add_machine(name)
     }
 
-    /// The process of `node` has ended, in order or not: the system closes its sockets.
+    /// Closes the sockets of a process that has exited or crashed.
     pub(crate) fn process_ended(&self, node: NodeIndex) {
         self.state().process_ended(node);
     }
@@ -190,7 +190,7 @@ impl State {
 
     // Listeners.
 
-    /// Binds a port of `node`, 0 for a free one, and says which and the listener's serial.
+    /// Binds a port of `node` (0 picks a free one). Returns the port and the listener's serial.
     pub(super) fn listen(&mut self, node: NodeIndex, host: &str, port: u16) -> io::Result<(u16, u64)> {
         let is_own = is_loopback(host) || is_any(host) || self.resolve(node, host) == Some(node);
         if !is_own {
@@ -252,7 +252,7 @@ impl State {
         knock
     }
 
-    /// What would come back for a knock that nobody makes.
+    /// Predicts the result of a connection attempt without making one.
     pub(super) fn foresee(&mut self, from: &str, host: &str, port: u16) -> Option<Knock> {
         let from = *self.names.get(from)?;
         let at = self.resolve(from, host)?;
@@ -340,7 +340,7 @@ impl State {
         let pipe = &mut connection.pipes[to_side];
         let arrival = pipe.in_order(flight.arrival);
         let is_wanted = connection.ends[to_side].state == EndState::Open;
-        // To an end that will be told of a reset before they come, bytes are lost.
+        // Bytes that would arrive after a reset are lost.
         if !(is_wanted && pipe.reset <= arrival && arrival < HELD) {
             parts.for_each(|part| pipe.push(part, flight.departure, arrival));
         }
@@ -353,7 +353,7 @@ impl State {
         }
     }
 
-    /// `length` bytes were read at `side`: their sender has room again once it knows.
+    /// `length` bytes were read at `side`. The acknowledgement frees the sender's window.
     pub(super) fn acknowledge(&mut self, id: ConnectionId, side: Side, now: Time, length: usize) {
         let (slot, serial) = (id.slot, id.serial);
         let (reader, sender) = self.nodes(slot, side);
@@ -373,7 +373,7 @@ impl State {
         (ends[side].node, ends[1 - side].node)
     }
 
-    /// Wakes who waits at `side` when the next thing arrives there.
+    /// Schedules the reader and writer at `side` to wake at their next event.
     fn announce(&mut self, slot: usize, side: Side) {
         if let Some(connection) = self.connections[slot].as_mut() {
             let (for_reader, for_writer) = (connection.next_for_reader(side), connection.next_for_writer(side));

@@ -8,10 +8,10 @@ use model::Time;
 use crate::digest::NodeIndex;
 use crate::streams::Stream;
 
-/// What a segment carries at most: a longer write is lost more easily.
+/// Maximum segment size. A write of more segments is more likely to suffer a loss.
 const SEGMENT_LENGTH: usize = 1448;
 
-/// The first retransmission of a lost segment comes this much later, each further one twice as late (RFC 6298, as Linux has it).
+/// Initial retransmission timeout. It doubles with each retry (RFC 6298, with Linux's value).
 const RETRANSMISSION_DELAY: Duration = Duration::from_millis(200);
 
 /// A segment that was lost this often gets through.
@@ -20,13 +20,12 @@ const LOSSES_IN_A_ROW_MAX: u32 = 6;
 /// One direction between two nodes.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct LinkSettings {
-    /// No byte is faster.
     pub latency_min: Duration,
-    /// On top of it, exponentially distributed.
+    /// Added to the minimum, exponentially distributed.
     pub latency_mean_extra: Duration,
-    /// The chance that a write is one of the slow ones,
+    /// Probability that a write has tail latency.
     pub tail_chance: f64,
-    /// and what that adds, exponentially distributed.
+    /// Mean added tail latency, exponentially distributed.
     pub tail_mean: Duration,
     /// The chance that a segment is lost. A stream shows it as delay: the segment is sent again.
     pub loss: f64,
@@ -45,7 +44,7 @@ impl LinkSettings {
         bandwidth: None,
     };
 
-    /// A node and itself.
+    /// Loopback link settings.
     pub const LOOPBACK: LinkSettings = LinkSettings {
         latency_min: Duration::from_micros(10),
         latency_mean_extra: Duration::from_micros(5),
@@ -83,7 +82,7 @@ impl Links {
         Links::one_way(one, other).and(&Links::one_way(other, one))
     }
 
-    /// Each group apart from every other.
+    /// All links between different groups.
     pub fn split(groups: &[&[NodeIndex]]) -> Links {
         let mut links = Links::default();
         for (index, one) in groups.iter().enumerate() {
@@ -104,21 +103,20 @@ impl Links {
     }
 }
 
-/// One direction between two nodes, with what happens on it.
+/// The state of one direction between two nodes.
 #[derive(Clone, Debug)]
 pub(super) struct Link {
     pub(super) settings: LinkSettings,
     /// Faults that block it now.
     pub(super) blocked_by: u32,
-    /// Faults by which requests for a connection are refused, or lost.
+    /// Counts of faults that refuse or drop connection attempts.
     pub(super) refused_by: u32,
     pub(super) ignored_by: u32,
-    /// Since when it is blocked.
     pub(super) blocked_since: Time,
     pub(super) queue: Queue,
 }
 
-/// Bytes that leave one after the other, at so many a second.
+/// A bandwidth-limited FIFO queue.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Queue {
     /// Bytes a second; none is unlimited.
@@ -132,7 +130,7 @@ impl Queue {
         Queue { bandwidth, busy_until: Time::ZERO }
     }
 
-    /// When the last of `length` bytes has left that join the queue at `now`.
+    /// Queues `length` bytes at `now`, and returns when the last one leaves.
     fn pass(&mut self, now: Time, length: usize) -> Time {
         let Some(bandwidth) = self.bandwidth else { return now };
         let nanos = (length as u128 * 1_000_000_000 / u128::from(bandwidth.max(1))) as u64;
@@ -143,7 +141,7 @@ impl Queue {
         self.busy_until
     }
 
-    /// Sets the bandwidth and forgets who waits: true if somebody may have, and is to join again.
+    /// A new bandwidth empties the queue. True if bytes may have been waiting and must be requeued.
     pub(super) fn set(&mut self, bandwidth: Option<u64>) -> bool {
         let had_limit = self.bandwidth.is_some();
         let is_other = self.bandwidth != bandwidth;
@@ -175,8 +173,8 @@ impl Link {
         Link { settings, blocked_by: 0, refused_by: 0, ignored_by: 0, blocked_since: Time::ZERO, queue }
     }
 
-    /// Sends `length` bytes at `now`, through the cards of both machines if they have a limit: first queue, then fly. Two
-    /// draws, whatever the settings.
+    /// Sends `length` bytes at `now`: queueing in the link and both cards, then latency. Always draws two random
+    /// numbers.
     pub(super) fn fly(
         &mut self,
         now: Time,

@@ -1,15 +1,15 @@
 //! The simulated network: links with latency and loss, partitions, and connections that end as real ones do.
 //!
 //! Fault model, all of which the system must survive:
-//! - links are slow, lose segments (seen as delay: streams stay in order), and carry so many bytes a second; a machine's card
-//!   does too, for all its links together, and what waits for either waits in line;
-//! - links are blocked, one direction at a time. What is on its way waits until they are free, and comes after a back-off, or in
-//!   one burst if the fault was a hold. A sender that gets no answer for a quarter of an hour gives its connection up;
-//! - requests for a connection are refused at once, or never answered, while connections that are there go on;
-//! - connections are reset at both ends; or forgotten by one machine, of which the other knows nothing until it sends; or
-//!   stranded: nothing passes on them any more, and nobody is told, though new ones are made (a firewall lost its tables).
+//! - Links have latency, segment loss (seen as delay: streams stay in order) and limited bandwidth. A machine's network
+//!   card limits all its links together. Bytes queue for both.
+//! - Links are blocked, per direction. Data in flight arrives once they are unblocked: after a back-off, or in one
+//!   burst after a hold. A sender times out after about 15 minutes without an acknowledgement.
+//! - Connection attempts are refused or dropped, while established connections keep working.
+//! - Connections are reset at both ends; forgotten by one machine, which the other notices only when it sends; or
+//!   stranded: their traffic is silently dropped while new connections work, as when a firewall loses its tables.
 //!
-//! Nothing is altered, doubled or reordered within a connection, as TCP's sums and sequence numbers promise.
+//! As in TCP, nothing is corrupted, duplicated or reordered within a connection.
 
 mod connection;
 mod fabric;
@@ -40,24 +40,24 @@ pub struct Network {
 #[derive(Default)]
 struct Faults {
     next: u32,
-    /// Those in force.
+    /// Active faults.
     lasting: BTreeMap<u32, (Links, Bar)>,
 }
 
-/// What some links are barred for.
+/// What a link fault blocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Bar {
     /// Everything.
     Partition,
-    /// Everything, until it comes in one burst.
+    /// Everything; delivered in one burst afterwards.
     Hold,
-    /// Requests for a connection, which are refused.
+    /// Connection attempts, which are refused.
     Refusal,
-    /// Requests for a connection, which are lost.
+    /// Connection attempts, which are dropped.
     Silence,
 }
 
-/// A fault of links in force: give it to [`Network::lift`].
+/// An active link fault. Pass it to [`Network::lift`].
 #[must_use = "a fault that is dropped can never be lifted"]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Fault(u32);
@@ -67,24 +67,24 @@ impl Network {
         Network { fabric, faults: Arc::default() }
     }
 
-    /// What every link is like, except each node's with itself.
+    /// Configures every link except loopback links.
     pub fn set_default(&self, settings: LinkSettings) {
         self.fabric.state().set_default(settings);
     }
 
-    /// What some links are like.
+    /// Configures the given links.
     pub fn set_links(&self, links: &Links, settings: LinkSettings) {
         for &(from, to) in &links.0 {
             self.fabric.state().set_link(from, to, settings);
         }
     }
 
-    /// What a node and itself are like.
+    /// Configures a node's loopback link.
     pub fn set_loopback(&self, node: NodeIndex, settings: LinkSettings) {
         self.fabric.state().set_link(node, node, settings);
     }
 
-    /// How many bytes a second the card of a node takes in, and puts out, for all its links together; none is unlimited.
+    /// Limits a node's total bandwidth in each direction, in bytes per second. `None` is unlimited.
     pub fn set_card(&self, node: NodeIndex, bandwidth: Option<u64>) {
         self.fabric.state().set_card(node, bandwidth);
     }
@@ -99,17 +99,17 @@ impl Network {
         self.bar(links, Bar::Hold)
     }
 
-    /// Refuses requests for a connection that come over these links, at once. Connections go on.
+    /// Refuses connection attempts over these links. Established connections keep working.
     pub fn refuse(&self, links: &Links) -> Fault {
         self.bar(links, Bar::Refusal)
     }
 
-    /// Answers no request for a connection that comes over these links. Connections go on.
+    /// Drops connection attempts over these links. Established connections keep working.
     pub fn ignore(&self, links: &Links) -> Fault {
         self.bar(links, Bar::Silence)
     }
 
-    /// What the node of this name would meet if it connected now. Nothing is sent, and the run is the same whoever asks.
+    /// Predicts the result of connecting from the named node now, without affecting the run.
     pub fn foresee(&self, from: &str, to: &model::Endpoint) -> Knock {
         self.fabric.state().foresee(from, &to.host, to.port).unwrap_or(Knock::Silence)
     }
@@ -129,18 +129,18 @@ impl Network {
         faults.into_iter().for_each(|fault| self.lift(fault));
     }
 
-    /// Resets every connection over any of these links: both its ends are told, each if it can be reached.
+    /// Resets every connection over these links. Each end sees the reset once it is reachable.
     pub fn reset(&self, links: &Links) {
         self.fabric.state().sever(links, Severance::Reset);
     }
 
-    /// The first node of each link forgets its connections with the second: its process is told at once, the other side only
-    /// when it sends.
+    /// The source of each link forgets its connections with the target. Its process gets an error at once, the peer
+    /// only when it sends.
     pub fn forget(&self, links: &Links) {
         self.fabric.state().sever(links, Severance::Forgotten);
     }
 
-    /// Nothing passes any more on connections over any of these links, and nobody is told.
+    /// Silently drops all further traffic of existing connections over these links.
     pub fn strand(&self, links: &Links) {
         self.fabric.state().sever(links, Severance::Stranded);
     }

@@ -1,4 +1,4 @@
-//! What a process holds of the network: listeners, connections and their halves, as `host` asks for them.
+//! Simulated listeners, connections, readers and writers that implement the `host` traits.
 
 use std::future::poll_fn;
 use std::io;
@@ -14,10 +14,10 @@ use super::fabric::{ConnectionId, Fabric, Half, Knock};
 use crate::digest::{Kind, NodeIndex};
 use crate::hooks::{Step, StepResult};
 
-/// An unanswered request for a connection is made again after this,
+/// Retry interval of a connection attempt that gets no response.
 const CONNECT_RETRY: Duration = Duration::from_secs(1);
 
-/// and given up after this, as Linux does with six retries (RFC 6298).
+/// As in Linux with six retries (RFC 6298).
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(127);
 
 /// A listening socket of a simulated process.
@@ -28,7 +28,7 @@ pub struct SimListener {
     serial: u64,
 }
 
-/// Half of a connection's one end. Dropping it tells the system.
+/// The read or write half of a socket, closed on drop.
 struct Socket {
     fabric: Fabric,
     id: ConnectionId,
@@ -90,7 +90,7 @@ impl Fabric {
         }
     }
 
-    /// Asks for a connection once, there and back.
+    /// One round trip of a connection attempt.
     async fn ask(&self, node: NodeIndex, to: NodeIndex, port: u16) -> Knock {
         let now = self.clock.now();
         let Some(request) = self.state().fly(now, node, to, 0) else { return Knock::Silence };
@@ -275,7 +275,7 @@ impl host::Writer for SimWriter {
 /// Parts of a write that are not sent yet.
 struct Rest<'a> {
     parts: &'a [Bytes],
-    /// Bytes of the first part that are.
+    /// Bytes of the first part already sent.
     taken: usize,
 }
 
@@ -284,7 +284,7 @@ impl<'a> Rest<'a> {
         self.parts.is_empty()
     }
 
-    /// Takes the first bytes, up to `room`: parts that share the caller's bytes, and how many bytes they are.
+    /// Takes up to `room` bytes without copying. Returns the parts and their total length.
     fn split(&mut self, room: usize) -> (impl Iterator<Item = Bytes> + use<'a>, usize) {
         let (parts, first) = (self.parts, self.taken);
         let mut length = 0;

@@ -1,4 +1,4 @@
-//! How connections end, by the will of a process, by its death, or with its machine.
+//! How connections end: by close, process crash or power loss.
 //!
 //! What each ending looks like from the other side:
 //! - a process that ends closes its sockets: its peer reads what was sent, then the end; or a reset, if the process had unread bytes;
@@ -38,7 +38,7 @@ impl State {
         }
     }
 
-    /// Finishes on demand of its process.
+    /// Shuts down writing at the process's request.
     pub(in crate::network) fn shut(&mut self, id: ConnectionId, side: Side) -> io::Result<()> {
         let now = self.clock.now();
         let connection = self.find(id).ok_or(io::ErrorKind::NotConnected)?;
@@ -91,7 +91,7 @@ impl State {
         self.forget_if_over(slot);
     }
 
-    /// Ends `side` without regard for what it had not sent: the peer will be told.
+    /// Aborts `side`: drops its unsent bytes and sends the peer a reset.
     pub(super) fn reset_end(&mut self, slot: usize, side: Side) {
         let now = self.clock.now();
         let connection = self.connection(slot);
@@ -102,7 +102,7 @@ impl State {
         self.tell_of_reset(slot, side, now);
     }
 
-    /// Answers bytes to an end that is no more with a reset.
+    /// Responds with a reset to bytes that reach a closed end.
     pub(super) fn refuse_unwanted(&mut self, slot: usize, side: Side) {
         let now = self.clock.now();
         let connection = self.connection(slot);

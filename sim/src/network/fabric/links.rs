@@ -1,4 +1,4 @@
-//! What passes between two machines: links, their cards, and what bars the way.
+//! Transmission between machines: links, network cards and blocking faults.
 
 use std::time::Duration;
 
@@ -10,8 +10,8 @@ use crate::network::Bar;
 use crate::network::connection::{HELD, Side};
 use crate::network::link::{Card, Flight, Link, LinkSettings};
 
-/// After a blockage the first retransmission comes within this: real ones back off longer the longer the blockage was, which would
-/// make every figure of recovery one of TCP's instead of ours.
+/// Bounds of the back-off after a link is unblocked. Real TCP backs off longer after a longer outage, which would
+/// dominate every measured recovery time.
 const BACK_OFF_MIN: Duration = Duration::from_millis(200);
 pub(super) const BACK_OFF_MAX: Duration = Duration::from_secs(1);
 
@@ -52,7 +52,7 @@ impl State {
         self.charge(Kind::CardSet, node, bandwidth.unwrap_or(u64::MAX), 0);
     }
 
-    /// What waited at another bandwidth joins the queues anew.
+    /// Requeues unsent bytes after a bandwidth change.
     fn line_up_again(&mut self, from: Option<NodeIndex>, to: Option<NodeIndex>) {
         let now = self.clock.now();
         self.each_pipe(from, to, |state, slot, side| {
@@ -99,20 +99,20 @@ impl State {
         self.fly_on(slot, side, now, 0).map_or(HELD, |flight| flight.arrival)
     }
 
-    /// What `side` sends now arrives, and an answer comes back.
+    /// Whether traffic can flow in both directions.
     pub(super) fn is_answerable(&mut self, slot: usize, side: Side) -> bool {
         let (from, to) = self.nodes(slot, side);
         !self.connection(slot).is_stranded && !self.is_blocked(from, to) && !self.is_blocked(to, from)
     }
 
-    /// `side` has sent what cannot be answered now, and will not wait for ever.
+    /// Starts the timeout of `side`, whose data cannot be acknowledged now.
     pub(super) fn wait_for_answer(&mut self, slot: usize, side: Side) {
         let now = self.clock.now();
         self.pipe(slot, 1 - side).is_unanswered(now);
         self.announce(slot, side);
     }
 
-    /// One fault more on this link.
+    /// Adds a fault to this link.
     pub(in crate::network) fn bar(&mut self, from: NodeIndex, to: NodeIndex, fault: u32, bar: Bar) {
         let now = self.clock.now();
         let link = self.link(from, to);
@@ -136,7 +136,7 @@ impl State {
         self.charge(Kind::Blocked, to, u64::from(from.0), u64::from(fault));
     }
 
-    /// Keeps from arriving at `side` what has not arrived by `now`.
+    /// Holds back everything still in flight to `side` at `now`.
     pub(super) fn hold(&mut self, slot: usize, side: Side, now: Time) {
         let pipe = self.pipe(slot, side);
         pipe.hold(now);
@@ -145,7 +145,7 @@ impl State {
         }
     }
 
-    /// One fault fewer on this link. What waited is sent after a back-off, or at once if it was only held.
+    /// Removes a fault from this link. Waiting data is sent after a back-off, or at once after a hold.
     pub(in crate::network) fn unbar(&mut self, from: NodeIndex, to: NodeIndex, fault: u32, bar: Bar) {
         let now = self.clock.now();
         let link = self.link(from, to);
@@ -205,7 +205,7 @@ impl State {
         });
     }
 
-    /// Lets what is held on its way to `side` leave at `now`, if it can.
+    /// Retransmits data held for `side`, if the link allows.
     fn send_again(&mut self, slot: usize, side: Side, now: Time) {
         let length = self.pipe(slot, side).held_bytes();
         if let Some(flight) = self.fly_on(slot, 1 - side, now, length) {

@@ -1,4 +1,4 @@
-//! Connections that end, or go dead, by no will of either end.
+//! Faults that break established connections.
 
 use model::Time;
 
@@ -7,19 +7,19 @@ use crate::digest::Kind;
 use crate::network::Links;
 use crate::network::connection::{EndState, NEVER, Side};
 
-/// What is done to connections from outside.
+/// How a fault breaks a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::network) enum Severance {
-    /// Both ends are told that there is no such connection.
+    /// Both ends receive a reset.
     Reset,
-    /// One machine forgets; the other is told when it sends.
+    /// One machine drops its state; the other gets a reset when it sends.
     Forgotten,
-    /// Nothing passes any more, and nobody is told.
+    /// All traffic is silently dropped.
     Stranded,
 }
 
 impl State {
-    /// Befalls the connections over `links`: with [`Severance::Forgotten`] at the end where a link begins.
+    /// Breaks the connections over `links`. [`Severance::Forgotten`] applies to each link's source.
     pub(in crate::network) fn sever(&mut self, links: &Links, severance: Severance) {
         for &(from, to) in &links.0 {
             self.each_pipe(Some(to), Some(from), |state, slot, side| {
@@ -48,7 +48,7 @@ impl State {
         self.connections[slot].as_ref().map_or(0, |connection| connection.serial)
     }
 
-    /// `side` is told that there is no such connection; what has not reached it until then never does.
+    /// Sends `side` a reset. Data that has not arrived before it is lost.
     fn cut(&mut self, slot: usize, side: Side) {
         let now = self.clock.now();
         if self.pipe(slot, side).reset != NEVER {
@@ -74,7 +74,7 @@ impl State {
         }
     }
 
-    /// `side` gives up if it has waited too long for an answer.
+    /// Times `side` out if an acknowledgement is overdue.
     pub(in crate::network) fn give_up_if_due(&mut self, slot: usize, side: Side, now: Time) {
         let connection = self.connection(slot);
         let due = connection.gives_up(side);
@@ -87,7 +87,7 @@ impl State {
         }
     }
 
-    /// `side` is no more since `at`: its process, if it holds the socket still, is told so.
+    /// Drops the state of `side` as of `at`. A process that still holds the socket gets an error.
     fn lose(&mut self, slot: usize, side: Side, at: Time) {
         let connection = self.connection(slot);
         connection.pipes[1 - side].cut_off(at);
