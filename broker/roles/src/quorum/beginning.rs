@@ -1,21 +1,22 @@
-//! A voter that finds nothing on its disk: either the cluster is new, or its disk is.
+//! Startup of a voter with an empty disk: either the cluster is new, or the disk was replaced.
 //!
 //! ```text
 //!  nothing here ─ asks the others ─┬─ none of them has a record ──────────▶ the cluster is new: it votes as ever
 //!                                  └─ so many remember an epoch that they ▶ follows the next leader; votes once it has a
 //!                                     are a majority without it             record of that leader's epoch
 //! ```
-//! A voter that lost its disk was perhaps one of the majority that has what is committed, or that voted in an epoch; whoever counts on it as
-//! if it had only been away may lose the one and elect two leaders in the other. So it first learns the latest epoch that a majority of all
-//! voters remembers, itself not among them: whatever was committed, or elected, one of those knows of it. Its own vote may have gone no further
-//! than the epoch after that one, since nobody stands in an epoch before a majority was in the one before (KIP-996); it begins there, so that
-//! its word counts for no leader of before. Until it has a record of its leader's epoch, and so all before it, it does not vote.
+//! A voter that lost its disk may have been part of a majority that committed a record or elected a leader. Treating it
+//! as merely restarted could lose that record or elect two leaders in one epoch. So it first learns the highest epoch
+//! from other voters that form a majority without it: at least one of them knows of each commit and election. It can
+//! have voted at most one epoch later, because a candidate needs a majority in the previous epoch (KIP-996). It starts
+//! in that later epoch, so that no earlier leader counts it. It does not vote until it has a record of its leader's
+//! epoch, and thus all earlier records.
 //!
-//! What it costs: with a disk goes what the loss of a voter costs, and one election. What it cannot decide: whether voters that have nothing
-//! ever had. Where a majority has nothing, and the others stay silent for [`QUORUM_BEGINNING_PATIENCE`], the cluster counts as new: that is how one
-//! begins of which a voter is started days later. So a voter that was never started, one with a new disk and one that is down are one
-//! too many, as are two lost disks. Of two voters each has all that is committed, and one can do nothing without the other: there, and where a
-//! node votes alone, nobody asks.
+//! A lost disk costs as much as a lost voter, plus one election. The node cannot tell whether empty voters ever had
+//! records. If a majority is empty and the others stay silent for [`QUORUM_BEGINNING_PATIENCE`], the cluster counts as
+//! new, so that it can form even if one voter starts days later. The quorum therefore does not survive two lost disks,
+//! nor the combination of a voter that never started, one with a new disk and one that is down. Quorums of one or two
+//! voters skip the probe: each voter has every committed record and is part of every majority.
 //!
 //! The leader knows two more things. If its log says that the node is no voter, the node need not wait for a majority: it follows as an
 //! observer. If the voter of that id is still fetching, the node is a second process with a copied configuration, and stays out.
@@ -29,7 +30,7 @@ use super::unattached::Unattached;
 use super::{Output, Quorum, QuorumState, Role, Ticket};
 use crate::limits::{QUORUM_BEGINNING_PATIENCE, QUORUM_RETRY_BACKOFF};
 
-/// Fewer have nobody to ask who could know more than the one whom they need anyway.
+/// Smaller quorums skip the probe, because every majority includes all voters.
 const VOTERS_MIN: usize = 3;
 
 /// After this many fetch timeouts, the other voters no longer remember a process that has died.
@@ -39,15 +40,15 @@ const DUPLICATE_PATIENCE: u32 = 3;
 pub(super) struct Beginning {
     since: Time,
     ask_at: Time,
-    /// Who was asked in which epoch, and did not answer yet.
+    /// The target and epoch of each probe in flight.
     asked: BTreeMap<RequestId, (BrokerId, LeaderEpoch)>,
-    /// The latest epoch that anybody told of.
+    /// The highest epoch in any response.
     epoch: LeaderEpoch,
     /// Voters that remember an epoch.
     remember: BTreeSet<BrokerId>,
-    /// Voters that had no record when they were heard, since this node began to ask.
+    /// Voters that have reported an empty log since probing began.
     have_nothing: BTreeSet<BrokerId>,
-    /// Somebody has records.
+    /// Some voter has records.
     is_old: bool,
     /// The leader that the last response named. Its own response is waited for.
     leader: Option<BrokerId>,
@@ -66,7 +67,7 @@ impl Beginning {
 }
 
 impl Quorum {
-    /// None for whoever finds something, or has nobody to ask.
+    /// None if the node has state on disk or does not need to probe.
     pub(super) fn beginning(&self) -> Option<Beginning> {
         let finds_nothing = self.state == QuorumState::default() && self.log.end == Offset::ZERO;
         (finds_nothing && self.is_voter() && VOTERS_MIN <= self.voters().len()).then(|| Beginning {
@@ -84,7 +85,7 @@ impl Quorum {
         })
     }
 
-    /// Asks all who did not answer yet, or whose answer is out of date by now.
+    /// Probes every other voter that has no probe in flight.
     pub(super) fn tick_beginning(&mut self) {
         self.end_beginning();
         let others = self.other_voters();
@@ -94,7 +95,7 @@ impl Quorum {
         let is_asked = |id: BrokerId| beginning.asked.values().any(|(asked, _)| *asked == id);
         let silent: Vec<_> = others.into_iter().filter(|voter| !is_asked(voter.id)).collect();
         for voter in silent {
-            // Whoever would vote for an empty log has nothing itself.
+            // A voter grants a pre-vote to an empty log only if its own log is empty.
             let question = VoteRequest {
                 epoch,
                 candidate: self.config.id,
@@ -110,7 +111,7 @@ impl Quorum {
         }
     }
 
-    /// It knows nothing, promises nothing, and says so by the epoch that it is in.
+    /// Responds without granting anything. The initial epoch in the response shows that this node has no state.
     pub(super) fn asked_while_beginning(&mut self, ticket: Ticket, request: &Request) {
         let body = match request {
             Request::Vote(vote) => {
@@ -168,7 +169,7 @@ impl Quorum {
         beginning.leader = response.leader;
         beginning.is_observer |= response.body == Body::Refused(Refusal::InvalidVoter);
         if beginning.epoch < response.epoch {
-            // It could only say that the question was of an earlier epoch.
+            // The probe was rejected for its stale epoch, so retry at once.
             beginning.epoch = response.epoch;
             beginning.ask_at = self.now;
         }
@@ -202,7 +203,7 @@ impl Quorum {
             let epoch = beginning.epoch;
             self.beginning = None;
             if LeaderEpoch::default() < epoch {
-                // Whether it has voted in that epoch nobody can tell: so it does not do so now.
+                // The node may already have voted in that epoch, so it must not vote in it again.
                 self.persist(QuorumState { epoch, voted_for: Some(self.config.id), ..QuorumState::default() });
             }
         } else if beginning.is_observer {
@@ -223,7 +224,7 @@ impl Quorum {
         }
     }
 
-    /// A voter that began with nothing has all that its leader's epoch began with, and so all that was committed before.
+    /// Resumes voting once the node has synced a record of the leader's epoch, and thus everything committed earlier.
     pub(super) fn end_lack_of_records(&mut self) {
         let is_whole = self.log.last_epoch() == self.state.epoch && self.log.synced == self.log.end;
         if self.state.lacks_records && is_whole && matches!(self.role, Role::Follower(_)) {

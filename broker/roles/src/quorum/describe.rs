@@ -1,4 +1,4 @@
-//! What a leader tells of the quorum (DescribeQuorum, KIP-836).
+//! The leader's view of the quorum (DescribeQuorum, KIP-836).
 
 use model::{BrokerId, DirectoryId, LeaderEpoch, Offset, Time};
 

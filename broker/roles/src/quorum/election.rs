@@ -1,4 +1,4 @@
-//! A voter that stands: first it asks whether it would win (KIP-996), then for the votes of the next epoch.
+//! The candidate's side of an election: a pre-vote (KIP-996), then a vote in the next epoch.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +9,7 @@ use super::unattached::Unattached;
 use super::{Quorum, QuorumState, Role};
 use crate::limits::{QUORUM_EPOCH_MAX, QUORUM_SOON_AGAIN_MAX};
 
-/// Asks whether a majority would vote for it. Nothing is promised yet, and no epoch spent.
+/// Collects pre-votes, which bind no voter and do not bump the epoch.
 #[derive(Debug)]
 pub(super) struct Prospective {
     pub(super) deadline: Time,
@@ -36,7 +36,7 @@ impl Quorum {
     pub(super) fn stand(&mut self) {
         assert!(self.may_stand());
         if self.installing.is_some() {
-            // It knows that its log lacks what was committed, and soon it will not.
+            // The log lacks committed records until the snapshot is installed.
             let unattached = Unattached::patient(self);
             return self.become_unattached(unattached);
         }
@@ -97,7 +97,7 @@ impl Quorum {
         }
     }
 
-    /// No answer will come, which is as good as a refusal.
+    /// Counts a failed vote request as a rejection.
     pub(super) fn vote_failed(&mut self, id: RequestId) {
         let votes = match &mut self.role {
             Role::Prospective(Prospective { votes, .. }) | Role::Candidate(Candidate { votes, .. }) => votes,
@@ -108,7 +108,7 @@ impl Quorum {
         }
     }
 
-    /// Who cannot win any more does not wait for the end of its time: mostly two stood at once, and one of them will be first next time.
+    /// Retries early if the election cannot be won. The usual cause is a split vote, which a random backoff resolves.
     fn give_up_if_lost(&mut self) {
         let (votes, deadline) = match &self.role {
             Role::Prospective(Prospective { votes, deadline }) => (votes, *deadline),

@@ -1,4 +1,4 @@
-//! What is said about epochs: a leader begins one, or ends it; anybody tells of a later one.
+//! Epoch changes: BeginQuorumEpoch, EndQuorumEpoch, and newer epochs seen in any message.
 
 use model::{BrokerId, LeaderEpoch};
 
@@ -21,7 +21,7 @@ impl Quorum {
             return self.reply(ticket, Body::Refused(Refusal::FencedLeaderEpoch));
         }
         self.learn(end.epoch, None);
-        // Its refusal of a fetch may have come first.
+        // The leader's rejection of a fetch may have arrived first.
         let follows = match &self.role {
             Role::Follower(follower) => follower.leader == end.leader,
             Role::Unattached(_) => self.state.leader == Some(end.leader),
@@ -40,7 +40,7 @@ impl Quorum {
         self.reply(ticket, Body::Noted);
     }
 
-    /// Takes in what somebody says about an epoch and its leader. What is behind, or contradicts what is known, says nothing.
+    /// Adopts the epoch and leader from a message, unless they are stale or contradict the known leader.
     pub(super) fn learn(&mut self, epoch: LeaderEpoch, leader: Option<BrokerId>) {
         let leader = leader.filter(|leader| *leader != self.config.id);
         if epoch < self.state.epoch {

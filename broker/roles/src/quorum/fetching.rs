@@ -1,4 +1,4 @@
-//! One fetch at a time: what is under way, and when the next one may go.
+//! Tracks the single fetch in flight and the backoff before the next one.
 
 use model::{BrokerId, LeaderEpoch, Offset, Time};
 
@@ -29,7 +29,7 @@ impl Fetching {
         if self.under_way.is_some() || is_busy { Time(u64::MAX) } else { self.not_before }
     }
 
-    /// True if `id` is the fetch under way, which ends with this.
+    /// Completes the fetch `id`. False if it is not the one in flight.
     pub(super) fn ends(&mut self, id: RequestId) -> bool {
         let ends = self.under_way == Some(id);
         if ends {
@@ -56,7 +56,7 @@ impl Quorum {
         }
     }
 
-    /// Asks for what comes after this log's end, once all of it is safe: the leader counts on that.
+    /// Fetches only once the whole log is synced, because the leader treats the fetch offset as durable.
     pub(super) fn send_fetch(&mut self, to: BrokerId) {
         if self.log.synced < self.log.end || self.installing.is_some() {
             return;
@@ -82,7 +82,7 @@ impl Quorum {
         })
     }
 
-    /// The fetch `id` brought nothing: the next one goes a little later.
+    /// Backs off before the next fetch.
     pub(super) fn fetch_failed(&mut self, id: RequestId) {
         let now = self.now;
         if let Some(fetching) = self.fetching()

@@ -1,4 +1,4 @@
-//! A node with a leader: it fetches, appends, syncs, fetches on; and gives a silent leader up.
+//! The follower: fetches, appends and syncs in a loop, until the leader times out.
 
 use bytes::Bytes;
 use model::{BrokerId, Bug, LeaderEpoch, Offset, Time};
@@ -13,11 +13,11 @@ use super::{Output, Quorum, Role};
 pub(super) struct Follower {
     pub(super) leader: BrokerId,
     pub(super) fetching: Fetching,
-    /// When the leader has been silent for too long.
+    /// When the fetch timeout expires.
     give_up_at: Time,
-    /// The leader has answered a fetch in this epoch: it is alive, and others need not stand (KIP-996).
+    /// The leader has responded to a fetch in this epoch, so the follower rejects pre-votes (KIP-996).
     pub(super) has_fetched: bool,
-    /// A snapshot that is on its way here.
+    /// The snapshot being downloaded.
     pub(super) pieces: Option<Pieces>,
 }
 
@@ -79,7 +79,7 @@ impl Quorum {
         self.raise_high_watermark(leader_high_watermark.min(self.log.end));
     }
 
-    /// The leader's log parts from ours at or before the end of `diverging`: cut to where both may agree, and ask again.
+    /// The logs diverge at or before the end of epoch `diverging`. Truncates to where they may still agree.
     pub(super) fn divergence_fetched(
         &mut self,
         id: RequestId,
@@ -104,7 +104,7 @@ impl Quorum {
         }
     }
 
-    /// Whom we follow says that it does not lead this epoch any more: it resigned, or died and is back. Nobody else will lead it.
+    /// Handles `NotLeader` from the leader, which has resigned or restarted. No other node can lead this epoch.
     pub(super) fn leader_denies(&mut self, id: RequestId, from: BrokerId) {
         let Role::Follower(follower) = &mut self.role else { return };
         if follower.leader != from || !follower.fetching.ends(id) {
@@ -121,8 +121,8 @@ impl Quorum {
         self.become_unattached(unattached);
     }
 
-    /// Nobody listens where the leader did: its process is gone, and is given up soon. Where only the network says so, the others hear
-    /// from the leader and let nobody stand; so that this node does not ask them again and again, it hurries once an epoch.
+    /// A refused connection suggests that the leader's process is gone, so the follower shortens its timeout. If the
+    /// network is at fault, the other voters reject the pre-vote. To avoid flooding them, this happens once per epoch.
     pub(super) fn connection_refused(&mut self, id: RequestId) {
         let soon = self.soon(0);
         if let Role::Follower(follower) = &mut self.role
@@ -137,10 +137,10 @@ impl Quorum {
         self.failed(id);
     }
 
-    /// True if `id` is this follower's fetch of this epoch. The leader lives.
+    /// True if `id` is the follower's fetch in this epoch. If so, resets the fetch timeout.
     pub(super) fn fetch_answered(&mut self, id: RequestId, epoch: LeaderEpoch) -> bool {
         let Role::Follower(follower) = &mut self.role else { return false };
-        // An answer of another epoch speaks of another leader's log (KAFKA-18991).
+        // A response from another epoch describes another leader's log (KAFKA-18991).
         if epoch != self.state.epoch || !follower.fetching.ends(id) {
             model::reached!("metadata of an older leadership came late");
             return false;

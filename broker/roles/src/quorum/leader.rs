@@ -1,4 +1,4 @@
-//! The leader: it answers fetches, counts who has what, commits, and resigns when no majority fetches from it.
+//! The leader: serves fetches, tracks replica progress, commits, and resigns when no majority fetches from it.
 
 use std::collections::BTreeMap;
 
@@ -14,31 +14,31 @@ use crate::limits::{QUORUM_FETCH_WAIT_DIVISOR, QUORUM_OBSERVERS_MAX};
 
 #[derive(Debug)]
 pub(super) struct Leader {
-    /// Where its first record lies.
+    /// The offset of the first record in this epoch.
     pub(super) epoch_start: Offset,
-    /// Of every voter but itself, and of observers that fetched: what a node has on another disk is another replica's.
+    /// The other voters, and observers that have fetched. A node with a different disk is a different replica.
     pub(super) progress: BTreeMap<Replica, Progress>,
     /// Changes of the voters that are not committed, by rising offset: one at a time.
     pub(super) changes: Vec<Pending>,
-    /// When nodes that were configured to vote, and do not, are told again that there is a leader.
+    /// When to resend BeginQuorumEpoch to configured voters that were removed.
     announce_at: Time,
 }
 
 #[derive(Debug)]
 pub(super) struct Progress {
-    /// It has everything below on its disk; None until it fetched in this epoch.
+    /// The replica's synced end offset; None until it fetches in this epoch.
     pub(super) synced: Option<Offset>,
     pub(super) last_fetch: Time,
-    /// When it last had all that this leader had.
+    /// When the replica last fetched at the leader's log end offset.
     pub(super) last_caught_up: Option<Time>,
-    /// When it is told again that there is a leader.
+    /// When to resend BeginQuorumEpoch.
     announce_at: Time,
-    /// The high watermark that it was told last in this epoch: it is told a newer one at once.
+    /// The last high watermark sent to the replica in this epoch. A newer one is sent at once.
     told: Offset,
     waiting: Option<Waiting>,
 }
 
-/// A fetch that found nothing new, until something is.
+/// A fetch that is parked until there is new data.
 #[derive(Debug)]
 struct Waiting {
     ticket: Ticket,
@@ -70,7 +70,7 @@ impl Leader {
 
     /// When a majority will have been silent for one and a half fetch timeouts (KAFKA-15489).
     fn resign_at(&self, quorum: &Quorum) -> Time {
-        // So many others make a majority, with this leader itself if it votes.
+        // The number of other voters needed for a majority.
         let needed = quorum.voters().majority() - usize::from(quorum.is_voter());
         if needed == 0 || quorum.config.planted.has(Bug::NoCheckQuorum) {
             return Time(u64::MAX);
@@ -82,7 +82,7 @@ impl Leader {
         heard[needed - 1] + quorum.config.fetch_timeout * 3 / 2
     }
 
-    /// Forgets the observer that was silent longest if there is one too many with `replica`; its waiting fetch has no answer then.
+    /// Evicts the longest-silent observer if `replica` would exceed the limit. Returns the ticket of its parked fetch.
     fn make_room_for(&mut self, replica: Replica, voters: &VoterSet) -> Vec<Ticket> {
         if self.progress.contains_key(&replica) || self.progress.len() < voters.len() + QUORUM_OBSERVERS_MAX {
             return Vec::new();
@@ -93,7 +93,7 @@ impl Leader {
         forgotten.and_then(|progress| Some(progress.waiting?.ticket)).into_iter().collect()
     }
 
-    /// Whoever waits for a change of the voters, and whoever waits for records.
+    /// The tickets of pending voter changes and of parked fetches.
     pub(super) fn into_waiting(self) -> (Vec<Ticket>, Vec<Ticket>) {
         let fetches = self.progress.into_values().filter_map(|progress| Some(progress.waiting?.ticket));
         (self.changes.into_iter().map(|pending| pending.ticket).collect(), fetches.collect())
@@ -107,7 +107,7 @@ impl Quorum {
         self.persist(QuorumState { leader: Some(self.config.id), ..self.state });
         let (changes, announce_at) = (Vec::new(), self.now);
         self.change_role(Role::Leader(Leader { epoch_start, progress, changes, announce_at }));
-        // It has at least one record of its own to commit, and with it all before (Raft, section 5.4.2).
+        // Committing a record of this epoch also commits all earlier ones (Raft, section 5.4.2).
         self.log.append(self.state.epoch, self.log.end.plus(1));
         self.perform(Output::AppendLeaderChange { epoch: self.state.epoch });
         self.tick_leader();
@@ -145,7 +145,7 @@ impl Quorum {
         }
     }
 
-    /// Nodes that were configured to vote, do not, and do not fetch: those that they would ask may all be elsewhere by now.
+    /// Removed configured voters that are not fetching. All the voters that they know may have moved.
     fn silent_strangers(&mut self) -> Vec<BrokerId> {
         let (now, patience) = (self.now, self.config.fetch_timeout);
         let Role::Leader(leader) = &mut self.role else { return Vec::new() };
@@ -161,7 +161,7 @@ impl Quorum {
         self.voters.removed().filter(|id| *id != self.config.id && !heard.contains(id)).collect()
     }
 
-    /// Were some nodes configured to vote that do not?
+    /// True if a configured voter has been removed.
     fn has_removed(&self) -> bool {
         self.voters.removed().next().is_some()
     }
@@ -196,7 +196,7 @@ impl Quorum {
         self.answer_waiting();
     }
 
-    /// A replica asks for something: it lives, and knows who leads.
+    /// Records a fetch as proof of liveness.
     pub(super) fn heard_from(&mut self, replica: Replica) {
         let again = self.now + self.config.fetch_timeout / 2;
         let Role::Leader(leader) = &mut self.role else { return };
@@ -205,7 +205,7 @@ impl Quorum {
         progress.last_fetch = self.now;
         progress.announce_at = again;
         earlier.extend(progress.waiting.take().map(|waiting| waiting.ticket));
-        // One fetch a replica waits: a second one means that nobody reads the first answer.
+        // Each replica has at most one parked fetch: a second one means that it abandoned the first.
         for ticket in earlier {
             self.reply(ticket, Body::Refused(Refusal::InvalidRequest));
         }
@@ -241,7 +241,7 @@ impl Quorum {
         self.answer_waiting();
     }
 
-    /// Answers every fetch for which there is something new, or whose patience is over.
+    /// Completes every parked fetch that has new data or has timed out.
     fn answer_waiting(&mut self) {
         let (epoch, log_end, high_watermark) = (self.state.epoch, self.log.end, self.high_watermark);
         let Role::Leader(leader) = &mut self.role else { return };

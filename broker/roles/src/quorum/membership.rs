@@ -1,12 +1,13 @@
-//! The leader changes who votes (KIP-853): one voter at a time, by a record of its log.
+//! Voter changes (KIP-853): the leader changes one voter at a time, through a record in its log.
 //!
 //! ```text
 //!  refused while nothing of its own epoch is committed, while a change is pending, if a voter to be added lags, if no majority is there
 //!     │
 //!  append the record ── counts with the new voters from here on ── committed ── answer; a leader that was removed resigns
 //! ```
-//! Why nothing before a record of its own epoch: a leader may have an uncommitted change of an earlier one in its log, and another node a
-//! rival change; with both about, two majorities need not meet (Ongaro's correction to single-server changes, raft-dev, 2015).
+//! The leader must first commit a record of its own epoch. Otherwise its log and another node's could hold rival
+//! uncommitted changes, whose majorities need not overlap (Ongaro's correction to single-server changes, raft-dev,
+//! 2015).
 
 use model::{Bug, Offset};
 
@@ -18,36 +19,36 @@ use super::{Output, Quorum, Role, Ticket};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum VoterChange {
     Add(Voter),
-    /// Without a directory: whichever the voter has.
+    /// Without a directory, matches the voter by id alone.
     Remove(Replica),
-    /// A voter listens elsewhere: it says so itself.
+    /// A voter reports its new endpoint.
     Update(Voter),
 }
 
-/// Why the voters are as they were, or may be.
+/// Why a voter change failed, or may have failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ChangeRefusal {
     NotLeader,
-    /// Nothing of the leader's own epoch is committed yet: soon.
+    /// The leader has not yet committed a record of its own epoch. Retriable.
     TooEarly,
     /// Another change is not committed yet.
     Pending,
     AlreadyVotes,
     DoesNotVote,
-    /// The node to be added does not fetch, or lacks records: soon, if it runs.
+    /// The node to be added is not fetching or has not caught up. Retriable.
     LagsBehind,
-    /// The node to be added has no directory of its own name: it is a broker and nothing else.
+    /// The node to be added has no directory id, so it is only a broker.
     NoController,
     LastVoter,
-    /// Metadata of the cluster's level cannot tell who votes.
+    /// The cluster's metadata version does not support voter records.
     BelowLevel,
-    /// Of the voters that there would be, no majority has been heard of late: nothing would ever be committed.
+    /// No majority of the new voter set has fetched recently, so nothing could commit.
     NoMajority,
-    /// Its leader is none any more: the change may still be committed.
+    /// The leader stepped down. The change may still be committed.
     InDoubt,
 }
 
-/// A change in this leader's log, and who waits for it to be committed.
+/// An uncommitted voter change and the request that waits for it.
 #[derive(Debug)]
 pub(super) struct Pending {
     at: Offset,
@@ -57,7 +58,7 @@ pub(super) struct Pending {
 impl Quorum {
     pub(super) fn change_voters(&mut self, ticket: Ticket, change: &VoterChange) {
         match self.changed_voters(change) {
-            // It was said before, and is committed.
+            // The same change is already committed.
             Ok(voters) if voters == *self.voters() => {
                 self.perform(Output::VotersChangeEnded { ticket, result: Ok(()) })
             }
@@ -83,7 +84,7 @@ impl Quorum {
                 if current.contains(voter.id) {
                     return Err(ChangeRefusal::AlreadyVotes);
                 }
-                // Of a node that came back with another disk, the one that it has now is meant.
+                // If the node's disk was replaced, use the replica that fetched last.
                 let replicas = leader.progress.iter().filter(|(replica, _)| voter.is(**replica));
                 let newest = replicas.max_by_key(|(_, progress)| progress.last_fetch);
                 let (&Replica { id, directory }, progress) = newest.ok_or(ChangeRefusal::LagsBehind)?;
@@ -116,11 +117,11 @@ impl Quorum {
             let progress = leader.progress.get(&voter.replica());
             voter.is(self.replica()) || progress.is_some_and(|progress| self.was_heard(progress))
         });
-        // A leader that has committed nothing may have heard nobody either.
+        // A leader that has committed nothing may not have received any fetch either.
         if heard.count() < changed.majority() && !is_hasty { Err(ChangeRefusal::NoMajority) } else { Ok(changed) }
     }
 
-    /// It had all that this leader had, a moment ago.
+    /// True if the replica reached the log end within the last fetch timeout.
     fn is_caught_up(&self, progress: &Progress) -> bool {
         progress.last_caught_up.is_some_and(|at| self.now <= at + self.config.fetch_timeout)
     }
@@ -143,13 +144,13 @@ impl Quorum {
         self.advance_high_watermark();
     }
 
-    /// Somebody else votes from now on.
+    /// Reports the new voter set.
     pub(super) fn tell_voters(&mut self) {
         let voters = self.voters.current().clone();
         self.perform(Output::VotersChanged { voters });
     }
 
-    /// Changes below the high watermark are over.
+    /// Completes the voter changes below the high watermark.
     pub(super) fn end_changes(&mut self) {
         let high_watermark = self.high_watermark;
         let Role::Leader(leader) = &mut self.role else { return };
@@ -160,7 +161,7 @@ impl Quorum {
         }
     }
 
-    /// A leader that does not vote leads on only until that is committed.
+    /// True once this node's removal is committed. A removed leader keeps leading until then.
     pub(super) fn is_removed(&self) -> bool {
         !self.is_voter() && !self.voters.is_changing()
     }

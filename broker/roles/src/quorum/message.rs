@@ -1,11 +1,11 @@
-//! What members of the quorum say to each other. The shell turns these into Kafka's own messages.
+//! Quorum requests and responses. The shell converts them to Kafka's wire messages.
 
 use bytes::Bytes;
 use model::{BrokerId, DirectoryId, LeaderEpoch, Offset, SnapshotId};
 
 use super::voters::VoterSet;
 
-/// Pairs a request with its answer; never used twice by one node.
+/// Pairs a request with its response. A node never reuses one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RequestId(pub u64);
 
@@ -21,10 +21,10 @@ pub enum Request {
 /// Asks for a vote, or (KIP-996) whether one would be given.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct VoteRequest {
-    /// The epoch that the candidate stands in; of a pre-vote, the one that it is in.
+    /// The epoch of the election; for a pre-vote, the sender's current epoch.
     pub epoch: LeaderEpoch,
     pub candidate: BrokerId,
-    /// The disk whose vote is asked for; none: whichever the node has.
+    /// The voter's expected directory; None matches any.
     pub voter: Option<DirectoryId>,
     /// The epoch of the last record of the candidate's log; NONE if it is empty.
     pub last_epoch: LeaderEpoch,
@@ -32,14 +32,14 @@ pub struct VoteRequest {
     pub pre_vote: bool,
 }
 
-/// A leader makes itself known.
+/// Announces a new leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BeginEpochRequest {
     pub epoch: LeaderEpoch,
     pub leader: BrokerId,
 }
 
-/// A leader goes, and names who should follow it, best first.
+/// Announces the leader's resignation and its preferred successors, best first.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EndEpochRequest {
     pub epoch: LeaderEpoch,
@@ -47,12 +47,12 @@ pub struct EndEpochRequest {
     pub successors: Vec<BrokerId>,
 }
 
-/// Asks for what comes next. Everything below `offset` is safe on the one who asks.
+/// Requests records from `offset`. The sender has synced everything below it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FetchRequest {
     pub epoch: LeaderEpoch,
     pub replica: BrokerId,
-    /// The disk that holds what it says it has.
+    /// The directory that holds the sender's log.
     pub directory: Option<DirectoryId>,
     pub offset: Offset,
     /// The epoch of the record before `offset`; NONE at the start.
@@ -69,7 +69,7 @@ pub struct FetchSnapshotRequest {
     pub position: u64,
 }
 
-/// An answer, with what its sender knows of the quorum.
+/// A response, with the epoch and leader known to its sender.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Response {
     pub epoch: LeaderEpoch,
@@ -82,7 +82,7 @@ pub enum Body {
     Vote {
         granted: bool,
     },
-    /// An epoch's begin or end is noted.
+    /// Acknowledges `BeginEpoch` or `EndEpoch`.
     Noted,
     /// Batches, one after the other in `records`, each with its span; perhaps none.
     Records {
@@ -90,12 +90,12 @@ pub enum Body {
         spans: Vec<Span>,
         records: Bytes,
     },
-    /// The logs part: the leader's largest epoch at or below the asked one, and where it ends there.
+    /// The logs diverge. Gives the leader's largest epoch at or below the requested one, and its end offset.
     Diverging {
         epoch: LeaderEpoch,
         end: Offset,
     },
-    /// What comes next is gone from the leader's log: this snapshot stands for it.
+    /// The leader has deleted the requested records. This snapshot replaces them.
     Snapshot(SnapshotId),
     /// Bytes of a snapshot of `size` bytes, from `position` on.
     Piece(Piece),
@@ -112,7 +112,7 @@ pub struct Piece {
 }
 
 impl Request {
-    /// The epoch that its sender is in, or stands in.
+    /// The sender's epoch.
     pub fn epoch(&self) -> LeaderEpoch {
         match self {
             Request::Vote(vote) => vote.epoch,
@@ -124,22 +124,22 @@ impl Request {
     }
 }
 
-/// What a batch spans, as its verified header says.
+/// A batch's epoch and offset range, from its verified header.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Span {
     pub epoch: LeaderEpoch,
     pub start: Offset,
     pub end: Offset,
-    /// Who votes from here on, if it says so.
+    /// The new voter set, if the batch has a voters record.
     pub voters: Option<VoterSet>,
 }
 
-/// Why a request is not answered; Kafka's errors of the same names.
+/// Why a request is rejected. The names are those of Kafka's errors.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refusal {
-    /// The one who asks is in an epoch that has passed.
+    /// The request's epoch is older than the responder's.
     FencedLeaderEpoch,
-    /// The one who asks is in an epoch that is not known here yet.
+    /// The request's epoch is newer than the responder's.
     UnknownLeaderEpoch,
     NotLeader,
     /// The responder has another disk than the voter that is meant. From a leader to a node with an empty log: that node is no voter.
@@ -149,8 +149,8 @@ pub enum Refusal {
     /// The leader lacks metadata that the fetching node knows to be committed.
     OtherHistory,
     InvalidRequest,
-    /// The snapshot is gone: a newer one stands for it.
+    /// A newer snapshot has replaced the requested one.
     SnapshotNotFound,
-    /// The snapshot has no byte there.
+    /// The position is outside the snapshot.
     PositionOutOfRange,
 }

@@ -1,4 +1,4 @@
-//! The metadata quorum: who leads, what is committed. Raft pulled by its followers, as KRaft does it (KIP-595, KIP-996).
+//! The metadata quorum: leader election and commits, by pull-based Raft as in KRaft (KIP-595, KIP-996).
 //!
 //! ```text
 //!               election timeout          majority would vote         majority voted
@@ -10,22 +10,23 @@
 //! ```
 //! A node that does not vote is an observer: only Unattached (it looks for the leader) and Follower.
 //!
-//! What makes it safe:
-//! - epoch and vote are on disk before any message leaves that depends on them: such outputs wait inside for `StatePersisted`;
-//! - a vote goes only to a log that is not behind the voter's own, and once an epoch;
-//! - the high watermark is what a majority has *synced*, and moves only once a record of the leader's own epoch is below it;
-//! - a log is cut by comparing epochs (KIP-101, KIP-279), and never below what is known to be committed;
-//! - a snapshot stands for committed records alone (KIP-630), and is in the place of a log only when it is on disk;
-//! - voters change one at a time, and not before a leader has committed a record of its own epoch;
-//! - a voter that finds nothing on its disk is not taken for the one that it was (`beginning.rs`).
+//! Safety rules:
+//! - epoch and vote are on disk before any message that depends on them is sent: it is held until `StatePersisted`;
+//! - a voter votes once per epoch, and only for a log that is not behind its own;
+//! - the high watermark is what a majority has *synced*, and moves only once it covers a record of the leader's epoch;
+//! - a log is truncated by comparing epochs (KIP-101, KIP-279), and never below the high watermark;
+//! - a snapshot covers only committed records (KIP-630), and replaces a log only once it is on disk;
+//! - voters change one at a time, and not before the leader has committed a record of its own epoch;
+//! - a voter that lost its disk does not vote until it has caught up (`beginning.rs`).
 //!
 //! Fault model: messages are lost, delayed, repeated, reordered; nodes stop, restart, and lose what was not synced; clocks stand
 //! still or run at any speed; a disk is lost, and the next one once that voter has caught up. Not survived: a majority of disks lost, a disk that lies about a sync, nodes that lie.
 //!
-//! Who votes is told by the log too (KIP-853): by its last record of voters, committed or not; before the first one, by configuration. A
-//! vote is given to whoever asks, voter or not by the log of the one who is asked: that log may lack the record that says so.
+//! The voter set comes from the log's last voters record, committed or not, or else from the configuration (KIP-853). A
+//! node may vote for a candidate outside its voter set, because its log may lack the record that added the candidate.
 //!
-//! Absent from here: bytes of records, sockets, files, clocks, randomness (each step is given time and 64 random bits).
+//! This module uses no record contents, sockets, files, clocks or randomness: each step gets the time and 64 random
+//! bits.
 
 mod beginning;
 mod describe;
@@ -68,20 +69,21 @@ pub use self::voters::{Replica, Voter, VoterHistory, VoterSet};
 use crate::limits::{QUORUM_EPOCH_MAX, QUORUM_SOON_AGAIN_MAX, QUORUM_SOON_DIVISOR};
 pub use crate::replica::Ticket;
 
-/// Who this node is in the quorum, and its patience.
+/// This node's identity and timeouts.
 #[derive(Clone, Debug)]
 pub struct Config {
     pub id: BrokerId,
     /// Of this node's disk; none if it was never given one.
     pub directory: Option<DirectoryId>,
-    /// A node waits once to twice as long for an election to end.
+    /// An election times out after one to two times this duration.
     pub election_timeout: Duration,
-    /// A follower gives its leader up after this, a leader itself after half as much again.
+    /// A follower abandons a silent leader after this long. A leader without a majority resigns after 1.5 times as
+    /// long.
     pub fetch_timeout: Duration,
     pub planted: Planted,
 }
 
-/// What must outlive a loss of power.
+/// The state that must survive a power loss.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
 pub struct QuorumState {
@@ -99,7 +101,7 @@ pub struct QuorumState {
     pub lacks_records: bool,
 }
 
-/// What a node finds of an earlier life, and in its configuration.
+/// The state recovered from disk and configuration at startup.
 #[derive(Clone, Debug)]
 pub struct Recovered {
     pub state: QuorumState,
@@ -111,19 +113,19 @@ pub struct Recovered {
 pub enum Input {
     /// Time passes; nothing else happened. Due at [`Quorum::deadline`].
     Tick,
-    /// A peer asks. Every ticket gets one reply, unless this node stops.
+    /// A peer's request. Every ticket gets one reply, unless this node stops.
     Request { ticket: Ticket, request: Request },
-    /// A peer answered.
+    /// A peer's response.
     Answered { id: RequestId, from: BrokerId, response: Response },
-    /// No answer will come, or in time.
+    /// The request failed or timed out.
     Failed { id: RequestId },
-    /// It could not be asked: its machine says that nobody listens there.
+    /// The peer refused the connection.
     Refused { id: RequestId },
     /// The state of `PersistState { version }`, or a later one, is on disk.
     StatePersisted { version: u64 },
     /// This leader's own records are in its log, which ends at `end` now.
     Appended { end: Offset },
-    /// The log was cut where a batch ends, which may be before the offset that was asked for.
+    /// The log was truncated at a batch boundary, which may be before the requested offset.
     Truncated { end: Offset },
     /// Everything below `end` is on disk. Never of a sync that began before a truncation.
     LogSynced { end: Offset },
@@ -131,12 +133,12 @@ pub enum Input {
     SnapshotTaken { snapshot: SnapshotId },
     /// The log begins where this snapshot ends, and older snapshots are gone.
     LogStartMoved { to: SnapshotId },
-    /// The snapshot of `InstallSnapshot` is on disk, in the place of all that the log had, which ends at `end` now: there too. It says who
-    /// votes, if that was ever changed.
+    /// The snapshot of `InstallSnapshot` is on disk and has replaced the log, which now ends at `end`, the snapshot's
+    /// end. `voters` is its voter set, if that was ever changed.
     SnapshotInstalled { snapshot: SnapshotId, end: Offset, voters: Option<VoterSet> },
-    /// It is not whole, or there is no room for it: everything is as it was.
+    /// The snapshot is damaged or the disk is full. Nothing has changed.
     SnapshotRefused { snapshot: SnapshotId },
-    /// Somebody is to vote, or not to. Every ticket gets one `VotersChangeEnded`, unless this node stops.
+    /// A request to change the voter set. Every ticket gets one `VotersChangeEnded`, unless this node stops.
     ChangeVoters { ticket: Ticket, change: VoterChange },
     /// This node is about to stop: if it leads, it tells the others.
     Resign,
@@ -144,7 +146,7 @@ pub enum Input {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
-    /// Make this outlive a loss of power, then say `StatePersisted`. A later one may take its place.
+    /// Sync this state, then report `StatePersisted`. A later version may supersede it.
     PersistState {
         version: u64,
         state: QuorumState,
@@ -172,7 +174,7 @@ pub enum Output {
         snapshot: SnapshotId,
         position: u64,
     },
-    /// A vote is being told to its candidate with the next reply.
+    /// The next reply grants this vote.
     VoteGranted {
         epoch: LeaderEpoch,
         candidate: BrokerId,
@@ -193,13 +195,13 @@ pub enum Output {
     Truncate {
         to: Offset,
     },
-    /// Keep these bytes of a snapshot until all are there. One at position zero begins another one.
+    /// Buffer this chunk of a snapshot. Position zero starts a new snapshot.
     KeepPiece {
         position: u64,
         bytes: Bytes,
     },
-    /// All bytes of this snapshot are there. If they are whole, make them outlive a loss of power, put them in the place of all that
-    /// the log has, and say `SnapshotInstalled`; else `SnapshotRefused`.
+    /// The download is complete. Verify and sync the snapshot, replace the log with it and report `SnapshotInstalled`.
+    /// On failure, report `SnapshotRefused`.
     InstallSnapshot {
         snapshot: SnapshotId,
     },
@@ -211,7 +213,7 @@ pub enum Output {
         epoch: LeaderEpoch,
         standing: Standing,
     },
-    /// By this node's log, these vote from now on.
+    /// The voter set in this node's log has changed.
     VotersChanged {
         voters: VoterSet,
     },
@@ -222,11 +224,12 @@ pub enum Output {
     },
     /// The cluster is not new, but this voter's disk is: it does not vote until it has caught up.
     BeganAnew,
-    /// It has.
+    /// The voter has caught up after `BeganAnew`.
     VotesAgain,
     /// This node has an empty disk, and another process has been voting under its id for longer than a dead one would be remembered.
     IdInUse,
-    /// The leader's log lacks what was committed: its disk or a quorum's was lost. Somebody must look at it; nothing was cut.
+    /// The leader's log lacks committed records: its disk or a majority's was lost. Nothing was truncated, and an
+    /// operator must intervene.
     CommittedIsMissing {
         leader: BrokerId,
         leader_end: Offset,
@@ -234,12 +237,12 @@ pub enum Output {
     },
 }
 
-/// What a node is to the others.
+/// A node's externally visible role.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Standing {
     Leader,
     Follower(BrokerId),
-    /// Without a leader: it waits, stands, or looks for one.
+    /// No leader is known.
     Unattached,
 }
 
@@ -248,24 +251,25 @@ pub enum Standing {
 pub struct Quorum {
     config: Config,
     state: QuorumState,
-    /// Of the last `PersistState`.
+    /// The version of the last `PersistState`.
     version: u64,
-    /// Of the last one with another epoch or vote: what depends on it waits until `persisted` is there.
+    /// The last version that changed the epoch or vote. Messages are held until `persisted` reaches it.
     version_required: u64,
     persisted: u64,
     log: Positions,
     voters: VoterHistory,
     high_watermark: Offset,
-    /// A snapshot that is on its way to the disk: until it is there, this node asks for nothing and does not stand.
+    /// The snapshot being installed. Meanwhile this node neither fetches nor starts an election.
     installing: Option<SnapshotId>,
-    /// The last epoch whose leader this node gave up because nobody listened there.
+    /// The last epoch in which the leader refused a connection.
     hurried_in: LeaderEpoch,
-    /// The last epoch whose leader said itself that it does not lead any more. Others may not have heard.
+    /// The last epoch whose leader responded with `NotLeader`. Other nodes may still name that leader.
     over_in: LeaderEpoch,
     /// Elections that this node could not win, since it last heard from a leader.
     elections_lost: u32,
     role: Role,
-    /// It found nothing, and asks whether the cluster is new; until it knows, it is unattached and does nothing else.
+    /// Set while a node with an empty disk probes whether the cluster is new. It stays unattached and does nothing
+    /// else.
     beginning: Option<Beginning>,
     next_request: u64,
     /// Outputs of this and earlier steps, each with the version that must be on disk first.
@@ -416,9 +420,9 @@ impl Quorum {
         if self.beginning.is_some() {
             return self.answered_while_beginning(id, from, &response);
         }
-        // Whatever was asked in an epoch that has passed, its answer can still tell of a later one.
-        // Except that whoever lets us stand no longer counts on the leader that it still knows by name: to follow that one again
-        // would undo the vote, and with two voters in step, every election.
+        // Even the response to a stale request can reveal a newer epoch. But a voter that grants a vote has abandoned
+        // the leader that it still names. Following that leader would undo the vote and, with two voters in lockstep,
+        // every election.
         let has_let_stand = matches!(response.body, Body::Vote { granted: true });
         self.learn(response.epoch, response.leader.filter(|_| !has_let_stand));
         match response.body {
@@ -462,7 +466,7 @@ impl Quorum {
         self.own_vote_persisted();
     }
 
-    /// The log ends at `to` now, and what it said of voters behind that was never so.
+    /// Truncates the log to `to` and reverts the voter changes in the removed tail.
     fn truncate(&mut self, to: Offset) {
         self.log.truncate(to);
         if self.voters.truncate(to) {
@@ -517,7 +521,7 @@ impl Quorum {
     fn persist(&mut self, state: QuorumState) {
         assert!(self.state.epoch <= state.epoch, "the quorum epoch must not decrease");
         self.version += 1;
-        // Who leads is a hint; only what this node promised must be safe before it speaks.
+        // The leader is only a hint. Only the epoch and vote must be durable before a message is sent.
         if (state.epoch, state.voted_for) != (self.state.epoch, self.state.voted_for) {
             self.version_required = self.version;
         }
@@ -537,13 +541,13 @@ impl Quorum {
         id
     }
 
-    /// An output that tells others: it waits for the state that it speaks of.
+    /// Queues a message to a peer, held until the current epoch and vote are persisted.
     fn speak(&mut self, output: Output) {
         let required = if self.config.planted.has(model::Bug::UnsyncedVote) { 0 } else { self.version_required };
         self.held.push_back((required, output));
     }
 
-    /// An output that concerns this node alone.
+    /// Queues a local output, which is not held.
     fn perform(&mut self, output: Output) {
         self.held.push_back((0, output));
     }
@@ -566,7 +570,7 @@ impl Quorum {
         self.voters().has(self.replica())
     }
 
-    /// A voter stands, and so does one whose removal is not committed: it may be the only one left that has the record of it.
+    /// True for a voter, even one whose removal is uncommitted: it may be the only node left with that record.
     fn may_stand(&self) -> bool {
         !self.state.lacks_records && (self.is_voter() || self.voters.before().has(self.replica()))
     }
@@ -579,18 +583,18 @@ impl Quorum {
         self.voters().iter().filter(|voter| voter.id != self.config.id).map(Voter::replica).collect()
     }
 
-    /// Between one and two election timeouts from now, so that seldom two stand at once.
+    /// Between one and two election timeouts from now, to make split votes rare.
     fn election_deadline(&mut self) -> Time {
         self.now + self.config.election_timeout + self.part_of(self.config.election_timeout)
     }
 
-    /// A moment that is near, for an election that nobody need wait for; twice as far off after each that was lost.
+    /// A short random deadline for an early election. The range doubles with each lost election.
     fn soon(&mut self, lost: u32) -> Time {
         let most = self.config.election_timeout / QUORUM_SOON_DIVISOR * (1 << lost.min(QUORUM_SOON_AGAIN_MAX));
         self.now + self.part_of(most)
     }
 
-    /// Any time less than `most`, by chance.
+    /// A random duration below `most`.
     fn part_of(&mut self, most: Duration) -> Duration {
         let most = u64::try_from(most.as_nanos()).unwrap_or(u64::MAX).max(1);
         let part = Duration::from_nanos(self.chance % most);

@@ -1,31 +1,31 @@
-//! Where the metadata log stands, as the quorum role keeps count of it, and which snapshots stand for what is gone from it.
+//! The offsets, epochs and snapshots of the metadata log, as tracked by the quorum role.
 
 use model::{EpochStart, Epochs, LeaderEpoch, Offset, SnapshotId};
 
 use super::message::Span;
 
-/// The log's start and end, how far it is safe, its epochs.
+/// The log's start, end, synced offset and epochs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Positions {
-    /// What lies below is in snapshots alone.
+    /// Earlier records exist only in snapshots.
     pub start: Offset,
     pub end: Offset,
-    /// Everything below outlives a loss of power.
+    /// Everything below survives a power loss.
     pub synced: Offset,
-    /// Of a log that does not begin at zero, the epoch of the record before its start is among them.
+    /// Includes the epoch of the record before `start`, if `start` is not zero.
     pub epochs: Epochs,
-    /// What is on this node's disk, by rising end. Of a log that does not begin at zero, the first one ends where it begins.
+    /// The snapshots on disk, by ascending end offset. If `start` is not zero, the first one ends there.
     pub snapshots: Vec<SnapshotId>,
 }
 
-/// How the log of one who asks for more compares with this one.
+/// How a fetching replica's log compares with this one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Comparison {
     /// It is a prefix of this one.
     Prefix,
     /// They may still agree up to the end of this epoch.
     Diverges { epoch: LeaderEpoch, end: Offset },
-    /// What it would need next is gone, or nobody can tell any more where they part.
+    /// The records that it needs were deleted, or the point of divergence can no longer be found.
     BelowStart(SnapshotId),
 }
 
@@ -42,7 +42,7 @@ impl Positions {
         self.epochs.last().unwrap_or(LeaderEpoch::NONE)
     }
 
-    /// Below is committed, whatever else is known: a snapshot stands for it.
+    /// The end of the newest snapshot. Everything below is committed.
     pub(super) fn snapshot_end(&self) -> Offset {
         self.snapshots.last().map_or(Offset::ZERO, |newest| newest.end)
     }
@@ -78,7 +78,6 @@ impl Positions {
         self.synced = self.synced.min(to);
     }
 
-    /// There is one more snapshot.
     pub(super) fn taken(&mut self, snapshot: SnapshotId) {
         assert!(self.snapshot_end() < snapshot.end);
         self.snapshots.push(snapshot);
@@ -94,7 +93,7 @@ impl Positions {
         self.epochs.start_at(before(&snapshot).start);
     }
 
-    /// This snapshot is in the place of all that there was; the log ends at `end` now.
+    /// Replaces the log with this snapshot. The log now ends at `end`.
     pub(super) fn install(&mut self, snapshot: SnapshotId, end: Offset) {
         *self = Positions::recovered(snapshot.end, end, &Epochs::default(), vec![snapshot]);
     }
@@ -121,7 +120,7 @@ impl Positions {
     }
 }
 
-/// What a snapshot tells of the record before its end.
+/// The epoch and offset of the last record that a snapshot covers.
 fn before(snapshot: &SnapshotId) -> EpochStart {
     EpochStart { epoch: snapshot.epoch, start: snapshot.end.plus(-1) }
 }

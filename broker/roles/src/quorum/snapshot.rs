@@ -18,13 +18,13 @@ use super::voters::{Replica, VoterSet};
 use super::{Output, Quorum, Role, Ticket};
 use crate::limits::QUORUM_SNAPSHOT_BYTES_MAX;
 
-/// How much of a snapshot has come.
+/// The progress of a snapshot download.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Pieces {
     pub(super) snapshot: SnapshotId,
     /// Where the next piece begins.
     pub(super) position: u64,
-    /// Of the whole, as the first piece said.
+    /// The total size, from the first piece.
     size: u64,
 }
 
@@ -49,7 +49,7 @@ impl Quorum {
         if fetch.replica == self.config.id {
             return self.reply(ticket, Body::Refused(Refusal::InvalidRequest));
         }
-        // Whoever fetches a snapshot counts as there, or its leader would resign while it does (KAFKA-15489).
+        // A snapshot fetch counts as liveness, or the leader would resign during a download (KAFKA-15489).
         self.heard_from(self.voters().known_as(Replica { id: fetch.replica, directory: fetch.directory }));
         if !self.log.snapshots.contains(&fetch.snapshot) {
             model::reached!("a snapshot was gone while somebody fetched it");
@@ -59,7 +59,7 @@ impl Quorum {
         self.speak(Output::ReplyPiece { ticket, epoch, snapshot, position });
     }
 
-    /// What this node lacks is gone from its leader's log.
+    /// Starts a snapshot download, because the leader has deleted the records that this node needs.
     pub(super) fn snapshot_offered(&mut self, id: RequestId, epoch: LeaderEpoch, snapshot: SnapshotId) {
         if !self.fetch_answered(id, epoch) {
             return;
@@ -96,7 +96,7 @@ impl Quorum {
         }
     }
 
-    /// The leader has another snapshot by now: it will be told with the next fetch.
+    /// Abandons the download. The next fetch response names the leader's current snapshot.
     pub(super) fn snapshot_is_gone(&mut self, id: RequestId) {
         if let Role::Follower(follower) = &mut self.role
             && follower.fetching.is_under_way(id)
@@ -125,7 +125,7 @@ impl Quorum {
     }
 }
 
-/// When a node takes a snapshot: after so many bytes of metadata, or so long after the first that is in none.
+/// When to take a snapshot: by the size or age of the metadata applied since the last one.
 #[derive(Clone, Debug)]
 pub struct Cadence {
     /// `metadata.log.max.record.bytes.between.snapshots`
@@ -141,18 +141,18 @@ impl Cadence {
         Cadence { bytes_max, interval_max, bytes: 0, since: None }
     }
 
-    /// So many bytes of committed metadata were applied.
+    /// Counts applied bytes of committed metadata.
     pub fn applied(&mut self, now: Time, bytes: u64) {
         self.bytes = self.bytes.saturating_add(bytes);
         self.since.get_or_insert(now);
     }
 
-    /// A snapshot has all that was applied before it was begun.
+    /// Resets the counters when a snapshot starts, since it covers everything applied so far.
     pub fn begun(&mut self) {
         (self.bytes, self.since) = (0, None);
     }
 
-    /// One is due at once, of what was applied.
+    /// Makes a snapshot due immediately.
     pub fn hurry(&mut self) {
         self.bytes = self.bytes.max(self.bytes_max).max(1);
     }
@@ -161,7 +161,7 @@ impl Cadence {
         self.bytes_max <= self.bytes && 0 < self.bytes || self.deadline().is_some_and(|deadline| deadline <= now)
     }
 
-    /// When one is due if nothing else comes.
+    /// When the interval expires.
     pub fn deadline(&self) -> Option<Time> {
         Some(self.since? + self.interval_max?)
     }
@@ -172,21 +172,21 @@ impl Cadence {
 pub struct Kept {
     pub snapshot: SnapshotId,
     pub bytes: u64,
-    /// Of the last record that it stands for, by its leader's clock.
+    /// The timestamp of the last record that it covers, by the leader's clock.
     pub latest: Timestamp,
 }
 
-/// How long snapshots stay, and with them what the log has behind them. The newest one always does.
+/// Retention of snapshots and of the log after them. The newest snapshot is always kept.
 #[derive(Clone, Copy, Debug)]
 pub struct Keeping {
-    /// `metadata.max.retention.bytes`, of the log and all snapshots together; none: as many as there are.
+    /// `metadata.max.retention.bytes`, for the log and all snapshots together; None is unlimited.
     pub bytes_max: Option<u64>,
     /// `metadata.max.retention.ms`; none: for ever.
     pub age_max: Option<Duration>,
 }
 
 impl Keeping {
-    /// Where the log is to begin, if older snapshots are to go. `kept` are all, oldest first.
+    /// The new log start, if older snapshots should be deleted. `kept` lists all snapshots, oldest first.
     pub fn log_start(&self, kept: &[Kept], log_bytes: u64, now: Timestamp) -> Option<SnapshotId> {
         let mut bytes = log_bytes + kept.iter().map(|kept| kept.bytes).sum::<u64>();
         let is_old = |kept: &Kept| {

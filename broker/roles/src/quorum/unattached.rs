@@ -1,4 +1,4 @@
-//! A node without a leader: a voter waits before it stands, an observer asks one voter after the other.
+//! A node without a leader: a voter waits for its election timeout, an observer polls the voters in turn.
 
 use model::Time;
 
@@ -7,7 +7,7 @@ use super::{Quorum, Role};
 
 #[derive(Debug, Default)]
 pub(super) struct Unattached {
-    /// When a voter stands.
+    /// When a voter starts an election.
     elect_at: Time,
     /// An observer's search for the leader.
     fetching: Fetching,
@@ -15,7 +15,7 @@ pub(super) struct Unattached {
 }
 
 impl Unattached {
-    /// Waits for a leader to make itself known, and for others to stand first.
+    /// Waits for the election timeout, so that a leader or another candidate can appear first.
     pub(super) fn patient(quorum: &mut Quorum) -> Unattached {
         let elect_at = quorum.election_deadline();
         Unattached::electing_at(quorum, elect_at)

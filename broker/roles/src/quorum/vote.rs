@@ -8,7 +8,7 @@ use super::{Output, Quorum, QuorumState, Role, Ticket};
 
 impl Quorum {
     pub(super) fn vote_requested(&mut self, ticket: Ticket, vote: VoteRequest) {
-        // Who votes is the candidate's to know: this log may lack the record that says so, of the candidate or of this node itself.
+        // Membership is not checked: this log may lack the record that made the candidate, or this node, a voter.
         if vote.voter.is_some() && vote.voter != self.config.directory {
             return self.reply(ticket, Body::Refused(Refusal::InvalidVoter));
         }
@@ -45,7 +45,8 @@ impl Quorum {
         !is_behind
     }
 
-    /// A pre-vote promises nothing; who hears from a leader says no, so that a lonely node does not disturb it (KIP-996).
+    /// A pre-vote is not binding. A node with a live leader rejects it, so that an isolated node cannot disrupt the
+    /// leader (KIP-996).
     fn would_let_stand(&self) -> bool {
         match &self.role {
             Role::Unattached(_) | Role::Prospective(_) | Role::Candidate(_) => true,
@@ -67,7 +68,7 @@ impl Quorum {
                 }
                 voted_for == candidate || self.config.planted.has(Bug::VoteTwice)
             }
-            // Who knows this epoch's winner has nothing to decide.
+            // No vote is granted once this epoch's leader is known.
             None => self.state.leader.is_none(),
         }
     }

@@ -1,7 +1,7 @@
-//! Who votes (KIP-853): the configured voters until the log says otherwise, then those of its last record of voters, committed or not.
+//! The voter set (KIP-853): that of the log's last voters record, committed or not, or else the configured one.
 //!
-//! A change takes effect on a node as soon as its record is in the log there, and is undone with it if that is cut. Sets that differ by
-//! one voter have no two majorities without a voter in common; so one change at a time is safe, and a second one waits for the first.
+//! A change takes effect on a node when its record is appended there, and is reverted if the record is truncated.
+//! Majorities of sets that differ by one voter always overlap, so changes are safe one at a time.
 
 use minicbor::{Decode, Encode};
 use model::{BrokerId, DirectoryId, Endpoint, Offset};
@@ -10,7 +10,7 @@ use model::{BrokerId, DirectoryId, Endpoint, Offset};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Replica {
     pub id: BrokerId,
-    /// None: nobody said.
+    /// None if unspecified.
     pub directory: Option<DirectoryId>,
 }
 
@@ -20,7 +20,7 @@ pub struct Replica {
 pub struct Voter {
     #[n(0)]
     pub id: BrokerId,
-    /// The disk that votes; none for a voter that was configured: whichever it has.
+    /// None for a configured voter, which matches any directory.
     #[n(1)]
     pub directory: Option<DirectoryId>,
     #[n(2)]
@@ -28,12 +28,12 @@ pub struct Voter {
 }
 
 impl Voter {
-    /// What the leader keeps count of it by.
+    /// The key under which the leader tracks this voter.
     pub(super) fn replica(&self) -> Replica {
         Replica { id: self.id, directory: self.directory }
     }
 
-    /// True if this replica's word is the voter's: with another disk it is not the one that was counted on.
+    /// True if `replica` is this voter. The same node with a different disk is not.
     pub fn is(&self, replica: Replica) -> bool {
         self.id == replica.id && self.directory.is_none_or(|directory| Some(directory) == replica.directory)
     }
@@ -84,12 +84,11 @@ impl VoterSet {
         self.voters.iter().any(|voter| voter.is(replica))
     }
 
-    /// What a replica is kept count of by: of a voter that was configured it does not matter which disk it has.
+    /// The key under which `replica` is tracked. The directory of a configured voter is ignored.
     pub(super) fn known_as(&self, replica: Replica) -> Replica {
         self.get(replica.id).filter(|voter| voter.is(replica)).map_or(replica, Voter::replica)
     }
 
-    /// So many votes decide.
     pub fn majority(&self) -> usize {
         self.voters.len() / 2 + 1
     }
@@ -108,20 +107,20 @@ impl VoterSet {
     }
 }
 
-/// The voters as the log of one node tells them.
+/// The voter sets in one node's log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct VoterHistory {
     configured: VoterSet,
-    /// What holds below every change that is left.
+    /// The voter set before `changes`.
     committed: VoterSet,
     /// `committed` is from a record, not from the configuration.
     is_recorded: bool,
-    /// Records of voters that may still be cut, each with its offset.
+    /// Voters records that may still be truncated, with their offsets.
     changes: Vec<(Offset, VoterSet)>,
 }
 
 impl VoterHistory {
-    /// What a node finds: its configuration, its newest snapshot, the records of voters in its log behind that.
+    /// Builds the history from the configuration, the newest snapshot and the voters records after it.
     pub fn recovered(
         configured: VoterSet,
         snapshot: Option<VoterSet>,
@@ -133,12 +132,11 @@ impl VoterHistory {
         VoterHistory { configured, committed, is_recorded, changes }
     }
 
-    /// Who votes now.
     pub fn current(&self) -> &VoterSet {
         self.changes.last().map_or(&self.committed, |(_, voters)| voters)
     }
 
-    /// Whom a node may ask that looks for the leader: who votes now, and who is configured to, by rising id.
+    /// The nodes to poll for the leader: current and configured voters, by ascending id.
     pub(super) fn anybody(&self) -> Vec<BrokerId> {
         let mut anybody: Vec<BrokerId> = self.current().ids().chain(self.configured.ids()).collect();
         anybody.sort_unstable();
@@ -146,7 +144,7 @@ impl VoterHistory {
         anybody
     }
 
-    /// Who was configured to vote, and does not.
+    /// Configured voters that are not in the current set.
     pub(super) fn removed(&self) -> impl Iterator<Item = BrokerId> {
         self.configured.ids().filter(|id| !self.current().contains(*id))
     }
@@ -155,7 +153,7 @@ impl VoterHistory {
         self.configured.contains(id)
     }
 
-    /// Who voted before the last change that may still be cut. That one is there since the one before was committed.
+    /// The voter set before the last uncommitted change. It is committed, or that change would not have been appended.
     pub(super) fn before(&self) -> &VoterSet {
         self.changes.iter().rev().nth(1).map_or(&self.committed, |(_, voters)| voters)
     }
@@ -175,7 +173,7 @@ impl VoterHistory {
         self.changes.push((at, voters));
     }
 
-    /// True if somebody else votes then.
+    /// True if a voter change was reverted.
     pub(super) fn truncate(&mut self, to: Offset) -> bool {
         let before = self.changes.len();
         self.changes.retain(|(at, _)| *at < to);
@@ -190,7 +188,7 @@ impl VoterHistory {
         }
     }
 
-    /// A snapshot is in the place of all that the log had.
+    /// Resets the history when a snapshot replaces the log.
     pub(super) fn install(&mut self, snapshot: Option<VoterSet>) {
         self.is_recorded = snapshot.is_some();
         self.committed = snapshot.unwrap_or_else(|| self.configured.clone());

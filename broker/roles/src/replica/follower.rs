@@ -1,4 +1,4 @@
-//! The follower's part: where to fetch, what to take, where to cut.
+//! The follower: where to fetch, what to append and where to truncate.
 
 use model::{BrokerId, Bug, Event, LeaderEpoch, Offset};
 
@@ -24,7 +24,7 @@ enum Cut {
     },
 }
 
-/// Where a leader says that its log parts from a follower's: it ends `epoch` at `end`.
+/// The diverging epoch in a fetch response: the leader's log ends `epoch` at `end`.
 #[derive(Clone, Copy, Debug)]
 pub struct Parting {
     pub epoch: LeaderEpoch,
@@ -33,8 +33,8 @@ pub struct Parting {
 }
 
 impl Replica {
-    /// Where this follower goes on; none if it does not follow. It asks from the end of what it holds *safely*, since the leader
-    /// counts what it asks from as replicated.
+    /// The next fetch position; None unless this replica follows. The offset is the log's *safe* end, because the
+    /// leader counts everything below it as replicated.
     pub fn fetch_position(&self, log: LogView<'_>) -> Option<FetchPosition> {
         let Role::Follower(follower) = &self.role else { return None };
         let last_epoch = log.epochs.epoch_at(log.safe_end.plus(-1)).unwrap_or(LeaderEpoch::NONE);
@@ -47,8 +47,7 @@ impl Replica {
         })
     }
 
-    /// Where this follower's log should begin, now that the log of the leader of `leader_epoch` begins at `leader_start`: no further
-    /// than what is known to be committed. None if it stays.
+    /// The follower's new log start offset: `leader_start`, capped at the high watermark. None if it does not move.
     pub fn follow_log_start(
         &self,
         log: LogView<'_>,
@@ -59,16 +58,15 @@ impl Replica {
         Some(leader_start.min(self.high_watermark)).filter(|&to| is_following && log.start < to)
     }
 
-    /// What lies below a log's start was committed, whoever says so. A leader knows that itself.
+    /// Everything below the log start offset is committed. A leader's high watermark already reflects that.
     pub(super) fn log_start_moved(&mut self, log: LogView<'_>, out: &mut Vec<Output>) {
         if let Role::Follower(_) | Role::Waiting = &self.role {
             self.raise_high_watermark(log.start, out);
         }
     }
 
-    /// The leader of `leader_epoch` refuses the offset `offset`, and its log begins at `leader_start`. If all that this follower has
-    /// lies below, it goes on there, with nothing. Otherwise it keeps what it has: what is out of range for a moment must not cost a
-    /// log (KAFKA-2143).
+    /// Handles an out-of-range `offset`. If the follower's whole log is below `leader_start`, returns that as the
+    /// offset to reset to. Otherwise the log is kept: a transient error must not destroy it (KAFKA-2143).
     pub fn begin_anew(
         &self,
         log: LogView<'_>,
@@ -81,11 +79,11 @@ impl Replica {
         Some(leader_start).filter(|_| is_following && is_behind)
     }
 
-    /// May what the leader of `leader_epoch` sent for `offset` be appended? An answer to an older question must not touch the log
-    /// (KAFKA-18991).
+    /// Checks that records fetched at `offset` in `leader_epoch` may be appended. A stale response must not modify the
+    /// log (KAFKA-18991).
     ///
     /// # Errors
-    /// `FencedLeaderEpoch` if the leadership is another by now; `OffsetOutOfRange` if the log moved meanwhile.
+    /// `FencedLeaderEpoch` if the leader epoch has changed; `OffsetOutOfRange` if the log end has moved.
     pub fn admit_fetched(&self, log: LogView<'_>, leader_epoch: LeaderEpoch, offset: Offset) -> Result<(), Refusal> {
         let Role::Follower(_) = &self.role else { return Err(Refusal::NotLeaderOrFollower) };
         if leader_epoch != self.leader_epoch && !self.planted.has(Bug::StaleFetchAnswer) {
@@ -138,7 +136,7 @@ impl Replica {
         }
     }
 
-    /// The log is cut where it parts from the leader's: by epoch, never by the high watermark (KIP-101, KIP-279).
+    /// Finds the truncation point by epoch, never by the high watermark (KIP-101, KIP-279).
     fn cut(&self, log: LogView<'_>, leader_epoch: LeaderEpoch, parting: Parting) -> Option<Cut> {
         let Parting { epoch, end, leader_start } = parting;
         let Role::Follower(follower) = &self.role else { return None };
@@ -146,7 +144,8 @@ impl Replica {
             model::reached!("the leader changed while a follower was to truncate");
             return None;
         }
-        // What lies below a start was committed; whoever lacks it was elected all the same, uncleanly, and later than any of this was written.
+        // Records below the log start were committed. A leader that lacks them was elected uncleanly, after all of this
+        // log was written.
         let is_older = log.epochs.entries().last().is_some_and(|last| last.epoch < leader_epoch);
         if let Some(start) = leader_start.filter(|&to| is_older && to <= end && end < log.start)
             && leader_epoch == self.leader_epoch
@@ -167,7 +166,7 @@ impl Replica {
         Some(if has_prefix && is_news { Cut::NotYet } else { Cut::Tail { to } })
     }
 
-    /// The leader's log ends before this one, which is empty, begins: the same, of a follower that has no records any more.
+    /// Resets an empty log that starts after the leader's log ends.
     pub(super) fn past_leader(
         &mut self,
         log: LogView<'_>,
@@ -187,8 +186,8 @@ impl Replica {
         !self.planted.has(Bug::StartPastLeader)
     }
 
-    /// Nothing of this log is its leader's, and to keep where it begins would leave out what the leader has written before. So all of it
-    /// goes, and it begins where the leader's does.
+    /// Discards a log that shares nothing with the leader's and restarts at the leader's log start offset. Keeping the
+    /// old start would skip the leader's earlier records.
     fn give_up(&mut self, log: LogView<'_>, to: Offset, out: &mut Vec<Output>) {
         let (partition, leader_epoch) = (self.partition, self.leader_epoch);
         out.push(Output::Witness(Event::LogGivenUp { partition, leader_epoch, start: log.start, end: log.end, to }));

@@ -1,8 +1,8 @@
-//! The in-sync set: who leaves it for lagging, who comes back, and what the controller may believe meanwhile.
+//! Shrinking and expanding the in-sync set.
 //!
-//! A leader may only propose; the metadata decides. Between a proposal and the metadata's next word nobody knows which set holds,
-//! so the high watermark waits for every member of either ([`super::leader::Leader::in_sync_at_most`]), and a proposal that may
-//! have got through is answered by another one, never by forgetting it.
+//! The leader only proposes; the controller decides. Until the next metadata update either set may be in effect, so the
+//! high watermark waits for the members of both ([`super::leader::Leader::in_sync_at_most`]). A proposal with an
+//! unknown outcome is never forgotten, only superseded.
 
 use model::{BrokerEpoch, BrokerId, Bug, Event, PartitionEpoch, Time};
 
@@ -12,9 +12,9 @@ use super::{InSyncProposal, LogView, Output, Replica, Role};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Change {
     None,
-    /// Sent; no answer yet, or accepted and not yet seen in the metadata.
+    /// Awaiting the response, or accepted but not yet seen in the metadata.
     Proposed,
-    /// Sent, and nobody knows what became of it: the next word must be ours.
+    /// The outcome is unknown, so the leader must propose again.
     InDoubt,
 }
 
@@ -39,8 +39,8 @@ impl Replica {
         }
     }
 
-    /// Asks for the in-sync set that the followers' progress calls for, unless a proposal is under way. Only whoever fetches this
-    /// moment may join: one that was complete once may be gone, and the controller refuses a proposal that has such a one, whole.
+    /// Proposes the in-sync set that matches the followers' progress, unless a proposal is in flight. Only the follower
+    /// that is fetching now may join: another may have died, which would make the controller reject the whole proposal.
     pub(super) fn propose_in_sync(&mut self, now: Time, fetching: Option<BrokerId>, out: &mut Vec<Output>) {
         let (local, lag_max, high_watermark) = (self.local, self.lag_max, self.high_watermark);
         let too_early = self.planted.has(Bug::IsrJoinTooEarly);
@@ -112,7 +112,7 @@ impl Replica {
         out.push(Output::AlterInSync(InSyncProposal { leader_epoch, partition_epoch, in_sync }));
     }
 
-    /// Says whom this leader waits for.
+    /// Emits a trace event with the in-sync set and the maximal in-sync set.
     pub(super) fn witness_in_sync(&mut self, out: &mut Vec<Output>) {
         let (partition, epoch, partition_epoch) = (self.partition, self.leader_epoch, self.partition_epoch);
         if let Some(leader) = self.leader_state() {

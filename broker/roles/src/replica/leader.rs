@@ -1,4 +1,4 @@
-//! The leader's part: appends, followers' fetches, the high watermark, answers to producers.
+//! The leader: appends, follower fetches, the high watermark and produce responses.
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, VecDeque};
@@ -12,16 +12,16 @@ use super::members::Members;
 use super::withheld::Refusals;
 use super::{Acks, Assignment, FollowerFetch, LogView, Output, Refusal, Replica, Role, Ticket};
 
-/// What a client says that has everything deleted that is committed.
+/// The DeleteRecords offset that means the high watermark.
 const ALL_COMMITTED: Offset = Offset(-1);
 
-/// What one leadership knows.
+/// The leader's state for one epoch.
 pub(crate) struct Leader {
-    /// Where the log ended when it began: a follower that has not reached it may lack committed records.
+    /// The log end offset at election. A follower that has not reached it may lack committed records.
     pub(crate) epoch_start: Offset,
     pub(crate) in_sync: Members,
-    /// The in-sync set as the controller may see it: ours and everything that was asked for since the metadata last moved. The
-    /// high watermark waits for all of them (the maximal in-sync set, KIP-497).
+    /// The maximal in-sync set (KIP-497): the current set plus every member proposed since the last metadata update.
+    /// The high watermark waits for all of them.
     pub(crate) in_sync_at_most: Members,
     /// Outside the in-sync set, but the controller may elect them. They are part of `in_sync_at_most`.
     pub(crate) eligible: Vec<BrokerId>,
@@ -31,7 +31,7 @@ pub(crate) struct Leader {
     pub(crate) deleting_below: Offset,
     pub(crate) in_sync_min: usize,
     pub(crate) change: Change,
-    /// Since the metadata last moved, a proposal was made that may yet get through.
+    /// A proposal made since the last metadata update may still be accepted.
     pub(crate) has_doubt: bool,
     pub(crate) followers: BTreeMap<BrokerId, Progress>,
     pub(crate) successor: Option<Successor>,
@@ -40,25 +40,24 @@ pub(crate) struct Leader {
     pub(super) refusals: Refusals,
 }
 
-/// How far a follower is, by its own fetches.
+/// A follower's progress, as reported by its fetches.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Progress {
-    /// It has everything below, safely.
+    /// The safe end of the follower's log.
     pub(crate) end: Offset,
     pub(crate) lag: Lag,
     pub(crate) broker_epoch: Option<BrokerEpoch>,
-    /// Where its log begins.
     pub(crate) log_start: Offset,
 }
 
 impl Progress {
-    /// Nothing was heard of it yet.
+    /// The progress of a follower that has not fetched yet.
     fn unknown(now: Time, log_end: Offset) -> Progress {
         Progress { end: Offset(-1), lag: Lag::new(now, log_end), broker_epoch: None, log_start: Offset::ZERO }
     }
 }
 
-/// A producer that waits until its records, from `base` to `end`, are as safe as it asked for.
+/// A produce request that waits until its records, `base..end`, satisfy its `acks`.
 pub(super) struct Waiting {
     pub(super) ticket: Ticket,
     pub(super) acks: Acks,
@@ -94,8 +93,8 @@ impl Leader {
         }
     }
 
-    /// The same leadership, with another in-sync set or other replicas. Requests for changes of the older state can no longer succeed.
-    /// A follower that is known keeps what is known of it.
+    /// Applies a new in-sync set or replica list within the same leader epoch. Proposals based on the old state can no
+    /// longer succeed. Known followers keep their progress.
     pub(crate) fn metadata_changed(
         &mut self,
         now: Time,
@@ -137,7 +136,7 @@ impl Leader {
         !self.waiting_for_all.is_empty()
     }
 
-    /// What waits is in the log: it may be committed by another leader yet.
+    /// Fails all waiting requests. Their records are in the log, so another leader may still commit them.
     pub(crate) fn refuse_all_waiting(self, out: &mut Vec<Output>) {
         if self.has_producers_waiting() {
             model::reached!("a leader stepped down while producers waited");
@@ -167,7 +166,7 @@ impl Leader {
 }
 
 impl Waiting {
-    /// Takes its place by its end: a batch that came again may have to wait less than those that came before it.
+    /// Inserts in end offset order: a duplicate batch may complete before requests that arrived earlier.
     fn queue(self, queue: &mut VecDeque<Waiting>) {
         let place = queue.partition_point(|other| other.end <= self.end);
         queue.insert(place, self);
@@ -234,12 +233,12 @@ impl Replica {
         })
     }
 
-    /// How far a client may have records deleted that asks for all below `offset`, or with -1 for all that is committed. Other negative
-    /// numbers are what clients have in the place of an offset that was not given, and no order to delete anything.
+    /// Resolves the offset of a DeleteRecords request; -1 means the high watermark. Other negative values are client
+    /// placeholders for a missing offset, and must not delete anything.
     ///
     /// # Errors
-    /// `NotLeaderOrFollower`; `OffsetOutOfRange` for what is no offset, and past the high watermark; `OffsetNotAvailable` while a new
-    /// leader does not know whether that much is committed.
+    /// `NotLeaderOrFollower`; `OffsetOutOfRange` for an invalid offset or one past the high watermark;
+    /// `OffsetNotAvailable` while a new leader does not know whether the offset is committed.
     pub fn admit_deletion(&self, offset: Offset) -> Result<Offset, Refusal> {
         let leader = self.leading(LeaderEpoch::NONE)?;
         match offset {
@@ -290,7 +289,7 @@ impl Replica {
         self.leading(epoch)
     }
 
-    /// Answers a producer once its records are safe. A planted fault has the leader decide alone.
+    /// Responds to a producer once its records are safe. `is_alone` is for planted bugs that skip the followers.
     pub(super) fn wait(&mut self, log: LogView<'_>, waiting: Waiting, is_alone: bool, out: &mut Vec<Output>) {
         let Role::Leader(leader) = &mut self.role else {
             out.push(Output::Reply { ticket: waiting.ticket, result: Err(Refusal::NotLeaderOrFollower) });
@@ -336,7 +335,7 @@ impl Replica {
         self.propose_in_sync(now, Some(fetch.replica), out);
     }
 
-    /// May a follower that asks so have records?
+    /// Validates a follower's fetch.
     ///
     /// # Errors
     /// `NotLeaderOrFollower`, `FencedLeaderEpoch`, `UnknownLeaderEpoch`, `UnknownReplica`, `OffsetOutOfRange`, `Diverging`.
@@ -347,7 +346,7 @@ impl Replica {
         if progress.broker_epoch.is_some_and(|known| (BrokerEpoch(0)..known).contains(&fetch.broker_epoch)) {
             return Err(Refusal::NotLeaderOrFollower);
         }
-        // Whoever has nothing that is still here need not cut anything off: it begins anew.
+        // A follower below the log start offset resets its log instead of truncating.
         if fetch.offset < log.start {
             model::reached!("a follower asked for what its leader had deleted");
             return Err(Refusal::OffsetOutOfRange);
@@ -356,7 +355,7 @@ impl Replica {
             let (epoch, end) = log.end_of(fetch.last_epoch);
             let is_older_than_all = log.epochs.entries().first().is_none_or(|first| fetch.last_epoch < first.epoch);
             if is_older_than_all && fetch.offset == log.start && fetch.log_start < log.start {
-                // Whether the follower's last batch is the one that was deleted here nobody can tell any more: it goes there, too.
+                // The leader has deleted the batch to compare with, so the follower must discard its own too.
                 model::reached!("a follower had a tail that nothing is left to compare with");
                 return Err(Refusal::OffsetOutOfRange);
             }
@@ -376,7 +375,7 @@ impl Replica {
         Ok(())
     }
 
-    /// Moves the high watermark as far as the maximal in-sync set allows, and answers whoever waited for that.
+    /// Advances the high watermark as far as the maximal in-sync set allows, and completes waiting produce requests.
     pub(super) fn advance(&mut self, log: LogView<'_>, out: &mut Vec<Output>) {
         let Role::Leader(leader) = &mut self.role else { return };
         // With fewer in-sync replicas than the minimum a commit could be lost with the last of them (KIP-966).

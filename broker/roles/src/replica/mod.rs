@@ -5,11 +5,11 @@
 //!   log ─ Appended, Synced ▶ │ Replica │ ──▶ HighWatermark, Reply
 //!   peers ──── Fetch ──────▶ └─────────┘ ──▶ Witness
 //! ```
-//! The log itself stays outside: each step is shown where it starts, ends, how far it is safe, and its epochs. Whoever wants to
-//! append asks first ([`Replica::admit`], [`Replica::admit_fetched`]), writes, and then tells (`Appended`, `FollowerAppended`), so
-//! that a write that fails leaves no trace in here.
+//! The role does not own the log: each step gets its start, end, safe end and epochs. To append, the caller checks
+//! first ([`Replica::admit`], [`Replica::admit_fetched`]), writes, and then reports (`Appended`, `FollowerAppended`),
+//! so a failed write leaves the role unchanged.
 //!
-//! Absent from here: bytes, sockets, files, clocks. Time comes with the input.
+//! This module uses no record bytes, sockets, files or clocks. Time comes with the input.
 
 mod follower;
 mod handover;
@@ -35,14 +35,14 @@ pub use self::follower::Parting;
 use self::leader::{Leader, Waiting};
 use crate::limits::LEADER_EPOCH_RAISED_MAX;
 
-/// The right to one answer. The shell keeps whom it belongs to.
+/// Identifies a request that is owed one response. The shell maps it to the requester.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Ticket(pub u64);
 
-/// When a producer wants to hear that its records are safe (`acks`).
+/// When a produce request is acknowledged (`acks`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Acks {
-    /// Never: the answer is not sent.
+    /// No response is sent.
     None,
     /// Once the leader has them, as safe as the flush policy says.
     Leader,
@@ -84,7 +84,7 @@ pub struct FollowerFetch {
     pub last_epoch: LeaderEpoch,
     /// Where the follower's log begins.
     pub log_start: Offset,
-    /// The follower sent it after this: it has read an answer that left then.
+    /// A lower bound on when the fetch was sent: the follower had read a response sent at this time.
     pub sent_after: Option<Time>,
 }
 
@@ -98,7 +98,7 @@ pub struct ConsumerFetch {
     pub last_epoch: LeaderEpoch,
 }
 
-/// Where a follower goes on, and with whom.
+/// The target and position of a follower's next fetch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FetchPosition {
     pub leader: BrokerId,
@@ -117,34 +117,34 @@ pub enum Input {
         acks: Acks,
         base: Offset,
     },
-    /// A producer's batch came again: it is in the leader's log already, from `base` to `end`.
+    /// A duplicate batch, already in the leader's log at `base..end`.
     Repeated {
         ticket: Ticket,
         acks: Acks,
         base: Offset,
         end: Offset,
     },
-    /// A producer's batch does not follow on what the leader's log has of its producer.
+    /// A batch's sequence does not match the producer state in the leader's log.
     OutOfSequence {
         ticket: Ticket,
         why: SequenceError,
     },
-    /// Somebody must be certain that this replica leads.
+    /// A request to confirm that this replica is still the leader.
     Question {
         ticket: Ticket,
     },
     /// The log's safe end moved.
     Synced,
-    /// A follower asks for more; the shell reads only if no refusal comes.
+    /// A follower's fetch. The shell reads the log unless the fetch is refused.
     Fetch(FollowerFetch),
-    /// What a leader sent is in the follower's log.
+    /// Fetched records were appended to the follower's log.
     FollowerAppended {
         leader_high_watermark: Offset,
     },
-    /// The log begins later than it did. What lies below was committed.
+    /// The log start offset advanced. Everything below it is committed.
     LogStartMoved,
-    /// The leader of `leader_epoch` says that the logs part: it ends `epoch` at `end` (KIP-595). Its log begins at `leader_start`, if it
-    /// says so.
+    /// The leader of `leader_epoch` reports divergence: its log ends `epoch` at `end` (KIP-595) and starts at
+    /// `leader_start`, if given.
     Diverging {
         leader_epoch: LeaderEpoch,
         epoch: LeaderEpoch,
@@ -157,21 +157,21 @@ pub enum Input {
         offset: Offset,
         leader_start: Offset,
     },
-    /// The log that was given up is empty, and begins where it was to.
+    /// The log reset requested by `GiveUp` is complete.
     BegunAnew,
-    /// The controller refused the proposal, which therefore never holds.
+    /// The controller rejected the proposal, so it will never take effect.
     InSyncRefused {
         partition_epoch: PartitionEpoch,
     },
-    /// Nobody knows whether the controller took the in-sync set.
+    /// The outcome of the proposal is unknown.
     InSyncInDoubt {
         partition_epoch: PartitionEpoch,
     },
     /// Time passes.
     Tick,
-    /// The topic is gone, or the replica is elsewhere: this one serves nobody any more.
+    /// The topic was deleted or the replica was reassigned.
     Removed,
-    /// Nobody waits for this answer any more.
+    /// The request was abandoned.
     Forget {
         ticket: Ticket,
     },
@@ -183,20 +183,20 @@ pub enum Output {
         ticket: Ticket,
         result: Result<Offset, Refusal>,
     },
-    /// The log's tail from here on must go.
+    /// Remove the records from `to` onwards.
     Truncate {
         to: Offset,
     },
-    /// All of the log must go; it begins anew, before where it began. No other assignment is to be told before it has.
+    /// Discard the log and restart it at `to`, below its old start. No assignment may be delivered until that is done.
     GiveUp {
         to: Offset,
     },
-    /// Committed up to here: fetches and readers may look again.
+    /// The high watermark advanced: wake waiting fetches and readers.
     HighWatermark {
         to: Offset,
     },
     AlterInSync(InSyncProposal),
-    /// This replica leads from now on, in another epoch than before, or leads no more.
+    /// This replica became leader in a new epoch, or stepped down.
     LeadershipChanged,
     /// The fetch of this step is answered with this instead of records.
     FetchRefused(Refusal),
@@ -225,7 +225,7 @@ pub enum Refusal {
     UnknownLeaderEpoch,
     #[error("fewer in-sync replicas than min.insync.replicas: nothing was written, try again")]
     NotEnoughReplicas,
-    /// The leader made sure that its log is the log.
+    /// Sent only after the leader has confirmed its leadership.
     #[error(transparent)]
     OutOfSequence(#[from] SequenceError),
     #[error("the offset is out of range")]
@@ -259,7 +259,7 @@ pub struct Replica {
 
 #[allow(clippy::large_enum_variant, reason = "one for each partition, and the leader is on the hot path")]
 enum Role {
-    /// Nobody leads, as far as this broker knows.
+    /// No leader is known.
     Waiting,
     Leader(Leader),
     Follower(Follower),
@@ -353,7 +353,7 @@ impl Replica {
             return; // Metadata only moves forward.
         }
         if assignment.partition_epoch == self.partition_epoch {
-            // Of this state only the settings can have changed.
+            // With the same partition epoch, only the settings can have changed.
             if let Role::Leader(state) = &mut self.role {
                 state.in_sync_min = assignment.in_sync_min;
                 self.advance(log, out);
@@ -430,7 +430,7 @@ impl Replica {
         }
     }
 
-    /// Changes role. Whoever waits for an answer of the old leadership learns that its fate is in doubt.
+    /// Changes role. Requests that wait on the old leadership fail with an unknown outcome.
     fn step_down(&mut self, role: Role, out: &mut Vec<Output>) {
         if let Role::Leader(leader) = std::mem::replace(&mut self.role, role) {
             leader.refuse_all_waiting(out);
@@ -438,8 +438,8 @@ impl Replica {
         }
     }
 
-    /// Whether the topic is gone or only this replica of it, whoever waits hears what is true of both: other replicas may have copied the
-    /// records, and may have led, or still lead.
+    /// Fails waiting requests with an unknown outcome, whether the topic or only this replica was removed: another
+    /// replica may have copied the records and become leader.
     fn removed(&mut self, out: &mut Vec<Output>) {
         if let Role::Leader(leader) = &self.role
             && leader.has_producers_waiting()
@@ -469,7 +469,7 @@ impl Replica {
         if self.planted.has(Bug::ZombieLeader) { Ok(()) } else { self.compare_epoch(epoch) }
     }
 
-    /// The same, whatever is planted: that bug is a leader's.
+    /// Like `check_epoch`, but without the planted bug, which affects only leaders.
     fn compare_epoch(&self, epoch: LeaderEpoch) -> Result<(), Refusal> {
         if epoch == LeaderEpoch::NONE || epoch == self.leader_epoch {
             Ok(())

@@ -1,15 +1,15 @@
-//! What consumers read: of a leader what is committed; of a follower what it knows to be committed (KIP-392).
+//! Consumer reads, from the leader or a follower, up to that replica's high watermark (KIP-392).
 //!
-//! A follower hears of the high watermark with its leader's answers, so its own is older, never newer. A consumer that read further
-//! elsewhere is told to try again, or to go back to the leader, who alone can say that an offset is none.
+//! A follower learns the high watermark from fetch responses, so it can only lag. A consumer that has read further must
+//! retry or return to the leader, because only the leader can tell that an offset is invalid.
 
 use model::{BrokerId, Bug, LeaderEpoch, Offset};
 
 use super::{ConsumerFetch, LogView, Refusal, Replica, Role};
 
 impl LogView<'_> {
-    /// The largest epoch of records here that is not beyond `epoch`, and its end. Of an epoch older than any record here nothing is known but
-    /// that it ended before the first of these.
+    /// The largest epoch in the log up to `epoch`, and its end offset. An epoch older than every record is taken to end
+    /// at the first record.
     pub(super) fn end_of(self, epoch: LeaderEpoch) -> (LeaderEpoch, Offset) {
         let first = self.epochs.entries().first().map_or(self.end, |first| first.start);
         self.epochs.end_of(epoch, self.end).unwrap_or((epoch, first))
@@ -33,7 +33,7 @@ impl ConsumerFetch {
 }
 
 impl Replica {
-    /// May a consumer read from an offset of the leader? The answer is the end (exclusive) of what it may see.
+    /// Validates a consumer's fetch on the leader. Returns the exclusive end of the readable range.
     ///
     /// # Errors
     /// `NotLeaderOrFollower`, `FencedLeaderEpoch`, `UnknownLeaderEpoch`, `OffsetOutOfRange`, `Diverging`.
@@ -81,7 +81,7 @@ impl Replica {
             model::reached!("a follower did not know yet that an offset was committed");
             return Err(Refusal::OffsetNotAvailable);
         }
-        // A follower that is behind has not parted: only what it knows to be committed can tell.
+        // Lag is not divergence, so the follower compares only offsets that it knows to be committed.
         fetch.compare(log.end_of(fetch.last_epoch), self.planted)?;
         Ok(committed)
     }
@@ -110,7 +110,7 @@ impl Replica {
         log.epochs.epoch_at(log.start).unwrap_or(LeaderEpoch::NONE)
     }
 
-    /// Whom this replica follows; none if it leads, or nobody does.
+    /// The leader that this replica follows, if any.
     pub fn follows(&self) -> Option<BrokerId> {
         match &self.role {
             Role::Follower(follower) => Some(follower.leader),
@@ -118,8 +118,7 @@ impl Replica {
         }
     }
 
-    /// Who of these brokers should serve a consumer at `offset` in this leader's place: a follower in sync that has the offset, the one that
-    /// has most. None if there is none.
+    /// The preferred read replica among `near`: the most caught-up in-sync follower that has `offset`, if any.
     pub fn nearer_reader(&self, offset: Offset, near: &[BrokerId]) -> Option<BrokerId> {
         let Role::Leader(leader) = &self.role else { return None };
         let followers = leader.followers.iter().filter(|(id, progress)| {

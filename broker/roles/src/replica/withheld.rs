@@ -1,41 +1,41 @@
-//! What a leader keeps to itself until it is certain that it leads: refusals of producers, and what others know from its log alone.
+//! Responses that a leader withholds until it has confirmed its leadership: sequence errors and coordinator reads.
 //!
-//! A leader that was deposed and has not heard of it (it was paused, it is cut off, there is no controller to tell it) lacks what was
-//! committed since. To it the producer's next batch leaves a gap. A producer that is told so gives up (librdkafka: a fatal error), or
-//! numbers its batches anew and may write twice what is in the log. So the leader answers only once every replica that may be in
-//! sync has sent a fetch of its epoch after the batch came: by then none of these had heard of a later epoch, so none of them led
-//! one, and nobody else could. One that is alone in sync needs to ask nobody. A deposed leader is never certain: in the end it
-//! hears of the election, and the producer of another leader. A coordinator asks the same before it tells a group's offsets: those of a
-//! former coordinator are old, and whoever went on from there would process records twice.
+//! A leader that does not know it was deposed (it was paused or partitioned, or there is no controller) lacks the
+//! latest commits, so it sees a gap in a producer's next batch. On that error a producer fails (fatally in librdkafka),
+//! or resets its sequence and may write duplicates. The leader therefore responds only after every member of the
+//! maximal in-sync set has sent a fetch in its epoch since the batch arrived. This proves that none of them led a later
+//! epoch, and no other replica could. A leader that is the only member responds at once. A deposed leader never gets
+//! the confirmation; it eventually learns of the election and redirects the producer. A coordinator runs the same check
+//! before it returns a group's offsets, because stale offsets would make consumers process records twice.
 
 use model::{BrokerId, Bug, Event, SequenceError, Time};
 
 use super::{Output, Refusal, Replica, Role, Ticket};
 
-/// Somebody who waits for that.
+/// A request that waits for leadership confirmation.
 pub(super) struct Withheld {
     ticket: Ticket,
-    /// A producer whose batch does not follow on the log; none: whoever only wants to be certain.
+    /// The sequence error to return; None for a plain leadership check.
     why: Option<SequenceError>,
-    /// When it asked.
+    /// When the request arrived.
     since: Time,
-    /// Who may lead by now, for all that this leader knows.
+    /// Replicas that have not confirmed yet, and so may have become leader.
     unheard: Vec<BrokerId>,
 }
 
-/// All of one leadership.
+/// The withheld responses of one leader epoch.
 #[derive(Default)]
 pub(super) struct Refusals(Vec<Withheld>);
 
 impl Refusals {
-    /// `follower` was no leader yet at `at`.
+    /// Records that `follower` was still following at `at`.
     pub(super) fn heard(&mut self, follower: BrokerId, at: Time) {
         for withheld in self.0.iter_mut().filter(|withheld| withheld.since <= at) {
             withheld.unheard.retain(|&id| id != follower);
         }
     }
 
-    /// Who is out of sync, and not by its own doing, is not elected.
+    /// Stops waiting for replicas that can no longer be elected.
     pub(super) fn keep(&mut self, mut may_lead: impl FnMut(BrokerId) -> bool) {
         self.0.iter_mut().for_each(|withheld| withheld.unheard.retain(|&id| may_lead(id)));
     }
@@ -44,7 +44,7 @@ impl Refusals {
         self.0.retain(|withheld| withheld.ticket != ticket);
     }
 
-    /// Those whose producers learn now that another leader has to say it.
+    /// The requests to redirect to the new leader.
     pub(super) fn into_tickets(self) -> impl Iterator<Item = Ticket> {
         if self.0.iter().any(|withheld| withheld.why.is_some()) {
             model::reached!("a deposed leader kept to itself that a batch leaves a gap");
@@ -54,7 +54,7 @@ impl Refusals {
 }
 
 impl Replica {
-    /// True if somebody waits for the word of followers.
+    /// True if a request waits for leadership confirmation.
     pub fn is_withholding(&self) -> bool {
         matches!(&self.role, Role::Leader(leader) if !leader.refusals.0.is_empty())
     }
@@ -82,11 +82,11 @@ impl Replica {
         self.tell_for_certain(out);
     }
 
-    /// Answers what is certain by now.
+    /// Sends the responses for which leadership is confirmed.
     pub(super) fn tell_for_certain(&mut self, out: &mut Vec<Output>) {
         let (partition, high_watermark) = (self.partition, self.high_watermark);
         let Some(leader) = self.leader_state() else { return };
-        // With fewer in sync one that is not may be elected, if it has all that was committed (KIP-966).
+        // Below the minimum, a replica outside the set may be elected if it has every committed record (KIP-966).
         if leader.in_sync.len() < leader.in_sync_min {
             for Withheld { ticket, .. } in leader.refusals.0.extract_if(.., |withheld| withheld.why.is_none()) {
                 out.push(Output::Reply { ticket, result: Err(Refusal::NotEnoughReplicas) });
