@@ -1,8 +1,8 @@
-//! A leader changes its partition's in-sync set (KIP-497), and only to brokers that surely are whom it saw (KIP-903).
+//! AlterPartition: a leader changes its in-sync set (KIP-497). Members are verified by broker epoch (KIP-903).
 //!
-//! Whoever names the set without itself leaves it, be it the leader: its log is damaged, or its disk full, and others are to lead and to be
-//! waited for. Kafka refuses that. The leader epoch rises with it, so that no fetch which was sent before brings the replica back: it may
-//! give up its log.
+//! A replica, even the leader, leaves the set by proposing it without itself, when its log is damaged or its disk is
+//! full. Kafka rejects such a request. The leader epoch is bumped so that no earlier fetch can add the replica back,
+//! since it may discard its log.
 //!
 //! A leader that proposes the unchanged set releases the [eligible replicas](super::eligible).
 //!
@@ -69,7 +69,7 @@ fn raise_epoch(draft: &Draft, broker: BrokerId, change: &InSyncChange) -> Option
 fn propose(draft: &Draft, broker: BrokerId, change: &InSyncChange) -> Result<PartitionChange, Refusal> {
     let partition = check(&draft.image, broker, change, draft.planted)?;
     let in_sync: Vec<BrokerId> = change.in_sync.iter().map(|&(member, _)| member).collect();
-    // Even the set that holds already is a change: the new partition epoch voids proposals that are still on their way.
+    // Even an unchanged set bumps the partition epoch, which fences proposals still in flight.
     let next = Partition { in_sync, ..partition.clone() };
     Ok(match completed(draft, &next) {
         Some(next) => difference(draft, change.partition, partition, next),
@@ -77,7 +77,7 @@ fn propose(draft: &Draft, broker: BrokerId, change: &InSyncChange) -> Result<Par
     })
 }
 
-/// A replica is out of the in-sync set from now on, and leads no more. Somebody else of the set must be there.
+/// Removes `broker` from the in-sync set and from leadership. Another member must be online.
 fn leave(draft: &Draft, broker: BrokerId, change: &InSyncChange) -> Result<PartitionChange, Refusal> {
     let partition = find(&draft.image, change)?;
     if !partition.replicas.contains(&broker) {
@@ -100,7 +100,7 @@ fn leave(draft: &Draft, broker: BrokerId, change: &InSyncChange) -> Result<Parti
     Ok(PartitionChange { leader_epoch: partition.leader_epoch.next(), ..change })
 }
 
-/// The partition that a change speaks of, unless its leadership is another by now.
+/// Looks up the partition and checks the request's epochs.
 fn find<'a>(image: &'a Image, change: &InSyncChange) -> Result<&'a Partition, Refusal> {
     if !image.topics.contains_key(&change.partition.topic) {
         return Err(Refusal::UnknownTopicId);

@@ -1,8 +1,8 @@
-//! In which log directory of its broker each replica lies (KIP-858): what a broker loses with a disk is known by it.
+//! Assigns replicas to log directories (KIP-858), so that the controller knows which ones a failed disk held.
 //!
-//! A replica of which nobody said that counts as there for as long as its broker is. One that lay in a directory which its broker lost
-//! and now lies in another begins with nothing: it is out of the in-sync set first, and where it is the last one in there it keeps its
-//! place on the lost disk until that is back, or somebody orders an unclean election.
+//! An unassigned replica counts as online while its broker is. A replica that moves off a lost directory starts empty,
+//! so it leaves the in-sync set first. The last in-sync replica stays assigned to the lost disk until the disk returns
+//! or an unclean election is requested.
 
 use model::{BrokerId, Bug, DirectoryId, PartitionId};
 
@@ -48,7 +48,7 @@ fn assign(draft: &mut Draft, broker: BrokerId, id: PartitionId, directory: Direc
     Ok(())
 }
 
-/// The change from one state to the next, of which the in-sync set and the directories are others, with a leader who is there.
+/// The change that applies the in-sync set and directories of `next`, electing an online leader if needed.
 fn settled(draft: &Draft, id: PartitionId, before: &Partition, next: &Partition) -> super::PartitionChange {
     let directories = next.directories.iter().map(|(&replica, &directory)| (replica, directory)).collect();
     let change = draft.settled(id, next).unwrap_or_else(|| {

@@ -17,14 +17,14 @@ pub struct BrokerSetting {
     pub name: &'static str,
     pub kind: Kind,
     pub default: &'static str,
-    /// Completed sentences, for people.
+    /// The description, in full sentences.
     pub means: &'static str,
 }
 
 const RATE: Kind = bytes(0, i64::MAX);
 const NO_LIMIT: &str = "9223372036854775807";
 
-/// What a broker sends at most in a second to followers that are throttled.
+/// Bytes per second that a broker may send to throttled followers.
 pub static LEADER_THROTTLE: BrokerSetting = BrokerSetting {
     name: "leader.replication.throttled.rate",
     kind: RATE,
@@ -32,7 +32,7 @@ pub static LEADER_THROTTLE: BrokerSetting = BrokerSetting {
     means: "The most that a broker sends per second, as leader, to followers that are out of sync. Only applies to replicas in the topic's `leader.replication.throttled.replicas`. In-sync followers are never throttled.",
 };
 
-/// What a broker fetches at most in a second for replicas that are throttled.
+/// Bytes per second that a broker may fetch for throttled replicas.
 pub static FOLLOWER_THROTTLE: BrokerSetting = BrokerSetting {
     name: "follower.replication.throttled.rate",
     kind: RATE,
@@ -40,7 +40,7 @@ pub static FOLLOWER_THROTTLE: BrokerSetting = BrokerSetting {
     means: "The most that a broker fetches per second for its replicas that are out of sync. Only applies to replicas in the topic's `follower.replication.throttled.replicas`. In-sync replicas are never throttled.",
 };
 
-/// Whoever ends a move with Kafka's tools takes back all three throttles at once.
+/// Accepted because Kafka's tools remove all three throttles together after a reassignment.
 static DIRECTORY_THROTTLE: BrokerSetting = BrokerSetting {
     name: "replica.alter.log.dirs.io.max.bytes.per.second",
     kind: RATE,
@@ -184,14 +184,14 @@ impl BrokerSetting {
         BrokerSetting::all().find(|setting| setting.name == name)
     }
 
-    /// What holds for a broker (none: for one of which nothing is said), and every source that says something, the one that holds first.
+    /// The value from each source that sets one, the effective value first. Without `broker`, the cluster-wide values.
     pub fn sources<'a>(&self, image: &'a Image, broker: Option<BrokerId>) -> Vec<(Source, &'a str)> {
         let own = broker.and_then(|id| image.broker_config(Some(id), self.name)).map(|value| (Source::Broker, value));
         let cluster = image.broker_config(None, self.name).map(|value| (Source::Cluster, value));
         [own, cluster, Some((Source::Default, self.default))].into_iter().flatten().collect()
     }
 
-    /// What holds for a broker, as a number.
+    /// The effective value for a broker, as a number.
     pub fn number(&self, image: &Image, broker: BrokerId) -> Option<u64> {
         self.sources(image, Some(broker)).first().and_then(|(_, value)| value.parse().ok())
     }

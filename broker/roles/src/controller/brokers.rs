@@ -1,4 +1,4 @@
-//! Brokers come, stay and go: registration, heartbeats, silence (KIP-631).
+//! Broker registration, heartbeats and session expiry (KIP-631).
 
 use model::{BrokerEpoch, BrokerId, Bug, DirectoryId, Time};
 
@@ -40,7 +40,7 @@ impl Controller {
             listeners: (!registrant.listeners.is_empty()).then(|| registrant.listeners.clone()),
             directory_epochs: Some(inherited_epochs(&self.image, registrant)).filter(|epochs| !epochs.is_empty()),
         }));
-        // What the last registration wrote is all there. A later one may have written more.
+        // A clean shutdown counts only if it ended the latest registration. A later one may have written more.
         let known = self.image.brokers.get(&registrant.broker).map(|known| known.epoch);
         let stopped_in_order = registrant.previous_epoch.is_some() && registrant.previous_epoch == known;
         if stopped_in_order {
@@ -88,7 +88,7 @@ impl Controller {
         Ok(Decision { records: draft.map_or_else(Vec::new, |draft: Draft| draft.records), reply })
     }
 
-    /// Takes a broker out of the cluster that is not to come back. Its replicas are still counted on: move them first.
+    /// Removes a broker permanently. Its replicas stay assigned to it, so reassign them first.
     pub(super) fn unregister_broker(&self, broker: BrokerId) -> Result<Decision, Refusal> {
         if !self.image.brokers.contains_key(&broker) {
             return Err(Refusal::BrokerIdNotRegistered(broker));
@@ -103,7 +103,7 @@ impl Controller {
         self.fence(unfenced.map(|(&broker, _)| broker).filter(|broker| self.session_ends(*broker) <= now).collect())
     }
 
-    /// Processes that are gone need not be waited for. Of one that came since, or that is not counted on, that says nothing.
+    /// Fences dead processes before their sessions expire. Ignores brokers that are fenced or have registered again.
     pub(super) fn end_sessions(&self, gone: &[(BrokerId, BrokerEpoch)]) -> Decision {
         let is_counted_on = |&(broker, epoch): &(BrokerId, BrokerEpoch)| {
             self.image.brokers.get(&broker).is_some_and(|known| known.epoch == epoch && !known.fenced)
@@ -145,7 +145,7 @@ impl Controller {
         Decision { records: draft.records, reply: Reply::SessionsExpired }
     }
 
-    /// The registration that a request of `broker` speaks for.
+    /// The registration of `broker`, if `epoch` is current.
     pub(super) fn registration(&self, broker: BrokerId, epoch: BrokerEpoch) -> Result<&Registration, Refusal> {
         let registration = self.image.brokers.get(&broker).ok_or(Refusal::BrokerIdNotRegistered(broker))?;
         if registration.epoch != epoch {
@@ -155,7 +155,7 @@ impl Controller {
         Ok(registration)
     }
 
-    /// When the session of a broker that stays silent ends. One that this controller never heard of counts from its own start.
+    /// When the broker's session expires. Before its first heartbeat, the session counts from this controller's start.
     pub(super) fn session_ends(&self, broker: BrokerId) -> Time {
         if self.settings.planted.has(Bug::NeverFence) {
             return Time(u64::MAX);

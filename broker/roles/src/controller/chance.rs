@@ -1,4 +1,4 @@
-//! A stream of chance from 64 given bits: the role has none of its own.
+//! A random number generator, seeded with the 64 bits passed to the step.
 
 pub(super) struct Chance(u64);
 

@@ -1,4 +1,4 @@
-//! What brokers and clients ask of the controller, and what it answers.
+//! The controller's requests and responses.
 
 use std::collections::BTreeMap;
 
@@ -34,11 +34,11 @@ pub enum Command {
     },
     /// Fences the brokers that were silent for too long. Due at [`Controller::deadline`](super::Controller::deadline).
     ExpireSessions,
-    /// Nobody listens any more where the processes of these registrations did.
+    /// The endpoints of these registrations refuse connections.
     EndSessions(Vec<(BrokerId, BrokerEpoch)>),
 }
 
-/// A broker's process makes itself known (BrokerRegistration, KIP-631).
+/// A BrokerRegistration request (KIP-631).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Registrant {
     pub broker: BrokerId,
@@ -46,13 +46,13 @@ pub struct Registrant {
     pub incarnation: u128,
     pub endpoint: Endpoint,
     pub rack: Option<String>,
-    /// The registration under which the process before left all that it had in order, if it did (KIP-966).
+    /// The broker epoch of the previous process, if it shut down cleanly (KIP-966).
     pub previous_epoch: Option<BrokerEpoch>,
-    /// The metadata that it reads.
+    /// The supported metadata versions.
     pub versions: MetadataVersions,
-    /// The log directories that it can use; none if it says nothing of them.
+    /// The usable log directories; empty if not reported.
     pub directories: Vec<DirectoryId>,
-    /// Where clients find it, by the names of its listeners; none if that is where everybody does.
+    /// Advertised endpoints by listener name; empty if all clients use `endpoint`.
     pub listeners: Vec<NamedEndpoint>,
     /// The broker epoch that it found in each log directory; empty from a release that keeps none.
     pub directory_epochs: DirectoryEpochs,
@@ -75,7 +75,7 @@ pub struct Heartbeat {
     pub directory_epochs: DirectoryEpochs,
 }
 
-/// A broker says in which of its log directories its replicas lie (AssignReplicasToDirs, KIP-858).
+/// A broker reports the log directory of each replica (AssignReplicasToDirs, KIP-858).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AssignDirectories {
     pub broker: BrokerId,
@@ -95,9 +95,9 @@ pub struct AlterPartition {
 pub struct InSyncChange {
     pub partition: PartitionId,
     pub leader_epoch: LeaderEpoch,
-    /// The state that it changes.
+    /// The partition epoch that the proposal is based on.
     pub partition_epoch: PartitionEpoch,
-    /// Each with the registration that the leader saw; None where it does not know (before KIP-903).
+    /// Each member with the broker epoch that the leader saw; None if unknown (before KIP-903).
     pub in_sync: Vec<(BrokerId, Option<BrokerEpoch>)>,
 }
 
@@ -119,14 +119,13 @@ pub struct NewTopic {
     pub configs: Vec<(String, Option<String>)>,
 }
 
-/// Settings change (IncrementalAlterConfigs, AlterConfigs).
+/// An IncrementalAlterConfigs or AlterConfigs request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AlterConfigs {
     pub resources: Vec<(ConfigResource, ConfigChanges)>,
     pub validate_only: bool,
 }
 
-/// Whose settings.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ConfigResource {
     Topic(String),
@@ -138,9 +137,9 @@ pub enum ConfigResource {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ConfigChanges {
-    /// These, and nothing else changes.
+    /// Changes only these settings.
     Single(Vec<(String, ConfigOperation)>),
-    /// These, and whatever else was set goes back to its default; so does one without a value.
+    /// Replaces all settings. Those that are omitted or have no value revert to their defaults.
     Whole(Vec<(String, Option<String>)>),
 }
 
@@ -155,7 +154,7 @@ pub enum ConfigOperation {
     Subtract(String),
 }
 
-/// Leaders are to be elected (ElectLeaders, KIP-460).
+/// An ElectLeaders request (KIP-460).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ElectLeaders {
     pub election: Election,
@@ -167,11 +166,11 @@ pub struct ElectLeaders {
 pub enum Election {
     /// The first of the replicas, if it is in sync.
     Preferred,
-    /// Any replica that is there, where nobody leads: what it lacks is lost.
+    /// Any live replica of a leaderless partition. Records that it lacks are lost.
     Unclean,
 }
 
-/// Partitions move, or stop moving (AlterPartitionReassignments, KIP-455).
+/// Starts or cancels reassignments (AlterPartitionReassignments, KIP-455).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reassign {
     pub partitions: Vec<Reassignment>,
@@ -182,16 +181,16 @@ pub struct Reassign {
 pub struct Reassignment {
     pub topic: String,
     pub index: i32,
-    /// Who is to hold it, the preferred leader first; none cancels a move that is under way.
+    /// The target replicas, preferred leader first. None cancels the reassignment in progress.
     pub replicas: Option<Vec<BrokerId>>,
 }
 
-/// The level of the metadata is to change (UpdateFeatures, KIP-584, KIP-778).
+/// Changes `metadata.version` (UpdateFeatures, KIP-584, KIP-778).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UpdateLevel {
     pub level: MetadataVersion,
     pub change: LevelChange,
-    /// What each voter said that it knows.
+    /// The versions that each voter supports.
     pub controllers: Vec<(BrokerId, MetadataVersions)>,
     pub validate_only: bool,
 }
@@ -199,7 +198,7 @@ pub struct UpdateLevel {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LevelChange {
     Raise,
-    /// Only if a lower level can tell all that there is.
+    /// Allowed only if the lower version can represent all current metadata.
     LowerWithoutLoss,
     LowerWithLoss,
 }
@@ -220,13 +219,13 @@ pub struct CreatePartitions {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MorePartitions {
     pub name: String,
-    /// How many the topic has then, those included that it has.
+    /// The new total number of partitions.
     pub count: i32,
     /// Replicas of each that is added; none lets the controller choose.
     pub assignments: Option<Vec<Vec<BrokerId>>>,
 }
 
-/// What was decided: the records in one batch, and the answer once they are committed.
+/// The records to append as one batch, and the response to send once they are committed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Decision {
     pub records: Vec<Record>,
@@ -239,30 +238,30 @@ pub enum Reply {
         epoch: BrokerEpoch,
     },
     Heartbeat(HeartbeatReply),
-    /// In the order asked.
+    /// In request order.
     PartitionsAltered(Vec<(PartitionId, Result<PartitionState, Refusal>)>),
-    /// In the order asked.
+    /// In request order.
     DirectoriesAssigned(Vec<Result<(), Refusal>>),
-    /// In the order asked.
+    /// In request order.
     TopicsCreated(Vec<(String, Result<CreatedTopic, Refusal>)>),
-    /// In the order asked.
+    /// In request order.
     ConfigsAltered(Vec<Result<(), Refusal>>),
     /// For each item of the request, what it changes.
     SecurityAltered(Vec<Result<Vec<SecurityRecord>, Refusal>>),
-    /// In the order asked: which topics they were.
+    /// The id and name of each topic, in request order.
     TopicsDeleted(Vec<Result<(TopicId, String), Refusal>>),
-    /// By topic and index; of all partitions, only those that were not led as asked before.
+    /// By topic and index. A request for all partitions omits those that needed no election.
     LeadersElected(Vec<((String, i32), Result<(), Refusal>)>),
-    /// In the order asked.
+    /// In request order.
     Reassigned(Vec<Result<(), Refusal>>),
     Unregistered,
     LevelUpdated,
     TookOver,
     LeadersBalanced,
-    /// In the order asked.
+    /// In request order.
     PartitionsCreated(Vec<Result<(), Refusal>>),
     SessionsExpired,
-    /// A block of ids that nobody else has: `count` from `first` on.
+    /// A block of `count` unused ids, starting at `first`.
     ProducerIds {
         first: ProducerId,
         count: i32,

@@ -1,4 +1,4 @@
-//! A topic gets more partitions. Those that are there stay as they are.
+//! CreatePartitions: adds partitions to a topic without changing the existing ones.
 
 use model::BrokerId;
 
@@ -28,7 +28,7 @@ impl Controller {
     }
 }
 
-/// How many there are more; `made` were by the same request.
+/// Returns the number of partitions added. `made` counts those that the request has already added.
 fn add(draft: &mut Draft, chance: &mut Chance, asked: &MorePartitions, made: usize) -> Result<usize, Refusal> {
     let topic = draft.image.topic_by_name(&asked.name).ok_or(Refusal::UnknownTopicOrPartition)?;
     if is_internal(&topic.name) {

@@ -1,4 +1,4 @@
-//! Topics are created: each is checked by itself, and refused or made whole.
+//! CreateTopics: each topic is validated separately, and is either rejected or created in full.
 
 use std::collections::BTreeSet;
 
@@ -108,7 +108,7 @@ pub(super) fn partition_record(draft: &Draft, topic: TopicId, index: i32, replic
     }
 }
 
-/// Kafka's rules: they keep names fit for directories.
+/// Applies Kafka's naming rules, which keep topic names valid as directory names.
 pub fn check_topic_name(name: &str) -> Result<(), Refusal> {
     let invalid = |why: &str| Err(invalid_name(name, why));
     if name.is_empty() || name == "." || name == ".." {
@@ -127,7 +127,7 @@ fn invalid_name(name: &str, why: &str) -> Refusal {
     Refusal::InvalidTopic(format!("topic name \"{name}\" is invalid: {why}"))
 }
 
-/// The rules, and that it is not taken; metrics must be able to tell it from others too.
+/// Checks that the name is valid, unused, and distinct from other topics in metric names.
 fn check_name(draft: &Draft, name: &str) -> Result<(), Refusal> {
     check_topic_name(name)?;
     if name == METADATA_TOPIC {
@@ -169,7 +169,7 @@ fn check_assignments(draft: &Draft, topic: &NewTopic) -> Result<Vec<Vec<BrokerId
     Ok(topic.assignments.values().cloned().collect())
 }
 
-/// Do these brokers make sense as the replicas of a partition?
+/// Validates a manual replica assignment.
 pub(super) fn check_replicas(draft: &Draft, index: i32, replicas: &[BrokerId], factor: usize) -> Result<(), Refusal> {
     let invalid = |why: String| Err(Refusal::InvalidReplicaAssignment(why));
     if replicas.is_empty() || replicas.len() != factor {
@@ -193,7 +193,7 @@ pub(super) fn check_replicas(draft: &Draft, index: i32, replicas: &[BrokerId], f
     Ok(())
 }
 
-/// An id that no topic has, nor one that means something else.
+/// A topic id that is neither in use nor reserved.
 fn fresh_id(draft: &Draft, chance: &mut Chance) -> TopicId {
     loop {
         let id = TopicId((u128::from(chance.draw()) << 64) | u128::from(chance.draw()));

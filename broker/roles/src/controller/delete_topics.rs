@@ -1,4 +1,4 @@
-//! Topics are deleted: each by itself, found or refused. Brokers give up its partitions as they hear of it.
+//! DeleteTopics: each topic succeeds or fails separately. Brokers delete its partitions when they apply the record.
 
 use model::TopicId;
 

@@ -1,4 +1,4 @@
-//! A decision in the making: records, and the image as they would leave it.
+//! A decision under construction: its records, and the image with them applied.
 
 use std::collections::BTreeMap;
 
@@ -12,9 +12,9 @@ pub(super) struct Draft {
     pub(super) records: Vec<Record>,
     pub(super) planted: Planted,
     defaults: TopicDefaults,
-    /// How many replicas lie in each log directory, once somebody had to know.
+    /// The replica count of each log directory, computed on first use.
     pub(super) held: Option<BTreeMap<DirectoryId, usize>>,
-    /// What this program knows.
+    /// The newest metadata version that this release supports.
     newest: MetadataVersion,
 }
 
@@ -55,7 +55,7 @@ impl Draft {
         }
     }
 
-    /// Who led a partition last, if it is left without a leader by `change` and metadata of this level can tell.
+    /// The last leader, if `change` leaves the partition leaderless and the metadata version can record it.
     fn last_leader(&self, change: &PartitionChange) -> Option<BrokerId> {
         let level =
             if self.planted.has(Bug::NewerRecordsBelowLevel) { self.newest } else { self.image.metadata_version() };
@@ -70,13 +70,13 @@ impl Draft {
         self.settle_partitions_of(&[broker]);
     }
 
-    /// Fences brokers that fell silent together: none of them is elected in between, to be the last one standing.
+    /// Fences all `brokers` before any election, so that none of them is elected and left as the only in-sync replica.
     pub(super) fn fence_all(&mut self, brokers: &[BrokerId]) {
         brokers.iter().for_each(|&broker| self.change_broker(broker, |change| change.fenced = Some(true)));
         self.settle_partitions_of(brokers);
     }
 
-    /// A broker is gone for good: first nothing is led or kept in sync by it.
+    /// Fences a broker, which moves its leaderships, and then unregisters it.
     pub(super) fn unregister(&mut self, broker: BrokerId) {
         let Some(registration) = self.image.brokers.get(&broker) else { return };
         let epoch = registration.epoch;
@@ -89,7 +89,7 @@ impl Draft {
         self.settle_partitions_of(&[broker]);
     }
 
-    /// A broker has these log directories left, and leads nothing that lies in the others.
+    /// Records a broker's remaining log directories, and takes its replicas in the others offline.
     pub(super) fn leave_directories(&mut self, broker: BrokerId, left: Vec<DirectoryId>) {
         self.change_broker(broker, |change| change.directories = Some(left));
         self.settle_partitions_of(&[broker]);
@@ -107,8 +107,8 @@ impl Draft {
         self.change_partitions_of(brokers, |draft, id, partition| draft.settled(id, partition));
     }
 
-    /// A new process of `broker` may lack what the one before had not synced and had answered for all the same: where others of an
-    /// in-sync set are waited for, it is not.
+    /// After an unclean shutdown `broker` may lack records that it acknowledged but had not synced. Removes it from the
+    /// in-sync and eligible sets, unless it is the only member.
     pub(super) fn distrust(&mut self, broker: BrokerId) {
         let changes = self.changes_of(&[broker], |draft, id, partition| {
             let eligible = draft.image.eligible_replicas(id);
@@ -148,23 +148,24 @@ impl Draft {
         changes
     }
 
-    /// Does its topic rather lose records than be without a leader (`unclean.leader.election.enable`)?
+    /// True if `unclean.leader.election.enable` applies to the topic.
     pub(super) fn elects_unclean(&self, id: PartitionId) -> bool {
         let Some(setting) = TopicSetting::of_topic("unclean.leader.election.enable") else { return false };
         let topic = self.image.topics.get(&id.topic).map(|topic| &**topic);
         setting.sources(&self.image, topic, &self.defaults).first().is_some_and(|(_, value)| *value == "true")
     }
 
-    /// Whom an unclean election takes: who led last, if that one is there, since it has the most; else the first that is.
+    /// The winner of an unclean election: the last leader if it is online, since it has the most records, or else the
+    /// first online replica.
     pub(super) fn any_live(&self, partition: &Partition) -> Option<BrokerId> {
         let last = partition.last_leader.filter(|last| partition.replicas.contains(last));
         let mut candidates = last.into_iter().chain(partition.replicas.iter().copied());
         candidates.find(|&replica| self.image.is_online(partition, replica))
     }
 
-    /// The change that a partition needs, if any: who is not there leaves the in-sync set, or whose disk is not, unless nobody would be
-    /// left. Then the set stays as it is and nobody leads: whatever was committed, each of its members has, and the first to be back may
-    /// lead (as in KIP-966). Only a member of the set leads that is there.
+    /// The change that a partition needs, if any. Offline replicas leave the in-sync set, and an online member leads.
+    /// If all members are offline, the set is kept without a leader: each has every committed record, so the first to
+    /// return may lead (as in KIP-966).
     pub(super) fn settled(&self, id: PartitionId, partition: &Partition) -> Option<PartitionChange> {
         let is_online = |replica| self.image.is_online(partition, replica);
         let active: Vec<BrokerId> = partition.in_sync.iter().copied().filter(|&member| is_online(member)).collect();
@@ -202,7 +203,8 @@ impl Draft {
     }
 }
 
-/// Other replicas stay as they are. A new leader has a new leader epoch, unless it `keeps_epoch`; every change has a new partition epoch.
+/// Changes the leader and in-sync set. Bumps the partition epoch, and for a new leader also the leader epoch, unless
+/// `keeps_epoch`.
 pub(super) fn changed(
     id: PartitionId,
     partition: &Partition,

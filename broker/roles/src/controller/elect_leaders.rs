@@ -1,7 +1,7 @@
-//! Leaders are elected because somebody asks for it (KIP-183, KIP-460), or because too many are not where they were meant to be.
+//! Leader elections, on request (KIP-183, KIP-460) or to correct leader imbalance.
 //!
-//! An unclean election gives a partition without a leader to a replica that was not in sync, and what that one lacks is lost: only an
-//! operator's order does that, or a topic's own word (`unclean.leader.election.enable`).
+//! An unclean election gives a leaderless partition to an out-of-sync replica, and loses the records that it lacks. It
+//! happens only on an operator's request or with `unclean.leader.election.enable`.
 
 use std::collections::BTreeMap;
 
@@ -23,7 +23,7 @@ impl Controller {
                 None => Err(Refusal::UnknownTopicOrPartition),
             };
             let elected = elected.map(|change| draft.push(Record::PartitionChange(change)));
-            // Of all partitions, only those are told of for which there was something to do.
+            // A request for all partitions omits those that needed no election.
             if request.partitions.is_some() || elected != Err(Refusal::ElectionNotNeeded) {
                 results.push(((name, index), elected));
             }
@@ -31,7 +31,7 @@ impl Controller {
         Decision { records: draft.records, reply: Reply::LeadersElected(results) }
     }
 
-    /// What was named, or everything.
+    /// The requested partitions, or all of them.
     fn asked(&self, request: &ElectLeaders) -> Vec<(String, i32)> {
         let all = || {
             let topics = self.image.topics.values();
@@ -94,7 +94,8 @@ fn elect(draft: &Draft, election: Election, id: PartitionId) -> Result<Partition
             model::reached!("a replica that was not in sync was elected by order");
             let mut change = changed(id, partition, Some(any), vec![any], false);
             if !may_lead(&any) {
-                // The disk that it lay on is gone or was rolled back: it leads with what it has, wherever its broker says.
+                // The replica's disk was lost or rolled back. Drop its directory assignment so that it can lead with
+                // what it has.
                 let others = partition.directories.iter().filter(|(replica, _)| **replica != any);
                 change.directories = Some(others.map(|(&replica, &directory)| (replica, directory)).collect());
             }

@@ -1,5 +1,5 @@
-//! The level that the cluster's metadata is at (KIP-584, KIP-778): raised when every node knows the next one, lowered when nothing would be
-//! lost, or when the operator says that it may be.
+//! Changes of `metadata.version` (KIP-584, KIP-778). Every node must support the new version. A downgrade must lose no
+//! metadata, unless the operator allows it.
 
 use model::{Bug, MetadataVersion, MetadataVersions};
 
@@ -70,7 +70,7 @@ impl Controller {
         Ok(())
     }
 
-    /// A broker that would misread the metadata is none of this cluster.
+    /// Rejects a broker that does not support the cluster's metadata version.
     pub(super) fn check_versions(&self, registrant: &Registrant) -> Result<(), Refusal> {
         let level = self.image.metadata_version();
         if registrant.versions.contains(level) || self.settings.planted.has(Bug::LevelRaisedTooEarly) {
@@ -85,12 +85,11 @@ impl Controller {
 }
 
 impl Image {
-    /// The level that metadata is at.
     pub fn metadata_version(&self) -> MetadataVersion {
         self.level.unwrap_or_default()
     }
 
-    /// True if there is something that metadata of this level does not say.
+    /// True if a downgrade to `level` would lose metadata.
     fn would_forget(&self, level: MetadataVersion) -> bool {
         !level.has_last_leaders() && self.partitions().any(|(_, partition)| partition.last_leader.is_some())
     }

@@ -1,4 +1,4 @@
-//! What the metadata log says of the cluster, up to one offset: brokers, topics, partitions.
+//! The metadata image: the brokers, topics and partitions as of one offset of the metadata log.
 //!
 //! Every node applies the same records in the same order and so holds the same image; `digest` proves it.
 
@@ -27,36 +27,37 @@ pub struct Image {
     pub brokers: BTreeMap<BrokerId, Registration>,
     pub topics: BTreeMap<TopicId, Arc<Topic>>,
     pub topic_ids: BTreeMap<String, TopicId>,
-    /// What was set for a broker, or for all of them (none), while they run.
+    /// Dynamic broker settings. A broker of None means cluster-wide.
     pub(super) broker_configs: Arc<BTreeMap<(Option<BrokerId>, String), String>>,
     /// Only partitions that have some. A change of a partition removes its entry.
     pub(super) eligible: Arc<BTreeMap<PartitionId, Vec<BrokerId>>>,
-    /// Who votes in the metadata quorum, if that was ever changed; else those that are configured to.
+    /// The quorum's voters; None while the configured set has never been changed.
     pub voters: Option<Arc<VoterSet>>,
     /// The first producer id that no broker has.
     pub next_producer_id: ProducerId,
     pub security: Security,
-    /// The level that metadata is at, if a record ever said.
+    /// The metadata version, if a record has set it.
     pub(super) level: Option<MetadataVersion>,
-    /// The sum of the hashes of all that is above but `end`: kept up with each change, the same in any order of changes.
+    /// The sum of the hashes of the fields above except `end`. Updated incrementally, and independent of the order of
+    /// changes.
     pub(super) digest: u64,
 }
 
-/// The last process that a broker made itself known with.
+/// A broker's latest registration.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Registration {
     pub epoch: BrokerEpoch,
     pub incarnation: u128,
     pub endpoint: Endpoint,
     pub rack: Option<String>,
-    /// The metadata that it reads.
+    /// The supported metadata versions.
     pub versions: MetadataVersions,
     /// May not lead, nor be in sync: it has not caught up with the metadata, or went silent.
     pub fenced: bool,
     pub in_controlled_shutdown: bool,
-    /// The log directories that it can use; none of a broker that says nothing of them.
+    /// The usable log directories; empty if not reported.
     pub directories: Vec<DirectoryId>,
-    /// Where clients find it, by the names of its listeners; none if that is where everybody does.
+    /// Advertised endpoints by listener name; empty if all clients use `endpoint`.
     pub listeners: Vec<NamedEndpoint>,
     /// The last broker epoch that each log directory is known to have.
     pub directory_epochs: Vec<(DirectoryId, BrokerEpoch)>,
@@ -77,22 +78,22 @@ pub struct Partition {
     /// In order of preference.
     pub replicas: Vec<BrokerId>,
     pub in_sync: Vec<BrokerId>,
-    /// Of the replicas, those that a move brings: they stay out of the count of those that must be there until it is over.
+    /// Replicas that a reassignment is adding. They do not count towards the replication factor until it completes.
     pub adding: Vec<BrokerId>,
-    /// Of the replicas, those that go when the move is over.
+    /// Replicas to remove when the reassignment completes.
     pub removing: Vec<BrokerId>,
-    /// None: no member of the in-sync set is there to lead.
+    /// None if no in-sync replica is online.
     pub leader: Option<BrokerId>,
     pub leader_epoch: LeaderEpoch,
     pub partition_epoch: PartitionEpoch,
-    /// Who led it last, where nobody does: it has the most, or nobody knows who has (KIP-966).
+    /// The last leader of a leaderless partition, which is the most likely to have all records (KIP-966).
     pub last_leader: Option<BrokerId>,
-    /// In which log directory each replica lies of whom that is known (KIP-858).
+    /// The log directory of each replica, where known (KIP-858).
     pub directories: BTreeMap<BrokerId, DirectoryId>,
 }
 
 impl Partition {
-    /// True while replicas come or go.
+    /// True during a reassignment.
     pub fn is_moving(&self) -> bool {
         !self.adding.is_empty() || !self.removing.is_empty()
     }
@@ -104,7 +105,7 @@ impl Registration {
         !self.fenced && !self.in_controlled_shutdown
     }
 
-    /// Where those find it who came by a listener of this name, at whichever broker; none if it has no such listener.
+    /// The endpoint to advertise to clients of `listener`; None if this broker has no such listener.
     pub fn endpoint_by(&self, listener: &str) -> Option<&Endpoint> {
         if self.listeners.is_empty() {
             return Some(&self.endpoint);
@@ -114,7 +115,7 @@ impl Registration {
 }
 
 impl Image {
-    /// Takes in the record at offset `end`. A change of something that is not there changes nothing.
+    /// Applies the record at offset `end`. A change to something that does not exist is ignored.
     pub fn apply(&mut self, record: &Record) {
         match record {
             Record::NoOp => {}
@@ -159,19 +160,19 @@ impl Image {
         })
     }
 
-    /// What was set for one broker, or with none for all of them.
+    /// A dynamic setting of one broker, or a cluster-wide one for None.
     pub fn broker_config(&self, broker: Option<BrokerId>, name: &str) -> Option<&str> {
         self.broker_configs.get(&(broker, name.to_owned())).map(String::as_str)
     }
 
-    /// Names and values of all that was set for one broker, or with none for all of them.
+    /// All dynamic settings of one broker, or the cluster-wide ones for None.
     pub fn broker_configs_of(&self, broker: Option<BrokerId>) -> impl Iterator<Item = (&str, &str)> {
         let from = (broker, String::new());
         let of_broker = self.broker_configs.range(from..).take_while(move |((of, _), _)| *of == broker);
         of_broker.map(|((_, name), value)| (name.as_str(), value.as_str()))
     }
 
-    /// True if the same is set for brokers here and there.
+    /// True if both images share the same map of dynamic broker settings.
     pub fn has_broker_configs_of(&self, other: &Image) -> bool {
         Arc::ptr_eq(&self.broker_configs, &other.broker_configs)
     }
@@ -181,7 +182,7 @@ impl Image {
         self.brokers.get(&broker).is_some_and(Registration::is_active)
     }
 
-    /// True if this replica may lead its partition and be in sync: its broker is active, and has the directory that it lies in.
+    /// True if this replica may lead and be in sync: its broker is active and its log directory is online.
     pub fn is_online(&self, partition: &Partition, replica: BrokerId) -> bool {
         self.is_active(replica) && !self.is_in_lost_directory(partition, replica)
     }
@@ -317,7 +318,7 @@ impl Image {
         self.enters(&("voters", voters));
     }
 
-    /// A lower level has no word for what came with a later one: that is forgotten.
+    /// Sets the metadata version. A downgrade drops what the lower version cannot represent.
     fn take_level(&mut self, FeatureLevel { level, .. }: &FeatureLevel) {
         if let Some(before) = self.level.replace(*level) {
             self.leaves(&("level", before));

@@ -1,4 +1,4 @@
-//! Replication of the coordinators' topics, which no operator creates and so none remembers.
+//! Replication of the internal topics, which are created automatically and so are easily overlooked.
 //!
 //! Without configuration they have Kafka's three replicas, or one on each broker of a smaller cluster. When more brokers become active, the
 //! controller adds replicas with ordinary reassignments. It leaves a partition alone while that moves, and does not add back what an

@@ -4,14 +4,15 @@
 //!  command ─▶ decide ─▶ records ─▶ the log ─ committed ─▶ reply
 //!                          └─▶ apply ─▶ the image that the next command is decided over
 //! ```
-//! Only the active controller has one of these: made from the committed image when the quorum's leader has committed its first
-//! record, dropped when it leads no more. Its image runs ahead of what is committed; if that never commits, it is dropped with it.
+//! Only the active controller has a `Controller`. It is built from the committed image once the quorum leader has
+//! committed its first record, and dropped when that node steps down. Its image includes uncommitted records, which are
+//! discarded with it.
 //!
-//! What it promises: a partition's leader is in its in-sync set; only a member of that set is ever elected; a broker that is not active
-//! leaves the set, unless nobody would be left (then all of it stays, since each has everything); a new leader has a new leader epoch, every
-//! change a new partition epoch.
+//! Invariants: a partition's leader is in its in-sync set; a clean election chooses only a member of that set; an
+//! inactive broker leaves the set, unless the set would become empty (then all members stay, since each has every
+//! committed record); a new leader bumps the leader epoch, and every change bumps the partition epoch.
 //!
-//! Absent from here: the log, the quorum, clocks, chance (both are given).
+//! This module does not access the log or the quorum. Time and randomness are passed in.
 
 mod alter_configs;
 mod alter_partition;
@@ -100,15 +101,15 @@ pub struct Settings {
     pub internal_topics: InternalTopics,
     /// `broker.session.timeout.ms`
     pub session_timeout: Duration,
-    /// `flush.policy = commit`: what a replica answered for outlives its process and its power.
+    /// `flush.policy = commit`: acknowledged records survive a crash or a power loss.
     pub answers_after_sync: bool,
-    /// What this node's configuration says for topics that say nothing themselves.
+    /// Topic defaults from this node's configuration.
     pub topic_defaults: TopicDefaults,
     pub consumer_timers: ConsumerTimers,
     pub share_timers: ShareTimers,
     /// `auto.leader.rebalance.enable`; none: leaders stay where they are.
     pub leader_imbalance: Option<LeaderImbalance>,
-    /// The newest level of the metadata that this program knows.
+    /// The newest metadata version that this release supports.
     pub metadata_version_max: MetadataVersion,
     /// The SCRAM users that a new cluster starts with.
     pub initial_users: Vec<CredentialRecord>,
@@ -120,7 +121,7 @@ pub struct Settings {
 pub struct LeaderImbalance {
     /// `leader.imbalance.check.interval.seconds`
     pub check_interval: Duration,
-    /// `leader.imbalance.per.broker.percentage`: of the partitions that a broker is meant to lead, so many may be led by others.
+    /// `leader.imbalance.per.broker.percentage`: the share of a broker's preferred partitions that others may lead.
     pub percentage_max: usize,
 }
 
@@ -129,12 +130,12 @@ pub struct Controller {
     settings: Settings,
     /// The cluster with all that was decided, committed or not.
     image: Image,
-    /// When each broker was last heard. In no log: a new controller gives everybody a whole session from its start.
+    /// Each broker's last heartbeat or registration. Not logged: a new controller gives every broker a full session.
     heard: BTreeMap<BrokerId, Time>,
     /// Brokers that have registered here and are about to be unfenced.
     starting: BTreeSet<BrokerId>,
     started: Time,
-    /// When it was last looked whether leaders are where they were meant to be.
+    /// When leader balance was last checked.
     balanced: Time,
 }
 
@@ -144,8 +145,8 @@ impl Controller {
         Controller { settings, image, heard: BTreeMap::new(), starting: BTreeSet::new(), started: now, balanced: now }
     }
 
-    /// Decides, notes who was heard, and takes the records in. They must now be appended to the log, in one batch, at the offset where
-    /// the image ended before.
+    /// Decides, renews sessions and applies the records. The caller must append them as one batch at the image's
+    /// previous end offset.
     pub fn step(&mut self, now: Time, chance: u64, command: &Command) -> Result<Decision, Refusal> {
         let is_starting = |&broker: &BrokerId| !self.image.is_active(broker) && now < self.session_ends(broker);
         self.starting = self.starting.iter().copied().filter(is_starting).collect();
@@ -209,12 +210,12 @@ impl Controller {
         Ok(omission::without_what_is_omitted(self.settings.planted, command, decision))
     }
 
-    /// Takes in what the quorum has appended of its own, at the offset where the image ended before: other voters.
+    /// Applies a voters record that the quorum itself appended at the image's end offset.
     pub fn take_voters(&mut self, voters: &VoterSet) {
         self.image.apply(&Record::Voters(voters.clone()));
     }
 
-    /// When something is due if nothing is heard. None if no broker has a session.
+    /// The next session expiry or leader balance check. None if no broker has a session.
     pub fn deadline(&self) -> Option<Time> {
         self.next_session_end().map(|end| self.next_balance().map_or(end, |next| next.min(end)))
     }

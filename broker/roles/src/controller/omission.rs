@@ -1,10 +1,10 @@
-//! Planted omissions: a command is answered, and nothing of it is done, or half.
+//! Planted bugs that acknowledge a command but skip all or half of its work.
 
 use model::{Bug, Planted};
 
 use super::{Command, Decision, Election};
 
-/// What is left of a decision where something is planted.
+/// Removes the records that a planted bug omits.
 pub(super) fn without_what_is_omitted(planted: Planted, command: &Command, mut decision: Decision) -> Decision {
     if planted == Planted::NONE {
         return decision;

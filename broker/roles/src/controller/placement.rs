@@ -62,7 +62,7 @@ fn place(
     (0..partitions)
         .map(|index| {
             let leader = (first + index) % circle.len();
-            // With each turn of the circle, leaders meet other followers.
+            // Pair each leader with different followers in every round.
             let turn = shift + index / circle.len();
             choose(brokers, &circle, leader, turn, replicas)
         })

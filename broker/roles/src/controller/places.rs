@@ -1,8 +1,8 @@
-//! In which log directory of its broker a new replica goes (KIP-858). The controller says so by the decision that makes the replica, so that
-//! there is no record of which nobody knows with which disk it would be lost.
+//! Chooses the log directory of a new replica (KIP-858). The choice is part of the decision that creates the replica,
+//! so the controller always knows which disk holds a record.
 //!
-//! It is the one with the fewest replicas. A broker that has the log elsewhere says that (`assign_directories.rs`), and one that says
-//! nothing of its directories has none to choose from.
+//! The directory with the fewest replicas wins. A broker that has the log elsewhere corrects the assignment
+//! (`assign_directories.rs`). A broker that reports no directories gets no assignment.
 
 use std::collections::BTreeMap;
 
@@ -12,8 +12,8 @@ use super::draft::{Draft, changed};
 use super::record::{PartitionChange, PartitionRecord};
 
 impl Draft {
-    /// Where the replicas of a partition go that is made by this draft; none if no broker of theirs has a directory to name. It is said by a
-    /// change of its own, which every release reads.
+    /// Assigns directories to a new partition's replicas; None if their brokers report no directories. It uses a
+    /// separate `PartitionChange`, which every release can read.
     pub(super) fn first_places(&mut self, record: &PartitionRecord) -> Option<PartitionChange> {
         let id = PartitionId { topic: record.topic, index: record.index };
         let places = self.places(&record.replicas);
@@ -22,7 +22,7 @@ impl Draft {
         Some(PartitionChange { partition_epoch: partition.partition_epoch, directories: Some(places), ..change })
     }
 
-    /// Names the places of replicas that come with this change, or that begin anew by it elsewhere than they were.
+    /// Assigns directories to replicas that `change` adds, or whose directory it clears.
     pub(super) fn place_newcomers(&mut self, change: &mut PartitionChange) {
         if change.replicas.is_none() && change.directories.is_none() {
             return;
@@ -48,7 +48,7 @@ impl Draft {
         replicas.iter().filter_map(|&replica| Some((replica, self.emptiest_of(replica)?))).collect()
     }
 
-    /// The directory of this broker to which another replica goes.
+    /// Picks the broker's directory with the fewest replicas, and counts the new replica.
     fn emptiest_of(&mut self, broker: BrokerId) -> Option<DirectoryId> {
         let directories = &self.image.brokers.get(&broker)?.directories;
         if let [only] = directories[..] {

@@ -1,10 +1,10 @@
-//! Partitions move to other brokers while they are written to (KIP-455).
+//! Online partition reassignment (KIP-455).
 //!
 //! ```text
 //!   1,2,3 ── asked to be 4,5,3 ──▶ replicas 4,5,3,1,2 adding 4,5 removing 1,2 ── 4 and 5 are in sync ──▶ 4,5,3
 //!                                             └───────── cancelled ─────────▶ 1,2,3
 //! ```
-//! Nobody is taken out before all who come are in sync; a cancelled move leaves the replicas that were there before.
+//! No replica is removed until all new ones are in sync. Cancelling restores the original replicas.
 
 use std::collections::BTreeMap;
 
@@ -102,7 +102,7 @@ pub(super) fn completed(draft: &Draft, partition: &Partition) -> Option<Partitio
     if awaited.iter().any(|id| !in_sync.contains(id)) && !draft.planted.has(Bug::MoveCompletesEarly) {
         return None;
     }
-    // One of them must be there, or the partition would be led by nobody.
+    // One of them must be online, or the partition would have no leader.
     if !in_sync.iter().any(|&id| draft.image.is_online(partition, id)) {
         return None;
     }

@@ -1,12 +1,12 @@
-//! The records of the metadata log: what is decided about the cluster, one fact a record.
+//! The records of the metadata log.
 //!
 //! Each is the value of one record in a batch, in CBOR (RFC 8949): `[kind, {field number: value, …}]`. Evolution:
-//! - a field has a number for good; a new field is an `Option` under a new number;
-//! - a reader skips fields that it does not know and takes an absent one as `None`;
-//! - a kind that it does not know is an error: to skip a fact would make its image another one. So what is new may be written only
-//!   when every voter and broker of the cluster reads it: when the level is finalized that has it ([`Record::level`]).
+//! - field numbers are permanent; a new field is an `Option` under a new number;
+//! - a reader skips unknown fields and reads an absent one as `None`;
+//! - an unknown kind is an error, because skipping it would make the reader's image diverge. So a new kind may be
+//!   written only once its metadata version is finalized ([`Record::level`]), when every voter and broker can read it.
 //!
-//! The records of one decision stand in one batch, so that an image never shows half of it.
+//! The records of one decision share a batch, so they are applied atomically.
 
 use minicbor::{Decode, Encode};
 use model::{
@@ -18,10 +18,10 @@ use thiserror::Error;
 use super::SecurityRecord;
 use crate::quorum::VoterSet;
 
-/// One fact of the metadata log.
+/// One record of the metadata log.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum Record {
-    /// Says nothing: the first record of a leader's epoch (KIP-595's leader change message).
+    /// The first record of a leader's epoch (KIP-595's leader change message).
     #[n(0)]
     NoOp,
     #[n(1)]
@@ -42,7 +42,7 @@ pub enum Record {
     RemoveTopic(#[n(0)] RemoveTopic),
     #[n(9)]
     UnregisterBroker(#[n(0)] UnregisterBroker),
-    /// Who votes in the metadata quorum from here on (KIP-853). It stands alone in a control batch, and holds before it is committed.
+    /// The quorum's new voter set (KIP-853). It has its own control batch, and takes effect before it is committed.
     #[n(10)]
     Voters(#[n(0)] VoterSet),
     #[n(16)]
@@ -53,7 +53,7 @@ pub enum Record {
     Security(#[n(0)] SecurityRecord),
 }
 
-/// A process of a broker made itself known. Its epoch is this record's offset (KIP-631); it starts fenced.
+/// A broker process registered. Its epoch is this record's offset (KIP-631), and it starts fenced.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
 pub struct RegisterBroker {
@@ -66,16 +66,16 @@ pub struct RegisterBroker {
     pub endpoint: Endpoint,
     #[n(3)]
     pub rack: Option<String>,
-    /// Its epoch, in a snapshot alone: there its place does not tell it.
+    /// Set only in a snapshot, where the epoch cannot be derived from the offset.
     #[n(4)]
     pub epoch: Option<BrokerEpoch>,
-    /// The metadata that it reads; none: only that of the first level.
+    /// The supported metadata versions; None means only the first.
     #[n(5)]
     pub versions: Option<MetadataVersions>,
-    /// The log directories that it can use (KIP-858); none of a broker that says nothing of them.
+    /// The usable log directories (KIP-858); None if not reported.
     #[n(16)]
     pub directories: Option<Vec<DirectoryId>>,
-    /// Where clients find it, by the names of its listeners; none of a broker that has one for everybody.
+    /// Advertised endpoints by listener name; None if all clients use `endpoint`.
     #[n(17)]
     pub listeners: Option<Vec<NamedEndpoint>>,
     /// The last broker epoch that each log directory is known to have.
@@ -83,7 +83,7 @@ pub struct RegisterBroker {
     pub directory_epochs: Option<Vec<(DirectoryId, BrokerEpoch)>>,
 }
 
-/// Where those are served who come by the listeners of this name.
+/// The advertised endpoint of one listener.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Encode, Decode)]
 #[cbor(map)]
 pub struct NamedEndpoint {
@@ -93,20 +93,20 @@ pub struct NamedEndpoint {
     pub endpoint: Endpoint,
 }
 
-/// A registered broker may serve, may not serve, or is about to leave. `None` leaves a side as it is.
+/// Updates a broker's registration. `None` leaves a field unchanged.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
 pub struct BrokerChange {
     #[n(0)]
     pub broker: BrokerId,
-    /// The registration that is meant: the change of an earlier one is void.
+    /// The change is ignored unless this is the current broker epoch.
     #[n(1)]
     pub epoch: BrokerEpoch,
     #[n(2)]
     pub fenced: Option<bool>,
     #[n(3)]
     pub in_controlled_shutdown: Option<bool>,
-    /// The log directories that are left to it.
+    /// The remaining log directories.
     #[n(16)]
     pub directories: Option<Vec<DirectoryId>>,
     /// The last broker epoch that each log directory is known to have.
@@ -145,7 +145,7 @@ pub struct PartitionRecord {
     pub partition_epoch: PartitionEpoch,
 }
 
-/// A partition's leader or in-sync set is another: the whole of its new state.
+/// A partition's new leader, in-sync set and epochs, in full.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
 pub struct PartitionChange {
@@ -162,17 +162,17 @@ pub struct PartitionChange {
     pub leader_epoch: LeaderEpoch,
     #[n(5)]
     pub partition_epoch: PartitionEpoch,
-    /// Who holds it from now on, if that changes; those who come and those who go are among them until the move is over.
+    /// The new replicas, if changed. During a reassignment they include `adding` and `removing`.
     #[n(6)]
     pub replicas: Option<Vec<BrokerId>>,
     #[n(7)]
     pub adding: Option<Vec<BrokerId>>,
     #[n(8)]
     pub removing: Option<Vec<BrokerId>>,
-    /// Who led it last, where nobody does now. Since the second level.
+    /// The last leader of a leaderless partition. Since metadata version 2.
     #[n(9)]
     pub last_leader: Option<BrokerId>,
-    /// In which log directory each replica lies of whom that is known (KIP-858), if that changes.
+    /// The known log directories of the replicas (KIP-858), if changed.
     #[n(16)]
     pub directories: Option<Vec<(BrokerId, DirectoryId)>>,
 }
@@ -189,7 +189,7 @@ pub struct TopicConfig {
     pub value: Option<String>,
 }
 
-/// A setting that brokers take while they run; `None` takes it back to what each one's file says.
+/// A dynamic broker setting; `None` deletes it.
 #[derive(Clone, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
 pub struct BrokerConfig {
@@ -225,12 +225,12 @@ pub struct RemoveTopic {
 pub struct UnregisterBroker {
     #[n(0)]
     pub broker: BrokerId,
-    /// The registration that is meant.
+    /// The record is ignored unless this is the current broker epoch.
     #[n(1)]
     pub epoch: BrokerEpoch,
 }
 
-/// A broker took a block of producer ids to hand out; `next` is the first that nobody has (KIP-730).
+/// A block of producer ids was allocated to a broker; `next` is the first unallocated id (KIP-730).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
 pub struct ProducerIds {
@@ -242,7 +242,7 @@ pub struct ProducerIds {
     pub next: ProducerId,
 }
 
-/// A feature of the cluster is at another level from here on (KIP-584).
+/// Sets the level of a cluster feature (KIP-584).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
 pub struct FeatureLevel {
@@ -253,13 +253,13 @@ pub struct FeatureLevel {
 }
 
 impl FeatureLevel {
-    /// The metadata is at this level.
+    /// Sets `metadata.version`.
     pub fn of(level: MetadataVersion) -> FeatureLevel {
         FeatureLevel { name: MetadataVersion::FEATURE.into(), level }
     }
 }
 
-/// Bytes of the metadata log that are no record of this version.
+/// Why this release cannot read a metadata record.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum RecordError {
     #[error("cannot decode a metadata record ({0}): a newer release may have written it; run that release here")]
@@ -278,10 +278,10 @@ impl Record {
             .unwrap_or_else(|never: minicbor::encode::Error<_>| unreachable!("writing to a Vec cannot fail: {never}"))
     }
 
-    /// As a program reads it that knows metadata up to `newest`.
+    /// Decodes a record as a release that supports metadata versions up to `newest`.
     ///
     /// # Errors
-    /// If the bytes are no record, one of a kind that this program does not know, or one that finalizes a level that it does not know.
+    /// If the record is malformed, is of an unknown kind, or finalizes an unsupported version.
     pub fn decode(bytes: &[u8], newest: MetadataVersion) -> Result<Record, RecordError> {
         let record: Record = minicbor::decode(bytes).map_err(|error| RecordError::Unreadable(error.to_string()))?;
         let known = MetadataVersions::up_to(newest);
@@ -301,7 +301,7 @@ impl Record {
         }
     }
 
-    /// The first level that has it.
+    /// The lowest metadata version that supports this record.
     pub fn level(&self) -> MetadataVersion {
         match self {
             Record::Voters(_) | Record::PartitionChange(PartitionChange { last_leader: Some(_), .. }) => {

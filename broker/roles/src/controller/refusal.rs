@@ -1,4 +1,4 @@
-//! Why the controller does not do what it is asked: Kafka's error of each name, with what to do about it.
+//! The controller's errors, named after Kafka's.
 
 use model::{BrokerEpoch, BrokerId, Endpoint};
 use thiserror::Error;

@@ -1,4 +1,4 @@
-//! An image as records, so that a snapshot of it can stand for all that made it (KIP-630): the same image always gives the same ones.
+//! Converts an image to and from snapshot records (KIP-630). The same image always gives the same records.
 
 use model::{BrokerEpoch, BrokerId, Bug, Offset, PartitionId, Planted, ProducerId};
 
@@ -12,7 +12,7 @@ use super::record::{
 impl Image {
     /// Records from which [`Image::from_records`] makes this image again.
     pub fn records(&self, planted: Planted) -> Vec<Record> {
-        // Whatever an image comes to hold must be told here too, or this does not compile.
+        // Destructured so that a new field does not compile until it is handled here.
         let Image {
             end: _,
             brokers,
@@ -26,7 +26,7 @@ impl Image {
             level,
             digest: _,
         } = self;
-        // First of all, so that whoever does not know the level reads no further.
+        // The version comes first, so that a release that does not support it stops reading.
         let mut records: Vec<Record> = level.map(FeatureLevel::of).map(Record::FeatureLevel).into_iter().collect();
         for (&broker, registration) in brokers {
             tell_broker(broker, registration, &mut records);
@@ -41,7 +41,7 @@ impl Image {
         }
         records.extend(voters.as_deref().cloned().map(Record::Voters));
         if *next_producer_id != ProducerId::default() && !planted.has(Bug::SnapshotForgetsProducerIds) {
-            // Who took the last block is known no more, and nobody asks.
+            // The owner of the last block is neither kept nor needed.
             let (broker, broker_epoch) = (BrokerId(-1), BrokerEpoch(-1));
             records.push(Record::ProducerIds(ProducerIds { broker, broker_epoch, next: *next_producer_id }));
         }
@@ -51,7 +51,7 @@ impl Image {
         records
     }
 
-    /// The image of which these are the records, with all that lies below `end`.
+    /// Rebuilds the image from a snapshot that ends at `end`.
     pub fn from_records<'a>(records: impl IntoIterator<Item = &'a Record>, end: Offset) -> Image {
         let mut image = Image::default();
         records.into_iter().for_each(|record| image.apply(record));

@@ -1,4 +1,4 @@
-//! Which replicas a throttle of replication holds back, as topics' settings say it: `*` for all, or each as `partition:broker`.
+//! Parses a topic's list of throttled replicas: `*` for all, or `partition:broker` entries.
 
 use model::BrokerId;
 
@@ -6,12 +6,12 @@ use super::setting_values::items;
 
 const ALL: &str = "*";
 
-/// Does this list name the replica of the partition that is on this broker?
+/// True if `list` includes the replica of `partition` on `broker`.
 pub fn is_throttled(list: &str, partition: i32, broker: BrokerId) -> bool {
     items(list).any(|item| item == ALL || replica(item) == Some((partition, broker)))
 }
 
-/// True if everything in the list is the name of a replica, or of all.
+/// True if `list` is well formed.
 pub(super) fn is_list(list: &str) -> bool {
     list.trim() == ALL || items(list).all(|item| replica(item).is_some())
 }

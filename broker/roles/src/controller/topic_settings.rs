@@ -16,24 +16,24 @@ use super::{Image, Refusal, Topic};
 /// One row of the table.
 #[derive(Debug)]
 pub struct TopicSetting {
-    /// Kafka's name, as a topic says it.
+    /// Kafka's name of the topic config.
     pub name: &'static str,
-    /// Kafka's name, as a broker says it for the topics that do not; none where only a topic can say it.
+    /// The broker config that provides the default, if any.
     pub broker_key: Option<&'static str>,
     pub kind: Kind,
     pub default: &'static str,
-    /// Completed sentences, for people.
+    /// The description, in full sentences.
     pub means: &'static str,
 }
 
-/// Who says the value that holds.
+/// Where a value comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Source {
     /// The topic itself.
     Topic,
-    /// The cluster, for this broker alone.
+    /// A dynamic setting of this broker.
     Broker,
-    /// The cluster, for all of its brokers.
+    /// A dynamic cluster-wide setting.
     Cluster,
     /// This node's configuration.
     Node,
@@ -288,7 +288,7 @@ impl TopicSetting {
         TOPIC_SETTINGS.iter().find(|setting| setting.broker_key == Some(key))
     }
 
-    /// What holds for a topic (none: for one that says nothing), and every source that says something, the one that holds first.
+    /// The value from each source that sets one, the effective value first. Without `topic`, only the defaults.
     pub fn sources<'a>(
         &self,
         image: &'a Image,
@@ -304,7 +304,7 @@ impl TopicSetting {
     }
 }
 
-/// What one node's configuration says for topics that say nothing themselves, by the broker's key.
+/// Topic defaults from one node's configuration, by broker key.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TopicDefaults {
     values: BTreeMap<&'static str, String>,

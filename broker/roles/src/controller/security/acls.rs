@@ -98,7 +98,7 @@ pub struct Action<'a> {
 }
 
 impl Action<'_> {
-    /// Whether an ACL of its resource and principal speaks about it. Only an allowance implies other operations.
+    /// Whether an ACL of this resource and principal matches the action. Only `Allow` implies other operations.
     fn is_subject_of(&self, acl: &Acl) -> bool {
         use AclOperation::{All, Alter, AlterConfigs, Delete, Describe, DescribeConfigs, Read, Write};
 
