@@ -1,6 +1,6 @@
-//! Decisions: what a broker does about what it hears. Machines that take one input and push outputs.
+//! The broker's decision logic: state machines that take one input and push outputs.
 //!
-//! Absent from here: sockets, files, clocks, tasks, randomness, wire formats. A role never waits.
+//! This crate uses no sockets, files, clocks, tasks, randomness or wire formats. A role never waits.
 //!
 //! This crate is internal and not offered as a dependency. `docs/compatibility.md` lists the crates that are.
 

@@ -4,38 +4,40 @@ use std::time::Duration;
 
 use model::LeaderEpoch;
 
-/// Epochs above are refused: an epoch must have a next one, and honest elections will not come this far.
+/// Higher epochs are rejected, so that the next epoch cannot overflow. Real elections never get this far.
 pub const QUORUM_EPOCH_MAX: LeaderEpoch = LeaderEpoch(i32::MAX - 1);
 
-/// A fetch that brought nothing is sent again after this, so that a peer that refuses at once is not stormed.
+/// The delay before retrying a failed fetch, so that a peer that rejects it at once is not flooded.
 pub const QUORUM_RETRY_BACKOFF: Duration = Duration::from_millis(50);
 
-/// Election timeouts for which a voter without metadata waits for those that do not answer, before it takes the word of a majority that has
-/// none either for that of all.
+/// How many election timeouts an empty voter waits for silent voters, before an empty majority is enough to treat the
+/// cluster as new.
 pub const QUORUM_BEGINNING_PATIENCE: u32 = 5;
 
-/// A follower whose leader's process is gone stands within this part of an election timeout, at any moment of it: seldom as soon as another.
+/// When the leader's process is gone, a follower starts an election within this fraction of the election timeout. The
+/// delay is random, to make split votes rare.
 pub const QUORUM_SOON_DIVISOR: u32 = 8;
 
-/// So many elections that a node could not win are followed by another one soon: two that stood at once part by then. After that it waits
-/// as long as for any answer, so that a node whom nobody wants does not ask without an end.
+/// How many lost elections are retried early, which is enough to resolve a split vote. After that the full timeout
+/// applies, so that a node that cannot win does not flood the voters.
 pub const QUORUM_SOON_AGAIN_MAX: u32 = 3;
 
-/// A fetch waits at the leader for a quarter of the fetch timeout at most: a follower must hear from it well before it gives it up.
+/// The leader parks a fetch for at most a quarter of the fetch timeout, so that it responds well before the follower
+/// times out.
 pub const QUORUM_FETCH_WAIT_DIVISOR: u32 = 4;
 
-/// Observers that a leader keeps count of; the one that was silent longest makes room for a new one.
+/// Observers that a leader tracks. A new one evicts the one that has been silent longest.
 pub const QUORUM_OBSERVERS_MAX: usize = 10_000;
 
-/// A snapshot that claims to be larger is not taken from anybody: it is in memory until it is whole.
+/// Larger snapshots are rejected, because a download is buffered in memory.
 pub const QUORUM_SNAPSHOT_BYTES_MAX: u64 = 1 << 30;
 
-/// Partitions that one request may create: the records of one decision stand in one batch, and this keeps it under a few mebibytes.
+/// Partitions that one request may create. A decision is written as one batch, which this keeps under a few MiB.
 pub const PARTITIONS_CREATED_AT_ONCE_MAX: usize = 10_000;
 
-/// Producer ids that a broker takes at once: so many producers can begin before it asks again (KIP-730).
+/// The size of the producer id block that a broker is allocated (KIP-730).
 pub const PRODUCER_IDS_AT_ONCE: i32 = 1000;
-/// Leaders that one look at the balance moves: the records of one decision stand in one batch, and clients learn step by step.
+/// Leaders that one balance check may move: a decision is written as one batch, and clients can adapt gradually.
 pub const LEADERS_MOVED_AT_ONCE_MAX: usize = 1_000;
 
 /// A leader gives up a handover after this long: its partition accepts no records meanwhile.
@@ -50,10 +52,10 @@ pub const LEADER_EPOCH_RAISE_MARGIN: i32 = 1_000;
 /// A higher leader epoch in a log is damage, and no reason to raise the partition's: elections do not come this far.
 pub const LEADER_EPOCH_RAISED_MAX: LeaderEpoch = LeaderEpoch(1 << 30);
 
-/// Kafka's: a name with its partition's index must be fit for a directory.
+/// As in Kafka: the topic name and partition index must fit in a directory name.
 pub const TOPIC_NAME_LENGTH_MAX: usize = 249;
 
-/// So long a member may wait for its first generation (KIP-389): if it is gone by then nobody has heard of it.
+/// How long a new member may wait for its first generation (KIP-389). The coordinator cannot tell if it dies meanwhile.
 pub const GROUP_FIRST_JOIN_MAX: Duration = Duration::from_secs(300);
 
 /// Bytes of a group id, a member id, a transactional id or another name: Kafka's records and older responses give its length in an `i16`.

@@ -1,4 +1,4 @@
-//! What a coordinator answers.
+//! The group coordinator's responses.
 
 use bytes::Bytes;
 use thiserror::Error;
@@ -8,15 +8,15 @@ use super::{Committed, ConsumerMember, Name, Partitions};
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Answer {
-    /// Nothing more to say.
+    /// Success, without data.
     Done,
     Joined(Joined),
     Synced(Synced),
-    /// Each that was to leave, in the order of the question.
+    /// One result per member, in request order.
     Left(Vec<Result<(), Refusal>>),
-    /// Each partition, in the order of the question.
+    /// One result per partition, in request order.
     Committed(Vec<Result<(), Refusal>>),
-    /// Partitions without an offset are there only if they were asked for by name.
+    /// Includes partitions without an offset only if the request named them.
     Offsets(Vec<(Name, i32, Result<Option<Committed>, Refusal>)>),
     TransactionEnded,
     OffsetsDeleted(Vec<Result<(), Refusal>>),
@@ -28,7 +28,7 @@ pub enum Answer {
     Share(ShareResponse),
 }
 
-/// How far a group has read.
+/// A group's size and committed offsets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reader {
     pub group: Name,
@@ -37,7 +37,7 @@ pub struct Reader {
     pub offsets: Vec<(Name, i32, i64)>,
 }
 
-/// A member's part in a new generation.
+/// A JoinGroup response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Joined {
     pub member: Name,
@@ -45,9 +45,9 @@ pub struct Joined {
     pub protocol_type: Name,
     pub protocol: Name,
     pub leader: Name,
-    /// To the leader: all stays as it is.
+    /// Tells the leader to keep the current assignment.
     pub skips_assignment: bool,
-    /// To the leader alone.
+    /// Empty except for the leader.
     pub members: Vec<JoinedMember>,
 }
 
@@ -72,7 +72,7 @@ pub enum Kind {
     Share,
 }
 
-/// What a group is at, in Kafka's words.
+/// A group's state, with Kafka's names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State {
     Empty,
@@ -110,12 +110,12 @@ pub struct DescribedMember {
     pub assignment: Bytes,
 }
 
-/// What a member of a consumer group is to have next.
+/// A ConsumerGroupHeartbeat response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Guided {
     pub member: Name,
     pub epoch: i32,
-    /// None: as it was told before.
+    /// None if unchanged.
     pub assigned: Option<Partitions>,
 }
 
@@ -137,7 +137,7 @@ pub struct ConsumerDescribed {
     pub target: Partitions,
 }
 
-/// Why something is not done. The names are Kafka's.
+/// Why a request is rejected. The names are Kafka's.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum Refusal {
     #[error("the group id must not be empty")]

@@ -1,4 +1,4 @@
-//! What is asked of a coordinator.
+//! The group coordinator's requests.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -19,7 +19,7 @@ pub enum Ask {
         members: Vec<Identity>,
     },
     Commit(OffsetCommit),
-    /// Offsets that count once a producer's transaction does.
+    /// TxnOffsetCommit: offsets that take effect when the producer's transaction commits.
     Stage {
         commit: OffsetCommit,
         producer: ProducerId,
@@ -43,7 +43,7 @@ pub enum Ask {
     DescribeConsumers {
         group: Name,
     },
-    /// Of every group: how many are in it, and how far it has read.
+    /// The size and committed offsets of every group.
     Readers,
     Share {
         group: Name,
@@ -52,7 +52,7 @@ pub enum Ask {
 }
 
 impl Ask {
-    /// May its answer need a record? Without one it can be given at any time.
+    /// True if the request may append a record. Other requests can be served at any time.
     pub fn may_write(&self) -> bool {
         match self {
             Ask::Join(_)
@@ -94,43 +94,43 @@ impl Ask {
     }
 }
 
-/// A member of a classic group as it names itself.
+/// Identifies a member of a classic group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
-    /// Empty: it has not been given one.
+    /// Empty if not assigned.
     pub member: Name,
-    /// `group.instance.id`: who it is through all its lives (KIP-345).
+    /// `group.instance.id`, which is stable across restarts (KIP-345).
     pub instance: Option<Name>,
 }
 
-/// One way of assigning partitions that a member knows, and what it says with it.
+/// An assignment protocol that a member supports, with its metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Protocol {
     pub name: Name,
     pub metadata: Bytes,
-    /// The topics that it wants; none: nobody can tell.
+    /// The subscribed topics; None if unknown.
     pub topics: Option<Vec<Name>>,
-    /// What it keeps while the group meets.
+    /// The partitions that the member keeps during the rebalance.
     pub owned: NamedPartitions,
 }
 
 #[derive(Clone, Debug)]
 pub struct JoinGroup {
     pub group: Name,
-    /// Empty: it is new.
+    /// Empty for a new member.
     pub member: Name,
     pub instance: Option<Name>,
     pub client_id: Name,
     pub client_host: Name,
     pub session_timeout: Duration,
-    /// How long the others may wait for this member when they meet.
+    /// How long a rebalance waits for this member.
     pub rebalance_timeout: Duration,
     pub protocol_type: Name,
-    /// By falling preference.
+    /// Most preferred first.
     pub protocols: Vec<Protocol>,
-    /// It knows that it must come again with the identity that it is given first (KIP-394).
+    /// The client handles `MemberIdRequired` by rejoining with the given id (KIP-394).
     pub takes_identity_first: bool,
-    /// As a leader it knows that there may be nothing to assign (KIP-814).
+    /// The client, as leader, can be told to skip the assignment (KIP-814).
     pub may_skip_assignment: bool,
 }
 
@@ -140,10 +140,10 @@ pub struct SyncGroup {
     pub member: Name,
     pub instance: Option<Name>,
     pub generation: i32,
-    /// What it takes the group's to be, if it says so.
+    /// If given, must match the group's.
     pub protocol_type: Option<Name>,
     pub protocol: Option<Name>,
-    /// The leader's word: what each member gets.
+    /// Each member's assignment, sent by the leader.
     pub assignments: Vec<(Name, Bytes)>,
 }
 
@@ -160,7 +160,7 @@ pub struct OffsetCommit {
     pub group: Name,
     pub member: Name,
     pub instance: Option<Name>,
-    /// Below zero: of nobody in the group.
+    /// Negative for a commit from outside the group.
     pub generation: i32,
     /// Set by an old client, in place of `offsets.retention.minutes`.
     pub retention: Option<Duration>,
@@ -173,7 +173,7 @@ pub struct OffsetCommit {
 pub struct CommittedPartition {
     pub topic: Name,
     pub partition: i32,
-    /// The next to be read.
+    /// The next offset to read.
     pub offset: i64,
     /// Of the last record that was read, if it is known.
     pub leader_epoch: LeaderEpoch,
@@ -183,32 +183,31 @@ pub struct CommittedPartition {
 #[derive(Clone, Debug)]
 pub struct OffsetFetch {
     pub group: Name,
-    /// A member of a consumer group says who it is, and at which epoch.
+    /// The member id and epoch, if sent by a member of a consumer group.
     pub by: Option<(Name, i32)>,
     /// An offset that a transaction may yet change is refused (KIP-447).
     pub only_stable: bool,
-    /// None: all that there are.
+    /// None means all partitions.
     pub partitions: Option<Vec<(Name, i32)>>,
 }
 
-/// A member of a consumer group lives. What it leaves unsaid is as before.
+/// A ConsumerGroupHeartbeat request. A field that is `None` has not changed.
 #[derive(Clone, Debug)]
 pub struct ConsumerHeartbeat {
     pub group: Name,
-    /// Chosen by itself.
+    /// Generated by the client.
     pub member: Name,
-    /// Zero: it comes; -1: it goes; -2: its next process will come soon.
+    /// 0 to join, -1 to leave, -2 for a static member to leave temporarily.
     pub epoch: i32,
     pub instance: Option<Name>,
     pub rack: Option<Name>,
     pub client_id: Name,
     pub client_host: Name,
-    /// How long it may take to give up partitions.
+    /// How long the member may take to revoke partitions.
     pub rebalance_timeout: Option<Duration>,
     pub topics: Option<BTreeSet<Name>>,
-    /// Empty: no more.
+    /// An empty pattern removes the subscription.
     pub pattern: Option<Name>,
     pub assignor: Option<Name>,
-    /// What it has.
     pub owned: Option<Partitions>,
 }

@@ -1,18 +1,19 @@
-//! A classic group: its members meet for each generation, and one of them says who reads what.
+//! A classic group: all members rejoin for each generation, and the group leader assigns the partitions.
 //!
 //! ```text
-//!            the first joins            all are there, or their time is over       the leader's word is in
+//!            the first joins            all have joined, or timeout                the leader's SyncGroup
 //!  Empty ───────────────────▶ Preparing ────────────────────────────────▶ Completing ──────────────▶ Stable
 //!    ▲                          │  ▲  ▲                                        │                        │
-//!    └──── nobody is left ──────┘  │  └───── somebody comes, goes, changes ────┘                        │
+//!    └──── no members left ─────┘  │  └───── member joins, leaves, changes ────┘                        │
 //!                                  └────────────────────────────────────────────────────────────────────┘
 //! ```
-//! A member that asks to join waits until the others have come too, or the longest `rebalance.timeout.ms` among them is over; whoever has not
-//! come by then is out. An empty group's first members wait a little for more (KIP-134). A member that has a `group.instance.id` keeps its
-//! place until its session ends, and its next process takes that over without a meeting (KIP-345), if every partition has an owner.
+//! A JoinGroup request waits until all members have joined or the longest `rebalance.timeout.ms` expires; members that
+//! have not joined by then are removed. The first rebalance of an empty group is delayed to wait for more members
+//! (KIP-134). A static member stays until its session expires, and can restart without a rebalance (KIP-345) if every
+//! partition has an owner.
 //!
-//! Fault model: members vanish, come back, sleep and wake up in a later generation, say things twice. Time-outs of members are counted anew
-//! by the next coordinator.
+//! Fault model: members crash, restart, pause until a later generation, and repeat requests. A new coordinator restarts
+//! all member timeouts.
 
 mod footprint;
 mod migration;
@@ -43,13 +44,13 @@ pub(super) struct Classic {
     members: BTreeMap<Name, Member>,
     /// The topics of the current generation; `None` if they are not known.
     subscribed: Option<BTreeSet<Name>>,
-    /// Who has an identity and has not come with it yet, and until when it may.
+    /// Pending members, which were given an id but have not joined with it, and their deadlines.
     awaited: BTreeMap<Name, Time>,
     phase: Phase,
-    /// Who has the new generation and has not asked for its part, and until when it may.
+    /// Members of the new generation that have not sent SyncGroup. Their deadline is `sync_by`.
     unsynced: BTreeSet<Name>,
     sync_by: Option<Time>,
-    /// When it came to be empty, or its present generation began.
+    /// When the group became empty, or its current generation began.
     since: Timestamp,
 }
 
@@ -66,10 +67,10 @@ enum Phase {
     Stable,
 }
 
-/// The first members of a group wait for more.
+/// The initial rebalance delay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Beginning {
-    /// So much longer they may be kept waiting while others come.
+    /// How much further the delay may be extended while members keep joining.
     more: Duration,
     has_grown: bool,
 }
@@ -95,7 +96,7 @@ impl Member {
         self.expires_at = now + self.session_timeout;
     }
 
-    /// It waits for an answer of ours, and so cannot make itself heard.
+    /// True if the member is blocked on a response, and so cannot send heartbeats.
     fn is_waiting(&self) -> bool {
         !self.is_new && (self.joining.is_some() || self.syncing.is_some())
     }
@@ -130,12 +131,12 @@ impl Classic {
         self.members.len()
     }
 
-    /// Is its next generation on the way?
+    /// True during a rebalance.
     pub(super) fn meets(&self) -> bool {
         matches!(self.phase, Phase::Preparing { .. } | Phase::Completing)
     }
 
-    /// Is somebody to come who has an identity already?
+    /// True if there are pending members.
     pub(super) fn is_awaiting(&self) -> bool {
         !self.awaited.is_empty()
     }
@@ -239,7 +240,7 @@ impl Classic {
         self.join_again(step, ticket, join)
     }
 
-    /// A member that is known comes to a meeting, calls for one, or missed the answer of the last.
+    /// Handles JoinGroup from a known member, which joins a rebalance, triggers one, or missed the last response.
     fn join_again(&mut self, step: &mut Step<'_>, ticket: Ticket, join: JoinGroup) -> Result<(), Refusal> {
         let member = self.members.get_mut(&join.member).ok_or(Refusal::UnknownMemberId)?;
         member.lives_on(step.now());
@@ -249,7 +250,7 @@ impl Classic {
             Phase::Empty => return Err(Refusal::UnknownMemberId),
             Phase::Preparing { .. } => true,
             Phase::Completing => has_changed,
-            // A leader that comes again has seen that there is something else to assign.
+            // The leader rejoins when it needs to change the assignment.
             Phase::Stable => has_changed || is_leader,
         };
         if !needs_meeting {
@@ -261,7 +262,7 @@ impl Classic {
         member.protocols = join.protocols;
         (member.session_timeout, member.rebalance_timeout) = (join.session_timeout, join.rebalance_timeout);
         if let Some(earlier) = member.joining.replace(ticket) {
-            // Whoever asks twice does not read the first answer.
+            // A retry means that the member has abandoned its earlier request.
             step.reply(earlier, Err(Refusal::RebalanceInProgress));
         }
         self.call_meeting(step);
@@ -295,7 +296,7 @@ impl Classic {
         self.call_meeting(step);
     }
 
-    /// Everybody is to come, unless they are on their way.
+    /// Starts a rebalance, unless one is already being prepared.
     fn call_meeting(&mut self, step: &mut Step<'_>) {
         let (now, longest) = (step.now(), self.longest_rebalance_timeout());
         let (wait, beginning) = match self.phase {
@@ -322,7 +323,7 @@ impl Classic {
         self.meet_if_due(step);
     }
 
-    /// Begins the next generation if everybody is there, or their time is over.
+    /// Starts the next generation once all members have joined or the rebalance has timed out.
     fn meet_if_due(&mut self, step: &mut Step<'_>) {
         let Phase::Preparing { until, beginning } = self.phase else { return };
         let now = step.now();
@@ -340,7 +341,7 @@ impl Classic {
             self.phase = Phase::Preparing { until: now + wait, beginning };
             return;
         }
-        // Whoever keeps its place through its lives keeps it until its session ends.
+        // Static members stay until their session expires.
         let late: Vec<Name> = self
             .members
             .iter()
@@ -390,7 +391,7 @@ impl Classic {
         }
     }
 
-    /// Nobody is left.
+    /// Moves the group to `Empty`.
     fn end(&mut self, step: &mut Step<'_>) {
         self.generation += 1;
         (self.phase, self.protocol, self.leader) = (Phase::Empty, None, None);
@@ -469,7 +470,7 @@ impl Classic {
         match self.phase {
             Phase::Empty => Err(Refusal::UnknownMemberId),
             Phase::Preparing { .. } => Err(Refusal::RebalanceInProgress),
-            // It may have the new generation before it asks for its part.
+            // A member may send a heartbeat between JoinGroup and SyncGroup.
             Phase::Completing | Phase::Stable => Ok(()),
         }
     }
@@ -495,7 +496,7 @@ impl Classic {
         Ok(())
     }
 
-    /// May whoever says this commit offsets? Without a member's name it may while nobody is in the group.
+    /// Validates the sender of an offset commit. A non-member may commit only while the group is empty.
     pub(super) fn may_commit(
         &mut self,
         now: Time,
@@ -535,7 +536,7 @@ impl Classic {
         self.members.iter().map(described).collect()
     }
 
-    /// Is this member in the group, and this process the one that its `group.instance.id` belongs to?
+    /// Checks that the member exists and owns its `group.instance.id`.
     fn check(&self, member: &Name, instance: Option<&Name>) -> Result<(), Refusal> {
         if let Some(instance) = instance {
             let known = self.member_of(instance).ok_or(Refusal::UnknownMemberId)?;
@@ -612,7 +613,7 @@ impl Classic {
         member.said_with(self.protocol.as_ref()).map(|protocol| protocol.metadata.clone()).unwrap_or_default()
     }
 
-    /// What this member is told of the present generation.
+    /// The member's JoinGroup response for the current generation.
     fn joined(&self, id: &Name) -> Joined {
         let member = |(id, member): (&Name, &Member)| JoinedMember {
             member: id.clone(),
@@ -632,7 +633,7 @@ impl Classic {
     }
 }
 
-/// An identity that nobody had or will have.
+/// Generates a unique member id.
 pub(super) fn new_identity(step: &Step<'_>, join: &JoinGroup) -> Name {
     let unique = Builder::from_random_bytes(step.moment.chance.to_be_bytes()).into_uuid();
     let stem = join.instance.as_ref().unwrap_or(&join.client_id);

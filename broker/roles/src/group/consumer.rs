@@ -1,15 +1,17 @@
-//! A consumer group (KIP-848): the coordinator says who reads what, and leads each member there by its heartbeats.
+//! A consumer group (KIP-848): the coordinator computes the assignment, and reconciles each member through its
+//! heartbeats.
 //!
 //! ```text
 //!   members and topics ── change ──▶ group epoch ── assignor ──▶ target, one a group epoch ── heartbeat ──▶ what each member has
 //!
-//!   Stable ──▶ Unrevoked: has to give up partitions first ──▶ Unreleased: others have not given up all that it is to get ──▶ Stable
+//!   Stable ──▶ Unrevoked: must revoke partitions first ──▶ Unreleased: waits for others to revoke ──▶ Stable
 //! ```
-//! Nobody waits for anybody: who has to give up nothing goes on reading. A partition has one owner at any time: it is given to the next one
-//! only once the last has said that it let it go, or is gone. All of it is in the log, so that the next coordinator leads on from there.
+//! There is no group-wide barrier: a member with nothing to revoke keeps consuming. A partition has one owner at a
+//! time, and is reassigned only after that owner has confirmed the revocation or left. The state is logged, so the next
+//! coordinator resumes the reconciliation.
 //!
-//! Fault model: members vanish, sleep and come back, miss answers. One that is at another epoch than its coordinator knows of is out, and may
-//! come anew with nothing; only an answer that was lost is given again.
+//! Fault model: members crash, pause and miss responses. A member with an unexpected epoch is fenced and must rejoin
+//! without partitions, unless it only missed the last response.
 
 pub(super) mod classic_members;
 mod footprint;
@@ -29,21 +31,21 @@ use super::assignors::{Assignor, Partitions};
 use super::{Answer, ConsumerHeartbeat, ConsumerMember, Current, Guided, Name, Progress, Record, Refusal, State, Step};
 use crate::controller::Image;
 
-/// The member goes for good.
+/// The member epoch of a permanent leave.
 const LEAVES: i32 = -1;
-/// Its next process will take its place (KIP-345).
+/// The member epoch of a static member's temporary leave (KIP-345).
 const PAUSES: i32 = -2;
 
 #[derive(Debug, Default)]
 pub(super) struct Consumers {
     epoch: i32,
-    /// Of the topics that its members want, as they were in this epoch.
+    /// The hash of the subscribed topics in this epoch.
     topics_hash: u64,
     /// When this epoch began. For an empty group, that is when its last member left.
     pub(super) since: Timestamp,
     target_epoch: i32,
     members: BTreeMap<Name, Member>,
-    /// Whoever has a partition, or has not said yet that it gave it up.
+    /// Each partition's owner, including one that has not confirmed its revocation yet.
     owners: BTreeMap<(TopicId, i32), Name>,
 }
 
@@ -53,12 +55,12 @@ struct Member {
     target: Partitions,
     current: Current,
     expires_at: Time,
-    /// It must have given up by then what it is to give up.
+    /// The deadline for the pending revocation.
     revokes_by: Option<Time>,
-    /// It speaks the classic protocol, was told to join again, and must have done so by then.
+    /// The deadline for a classic member that was told to rejoin.
     joins_by: Option<Time>,
     visibility: Visibility,
-    /// With a pattern: of the topics that `target` was made for.
+    /// For a pattern subscription, the hash of the topics that `target` was computed for.
     matches_hash: Option<u64>,
 }
 
@@ -70,7 +72,7 @@ impl Member {
 }
 
 impl Consumers {
-    /// Compaction leaves the last record of each kind where it stands: what a member was given may come before the member.
+    /// After compaction, a member's assignment may precede its member record.
     pub(super) fn replay(&mut self, record: &Record) {
         match record {
             Record::Epoch { epoch, .. } => {
@@ -116,7 +118,7 @@ impl Consumers {
         member.current = current;
     }
 
-    /// Does it know what `told` does, which knows the log alone?
+    /// True if the state matches `told`, which was rebuilt from the log.
     pub(super) fn is_as_told(&self, told: &Consumers) -> bool {
         let epochs = |of: &Consumers| (of.epoch, of.topics_hash, of.target_epoch);
         let kept = |member: &Member| (member.said.clone(), member.target.clone(), member.current.clone());
@@ -149,7 +151,7 @@ impl Consumers {
         }
     }
 
-    /// There never was such a group, or nothing is left of it.
+    /// True if the group never existed or was deleted.
     pub(super) fn is_nothing(&self) -> bool {
         self.epoch == 0 && self.members.is_empty()
     }
@@ -186,7 +188,7 @@ impl Consumers {
         }
     }
 
-    /// May a member want this topic?
+    /// True if a member's subscription matches this topic.
     pub(super) fn reads(&self, topic: &Name) -> bool {
         let wants = |member: &Member| {
             let by_pattern = member.said.pattern.as_ref().and_then(|pattern| whole(pattern).ok());
@@ -282,7 +284,7 @@ impl Consumers {
         Ok(Answer::Guided(Guided { member: id.clone(), epoch: *epoch, assigned: is_told.then(|| assigned.clone()) }))
     }
 
-    /// Leads a member on by a step, who says that it has `owned`. True if it has something else to read now.
+    /// Advances the reconciliation of a member that reports `owned`. True if its assignment changed.
     fn lead(
         &mut self,
         step: &mut Step<'_>,
@@ -310,7 +312,7 @@ impl Consumers {
         Ok(has_changed)
     }
 
-    /// It was heard.
+    /// Renews the member's session.
     fn lives_on(&mut self, step: &Step<'_>, id: &Name) {
         if let Some(member) = self.members.get_mut(id) {
             let of_group = step.settings.consumer_session_timeout_of(step.moment.cluster, step.group);
@@ -318,11 +320,11 @@ impl Consumers {
         }
     }
 
-    /// A member lives, and may want something else. True if that is for others too.
+    /// Validates a heartbeat and updates the member. True if its subscription changed.
     fn hear(&mut self, step: &mut Step<'_>, heartbeat: &ConsumerHeartbeat) -> Result<bool, Refusal> {
         let ConsumerHeartbeat { member: id, epoch, instance, owned, .. } = heartbeat;
         let Member { said: before, current, .. } = self.identify(id, instance.as_ref())?;
-        // It did not hear of its last step, if it has nothing that it had not then.
+        // A member at its previous epoch only missed a response, provided it owns nothing outside its assignment.
         let is_behind_by_one = *epoch < current.epoch
             && *epoch == current.previous_epoch
             && owned.as_ref().is_some_and(|owned| is_within(owned, &current.assigned));
@@ -339,7 +341,7 @@ impl Consumers {
         Ok(wants_other)
     }
 
-    /// A member comes, or comes again with nothing. True if others may have to read something else for it.
+    /// Handles a join, or a rejoin without partitions. True if the subscription changed.
     fn join(&mut self, step: &mut Step<'_>, heartbeat: &ConsumerHeartbeat) -> Result<bool, Refusal> {
         let id = &heartbeat.member;
         let earlier = heartbeat.instance.as_ref().and_then(|instance| self.member_of(instance));
@@ -365,7 +367,7 @@ impl Consumers {
         Ok(wants_other)
     }
 
-    /// The next process of a member has what that one had.
+    /// Transfers a static member's assignment to its restarted process.
     fn replace(&mut self, step: &mut Step<'_>, earlier: &Name, id: &Name, said: ConsumerMember) {
         model::reached!("the next process of a member took its place in a consumer group");
         let known = &self.members[earlier];
@@ -376,7 +378,7 @@ impl Consumers {
         self.move_to(step, id, Current { assigned, ..Current::default() });
     }
 
-    /// Where a member is led next, who says that it has `owned`.
+    /// The next reconciliation state of a member that reports `owned`.
     fn reconciled(&self, id: &Name, wanted: &Wanted, owned: Option<&Partitions>, planted: Planted) -> Current {
         let Member { current, target, .. } = &self.members[id];
         let has_any = |partitions: &Partitions| {
@@ -412,7 +414,7 @@ impl Consumers {
         Current { epoch: self.target_epoch, previous_epoch, progress, assigned, revoking: Partitions::new() }
     }
 
-    /// Decides anew who is to read what.
+    /// Computes a new target assignment.
     fn assign(&mut self, step: &mut Step<'_>, wanted: &Wanted, cluster: &Image) {
         self.note_matches(wanted);
         let assignor = self.preferred();
@@ -446,7 +448,7 @@ impl Consumers {
         votes.into_iter().rev().max_by_key(|(_, votes)| *votes).map(|(assignor, _)| assignor).unwrap_or_default()
     }
 
-    /// May whoever says this commit or fetch offsets?
+    /// Validates the sender of an offset commit or fetch.
     pub(super) fn check(&self, member: &Name, epoch: i32) -> Result<(), Refusal> {
         if epoch < 0 && (self.members.is_empty() || member.is_empty()) {
             return if self.members.is_empty() { Ok(()) } else { Err(Refusal::UnknownMemberId) };
@@ -490,7 +492,7 @@ impl Consumers {
         self.put(step, Record::Member { group, member, said: None });
     }
 
-    /// Nothing is left of a group without members. Gives its last epoch.
+    /// Deletes an empty group. Returns its last epoch.
     pub(super) fn end(&mut self, step: &mut Step<'_>) -> i32 {
         let (group, last) = (step.group.clone(), self.epoch);
         self.put(step, Record::TargetEpoch { group: group.clone(), epoch: None });
@@ -531,7 +533,7 @@ impl Consumers {
         }
     }
 
-    /// What is decided is what the log will have.
+    /// Applies and appends a record, so that the state matches the log.
     fn put(&mut self, step: &mut Step<'_>, record: Record) {
         self.replay(&record);
         step.append(record);
@@ -549,7 +551,7 @@ impl ConsumerHeartbeat {
         compile(pattern).and_then(|_| whole(pattern)).map(drop)
     }
 
-    /// What it leaves unsaid is as before.
+    /// Merges this heartbeat into `before`, keeping the fields that it omits.
     fn over(&self, before: &ConsumerMember) -> ConsumerMember {
         let pattern = self
             .pattern
@@ -576,7 +578,7 @@ impl ConsumerMember {
     }
 }
 
-/// A pattern stands for whole names.
+/// Compiles a pattern that must match the whole name.
 pub(super) fn whole(pattern: &str) -> Result<Regex, Refusal> {
     compile(&format!("^(?:{pattern})$"))
 }
@@ -589,7 +591,7 @@ fn partition_count(cluster: &Image, topic: TopicId) -> i32 {
     cluster.topics.get(&topic).map_or(0, |topic| i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX))
 }
 
-/// Changes when a topic that is wanted comes, goes or grows.
+/// Changes when a subscribed topic is created, is deleted or gains partitions.
 fn hash(wanted: &Wanted, cluster: &Image) -> u64 {
     let topics: BTreeSet<TopicId> = wanted.values().flatten().copied().collect();
     let mut hasher = DefaultHasher::new();

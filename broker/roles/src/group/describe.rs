@@ -1,4 +1,4 @@
-//! What a coordinator tells of its groups.
+//! Lists and describes groups.
 
 use super::consumer::classic_members::CONSUMER;
 use super::{Answer, Described, DescribedConsumers, Group, Groups, Kind, Listed, Name, Reader, Refusal, State};

@@ -1,19 +1,19 @@
-//! The coordinator of groups: who reads what, and how far. One for each partition of `__consumer_offsets`.
+//! The group coordinator: membership, assignments and offsets. One for each partition of `__consumer_offsets`.
 //!
 //! ```text
-//!   a member asks ──▶ ┌────────┐ ──▶ Append: records of the log, from which another coordinator knows all of this
-//!   time passes ────▶ │ Groups │ ──▶ Reply: after the records that it rests on are committed
+//!   a request ──────▶ ┌────────┐ ──▶ Append: records from which the next coordinator rebuilds the state
+//!   time passes ────▶ │ Groups │ ──▶ Reply: after the records that it depends on are committed
 //!   the log, once ──▶ └────────┘
 //! ```
-//! A group is of one of two kinds. In a classic one (`classic.rs`) members meet at a barrier for each generation, and one of them assigns
-//! partitions; in a consumer group (`consumer.rs`, KIP-848) the coordinator assigns, and each member is led there by its heartbeats.
-//! Offsets (`offsets.rs`) are kept for groups of both kinds, and for readers who only commit.
-//! Share groups (`share`) have only their names in common with the others.
+//! In a classic group (`classic.rs`) members join at a barrier for each generation, and the group leader assigns
+//! partitions. In a consumer group (`consumer.rs`, KIP-848) the coordinator assigns them, and reconciles each member
+//! through its heartbeats. Offsets (`offsets.rs`) are kept for both types, and for standalone consumers. Share groups
+//! (`share`) have only the namespace in common with the others.
 //!
-//! What makes it safe: whatever a member is told that outlives its session is in the log before; a member that was replaced, or comes late,
-//! is known by its generation, or by its epoch, and changes nothing.
+//! Safety: state that outlives a session is logged before a member learns of it. A replaced or delayed member is fenced
+//! by its generation or epoch.
 //!
-//! Absent from here: the wire, logs, clocks, randomness: each step is given times and 128 random bits.
+//! This module uses no wire formats, logs, clocks or randomness: each step gets the time and 128 random bits.
 
 mod answer;
 mod ask;
@@ -63,7 +63,7 @@ use crate::replica::Ticket;
 /// The name of a group, a member, a protocol or a topic.
 pub type Name = Arc<str>;
 
-/// What holds for all groups of a broker.
+/// The broker's settings for all groups.
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// `group.min.session.timeout.ms` and `group.max.session.timeout.ms`
@@ -78,14 +78,13 @@ pub struct Settings {
     pub consumer_size_max: usize,
     /// `offset.metadata.max.bytes`
     pub metadata_bytes_max: usize,
-    /// `offsets.retention.minutes`: offsets outlive the last member of their group by so much.
+    /// `offsets.retention.minutes`: how long offsets are kept after the last member leaves.
     pub offsets_retention: Duration,
     /// `offsets.retention.check.interval.ms`
     pub offsets_check_interval: Duration,
     /// `group.consumer.migration.policy`
     pub migration: Migration,
     pub assignments: AssignmentFormat,
-    /// What a trial switches off.
     pub planted: Planted,
 }
 
@@ -96,19 +95,19 @@ impl Settings {
     }
 }
 
-/// Where a group with members may go from one protocol to the other.
+/// The directions in which a non-empty group may change protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Migration {
-    /// As soon as a member comes that speaks the consumer protocol.
+    /// Upgrade when the first consumer-protocol member joins.
     pub to_consumer: bool,
-    /// Once no member speaks it any more.
+    /// Downgrade when the last one leaves.
     pub to_classic: bool,
 }
 
 /// Partitions by the names of their topics.
 pub type NamedPartitions = BTreeMap<String, Vec<i32>>;
 
-/// How members of the classic protocol write what they are assigned. Only a group that goes from one protocol to the other looks into it.
+/// The encoding of assignments in the classic protocol.
 #[derive(Clone, Copy, Debug)]
 pub struct AssignmentFormat {
     /// None: it cannot be read.
@@ -117,7 +116,7 @@ pub struct AssignmentFormat {
     pub write: fn(&[u8], &NamedPartitions) -> Bytes,
 }
 
-/// When a step happens, its share of chance, and the cluster as it is then.
+/// The time, random bits and metadata image for one step.
 #[derive(Clone, Copy, Debug)]
 pub struct Moment<'a> {
     pub now: Time,
@@ -128,9 +127,9 @@ pub struct Moment<'a> {
 
 #[derive(Clone, Debug)]
 pub enum Input {
-    /// Somebody asks. Every ticket gets one reply, unless this coordinator stops.
+    /// A request. Every ticket gets one reply, unless this coordinator stops.
     Asked { ticket: Ticket, ask: Box<Ask> },
-    /// These topics are no more: whatever has their names next is read from its beginning.
+    /// Deletes the offsets of these topics, so that a new topic with the same name does not inherit them.
     TopicsDeleted { topics: Vec<Name> },
     /// The last [`Output::ChangeShareState`] of this group is complete.
     ShareStateChanged { group: Name },
@@ -147,7 +146,7 @@ pub enum Output {
         epoch: i16,
         record: Record,
     },
-    /// A transaction ends here, and with it what these groups had staged.
+    /// Appends a transaction marker, which resolves the staged offsets of these groups.
     End {
         marker: Marker,
         groups: Vec<Name>,
@@ -160,7 +159,7 @@ pub enum Output {
     Reply {
         ticket: Ticket,
         answer: Result<Answer, Refusal>,
-        /// The answer rests on all that was appended of this group so far; none: on nothing.
+        /// The group whose records must be committed before the response is sent, if any.
         of: Option<Name>,
     },
 }
@@ -171,13 +170,13 @@ pub struct Groups {
     settings: Settings,
     groups: BTreeMap<Name, Group>,
     shares: ShareGroups,
-    /// The groups to be looked at, and when at the latest.
+    /// Each group's next deadline.
     due: BTreeSet<(Time, Name)>,
     check_offsets_at: Time,
     has_authorizer: bool,
 }
 
-/// One group: who is in it, and how far it has read.
+/// One group's members and offsets.
 #[derive(Debug, Default)]
 struct Group {
     /// One of the two has no members. Those of `consumers` may speak the classic protocol, too.
@@ -185,11 +184,11 @@ struct Group {
     consumers: Consumers,
     offsets: Offsets,
     staged: Staged,
-    /// As [`Groups::due`] has it.
+    /// This group's entry in [`Groups::due`].
     due: Option<Time>,
 }
 
-/// What a part of a group needs to decide.
+/// The context of one step of one group.
 struct Step<'a> {
     settings: &'a Settings,
     moment: Moment<'a>,
@@ -234,7 +233,7 @@ impl Groups {
         Groups { has_authorizer: true, ..self }
     }
 
-    /// Takes in a record of the log, in the log's order, before the first step.
+    /// Replays a record. Call it in log order, before the first step.
     pub fn replay(&mut self, record: Record) {
         let may_end_group = matches!(
             record,
@@ -284,7 +283,7 @@ impl Groups {
         }
     }
 
-    /// The same of a record that is part of a producer's transaction.
+    /// Replays a transactional record.
     pub fn replay_staged(&mut self, producer: ProducerId, record: Record) {
         if self.settings.planted.has(Bug::StagedOffsetsForgotten) {
             return;
@@ -294,14 +293,14 @@ impl Groups {
         }
     }
 
-    /// The same of a marker.
+    /// Replays a transaction marker.
     pub fn replay_marker(&mut self, marker: &Marker) {
         for group in self.groups.values_mut() {
             group.end_transaction(marker, self.settings.planted);
         }
     }
 
-    /// The log is taken in: members are given their whole session to make themselves heard.
+    /// Ends the replay, and gives every member a full session timeout.
     pub fn begin(&mut self, now: Time, cluster: &Image) {
         self.groups.retain(|_, group| !group.is_nothing());
         for (name, group) in &mut self.groups {
@@ -320,7 +319,8 @@ impl Groups {
         self.shares.begin(moment, out);
     }
 
-    /// Does it know what `told` does, which knows the log alone? Members of a classic group that meet are not in the log until they are done.
+    /// True if the state matches `told`, which was rebuilt from the log. A classic group's members are skipped during a
+    /// rebalance, because they are logged only when it completes.
     pub fn is_as_told(&self, told: &Groups) -> bool {
         let nothing = Group::default();
         let names: BTreeSet<&Name> = self.groups.keys().chain(told.groups.keys()).collect();
@@ -409,7 +409,7 @@ impl Groups {
             Ok(Some(answer)) => {
                 let of = match answer {
                     Answer::Done if is_heartbeat => None,
-                    // A marker is of no group, or of many.
+                    // A marker can affect any number of groups.
                     Answer::TransactionEnded => Some(Name::default()),
                     _ => group,
                 };
@@ -521,7 +521,7 @@ impl Groups {
         guided
     }
 
-    /// Has a group that is there do something, and notes when it is to be looked at again.
+    /// Runs `act` on an existing group, and reschedules the group's timer.
     fn with<T>(
         &mut self,
         moment: Moment<'_>,
@@ -536,7 +536,7 @@ impl Groups {
         self.visit(moment, name, out, act).unwrap_or(Err(Refusal::UnknownMemberId))
     }
 
-    /// The same for the coordinator's own work, on any group; none if it is not there.
+    /// Like `with`, but also accepts the empty group id. None if the group does not exist.
     fn visit<T>(
         &mut self,
         moment: Moment<'_>,
@@ -585,12 +585,12 @@ impl Groups {
 }
 
 impl Group {
-    /// As if it had never been.
+    /// True if the group has no state at all.
     fn is_nothing(&self) -> bool {
         self.classic.is_nothing() && self.consumers.is_nothing() && self.offsets.is_empty() && self.staged.is_empty()
     }
 
-    /// Is nobody in it?
+    /// True if the group has no members.
     fn is_empty(&self) -> bool {
         self.classic.is_empty() && self.consumers.is_empty()
     }
@@ -619,7 +619,7 @@ impl Group {
         Ok(())
     }
 
-    /// Has the members of a consumer group go on as those of a classic one, once none of them speaks its protocol.
+    /// Downgrades to a classic group once no member uses the consumer protocol.
     fn goes_back(&mut self, step: &mut Step<'_>) {
         if self.consumers.is_due_for_downgrade(step.settings) {
             model::reached!("a consumer group became a classic one while it read");
@@ -630,7 +630,7 @@ impl Group {
         }
     }
 
-    /// May a member want this topic?
+    /// True if a member may be subscribed to this topic.
     fn reads(&self, topic: &Name) -> bool {
         self.classic.reads(topic) || self.consumers.reads(topic)
     }

@@ -1,7 +1,7 @@
-//! How far groups have read, and for how long that is kept (KIP-211).
+//! Committed offsets and their retention (KIP-211).
 //!
-//! An offset is kept while somebody may come back for it: as long as the group has members that read its topic, and for
-//! `offsets.retention.minutes` after the last one left, or after the commit, whichever is later. Of a group without members and offsets nothing is left.
+//! An offset is kept while a member subscribes to its topic, and for `offsets.retention.minutes` after the commit or
+//! after the last member left, whichever is later. A group without members and offsets is deleted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -153,7 +153,7 @@ impl Groups {
         Ok(Answer::Committed(results.collect()))
     }
 
-    /// May whoever commits speak for the group?
+    /// Checks that the sender may commit offsets for the group.
     pub(super) fn check_committer(&mut self, moment: Moment<'_>, commit: &OffsetCommit) -> Result<(), Refusal> {
         let OffsetCommit { group: name, member, instance, generation, .. } = commit;
         match self.groups.get_mut(name) {
@@ -230,7 +230,7 @@ impl Groups {
         Ok(Answer::Done)
     }
 
-    /// Nothing is left of a group without members and offsets.
+    /// Deletes a group that has no members and no offsets.
     fn end(&mut self, moment: Moment<'_>, name: &Name, out: &mut Vec<Output>) {
         let ended = self.visit(moment, name, out, |group, step| {
             if !group.consumers.is_nothing() {

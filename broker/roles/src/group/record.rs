@@ -1,4 +1,4 @@
-//! What a coordinator keeps in its log: the last record of each key holds, and one that says nothing deletes.
+//! The group coordinator's log records. The last record of each key wins, and `None` is a tombstone.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,19 +11,19 @@ use super::{Name, Partitions};
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Record {
-    /// How far a group has read a partition.
+    /// A committed offset.
     Offset {
         group: Name,
         topic: Name,
         partition: i32,
         committed: Option<Committed>,
     },
-    /// A classic group, once its members have what they are to read.
+    /// A classic group, written once its assignment is complete.
     Classic {
         group: Name,
         state: Option<ClassicState>,
     },
-    /// A consumer group's epoch, which rises with its members, and with the topics that they want.
+    /// A consumer group's epoch, bumped when its members or subscribed topics change.
     Epoch {
         group: Name,
         epoch: Option<GroupEpoch>,
@@ -33,7 +33,7 @@ pub enum Record {
         member: Name,
         said: Option<ConsumerMember>,
     },
-    /// The epoch for which all have a target.
+    /// The group epoch of the target assignment.
     TargetEpoch {
         group: Name,
         epoch: Option<i32>,
@@ -43,7 +43,7 @@ pub enum Record {
         member: Name,
         partitions: Option<Partitions>,
     },
-    /// How far a member is on its way there.
+    /// A member's progress towards its target.
     Current {
         group: Name,
         member: Name,
@@ -73,10 +73,10 @@ impl Record {
 /// An offset as it was committed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Committed {
-    /// The next to be read.
+    /// The next offset to read.
     pub offset: i64,
     pub leader_epoch: LeaderEpoch,
-    /// Whatever the reader wants to find with it.
+    /// Opaque client data.
     pub metadata: Name,
     pub at: Timestamp,
     /// Set by an old client: it expires then, unless the group is subscribed to its topic.
@@ -89,7 +89,7 @@ pub struct ClassicState {
     pub generation: i32,
     pub protocol: Option<Name>,
     pub leader: Option<Name>,
-    /// When it came to be as it is.
+    /// When the state last changed.
     pub since: Timestamp,
     pub members: Vec<ClassicMember>,
 }
@@ -102,7 +102,7 @@ pub struct ClassicMember {
     pub client_host: Name,
     pub rebalance_timeout: Duration,
     pub session_timeout: Duration,
-    /// What it said with the group's protocol, and the topics in that.
+    /// The member's metadata for the selected protocol. `topics` is parsed from it.
     pub subscription: Bytes,
     pub topics: Option<Vec<Name>>,
     pub assignment: Bytes,
@@ -111,11 +111,11 @@ pub struct ClassicMember {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct GroupEpoch {
     pub epoch: i32,
-    /// Of the topics that its members wanted.
+    /// The hash of the subscribed topics.
     pub topics_hash: u64,
 }
 
-/// What a member of a consumer group has said of itself.
+/// The metadata and subscription of a consumer group member.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ConsumerMember {
     pub instance: Option<Name>,
@@ -123,7 +123,7 @@ pub struct ConsumerMember {
     pub client_id: Name,
     pub client_host: Name,
     pub topics: BTreeSet<Name>,
-    /// Topics whose whole names it fits.
+    /// A regular expression that must match the whole topic name.
     pub pattern: Option<Name>,
     pub assignor: Option<Name>,
     pub rebalance_timeout: Duration,
@@ -131,11 +131,11 @@ pub struct ConsumerMember {
     pub classic: Option<ClassicProtocols>,
 }
 
-/// What a member of a consumer group has said that speaks the classic protocol.
+/// The extra metadata of a member that uses the classic protocol.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClassicProtocols {
     pub session_timeout: Duration,
-    /// Each way of assigning partitions that it knows, and what it says with it.
+    /// The supported assignment protocols, with their metadata.
     pub protocols: Vec<(Name, Bytes)>,
 }
 
@@ -145,7 +145,7 @@ pub struct Current {
     pub previous_epoch: i32,
     pub progress: Progress,
     pub assigned: Partitions,
-    /// It may still have them.
+    /// Partitions whose revocation the member has not confirmed.
     pub revoking: Partitions,
 }
 
@@ -153,8 +153,8 @@ pub struct Current {
 pub enum Progress {
     #[default]
     Stable,
-    /// It has to give up partitions before it goes on.
+    /// The member must revoke partitions before it can advance.
     Unrevoked,
-    /// Others have not given up all that it is to get.
+    /// Other members still own some of its target partitions.
     Unreleased,
 }

@@ -106,7 +106,7 @@ impl Group {
 }
 
 impl Groups {
-    /// Takes offsets that count once the transaction of `producer` is committed.
+    /// Stages offsets that take effect when the transaction of `producer` commits.
     pub(super) fn stage(
         &mut self,
         moment: Moment<'_>,
@@ -144,7 +144,7 @@ impl Groups {
         Ok(Answer::Committed(results.collect()))
     }
 
-    /// A transaction is decided that may have staged offsets here.
+    /// Commits or discards the offsets that the marker's transaction staged.
     pub(super) fn end_transaction(&mut self, marker: Marker, out: &mut Vec<Output>) {
         let planted = self.settings.planted;
         let ended = |(name, group): (&Name, &mut Group)| group.end_transaction(&marker, planted).then(|| name.clone());

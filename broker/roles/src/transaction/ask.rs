@@ -1,4 +1,4 @@
-//! What is asked of a coordinator of transactions, and what it answers.
+//! The transaction coordinator's requests and responses.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use thiserror::Error;
 use super::{State, Status};
 use crate::group::Name;
 
-/// A producer as it names itself.
+/// Identifies a transactional producer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Writer {
     /// `transactional.id`
@@ -19,22 +19,22 @@ pub struct Writer {
 
 #[derive(Clone, Debug)]
 pub enum Ask {
-    /// A producer begins.
+    /// InitProducerId.
     Begin {
         id: Name,
         /// `transaction.timeout.ms`
         timeout: Duration,
-        /// What it was, if it goes on.
+        /// The producer's current id and epoch, if it is reinitializing.
         known: Option<(ProducerId, i16)>,
         /// An unused producer id, after [`Refusal::NeedsProducerId`].
         spare: Option<ProducerId>,
     },
-    /// It writes to these partitions.
+    /// Adds partitions to the transaction.
     Add {
         writer: Writer,
         partitions: Vec<(Name, i32)>,
     },
-    /// Does it?
+    /// Checks whether the transaction includes these partitions.
     Verify {
         writer: Writer,
         partitions: Vec<(Name, i32)>,
@@ -42,7 +42,7 @@ pub enum Ask {
     End {
         writer: Writer,
         is_commit: bool,
-        /// It takes a new epoch with each transaction (KIP-890).
+        /// The producer gets a new epoch with each transaction (KIP-890).
         bumps_epoch: bool,
         spare: Option<ProducerId>,
     },
@@ -53,7 +53,7 @@ pub enum Ask {
 }
 
 impl Ask {
-    /// May its answer need a record? Without one it can be given at any time.
+    /// True if the request may append a record. Other requests can be served at any time.
     pub fn may_write(&self) -> bool {
         matches!(self, Ask::Begin { .. } | Ask::Add { .. } | Ask::End { .. })
     }
@@ -77,9 +77,9 @@ impl Ask {
 #[derive(Clone, Debug, PartialEq)]
 pub enum Answer {
     Done,
-    /// Who the producer is from now on.
+    /// The producer id and epoch to use from now on.
     Producer(ProducerId, i16),
-    /// Of each partition whether the transaction has it.
+    /// For each partition, whether the transaction includes it.
     Verified(Vec<bool>),
     Described(Described),
     Listed(Vec<Listed>),
@@ -98,7 +98,7 @@ pub struct Listed {
     pub runs_for: Option<i64>,
 }
 
-/// Why it was not done.
+/// Why a request is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum Refusal {
     #[error("the previous transaction is still completing: retry")]

@@ -1,8 +1,9 @@
 //! Transactional ids whose latest records may be lost in a damaged log.
 //!
-//! Each record has the whole state of its id, so an id with a record after the gap has lost nothing. Any other may have opened a
-//! transaction, or added partitions, in the gap. If its producer went on, it would be told of a commit that some partitions never see. So
-//! it is fenced. The records that say so follow the gap, and the next coordinator has no doubt.
+//! Each record has the whole state of its id, so an id with a record after the gap has lost nothing. Any other id may
+//! have opened a transaction or added partitions in the gap. Its producer is fenced, or the coordinator could
+//! acknowledge a commit that some partitions never see. The fencing records follow the gap, so the next coordinator
+//! does not fence it again.
 
 use super::{Output, Record, State, Status, Transactions};
 use crate::group::Name;

@@ -1,19 +1,20 @@
-//! The coordinator of transactions: who writes under a transactional id, and what became of each transaction (KIP-98, KIP-890). One for
+//! The transaction coordinator: the producer and transaction state of each transactional id (KIP-98, KIP-890). One for
 //! each partition of `__transaction_state`.
 //!
 //! ```text
 //!            partitions, offsets          commit or abort               all markers are written
 //!   Empty ───────────────────▶ Ongoing ───────────────────▶ Prepare… ───────────────────▶ Complete… ─▶ Ongoing ─▶ …
-//!     ▲ a producer begins         └── it comes again, or its time is up: aborted under a later epoch
+//!     ▲ a producer begins         └── InitProducerId or timeout: aborted under a later epoch
 //! ```
-//! A decision is in the log before anybody hears of it, and before its first marker is written: whoever coordinates next finishes it.
+//! A commit or abort is logged before any response or marker is sent, so the next coordinator can complete it.
 //!
-//! Clients that know the second generation of the protocol get a new epoch with each transaction, so that nothing that comes late can
-//! belong to the next one. Those of the first keep theirs.
+//! With transaction version 2, each transaction bumps the producer epoch, so that a delayed request cannot become part
+//! of the next one. With version 1 the epoch stays the same.
 //!
-//! Whoever asks for the next transaction while markers are being written waits here, and not between two attempts.
+//! A request for the next transaction is held while markers are being written, which saves the client a retry backoff.
 //!
-//! Absent from here: the wire, logs, clocks, randomness, and producer ids: a request that needs a new one is repeated with it.
+//! This module uses no wire formats, logs, clocks or randomness. Nor does it allocate producer ids: a request that
+//! needs one is repeated with it.
 
 mod ask;
 mod end;
@@ -38,9 +39,9 @@ use crate::replica::Ticket;
 
 /// The last epoch that a client is given; the next one is left for an abort.
 const EPOCH_MAX: i16 = i16::MAX - 1;
-/// How long somebody waits at most for the markers of the transaction before.
+/// The longest that a request waits for the previous transaction's markers.
 const HOLD_MAX: Duration = Duration::from_secs(1);
-/// How often transactional ids are looked for that nobody uses any more, unless they expire sooner.
+/// How often to check for expired transactional ids, unless the expiration time is shorter.
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(3600);
 
 #[derive(Clone, Debug)]
@@ -61,7 +62,7 @@ pub struct Moment {
 
 #[derive(Clone, Debug)]
 pub enum Input {
-    /// Somebody asks. Every ticket gets one reply, unless this coordinator stops.
+    /// A request. Every ticket gets one reply, unless this coordinator stops.
     Asked { ticket: Ticket, ask: Box<Ask> },
     /// All markers of a decision are committed.
     Marked(Markers),
@@ -72,18 +73,18 @@ pub enum Input {
 #[derive(Clone, Debug, PartialEq)]
 pub enum Output {
     Append(Record),
-    /// To be written once all that was appended of this id is committed, and told with [`Input::Marked`].
+    /// Write these markers once the id's records are committed, then report [`Input::Marked`].
     Mark(Markers),
     Reply {
         ticket: Ticket,
         answer: Result<Answer, Refusal>,
-        /// The answer rests on all that was appended of this id so far; none: on nothing.
+        /// The transactional id whose records must be committed before the response is sent, if any.
         of: Option<Name>,
     },
     Witness(Event),
 }
 
-/// A decision, and where it is to be told.
+/// A commit or abort, and the partitions that need its marker.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Markers {
     pub id: Name,
@@ -100,7 +101,7 @@ pub struct Markers {
 pub struct Transactions {
     settings: Settings,
     by_id: BTreeMap<Name, Transaction>,
-    /// Those to be looked at, and when at the latest.
+    /// Each id's next deadline.
     due: BTreeSet<(Time, Name)>,
     expire_at: Time,
     /// While the log is replayed: ids whose last record lies before a gap.
@@ -110,9 +111,9 @@ pub struct Transactions {
 #[derive(Debug)]
 struct Transaction {
     state: State,
-    /// Of a transaction that is open: when it is aborted.
+    /// When the open transaction times out.
     ends_at: Option<Time>,
-    /// Those who wait for its markers, and until when.
+    /// Requests that wait for the markers, with their deadlines.
     held: Vec<(Time, Ticket, Ask)>,
     due: Option<Time>,
 }
@@ -134,7 +135,7 @@ impl Transactions {
         }
     }
 
-    /// Takes in a record of the log, in the log's order, before the first step.
+    /// Replays a record. Call it in log order, before the first step.
     pub fn replay(&mut self, record: Record) {
         self.in_doubt.remove(&record.id);
         match record.state {
@@ -143,7 +144,7 @@ impl Transactions {
         }
     }
 
-    /// The log is taken in: what was decided is finished, and what is open has its whole time again.
+    /// Ends the replay: resumes prepared transactions, and gives open ones their full timeout again.
     pub fn begin(&mut self, now: Time, out: &mut Vec<Output>) {
         self.take_over(Moment { now, clock: Timestamp(i64::MIN) }, out);
     }
@@ -169,7 +170,7 @@ impl Transactions {
         }
     }
 
-    /// Does it know what `told` does, which knows the log alone?
+    /// True if the state matches `told`, which was rebuilt from the log.
     pub fn is_as_told(&self, told: &Transactions) -> bool {
         fn states(of: &Transactions) -> impl Iterator<Item = (&Name, &State)> {
             of.by_id.iter().map(|(id, transaction)| (id, &transaction.state))
@@ -223,7 +224,7 @@ impl Transactions {
         self.by_id.get(id).is_some_and(|transaction| transaction.state.status.is_completing())
     }
 
-    /// The transaction that a producer writes in, if it may.
+    /// The producer's transaction, if its id and epoch are current.
     fn written_by(&mut self, writer: &Writer) -> Result<&mut Transaction, Refusal> {
         let transaction = self.by_id.get_mut(&writer.id).ok_or(Refusal::UnknownProducer)?;
         if transaction.state.producer != writer.producer {
@@ -261,7 +262,7 @@ impl Transactions {
         Ok(Answer::Done)
     }
 
-    /// Which of these partitions the transaction has: asked by their leaders before they take its first records (KIP-890).
+    /// Which of these partitions are in the transaction. Leaders check this before the first append (KIP-890).
     fn verify(&mut self, writer: &Writer, partitions: &[(Name, i32)]) -> Result<Answer, Refusal> {
         let state = &self.written_by(writer)?.state;
         if state.status.is_completing() {
@@ -272,7 +273,7 @@ impl Transactions {
         Ok(Answer::Verified(partitions.iter().map(has).collect()))
     }
 
-    /// All markers of a decision are there.
+    /// Completes a transaction whose markers are all committed.
     fn marked(&mut self, moment: Moment, markers: &Markers, out: &mut Vec<Output>) {
         let Some(transaction) = self.by_id.get_mut(&markers.id) else { return };
         if transaction.state.markers(&markers.id).as_ref() != Some(markers) {
@@ -309,7 +310,7 @@ impl Transactions {
         }
     }
 
-    /// Forgets ids that nobody has used for long.
+    /// Deletes ids that have been idle for `transactional.id.expiration.ms`.
     fn expire(&mut self, moment: Moment, out: &mut Vec<Output>) {
         let most = i64::try_from(self.settings.expiration.as_millis()).unwrap_or(i64::MAX);
         let is_over = |_: &Name, transaction: &mut Transaction| {
@@ -323,7 +324,7 @@ impl Transactions {
         }
     }
 
-    /// Notes when an id is to be looked at.
+    /// Reschedules the id's timer.
     fn look_at_again(&mut self, id: &Name) {
         let Some(transaction) = self.by_id.get_mut(id) else { return };
         let due = transaction.held.iter().map(|(until, ..)| *until).chain(transaction.ends_at).min();

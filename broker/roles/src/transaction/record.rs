@@ -1,4 +1,4 @@
-//! What a coordinator of transactions keeps in its log: the last record of each id holds, and one that says nothing deletes.
+//! The transaction coordinator's log records. The last record of each id wins, and `None` is a tombstone.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -14,7 +14,7 @@ pub struct Record {
     pub state: Option<State>,
 }
 
-/// How far a transaction is. The numbers are those of Kafka's records.
+/// A transaction's state. The numbers are those of Kafka's records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Status {
     Empty = 0,
@@ -61,9 +61,9 @@ impl Status {
 #[derive(Clone, Debug, PartialEq)]
 pub struct State {
     pub producer: ProducerId,
-    /// Who it was before its epochs ran out.
+    /// The previous producer id, whose epochs were exhausted.
     pub previous: Option<ProducerId>,
-    /// Who it will be after this transaction, for the same reason.
+    /// The producer id to use after this transaction, if the epochs are exhausted.
     pub next: Option<ProducerId>,
     pub epoch: i16,
     /// The epoch before this one, unless another producer has initialized since.
@@ -132,7 +132,7 @@ impl State {
         self.updated = clock;
     }
 
-    /// What is still to be told of a decision.
+    /// The markers to write, if the transaction is prepared.
     pub(super) fn markers(&self, id: &Name) -> Option<Markers> {
         let is_commit = match self.status {
             Status::PrepareCommit => true,

@@ -1,4 +1,4 @@
-//! A classic group that becomes a consumer group while it reads, and one that was such a group.
+//! The classic group's side of online migration to and from the consumer protocol.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use crate::group::{
 };
 
 impl Classic {
-    /// Its members with what they have, if all are consumers and what they say can be read.
+    /// The members and their partitions, if all are consumers and their metadata can be parsed.
     pub(in crate::group) fn readable_members(&self, format: AssignmentFormat) -> Option<Vec<Adopted>> {
         if !self.is_of_consumers() {
             return None;
@@ -37,7 +37,7 @@ impl Classic {
         self.members.iter().map(read).collect()
     }
 
-    /// The group is a consumer group from now on. Whoever waits is to join again. Gives the last generation.
+    /// Ends the classic group for an upgrade, and tells waiting members to rejoin. Returns the last generation.
     pub(in crate::group) fn give_up(mut self, step: &mut Step<'_>) -> i32 {
         for member in self.members.values_mut() {
             for waiting in [member.joining.take(), member.syncing.take()].into_iter().flatten() {
@@ -48,8 +48,8 @@ impl Classic {
         self.generation
     }
 
-    /// The group was a consumer group, and has no members. Who slept through that may still hold what it had in one of its epochs: none
-    /// of their numbers comes again.
+    /// Continues from the epoch of an empty consumer group. A paused member may still hold an assignment from an old
+    /// epoch, so no epoch may be reused as a generation.
     pub(in crate::group) fn go_on_from(&mut self, step: &mut Step<'_>, epoch: i32) {
         (self.generation, self.since) = (epoch, step.moment.clock);
         self.save(step);
@@ -62,7 +62,7 @@ impl Classic {
         }
     }
 
-    /// The group was a consumer group until now: its members are to meet.
+    /// Starts the rebalance that follows a downgrade.
     pub(in crate::group) fn begin_again(&mut self, step: &mut Step<'_>) {
         self.begin_sessions(step.now());
         self.save(step);

@@ -6,7 +6,7 @@ use super::{Classic, Phase, new_identity};
 use crate::group::{Answer, JoinGroup, Name, Refusal, Step, Ticket};
 
 impl Classic {
-    /// The next process of a member that has a `group.instance.id`.
+    /// Replaces a static member with its restarted process.
     pub(super) fn replace(
         &mut self,
         step: &mut Step<'_>,
@@ -52,8 +52,8 @@ impl Classic {
         Ok(())
     }
 
-    /// Does a member want a partition that nobody was given? The process that is replaced may have been about to call a meeting for it:
-    /// as the leader whose topic has grown, or having let it go for another member (KIP-429). Its successor knows nothing of that.
+    /// True if a subscribed partition is unassigned. The replaced process may have been about to trigger a rebalance
+    /// for it, as the leader after a topic grew or after revoking it (KIP-429). The new process does not know that.
     fn leaves_out(&self, step: &Step<'_>) -> bool {
         if !self.is_of_consumers() {
             return false;

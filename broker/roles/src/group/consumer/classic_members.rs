@@ -1,10 +1,11 @@
-//! Members of a consumer group that speak the classic protocol: a group goes from one protocol to the other while it reads.
+//! Classic-protocol members of a consumer group, for online migration between the protocols.
 //!
 //! ```text
-//!   classic group ── a member comes that speaks the other protocol ──▶ consumer group ── the last of those goes ──▶ classic group
+//!   classic group ── a consumer-protocol member joins ──▶ consumer group ── the last one leaves ──▶ classic group
 //! ```
-//! To the coordinator they are members like the others, led from epoch to epoch. To them each epoch is a generation that begins as soon as they
-//! ask to join, without a leader and without a wait: a heartbeat tells them to join again when there is a next step for them.
+//! The coordinator reconciles them like other members. They see each epoch as a generation that starts as soon as they
+//! join, without a leader or a barrier. A heartbeat response tells them to rejoin when their reconciliation can
+//! advance.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +22,7 @@ use crate::group::{
 /// The protocol type of consumers.
 pub(in crate::group) const CONSUMER: &str = "consumer";
 
-/// A member of a classic group as it was when this became a consumer group.
+/// A member of a classic group at the time of the upgrade.
 pub(in crate::group) struct Adopted {
     pub(in crate::group) member: Name,
     pub(in crate::group) said: ConsumerMember,
@@ -230,7 +231,7 @@ impl Consumers {
         found.into_iter().map(|found| found.map(drop)).collect()
     }
 
-    /// The protocol that such a member was told, and where it is.
+    /// Validates a classic member, and returns its protocol and reconciliation state.
     fn classic_member(&self, id: &Name, instance: Option<&Name>, generation: i32) -> Result<(Name, Current), Refusal> {
         let member = self.identify(id, instance)?;
         let classic = member.said.classic.as_ref().ok_or(Refusal::UnknownMemberId)?;
@@ -241,7 +242,7 @@ impl Consumers {
         Ok((protocol, member.current.clone()))
     }
 
-    /// It is to join again, and has its time for that.
+    /// Starts the member's deadline to rejoin.
     fn calls(&mut self, step: &Step<'_>, id: &Name) {
         if let Some(member) = self.members.get_mut(id) {
             member.joins_by.get_or_insert(step.now() + member.said.rebalance_timeout);
@@ -249,7 +250,7 @@ impl Consumers {
     }
 }
 
-/// Topics that are not there have no partitions.
+/// Skips unknown topics.
 fn with_ids(partitions: &NamedPartitions, cluster: &Image) -> Partitions {
     let known = |(topic, partitions): (&String, &Vec<i32>)| {
         let id = *cluster.topic_ids.get(topic.as_str())?;
