@@ -1,11 +1,11 @@
-//! Giving a log up: all that it has goes, and it begins anew, empty, before where it began (Kafka's `truncateFullyAndStartAt`).
+//! Resets a log to an empty one that starts below its old start offset (Kafka's `truncateFullyAndStartAt`).
 //!
 //! ```text
 //!  where it will begin is safe, in a file of its own ── all else goes, and an empty segment comes ── that is safe ──
 //!  the file takes the place of the checkpoint of the log's start ── that is safe, and the log takes records again
 //! ```
-//! While that file is there nothing else in the directory counts: a start that finds it removes what is left of the rest. So after a loss of
-//! power there is the old log, as it was, or an empty one that begins where it was to.
+//! While the reset file exists, recovery removes the log's other files. A power loss therefore leaves either the
+//! unchanged old log or an empty one at the new start offset.
 
 use host::Disk;
 use model::{Epochs, Offset, Producers};
@@ -16,10 +16,10 @@ use crate::segment::Segment;
 use crate::{Log, StorageError, checkpoint, compaction, epoch_checkpoint, index_file};
 use crate::{log_start, producer_snapshot, recovery_point};
 
-/// What such a file is called, and holds what the checkpoint of a log's start does.
+/// The reset file. It has the format of the log start offset checkpoint.
 pub(crate) const FILE_NAME: &str = "log-start-offset-checkpoint.anew";
 
-/// A log that is to be given up, and is not yet. Dropping it changes nothing.
+/// A reset that has not run yet. Dropping it changes nothing.
 #[must_use = "the log is unchanged until this is run"]
 pub struct PendingAnew<D: Disk> {
     disk: D,
@@ -28,14 +28,14 @@ pub struct PendingAnew<D: Disk> {
     failure: Failure,
 }
 
-/// For [`Log::finish_anew`]: a start that comes now finds the log given up.
+/// A durable reset, for [`Log::finish_anew`].
 #[derive(Clone, Debug)]
 #[must_use = "pass the result back to the log"]
 pub struct AnewKept {
     to: Offset,
 }
 
-/// A log that was begun anew, and takes no records before that is safe.
+/// The final syncs of a reset. The log accepts no records until they complete.
 #[must_use = "the log accepts no records until this is run"]
 pub struct PendingSettling<D: Disk> {
     disk: D,
@@ -49,16 +49,16 @@ pub struct PendingSettling<D: Disk> {
 pub struct Settled(());
 
 impl<D: Disk> Log<D> {
-    /// Begins to give up all that the log has; it will begin at `to`.
+    /// Begins to reset the log to an empty one that starts at `to`.
     pub fn begin_anew_at(&self, to: Offset) -> PendingAnew<D> {
         PendingAnew { disk: self.disk.clone(), directory: self.directory.clone(), to, failure: self.failure.clone() }
     }
 
-    /// The log is empty and begins where it was to; it takes records once it has [settled](Log::settled).
+    /// Empties the log and moves its start offset. It accepts records once it has [settled](Log::settled).
     ///
     /// # Errors
-    /// `Full` if the empty segment cannot be created. A restart would find the log given up: call this again, and append nothing before.
-    /// Others are final.
+    /// `Full` if the empty segment cannot be created. A restart would find the log reset: call this again, and append
+    /// nothing before. Others are final.
     pub fn finish_anew(&mut self, AnewKept { to }: AnewKept) -> Result<PendingSettling<D>, StorageError> {
         self.may_change()?;
         let path = segment_path(&self.directory, to);
@@ -92,22 +92,22 @@ impl<D: Disk> Log<D> {
         Ok(self.begin_settling())
     }
 
-    /// For a log that was [found](crate::Recovery::begun_anew) begun anew.
+    /// Begins to settle a reset, such as one that recovery [found](crate::Recovery::begun_anew).
     pub fn begin_settling(&self) -> PendingSettling<D> {
         PendingSettling { disk: self.disk.clone(), directory: self.directory.clone(), failure: self.failure.clone() }
     }
 
-    /// The log takes records again.
+    /// Allows appends again.
     pub fn settled(&mut self, Settled(()): Settled) {
         self.is_settled = true;
     }
 }
 
 impl<D: Disk> PendingAnew<D> {
-    /// Waits for the device.
+    /// Performs the disk I/O.
     ///
     /// # Errors
-    /// `Full` if there is no room for the file: the log is as it was. Others are final.
+    /// `Full` if there is no space for the reset file: the log is unchanged. Others are final.
     pub async fn run(self) -> Result<AnewKept, StorageError> {
         let PendingAnew { disk, directory, to, failure } = self;
         failure.check()?;
@@ -117,29 +117,29 @@ impl<D: Disk> PendingAnew<D> {
     }
 }
 
-/// A start that comes after this finds the log given up.
+/// Durably writes the reset file.
 async fn keep<D: Disk>(disk: &D, directory: &str, to: Offset) -> Result<(), StorageError> {
     let path = format!("{directory}/{FILE_NAME}");
     let kept = checkpoint::replace_file(disk, &path, log_start::to_text(to).as_bytes()).await;
     kept.map_err(|error| StorageError::of(&path, &error))
 }
 
-/// Where the log in `directory` begins, by its own word; at the first offset of all if that cannot be read any more.
+/// The checkpointed start offset of the log in `directory`, or zero if it is missing or unreadable.
 pub fn kept_start<D: Disk>(disk: &D, directory: &str) -> Offset {
     let start = log_start::read_file(disk, directory, log_start::FILE_NAME);
     start.ok().flatten().unwrap_or(Offset::ZERO)
 }
 
-/// Gives up the log in `directory`, which nobody has open: whoever opens it next finds it empty, and beginning at `to`.
+/// Resets the log in `directory`, which must not be open. When next opened, it is empty and starts at `to`.
 ///
 /// # Errors
-/// Those of the disk; the log is as it was.
+/// Disk errors; the log is as it was.
 pub async fn give_up<D: Disk>(disk: &D, directory: &str, to: Offset) -> Result<(), StorageError> {
     keep(disk, directory, to).await
 }
 
 impl<D: Disk> PendingSettling<D> {
-    /// Waits for the device.
+    /// Performs the disk I/O.
     ///
     /// # Errors
     /// `Full` if there is no space to rename the file: [begin](Log::begin_settling) again. Others are final.
@@ -154,7 +154,7 @@ impl<D: Disk> PendingSettling<D> {
     }
 }
 
-/// Where the log in `directory` is to begin anew, if it was given up: then what was left of it is gone when this returns.
+/// If a reset is pending in `directory`, removes the old log's files and returns the new start offset.
 pub(crate) fn recover<D: Disk>(disk: &D, directory: &str) -> Result<Option<Offset>, StorageError> {
     let Some(to) = log_start::read_file(disk, directory, FILE_NAME)? else { return Ok(None) };
     model::reached!("a start found a log that was given up");
@@ -165,7 +165,7 @@ pub(crate) fn recover<D: Disk>(disk: &D, directory: &str) -> Result<Option<Offse
     Ok(Some(to))
 }
 
-/// True of a file that tells something of records.
+/// True if the file holds or describes records.
 fn is_of_the_log(name: &str) -> bool {
     let checkpoints = [recovery_point::FILE_NAME, epoch_checkpoint::FILE_NAME, compaction::CHECKPOINT];
     let is_of_a_segment = recovery::base_of(name).is_some() || index_file::base_of(name).is_some();

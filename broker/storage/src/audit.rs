@@ -1,4 +1,4 @@
-//! Compares what a log knows of its batches, from files or as they came, with the batches themselves.
+//! Checks a log's indexes and leader epochs against its batches.
 
 use std::iter::Peekable;
 use std::vec::IntoIter;
@@ -11,10 +11,10 @@ use crate::segment::Segment;
 use crate::walk::{WHOLE_CHUNK, Walk};
 use crate::{Log, StorageError};
 
-/// The places in a segment's index, each of which waits for its batch.
+/// The index entries of a segment that have not been matched with a batch yet.
 pub(crate) struct Waiting {
     places: Peekable<IntoIter<Place>>,
-    /// Of the batches that came.
+    /// The largest timestamp seen so far.
     latest: Timestamp,
 }
 
@@ -29,7 +29,7 @@ impl Waiting {
         self.latest = self.latest.max(header.max_timestamp);
     }
 
-    /// No more batches come: the segment ends here. They are in order, so that the first place that none of them matched is left over.
+    /// Ends the segment here and returns the first entry that matched no batch.
     pub(crate) fn left_over(&mut self, end: Offset, position: u64) -> Option<Place> {
         self.places.next_if_eq(&Place { offset: end, position, latest: self.latest });
         self.places.next()
@@ -37,7 +37,7 @@ impl Waiting {
 }
 
 impl<D: Disk> Log<D> {
-    /// Walks every batch: is each whole, and do the indexes and the leader epochs say the same? A look-up never needs this, a trial does.
+    /// True if every batch is intact and matches the indexes and leader epochs. Scans the whole log; for trials only.
     ///
     /// # Errors
     /// As for [`Log::read`].

@@ -4,14 +4,14 @@ use std::io;
 
 use host::{Disk, File};
 
-/// Largest state file that is read: one that claims more is not ours.
+/// Size limit for reading a state file. The broker writes none that is larger.
 pub const FILE_BYTES_MAX: u64 = 16 << 20;
 
-/// Puts `bytes` in the place of the file at `path`: temporary file, sync, rename, directory sync. When it returns, the new
-/// content outlives a loss of power. One caller at a time for one path.
+/// Atomically and durably replaces the file at `path`: temporary file, sync, rename, directory sync. Calls for the same
+/// path must not overlap.
 ///
 /// # Errors
-/// Those of the disk. The old content is then still there, unless the directory's sync was what failed: then it may be either.
+/// Disk errors. The old content is then still there, unless the directory's sync was what failed: then it may be either.
 pub async fn replace_file<D: Disk>(disk: &D, path: &str, bytes: &[u8]) -> io::Result<()> {
     let temporary = format!("{path}{TEMPORARY}");
     write_temporary(disk, &temporary, bytes).await?;
@@ -20,11 +20,11 @@ pub async fn replace_file<D: Disk>(disk: &D, path: &str, bytes: &[u8]) -> io::Re
     disk.sync_directory(parent(path)).await.map_err(|error| io::Error::other(error.to_string()))
 }
 
-/// The content of the file at `path`, if there is one. An earlier life may have died between putting it there and syncing the directory:
-/// whoever acts by what it says must have made it safe before, or may find the old content later.
+/// Reads the file at `path`, if it exists. An earlier process may have crashed before syncing the directory, so the
+/// caller must sync it before acting on the content, or the old content may reappear.
 ///
 /// # Errors
-/// Those of the disk; `InvalidData` if the file is larger than [`FILE_BYTES_MAX`].
+/// Disk errors; `InvalidData` if the file is larger than [`FILE_BYTES_MAX`].
 pub fn read_file<D: Disk>(disk: &D, path: &str) -> io::Result<Option<Vec<u8>>> {
     let file = match disk.open(path) {
         Ok(file) => file,
@@ -42,27 +42,27 @@ pub fn read_file<D: Disk>(disk: &D, path: &str) -> io::Result<Option<Vec<u8>>> {
     Ok(Some(bytes))
 }
 
-/// What a file's name ends with until it is whole; a start removes it.
+/// Suffix of an incomplete file. Recovery removes such files.
 pub(crate) const TEMPORARY: &str = ".tmp";
 
 /// Bytes of a checksum.
 const CHECKSUM: usize = 4;
 
-/// `content` behind its checksum (CRC-32C, big-endian), for a file of which no other replica has a copy.
+/// Prefixes `content` with its checksum (CRC-32C, big-endian), for a file of which no other replica has a copy.
 pub fn seal(content: &[u8]) -> Vec<u8> {
     [&crc32c::crc32c(content).to_be_bytes(), content].concat()
 }
 
-/// What was sealed; none if the bytes are not those that were.
+/// The sealed content, or `None` on a checksum mismatch.
 pub fn unseal(bytes: &[u8]) -> Option<&[u8]> {
     let (checksum, content) = bytes.split_first_chunk::<CHECKSUM>()?;
     (u32::from_be_bytes(*checksum) == crc32c::crc32c(content)).then_some(content)
 }
 
-/// Makes a directory and its parents, and makes them outlive a loss of power.
+/// Durably creates a directory and its parents.
 ///
 /// # Errors
-/// Those of the disk.
+/// Disk errors.
 pub async fn create_directory<D: Disk>(disk: &D, path: &str) -> io::Result<()> {
     disk.create_directory(path)?;
     let mut child = path;
@@ -73,10 +73,10 @@ pub async fn create_directory<D: Disk>(disk: &D, path: &str) -> io::Result<()> {
     Ok(())
 }
 
-/// Makes a file with `bytes`, synced, under a name that means nothing until it is renamed.
+/// Writes and syncs a temporary file, for the caller to rename.
 pub(crate) async fn write_temporary<D: Disk>(disk: &D, path: &str, bytes: &[u8]) -> io::Result<()> {
     let file = match disk.create(path) {
-        // A crash left it; nobody reads it.
+        // Left over from a crash.
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
             disk.remove(path)?;
             disk.create(path)?

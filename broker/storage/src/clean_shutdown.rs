@@ -1,8 +1,8 @@
-//! That a directory was left in order: `.kafka_cleanshutdown`, in Kafka's format, with the epoch of the broker that left it (KIP-966).
+//! The clean-shutdown file `.kafka_cleanshutdown`, in Kafka's format, with the broker epoch (KIP-966).
 //!
-//! It is written when every log below the directory was closed and every name there is safe: so the next start need sync nothing before it
-//! goes by what it finds. That start takes it away, for good, before anything is written. So it never speaks of an older life: a crash or a
-//! loss of power leaves a whole one and nothing was written since, or none. One that is damaged counts as none.
+//! It is written once all logs are closed and all directory entries are durable, so the next startup need not sync
+//! them. Startup durably removes it before any other write. A valid file therefore proves that nothing was written
+//! since the shutdown. A damaged file counts as missing.
 
 use std::io;
 
@@ -13,19 +13,20 @@ use crate::checkpoint::{read_file, replace_file};
 
 const FILE_NAME: &str = ".kafka_cleanshutdown";
 
-/// Says that the directory is in order. Nobody may write there any more.
+/// Records a clean shutdown. The directory must not be written afterwards.
 ///
 /// # Errors
-/// Those of the disk. The directory then counts as one that was not left in order.
+/// Disk errors. The shutdown then counts as unclean.
 pub async fn leave<D: Disk>(disk: &D, directory: &str, epoch: BrokerEpoch) -> io::Result<()> {
     disk.sync_names_below(directory).await?;
     replace_file(disk, &path(directory), to_text(epoch).as_bytes()).await
 }
 
-/// Whoever left the directory in order, if that was so. It is forgotten at once. Afterwards all names below the directory are safe.
+/// Removes the clean-shutdown file and returns its broker epoch, if any. Afterwards all entries below the directory are
+/// durable.
 ///
 /// # Errors
-/// Those of the disk.
+/// Disk errors.
 pub async fn take<D: Disk>(disk: &D, directory: &str, planted: Planted) -> io::Result<Option<BrokerEpoch>> {
     let path = path(directory);
     let found = read_file(disk, &path)?;
@@ -49,7 +50,7 @@ pub async fn take<D: Disk>(disk: &D, directory: &str, planted: Planted) -> io::R
     Ok(None)
 }
 
-/// Whether the directory was left in order. Changes nothing.
+/// True if the last shutdown was clean. Changes nothing.
 pub fn is_left<D: Disk>(disk: &D, directory: &str) -> bool {
     let found = read_file(disk, &path(directory)).ok().flatten();
     found.is_some_and(|bytes| std::str::from_utf8(&bytes).ok().and_then(from_text).is_some())

@@ -7,7 +7,7 @@ use model::Planted;
 /// What becomes of old records (`cleanup.policy`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CleanupPolicy {
-    /// Whole segments go by age and size.
+    /// Whole segments are deleted by age and size.
     Delete,
     /// The last value of every key stays.
     Compact,
@@ -16,7 +16,7 @@ pub enum CleanupPolicy {
 }
 
 impl CleanupPolicy {
-    /// Does retention by age and size take whole segments?
+    /// True if retention by age and size deletes segments.
     pub fn deletes(self) -> bool {
         match self {
             CleanupPolicy::Delete | CleanupPolicy::CompactAndDelete => true,
@@ -24,7 +24,7 @@ impl CleanupPolicy {
         }
     }
 
-    /// Are records that a later one of the same key replaces taken out?
+    /// True if records are removed once a later record has the same key.
     pub fn compacts(self) -> bool {
         match self {
             CleanupPolicy::Compact | CleanupPolicy::CompactAndDelete => true,
@@ -36,23 +36,23 @@ impl CleanupPolicy {
 /// The configuration of one log. It may change while the log is open: [`Log::reconfigure`](crate::Log::reconfigure).
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct LogConfig {
-    /// `segment.bytes`: a segment that would grow beyond this is followed by a new one.
+    /// `segment.bytes`: the log rolls before a segment would exceed this size.
     pub segment_bytes: u64,
-    /// `segment.ms`: a segment is followed by a new one when a batch comes whose timestamps are so much later than its first.
+    /// `segment.ms`: the log rolls when a batch's timestamp is this much later than the segment's first.
     pub segment_age: Duration,
-    /// `segment.index.bytes`: a segment whose offset index has grown to this is followed by a new one.
+    /// `segment.index.bytes`: the log rolls when the offset index reaches this size.
     pub segment_index_bytes: u64,
-    /// `index.interval.bytes`: bytes between two entries of the index, what a look-up walks at most.
+    /// `index.interval.bytes`: bytes between index entries, which bounds the scan of a lookup.
     pub index_interval_bytes: u64,
     /// `retention.bytes`: how much a log keeps at least; none (Kafka's -1) is all of it.
     pub retention_bytes: Option<u64>,
     /// `retention.ms`: how long a log keeps its records at least; none (Kafka's -1) is for ever.
     pub retention_age: Option<Duration>,
-    /// `message.timestamp.after.max.ms`: a record cannot be from later than so long after now, whatever it says.
+    /// `message.timestamp.after.max.ms`: a timestamp further in the future than this is not trusted.
     pub timestamp_after_max: Duration,
     /// `delete.retention.ms`: how long a compacted log keeps a tombstone for those who read it from its start.
     pub delete_retention: Duration,
-    /// `min.cleanable.dirty.ratio`: the part of a log, in bytes, that was never compacted and at which compaction is worth it.
+    /// `min.cleanable.dirty.ratio`: the fraction of uncompacted bytes at which compaction is due.
     pub min_cleanable_dirty_ratio: f64,
     /// `min.compaction.lag.ms`: a record younger than this stays as it is.
     pub min_compaction_lag: Duration,
@@ -60,17 +60,16 @@ pub struct LogConfig {
     pub max_compaction_lag: Option<Duration>,
     /// `cleanup.policy`
     pub cleanup_policy: CleanupPolicy,
-    /// Bytes that a segment grows at least before the recovery point follows, and what spares a start the walk up to there. Not one of
-    /// Kafka's, which goes by time for all logs at once (`log.flush.offset.checkpoint.interval.ms`).
+    /// Minimum growth of a segment between checkpoints, which shorten the recovery scan. Kafka instead checkpoints all
+    /// logs on a timer (`log.flush.offset.checkpoint.interval.ms`).
     pub checkpoint_bytes: u64,
-    /// Fewer bytes are read and looked at before they are sent to a consumer: that costs little, and finds rot early. Not one of Kafka's.
+    /// Smaller reads are verified before they are sent, which is cheap and finds corruption early. Not a Kafka setting.
     pub sent_bytes_min: u64,
     pub planted: Planted,
 }
 
 impl LogConfig {
-    /// How old a segment may grow: of a log that is compacted, no older than compaction may come late, since it takes only segments
-    /// that are full.
+    /// The age at which a segment rolls. `max.compaction.lag.ms` caps it, since compaction skips the active segment.
     pub(crate) fn segment_age_max(&self) -> Duration {
         let lag = self.max_compaction_lag.filter(|_| self.cleanup_policy.compacts());
         lag.map_or(self.segment_age, |lag| lag.min(self.segment_age))

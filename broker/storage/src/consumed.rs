@@ -1,10 +1,10 @@
-//! What consumers are given of a log: batches that hold records, as if nothing stood between them.
+//! Reads for consumers, which skip empty batches.
 //!
-//! Compaction leaves empty batches, so that no log has a gap, and those that tell the sequence of a producer. Replicas need them; clients
-//! do not get on with them. librdkafka takes an answer of nothing else for a record that did not fit, and reports an error after a dozen;
-//! kafka-go asks for the same again, for ever, or breaks off at two in a row. Where Kafka's compaction leaves a hole, its answer begins with
-//! the next batch that there is, and so does this one, in whichever segment that stands. Only where nothing but empty batches is left up to the end
-//! of what may be read the last of them is given: from there a reader knows that it has come to the end.
+//! Compaction leaves empty batches to keep offsets contiguous and to preserve producer sequences. Replicas need them,
+//! but clients mishandle them. librdkafka mistakes a response of only empty batches for an oversized record, and
+//! reports an error after a dozen; kafka-go refetches forever, or fails on two in a row. So, as in Kafka, a response
+//! begins with the next non-empty batch, in whichever segment. If only empty batches remain in the readable range, the
+//! last one is returned so that the consumer reaches the end.
 
 use bytes::{Bytes, BytesMut};
 use host::Disk;
@@ -13,8 +13,7 @@ use model::{BatchHeader, Bug, Offset, batches};
 use crate::{Log, Records, StorageError};
 
 impl<D: Disk> Log<D> {
-    /// As [`Log::read_to_send`], from the first batch on that holds records at or after `from`, and without those that hold none. Never nothing,
-    /// if `from` lies below `below`.
+    /// As [`Log::read_to_send`], but skips empty batches. Returns at least one batch if `from` is less than `below`.
     ///
     /// # Errors
     /// As for [`Log::read`].
@@ -28,7 +27,7 @@ impl<D: Disk> Log<D> {
             return Ok(self.read(last, below, 1)?.into());
         };
         let from = first.max(from);
-        // In a file they would stand between the others.
+        // A file range would include the empty batches.
         let has_empty_batches = self.config.cleanup_policy.compacts() || self.compacted.is_some();
         let found = if has_empty_batches {
             self.read(from, below, bytes_max)?.into()
@@ -41,11 +40,12 @@ impl<D: Disk> Log<D> {
         })
     }
 
-    /// Where the first batch begins that holds records and ends after `from`; none if it does not begin below `below`.
+    /// Base offset of the first non-empty batch that ends after `from`, if it is less than `below`.
     pub(crate) fn first_with_records(&self, from: Offset, below: Offset) -> Result<Option<Offset>, StorageError> {
         let is_found = |header: &BatchHeader| !header.is_emptied() || below <= header.base_offset;
         for segment in &self.segments[self.segment_of(from)..] {
-            // From its own base, so that the few batches of a file that was compacted are known without reading: there may be thousands.
+            // Start at the segment's base, so that cached headers can avoid a read: there may be thousands of small
+            // compacted segments.
             let found = match segment.locate(from.max(segment.base))? {
                 Some((_, header)) if !is_found(&header) => {
                     model::reached!("a consumer was led past an empty batch");

@@ -1,4 +1,4 @@
-//! Which leader epoch wrote which stretch of the log: `leader-epoch-checkpoint`, in Kafka's format and with a checksum behind.
+//! The start offset of each leader epoch: `leader-epoch-checkpoint`, in Kafka's format plus a trailing checksum.
 //!
 //! ```text
 //! 0                 version
@@ -7,9 +7,8 @@
 //! 4 1812
 //! 7c2f1a90          of all that stands above
 //! ```
-//! It is put in place before the recovery point that goes with it, so what it says of the log below that point is true; what it says
-//! of the rest may be out of date, and is read from the batches again. A file that is torn or damaged counts as none: a start then
-//! walks the whole log.
+//! It is installed before its recovery point, so it is accurate below that point. Later epochs may be stale and are
+//! rebuilt from the batches. If the file is torn or damaged, recovery scans the whole log.
 
 use std::io;
 

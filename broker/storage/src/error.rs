@@ -13,15 +13,15 @@ pub enum StorageError {
     Full { file: String },
     #[error("cannot open {file}: {reason}")]
     TooManyFiles { file: String, reason: TooManyFiles },
-    /// Final for this log: every later call gives it again. What was not synced before is in doubt.
+    /// Final for this log: every later call returns it. Unsynced data may be lost.
     #[error("I/O error on {file} ({reason}): the log rejects writes until it is reopened")]
     Failed { file: String, reason: String },
     #[error("cannot read {file} at byte {position} ({reason})")]
     Unreadable { file: String, position: u64, reason: String },
-    /// Bytes that were safe are damaged. Cutting them off would lose what others were promised.
+    /// Durable bytes are damaged. Truncating them would lose acknowledged records.
     #[error("{file} is damaged at byte {position} ({reason})")]
     Corrupt { file: String, position: u64, reason: String },
-    /// Whoever wrote it could, and consumers may: the log stays as it is.
+    /// The broker cannot parse the records, but consumers may, so the log is left unchanged.
     #[error("cannot compact {file}: the batch at byte {position} has invalid records ({reason})")]
     Uncompactable { file: String, position: u64, reason: String },
     #[error("the log is closed because the broker is shutting down")]
@@ -35,12 +35,12 @@ pub enum StorageError {
 }
 
 impl StorageError {
-    /// True if the disk has failed: no retry can mend it, and nobody knows any more what of all that was written there is safe.
+    /// True if the disk has failed: a retry cannot help, and it is unknown which writes are durable.
     pub fn is_final(&self) -> bool {
         matches!(self, StorageError::Failed { .. })
     }
 
-    /// True if the disk does not give back what was written to this log. The rest of it is as good as before, and other logs are.
+    /// True if part of this log is corrupt or unreadable. The rest of it, and other logs, are unaffected.
     pub fn is_damage(&self) -> bool {
         match self {
             StorageError::Unreadable { .. } | StorageError::Corrupt { .. } => true,
@@ -55,7 +55,7 @@ impl StorageError {
         }
     }
 
-    /// True if there was no room, or no file to be had: nothing is in doubt, and a later attempt may get it.
+    /// True if disk space or file descriptors ran out. No data is in doubt, and a retry may succeed.
     pub fn is_for_want(&self) -> bool {
         matches!(self, StorageError::Full { .. } | StorageError::TooManyFiles { .. })
     }
@@ -68,7 +68,7 @@ impl StorageError {
         }
     }
 
-    /// The error of a step that the log does not survive, unless it only was [for want](StorageError::is_for_want) of something.
+    /// Classifies an I/O error: final, unless it is a [resource shortage](StorageError::is_for_want).
     pub fn of(file: &str, error: &io::Error) -> StorageError {
         if let Some(reason) = TooManyFiles::of(error) {
             return StorageError::TooManyFiles { file: file.into(), reason };
@@ -85,7 +85,7 @@ impl StorageError {
 pub(crate) struct Failure(Arc<OnceLock<StorageError>>);
 
 impl Failure {
-    /// Is this the failure of the same log?
+    /// True if both belong to the same log.
     pub(crate) fn is(&self, other: &Failure) -> bool {
         Arc::ptr_eq(&self.0, &other.0)
     }
@@ -97,12 +97,12 @@ impl Failure {
         }
     }
 
-    /// Takes note of `error`, and gives the failure that came first.
+    /// Records `error` and returns the log's first failure.
     pub(crate) fn note(&self, file: &str, error: &io::Error) -> StorageError {
         self.keep(StorageError::Failed { file: file.into(), reason: error.to_string() })
     }
 
-    /// The error of a step that changed nothing: final, unless it failed [for want](StorageError::is_for_want) of something.
+    /// The error of a step that changed nothing: final, unless it is a [resource shortage](StorageError::is_for_want).
     pub(crate) fn note_unless_for_want(&self, file: &str, error: &io::Error) -> StorageError {
         match StorageError::of(file, error) {
             wanting if wanting.is_for_want() => wanting,

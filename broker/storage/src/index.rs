@@ -1,7 +1,7 @@
-//! Where batches stand in a segment: now and then the place of one, and how late the latest timestamp before it is.
+//! A segment's sparse index. An entry has a batch's offset and position, and the largest timestamp before it.
 //!
-//! A place is true for ever: no position of a file is written twice. What a truncation takes is simply left out. Only the newest places are
-//! in memory, at most a block of them; the others are read from the file when somebody looks for them.
+//! Entries never become stale, because no file position is written twice; truncation only drops them. At most one block
+//! of the newest entries is in memory, and the rest are read from the file on demand.
 
 use std::io;
 
@@ -11,16 +11,16 @@ use model::{BatchHeader, Bug, Offset, Planted, Timestamp};
 use crate::LogConfig;
 use crate::index_file::{BLOCK_PLACES, IndexFile};
 
-/// Bytes of a place as Kafka counts them, for `segment.index.bytes`.
+/// Size of an entry in Kafka's offset index, for `segment.index.bytes`.
 const COUNTED_BYTES: u64 = 8;
 
-/// Where a batch begins, or will begin: the segment may end there.
+/// An index entry: the start of a batch, or the end of the segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Place {
     /// The batch's base offset.
     pub(crate) offset: Offset,
     pub(crate) position: u64,
-    /// The latest timestamp of all batches before; the smallest there is if there are none.
+    /// The largest timestamp of all earlier batches, or `i64::MIN` if there are none.
     pub(crate) latest: Timestamp,
 }
 
@@ -29,19 +29,19 @@ pub(crate) struct Index<F> {
     interval_bytes: u64,
     planted: Planted,
     file: Option<IndexFile<F>>,
-    /// So many blocks of the file have the first places.
+    /// Number of file blocks that hold the entries before `newest`.
     blocks: u32,
-    /// Those that come after them.
+    /// The entries after those blocks.
     newest: Vec<Place>,
-    /// So many of the newest stand in the file, too.
+    /// How many of `newest` are also in the file.
     written: usize,
-    /// Places in all.
+    /// Total number of entries.
     count: u64,
-    /// Position of the last one.
+    /// Position of the last entry.
     last: Option<u64>,
-    /// Of all batches.
+    /// The largest timestamp of all batches.
     latest: Timestamp,
-    /// How often the file was changed, and how many of these changes outlive a loss of power.
+    /// Number of changes to the file; `synced_changes` of them are durable.
     changes: u32,
     synced_changes: u32,
 }
@@ -63,13 +63,12 @@ impl<F: File> Index<F> {
         }
     }
 
-    /// Its file is gone. The segment is walked from now on; how late its latest timestamp is stays known.
+    /// Drops all entries after the file was removed, so that lookups scan the segment. Keeps the largest timestamp.
     pub(crate) fn forget_places(&mut self, config: &LogConfig) {
         *self = Index { latest: self.latest, ..Index::new(config) };
     }
 
-    /// What the files beside the segment at `base` tell, as far as `is_within` is true of it; the file of that segment is `segment`. None if
-    /// they tell nothing.
+    /// Loads the index of `segment`, keeping the leading entries that satisfy `is_within`. `None` if there are none.
     pub(crate) fn open<D: Disk<File = F>>(
         disk: &D,
         directory: &str,
@@ -94,7 +93,7 @@ impl<F: File> Index<F> {
         index.last_place().map(|_| index)
     }
 
-    /// Takes note of the batch at `position`, the last one of the segment.
+    /// Records a batch appended at `position`.
     pub(crate) fn note(&mut self, header: &BatchHeader, position: u64) {
         if self.last.is_none_or(|last| last < position && last + self.interval_bytes <= position) {
             self.push(header.base_offset, position);
@@ -104,7 +103,7 @@ impl<F: File> Index<F> {
         }
     }
 
-    /// Takes note of where the segment ends: whoever knows that place need not read what lies before.
+    /// Adds an entry for the segment's end, so that recovery need not scan up to it.
     pub(crate) fn note_end(&mut self, end: Offset, position: u64) {
         if self.last.is_some_and(|last| last < position) {
             self.push(end, position);
@@ -117,19 +116,19 @@ impl<F: File> Index<F> {
         self.count += 1;
     }
 
-    /// The last one that is in memory; after [`Index::open`] the last one of all.
+    /// The last entry in memory. After [`Index::open`], that is the last entry of the index.
     pub(crate) fn last_place(&self) -> Option<Place> {
         self.newest.last().copied()
     }
 
-    /// Every place that can be read.
+    /// All readable entries.
     pub(crate) fn places(&self) -> Vec<Place> {
         let mut places = self.file.as_ref().map_or(Vec::new(), |file| file.places(self.blocks));
         places.extend(&self.newest);
         places
     }
 
-    /// The latest timestamp of the segment; the smallest there is if it has no batch.
+    /// The segment's largest timestamp, or `i64::MIN` if it is empty.
     pub(crate) fn latest(&self) -> Timestamp {
         self.latest
     }
@@ -154,13 +153,13 @@ impl<F: File> Index<F> {
         self.last_while(|place| place.latest < at)
     }
 
-    /// The last place that `is_before` is true of, as it is of all before it.
+    /// The last entry that satisfies `is_before`, which must hold for a prefix of the entries.
     fn last_while(&self, is_before: impl Fn(&Place) -> bool) -> Option<Place> {
         let last = |places: &[Place]| places.partition_point(&is_before).checked_sub(1).map(|last| places[last]);
         last(&self.newest).or_else(|| last(&self.file.as_ref()?.find(self.blocks, &is_before)?.1))
     }
 
-    /// True if there are as many places in memory as there should be at most.
+    /// True if the entries in memory fill a whole number of blocks.
     pub(crate) fn is_block_full(&self) -> bool {
         !self.newest.is_empty() && self.newest.len().is_multiple_of(BLOCK_PLACES)
     }
@@ -169,7 +168,7 @@ impl<F: File> Index<F> {
         self.written < self.newest.len()
     }
 
-    /// Writes the places that are in memory alone. Of those only what fills no block stays there.
+    /// Writes the unwritten entries. Only a partial last block stays in memory.
     pub(crate) fn write<D: Disk<File = F>>(&mut self, disk: &D, directory: &str, base: Offset) -> io::Result<()> {
         if !self.has_unwritten() {
             return Ok(());
@@ -187,7 +186,7 @@ impl<F: File> Index<F> {
         Ok(())
     }
 
-    /// The segment grows no more, and all is written: nothing stays in memory.
+    /// Frees the entries of an inactive segment. All must be written.
     pub(crate) fn rest(&mut self) {
         assert!(!self.has_unwritten(), "the index must be written before it is dropped from memory");
         self.blocks += u32::from(!self.newest.is_empty());
@@ -198,15 +197,15 @@ impl<F: File> Index<F> {
         self.newest.is_empty()
     }
 
-    /// Forgets all places behind `position`, and gives the last one that is left, from which on batches must be noted again. None: from the
-    /// first.
+    /// Drops the entries after `position` and returns the last remaining one. The caller must note the batches again
+    /// from there, or from the segment's start if `None`.
     pub(crate) fn forget_behind(&mut self, position: u64) -> io::Result<Option<Place>> {
         self.keep_while(|place| place.position <= position)?;
         self.recount();
         Ok(self.last_place())
     }
 
-    /// Keeps the first places, of which `is_kept` is true. The last block of them is in memory then.
+    /// Keeps the leading entries that satisfy `is_kept`, and loads their last block.
     fn keep_while(&mut self, is_kept: impl Fn(&Place) -> bool) -> io::Result<()> {
         if !self.newest.first().is_some_and(&is_kept)
             && let Some(file) = &self.file
@@ -222,20 +221,20 @@ impl<F: File> Index<F> {
         Ok(())
     }
 
-    /// Goes by the last place, which is in memory if there is any.
+    /// Recomputes the totals from the last entry, which must be in memory if there is one.
     fn recount(&mut self) {
         self.count = u64::from(self.blocks) * BLOCK_PLACES as u64 + self.newest.len() as u64;
         self.last = self.last_place().map(|place| place.position);
         self.latest = self.last_place().map_or(Timestamp(i64::MIN), |place| place.latest);
     }
 
-    /// The file, if a loss of power could take something of it, and how often it was changed.
+    /// The file and its change count, if it has unsynced changes.
     pub(crate) fn unsynced(&self) -> Option<(&IndexFile<F>, u32)> {
         let file = self.file.as_ref().filter(|_| self.synced_changes < self.changes)?;
         Some((file, self.changes))
     }
 
-    /// So many changes outlive a loss of power.
+    /// Marks the first `changes` as durable.
     pub(crate) fn synced(&mut self, changes: u32) {
         self.synced_changes = self.synced_changes.max(changes).min(self.changes);
     }

@@ -1,4 +1,4 @@
-//! The file beside a segment that tells where its batches stand, `<base>.index`: blocks of places, each of which proves itself.
+//! A segment's index file, `<base>.index`: blocks of entries, each block with its own checksum.
 //!
 //! ```text
 //!  0  checksum  u32   CRC-32C of all that follows in the block
@@ -6,13 +6,13 @@
 //!  8  base      i64   the segment's first offset
 //! 16  places          offset u32, relative to the base | position u32 | latest timestamp of all that lies before, i64
 //! ```
-//! Fault model. Blocks are written as they fill up, the last one also with each checkpoint, and are synced before the recovery point that
-//! vouches for them. So what a block tells of the segment below that point is true, or its checksum is wrong. A start drops what is told of
-//! the rest. The file is taken away before its segment's file gives its name to another. A look-up passes over a block that is damaged,
-//! and walks on from the one before: nothing but time is lost.
+//! Fault model. Blocks are written as they fill, the last one also at each checkpoint, and are synced before the
+//! recovery point that covers them. Below that point a block is therefore accurate or fails its checksum; recovery
+//! drops the entries above it. The file is removed before its segment's name is reused. A lookup skips a damaged block
+//! and scans from the previous one, which only costs time.
 //!
-//! The release before takes the first bytes for a batch at another position than zero, as which no index of its own begins, and makes the index
-//! again.
+//! The previous release reads the first bytes as an entry with a nonzero position, rejects that, and rebuilds the
+//! index.
 
 use std::io;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ use crate::recovery::numbered;
 pub(crate) const BLOCK_BYTES: usize = 4096;
 const HEADER_BYTES: usize = 16;
 const PLACE_BYTES: usize = 16;
-/// Places of all blocks but the last one.
+/// Entries in each block but the last.
 pub(crate) const BLOCK_PLACES: usize = (BLOCK_BYTES - HEADER_BYTES) / PLACE_BYTES;
 
 /// The index file of one segment, open only while it is read or written.
@@ -48,13 +48,13 @@ pub(crate) fn path(directory: &str, base: Offset) -> String {
     numbered(directory, base, ".index")
 }
 
-/// The base offset in the name of an index file, of today or of before.
+/// The base offset in the name of an index file, in the current or the legacy format.
 pub(crate) fn base_of(name: &str) -> Option<Offset> {
     let digits = name.strip_suffix(".index").or_else(|| name.strip_suffix(".timeindex"))?;
     digits.parse().ok().map(Offset)
 }
 
-/// Removes all that tells where the batches of the segment at `base` stand, as far as it is there.
+/// Removes the index files of the segment at `base`, if they exist.
 pub(crate) fn remove<D: Disk>(disk: &D, directory: &str, base: Offset) -> io::Result<()> {
     for path in [path(directory, base), crate::old_index_files::time_index_path(directory, base)] {
         match disk.remove(&path) {
@@ -66,13 +66,13 @@ pub(crate) fn remove<D: Disk>(disk: &D, directory: &str, base: Offset) -> io::Re
 }
 
 impl<F: File> IndexFile<F> {
-    /// The one that is there, if there is any.
+    /// A handle to the file, which need not exist.
     pub(crate) fn of<D: Disk<File = F>>(disk: &D, directory: &str, base: Offset) -> IndexFile<F> {
         let (disk, path) = (disk.clone(), path(directory, base));
         IndexFile { base, open: Arc::new(move || disk.open(&path)) }
     }
 
-    /// An empty one, in the place of whatever is there.
+    /// Creates an empty index file, replacing any existing one.
     pub(crate) fn create<D: Disk<File = F>>(disk: &D, directory: &str, base: Offset) -> io::Result<IndexFile<F>> {
         remove(disk, directory, base)?;
         disk.create(&path(directory, base))?;
@@ -83,7 +83,7 @@ impl<F: File> IndexFile<F> {
         self.base
     }
 
-    /// How many blocks there are, and the places in the last one; none if that is damaged.
+    /// The number of blocks, and the entries of the last one (empty if it is damaged).
     pub(crate) fn last(&self) -> io::Result<(u32, Vec<Place>)> {
         let file = (self.open)()?;
         let blocks = file.length()?.div_ceil(BLOCK_BYTES as u64) as u32;
@@ -91,8 +91,8 @@ impl<F: File> IndexFile<F> {
         Ok((blocks, last.unwrap_or_default()))
     }
 
-    /// Of the first `blocks` the last one that begins before what is looked for, by its number, and its places. `is_before` is true of the
-    /// first places and false of the others.
+    /// Searches the first `blocks` for the last block whose first entry satisfies `is_before`, and returns its number
+    /// and entries. `is_before` must hold for a prefix of the entries.
     pub(crate) fn find(&self, blocks: u32, is_before: impl Fn(&Place) -> bool) -> Option<(u32, Vec<Place>)> {
         let file = (self.open)().inspect_err(
             |error| tracing::warn!(base = %self.base, %error, "cannot open the index; scanning the segment instead"),
@@ -101,7 +101,7 @@ impl<F: File> IndexFile<F> {
         let (mut low, mut high, mut found) = (0, blocks, None);
         while low < high {
             let middle = low + (high - low) / 2;
-            // The nearest one that is whole stands for those that are not.
+            // Fall back to the nearest earlier intact block.
             let whole = (low..=middle).rev().find_map(|number| Some((number, self.read(&file, number)?)));
             match whole {
                 Some((number, places)) if is_before(&places[0]) => {
@@ -115,18 +115,18 @@ impl<F: File> IndexFile<F> {
         found
     }
 
-    /// Writes places from this block on.
+    /// Writes entries, starting at `block`.
     pub(crate) fn write(&self, block: u32, places: &[Place]) -> io::Result<()> {
         let bytes: Vec<u8> = places.chunks(BLOCK_PLACES).flat_map(|places| encode(places, self.base)).collect();
         (self.open)()?.write_at(begin(block), &bytes)
     }
 
-    /// Takes away all but the first `blocks`.
+    /// Truncates the file to `blocks` blocks.
     pub(crate) fn cut(&self, blocks: u32) -> io::Result<()> {
         (self.open)()?.set_length(begin(blocks))
     }
 
-    /// Makes all that was written outlive a loss of power. What is gone meanwhile needs nothing.
+    /// Syncs the file, unless it has been removed.
     pub(crate) async fn sync(&self) -> io::Result<()> {
         match (self.open)() {
             Ok(file) => file.sync().await,
@@ -135,14 +135,14 @@ impl<F: File> IndexFile<F> {
         }
     }
 
-    /// The places in a block; none if it is damaged.
+    /// The entries of a block, or `None` if it is damaged.
     pub(crate) fn read(&self, file: &F, block: u32) -> Option<Vec<Place>> {
         let mut bytes = [0; BLOCK_BYTES];
         let have = file.read_at(begin(block), &mut bytes).ok()?;
         decode(&bytes[..have], self.base)
     }
 
-    /// All places in the first `blocks`, but those that are damaged.
+    /// The entries of the first `blocks`, skipping damaged blocks.
     pub(crate) fn places(&self, blocks: u32) -> Vec<Place> {
         let Ok(file) = (self.open)() else { return Vec::new() };
         (0..blocks).filter_map(|block| self.read(&file, block)).flatten().collect()
@@ -166,7 +166,7 @@ fn encode(places: &[Place], base: Offset) -> Vec<u8> {
     checkpoint::seal(&content)
 }
 
-/// The places in the bytes of a block of the segment at `base`, never an empty list; none if they are not what was written.
+/// Decodes a block of the segment at `base`. `None` if it is damaged; never an empty list.
 pub(crate) fn decode(bytes: &[u8], base: Offset) -> Option<Vec<Place>> {
     let count = u32::from_be_bytes(*bytes.get(4..)?.first_chunk()?) as usize;
     let block = bytes.get(..HEADER_BYTES + count * PLACE_BYTES)?;

@@ -1,5 +1,5 @@
-//! Reads the files of a log one at a time, as they lie there: for people who look into them. Nothing is opened as a log, cut or
-//! mended, and no more than one batch, or one small file, is in memory.
+//! Reads individual log files for inspection tools, without recovery, truncation or repair. At most one batch or one
+//! small file is in memory.
 
 use std::io;
 
@@ -23,23 +23,22 @@ pub enum LogFile {
     Segment(Offset),
     OffsetIndex(Offset),
     TimeIndex(Offset),
-    /// The producers of all batches before this offset.
+    /// Producer state as of this offset.
     Producers(Offset),
     LeaderEpochs,
     RecoveryPoint,
     LogStart,
     Compacted,
-    /// Batches that stand for all that the log had below an offset.
+    /// A snapshot that replaces the log below an offset.
     Snapshot(SnapshotId),
 }
 
-/// What a file says that is no segment.
+/// The decoded content of a file other than a segment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Content {
-    /// Batches by their first offset, where each stands in the segment, and the latest timestamp of those before it. Earlier releases have
-    /// none there.
+    /// Each entry's base offset, position, and largest preceding timestamp (absent in the legacy format).
     OffsetIndex(Vec<(Offset, u64, Option<Timestamp>)>),
-    /// Of an earlier release: the latest timestamps of the segment, and the first offset of the batch that has each.
+    /// Legacy format: each new largest timestamp, with the base offset of its batch.
     TimeIndex(Vec<(Timestamp, Offset)>),
     Producers(Producers),
     LeaderEpochs(Epochs),
@@ -58,7 +57,7 @@ pub struct FoundBatch {
     pub has_valid_checksum: bool,
 }
 
-/// Why a file cannot be read on.
+/// Why reading a file had to stop.
 #[derive(Debug, Error)]
 pub enum InspectError {
     #[error("cannot be read at byte {position}: {error}")]
@@ -86,10 +85,10 @@ impl LogFile {
     }
 }
 
-/// What the bytes of a file say that is no segment; of a segment or a snapshot, nothing.
+/// Decodes a file. `None` for a segment or a log snapshot.
 ///
 /// # Errors
-/// If they are not what the file's name says.
+/// If the bytes are invalid for this type of file.
 pub fn content(file: LogFile, bytes: &[u8]) -> Result<Option<Content>, InspectError> {
     let text = || std::str::from_utf8(bytes).ok();
     let content = match file {
@@ -111,7 +110,7 @@ fn point(point: recovery_point::RecoveryPoint) -> Content {
 }
 
 fn offset_index(bytes: &[u8], base: Offset) -> Result<Content, InspectError> {
-    // What an earlier release wrote begins with the position of the first batch.
+    // The legacy format has the first batch's position here, which is zero.
     if bytes.get(4..8).is_some_and(|start| start != [0; 4]) {
         let mut places = Vec::new();
         for (block, bytes) in bytes.chunks(BLOCK_BYTES).enumerate() {
@@ -166,7 +165,7 @@ pub struct Batches<'a, F: File> {
 
 impl<'a, F: File> Batches<'a, F> {
     /// # Errors
-    /// Those of the disk.
+    /// Disk errors.
     pub fn of(file: &'a F) -> io::Result<Batches<'a, F>> {
         Ok(Batches { file, walk: Walk::new(file, 0, file.length()?, HEADER_CHUNK) })
     }
@@ -174,7 +173,7 @@ impl<'a, F: File> Batches<'a, F> {
     /// The next one; none at the file's end.
     ///
     /// # Errors
-    /// If there is no whole batch: nothing behind that can be found.
+    /// If the batch is malformed or incomplete, so that the next one cannot be located.
     pub fn next_batch(&mut self) -> Result<Option<FoundBatch>, InspectError> {
         let position = self.walk.position();
         let header = self.walk.peek().map_err(|error| match error {

@@ -1,5 +1,4 @@
-//! A log on a disk: segments of record batches and their indexes, recovery, and what makes a record outlive a loss
-//! of power.
+//! The on-disk log: segments of record batches, their indexes, recovery and durability.
 //!
 //! ```text
 //! <directory>/00000000000000000000.log     batches, one after the other, exactly as they travel (Kafka's format)
@@ -15,27 +14,28 @@
 //!             …184213-0000000007.checkpoint what stands for those records, of the metadata log
 //!             cleaner-offset-checkpoint    records below were compacted
 //! ```
-//! Indexes, leader epochs and what is known of producers come from the batch headers. Their files have checksums, and spare a start the walk
-//! below the recovery point; where one is damaged, the batches tell it again.
+//! Indexes, leader epochs and producer state are derived from batch headers. Their checksummed files save recovery a
+//! scan below the recovery point; a damaged one is rebuilt from the batches.
 //!
-//! Fault model. A crash of the process keeps all that was written. A loss of power keeps what was synced and any subset of
-//! the sectors that were not; creations, renames and removals in one directory happen in their order, up to some point.
-//! Whatever a log called synced, it has after either. What it did not call synced may be gone, and is never half there: a
-//! torn tail is cut at its first bad batch. Damage *below* the recovery point or the sync marker is a named error: another
-//! replica restores the log, or it needs a [repair]. Bytes that the device lost after a failed sync while the page cache still shows
-//! them are written again when the log is opened: no later sync would. Whatever is read is checked before it is given to
-//! anybody: checksum, offset and epoch of each batch. Not told from a torn tail, and so cut: rot above both, and
-//! what a device that says "synced" never wrote. Such a replica is short, and must not count as in sync.
+//! Fault model. A crash of the process keeps all that was written. A loss of power keeps what was synced and any subset
+//! of the sectors that were not; creations, renames and removals in one directory happen in their order, up to some
+//! point. Data that the log reported as synced survives both. Other data may be lost, but only in whole batches: a torn
+//! tail is truncated at its first bad batch. Damage *below* the recovery point or the sync marker is a named error:
+//! another replica restores the log, or it needs a [repair]. Bytes that the device lost after a failed sync while the
+//! page cache still shows them are written again when the log is opened: no later sync would. [`Log::read`] verifies
+//! the checksum, offset and epoch of each batch that it reads from disk. Two faults look like a torn tail and are
+//! truncated: corruption above both points, and writes that the device falsely reported as synced. Such a replica is
+//! short, and must not count as in sync.
 //!
 //! Three rules make that hold:
 //! 1. *A position of a file is written once*, or again with the same bytes. A truncation, or an append that failed half way, begins a new segment file;
 //!    bytes of two histories never mix in one file, in whatever order its sectors reach the device.
 //! 2. *A segment ends where the next one begins.* A file that is longer has a truncated tail, which the next file hides; so a
 //!    file is never removed while one that it bounds may still be longer on the device.
-//! 3. *Nothing is overwritten in place* but the last block of an index, which proves itself. Small state files are replaced whole: temporary
-//!    file, sync, rename, directory sync.
+//! 3. *Nothing is overwritten in place* but the last block of an index, which has its own checksum. Small state files
+//!    are replaced whole: temporary file, sync, rename, directory sync.
 //!
-//! Absent from here: who leads, what is committed, clocks, and every wait except for the device.
+//! This crate knows nothing of leadership, commits or clocks, and waits only for the disk.
 //!
 //! This crate is internal and not offered as a dependency. `docs/compatibility.md` lists the crates that are.
 

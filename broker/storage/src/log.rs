@@ -25,40 +25,40 @@ pub struct Log<D: Disk> {
     pub(crate) disk: D,
     pub(crate) directory: String,
     pub(crate) config: LogConfig,
-    /// Oldest first, each beginning where the one before it ends; never none.
+    /// Oldest first, contiguous, and never empty.
     pub(crate) segments: Vec<Segment<D::File>>,
     /// Records below are gone. It may lie in the middle of the first segment, even of a batch.
     pub(crate) start: Offset,
     pub(crate) epochs: Epochs,
-    /// What the checkpoint on disk says of them.
+    /// The epochs in the checkpoint on disk.
     pub(crate) kept_epochs: Option<Epochs>,
     pub(crate) producers: Producers,
-    /// Of the producers, oldest first.
+    /// Producer state snapshots, oldest first.
     pub(crate) snapshots: Vec<Snapshot>,
-    /// The last one tells of the last segment up to here; zero if it lies before.
+    /// Position of the last snapshot in the active segment; zero if it is in an earlier one.
     pub(crate) told_position: u64,
     /// The segment files are synced up to here.
     pub(crate) synced: Offset,
-    /// What they lack up to here is in the journal.
+    /// The log is durable up to here through the journal.
     pub(crate) journaled: Offset,
     pub(crate) journal: Option<Arc<Journal<D>>>,
     /// Usually that of the last segment only.
     pub(crate) markers: Vec<Marker<D>>,
-    /// The last segment takes no more: the next append begins a new one.
+    /// The next append must roll a new segment.
     pub(crate) is_sealed: bool,
     pub(crate) recovery_point: Option<RecoveryPoint>,
     pub(crate) sync_marker: Option<SyncMarker>,
     /// In order.
     pub(crate) withheld: Vec<Range<Offset>>,
-    /// Rises with every file that is made or removed; what `directory_synced` has reached is safe.
+    /// Counts file creations and removals. Those up to `directory_synced` are durable.
     pub(crate) directory_changes: u64,
     pub(crate) directory_synced: u64,
     pub(crate) truncations: u64,
-    /// So many of them have left no file that is longer than what the log has of it.
+    /// The value of `truncations` when the segment files were last trimmed to their logical length.
     pub(crate) surplus_dropped: u64,
-    /// How often compacted files took the place of others.
+    /// Number of compaction swaps.
     pub(crate) rewrites: u64,
-    /// Up to where it is compacted, as its checkpoint says.
+    /// The offset in the cleaner checkpoint.
     pub(crate) compacted: Option<Offset>,
     /// What the last compaction since the log was opened has left.
     pub(crate) expiring_markers: ExpiringMarkers,
@@ -66,27 +66,27 @@ pub struct Log<D: Disk> {
     pub(crate) recent: Option<Arc<RecentBatches>>,
     /// The offset of the last read that a consumer got from a file, and how often it was repeated.
     pub(crate) last_sent: parking_lot::Mutex<(Offset, u32)>,
-    /// False while it is being begun anew: nothing may be appended.
+    /// False during a reset, when appends are forbidden.
     pub(crate) is_settled: bool,
-    /// Nothing changes any more.
+    /// The log is read-only.
     pub(crate) is_closed: bool,
     pub(crate) failure: Failure,
 }
 
-/// The first of some batches that is not as it was written.
+/// The first corrupt batch of a read.
 struct Bad {
-    /// Bytes of those before it.
+    /// Bytes of the intact batches before it.
     whole_before: usize,
     offset: Offset,
     reason: String,
 }
 
 impl<D: Disk> Log<D> {
-    /// Opens the log in `directory`, making it if there is none, and recovers it: afterwards everything in it is safe. What an earlier
-    /// life named, renamed and removed there must be safe before ([`Disk::sync_names_below`]).
+    /// Opens or creates the log in `directory` and recovers it, after which all of it is durable. Directory changes of
+    /// an earlier process must already be durable ([`Disk::sync_names_below`]).
     ///
     /// # Errors
-    /// `Corrupt` if bytes that are known to have been synced are damaged: they are left as they are; others as the disk gives them.
+    /// `Corrupt` if synced bytes are damaged, which are left untouched; otherwise disk errors.
     pub async fn open(disk: &D, directory: &str, config: LogConfig) -> Result<(Log<D>, Recovery), StorageError> {
         let Recovered {
             start,
@@ -140,12 +140,12 @@ impl<D: Disk> Log<D> {
         Ok((log, recovery))
     }
 
-    /// Goes by `config` from now on. What is written stays as it is.
+    /// Applies `config` from now on. Existing data is unchanged.
     pub fn reconfigure(&mut self, config: LogConfig) {
         self.config = config;
     }
 
-    /// Has room in memory for what is appended last.
+    /// Sets the cache for recently appended batches.
     pub fn keep_in(&mut self, recent: Arc<RecentBatches>) {
         self.recent = Some(recent);
     }
@@ -160,17 +160,17 @@ impl<D: Disk> Log<D> {
         self.active().end
     }
 
-    /// Where the segment ends that has `offset`: no read goes further at once.
+    /// End offset of the segment that contains `offset`. A single read stops there.
     pub fn end_of_segment(&self, offset: Offset) -> Offset {
         self.segments[self.segment_of(offset)].end
     }
 
-    /// Where it lies.
+    /// The path of the log's directory.
     pub fn directory(&self) -> &str {
         &self.directory
     }
 
-    /// The bytes of its segments, those below its start among them.
+    /// Total size of the segments, including bytes below the log start offset.
     pub fn bytes(&self) -> u64 {
         self.segments.iter().map(|segment| segment.length).sum()
     }
@@ -183,12 +183,12 @@ impl<D: Disk> Log<D> {
         &self.epochs
     }
 
-    /// Adds whole batches, whose offsets and epochs are stamped. They are written when this returns, and safe when a sync
-    /// that begins later has ended.
+    /// Appends whole batches whose offsets and epochs are assigned. They are written on return, and durable once a sync
+    /// begun afterwards completes.
     ///
     /// # Errors
-    /// `Gap` or `Batch` if they are not what may come next; `Full` if there is no room. None of them is then in the log, and
-    /// the log can still be used.
+    /// `Gap` or `Batch` if they are out of sequence or invalid; `Full` if there is no space. Nothing is then appended,
+    /// and the log remains usable.
     pub fn append(&mut self, bytes: &[u8]) -> Result<(), StorageError> {
         self.may_change()?;
         assert!(self.is_settled, "cannot append to a log that is being reset");
@@ -204,7 +204,7 @@ impl<D: Disk> Log<D> {
         let active = self.segments.len() - 1;
         let segment = &mut self.segments[active];
         if let Err(error) = segment.file.write_at(segment.length, bytes) {
-            // Some of the bytes may be there. They are cut off, and their place in the file is not used again.
+            // The write may be partial. Truncate it, and never reuse those file positions.
             let refused = StorageError::of(&segment.path, &error);
             let cut = segment.file.set_length(segment.length);
             if cut.is_err() || !matches!(refused, StorageError::Full { .. }) {
@@ -230,7 +230,7 @@ impl<D: Disk> Log<D> {
         Ok(())
     }
 
-    /// As [`Log::append`]; the bytes may stay in memory, too, for those who read them soon.
+    /// As [`Log::append`], and also caches the bytes for readers at the log's end.
     ///
     /// # Errors
     /// As for [`Log::append`].
@@ -246,8 +246,8 @@ impl<D: Disk> Log<D> {
     /// `bytes_max`; none if `from` is the log's end or not below `below`. May stop short at the end of a segment.
     ///
     /// # Errors
-    /// `OutOfRange` if `from` is not in the log; `Corrupt` or `Unreadable` if the disk does not give back the first of them. What
-    /// lies before a damaged batch can be read.
+    /// `OutOfRange` if `from` is not in the log; `Corrupt` or `Unreadable` if the first batch is damaged. Batches
+    /// before a damaged one remain readable.
     pub fn read(&self, from: Offset, below: Offset, bytes_max: usize) -> Result<Bytes, StorageError> {
         let Some(segment) = self.segment_to_read(from, below)? else { return Ok(Bytes::new()) };
         match self.read_recent(segment, from, below, bytes_max) {
@@ -256,8 +256,7 @@ impl<D: Disk> Log<D> {
         }
     }
 
-    /// As [`Log::read`], for somebody who only sends them: many that are not in memory stay where they are. Whoever gets those must
-    /// look whether they are whole.
+    /// As [`Log::read`], but returns a large uncached read as a file range, which the recipient must verify.
     ///
     /// # Errors
     /// As for [`Log::read`].
@@ -314,7 +313,7 @@ impl<D: Disk> Log<D> {
     /// Removes every batch whose last offset is at or after `end`, so that the log ends at or before it.
     ///
     /// # Errors
-    /// `Full` if there is no room for the new tail's file: then nothing was removed. Others are final.
+    /// `Full` if there is no space for the new tail's file: then nothing was removed. Others are final.
     pub fn truncate_to(&mut self, end: Offset) -> Result<(), StorageError> {
         self.may_change()?;
         if self.end() <= end {
@@ -328,7 +327,7 @@ impl<D: Disk> Log<D> {
         let base = self.segments[keep].base;
         let producers = self.producers_cut_at(end)?;
 
-        // In this order: whatever part of it survives a loss of power, a start finds the beginning of one history.
+        // Order matters: wherever a power loss interrupts these steps, recovery finds a prefix of one history.
         self.truncations += 1;
         if self.recovery_point.is_some_and(|point| position < point.synced_bytes(base)) {
             model::reached!("a truncation reached below the recovery point");
@@ -338,7 +337,7 @@ impl<D: Disk> Log<D> {
         self.remove_sync_marker(|point| position < point.synced_bytes(base))?;
         self.remove_snapshots_beyond(end)?;
         self.forget_compaction_from(end)?;
-        // Their names go to other files.
+        // The names of these segments will be reused.
         let first_renamed = if position == 0 { keep } else { keep + 1 };
         self.journaled = self.journaled.min(end);
         self.remove_markers(|marked| base < marked || base == marked && position == 0)?;
@@ -362,12 +361,13 @@ impl<D: Disk> Log<D> {
         if is_in_last {
             self.is_sealed = true;
             match self.roll(0, end) {
-                // The next append begins the new file, when there is room. Until then a crash brings the old tail back.
+                // The next append begins the new file, when there is space. Until then a crash brings the old tail
+                // back.
                 Err(error) if !error.is_for_want() => return Err(error),
                 _ => {}
             }
         } else if position == 0 {
-            // The tail's file has taken the place of this one.
+            // The new tail's file has replaced this one.
             self.segments.remove(keep);
         }
         self.take_snapshot();
@@ -441,7 +441,7 @@ impl<D: Disk> Log<D> {
         }
     }
 
-    /// Are these batches as they were written? Offsets and epochs are not under the checksums.
+    /// Verifies each batch's checksum, and its offset and epoch, which the checksum does not cover.
     fn check(&self, bytes: &[u8]) -> Result<(), Bad> {
         let mut expected: Option<Offset> = None;
         let mut whole_before = 0;
@@ -473,13 +473,13 @@ impl<D: Disk> Log<D> {
         self.segments.partition_point(|segment| segment.base <= offset).saturating_sub(1)
     }
 
-    /// The headers of the batches in `bytes`, if they may come next.
+    /// Checks that the batches are valid and continue the log, and returns their headers.
     fn admit(&self, bytes: &[u8]) -> Result<Vec<BatchHeader>, StorageError> {
         let mut headers = Vec::new();
         let mut end = self.end();
         for batch in batches(bytes) {
             let (_, batch) = batch?;
-            // A batch that fails its checksum would be cut at the next start, and all that follow it.
+            // Recovery would truncate the log at a batch with a bad checksum.
             let header = BatchHeader::verify(batch)?;
             let is_first = self.start == end && self.active().length == 0;
             let spans_start = is_first && header.base_offset < end && end < header.end_offset();
@@ -492,15 +492,15 @@ impl<D: Disk> Log<D> {
         Ok(headers)
     }
 
-    /// Do `bytes` more, the last batch of which is `last`, belong into a new segment?
+    /// True if an append of `bytes` that ends with `last` needs a new segment.
     fn must_roll(&self, bytes: u64, last: &BatchHeader) -> bool {
         let active = self.active();
         let is_full = self.config.segment_bytes < active.length + bytes
             || self.config.segment_index_bytes <= active.index.bytes();
-        // By the records' own time, so that a clock that jumps rolls nothing.
+        // Use record timestamps, so that a clock jump does not roll the segment.
         let age_ms = i64::try_from(self.config.segment_age_max().as_millis()).unwrap_or(i64::MAX);
         let is_old = active.first_time.is_some_and(|first| age_ms <= last.max_timestamp.0.saturating_sub(first.0));
-        // Index files count from the segment's base, and from its first byte, in 32 bits.
+        // Index files store relative offsets and positions in 32 bits.
         let most = i64::from(i32::MAX);
         let is_wide = most < last.end_offset().0 - active.base.0 || most < (active.length + bytes) as i64;
         self.is_sealed || 0 < active.length && (is_full || is_old || is_wide)
@@ -532,7 +532,7 @@ impl<D: Disk> Log<D> {
         Ok(())
     }
 
-    /// An empty file in the place of the one at `path`, which is never missing meanwhile.
+    /// Atomically replaces the file at `path` with an empty one.
     pub(crate) fn create_in_place_of(&self, path: &str) -> std::io::Result<D::File> {
         let temporary = format!("{path}.tmp");
         match self.disk.remove(&temporary) {
@@ -544,9 +544,9 @@ impl<D: Disk> Log<D> {
         Ok(file)
     }
 
-    /// Puts an empty segment that begins at `end` in the place of all segments after `keep`. The empty file takes the last
-    /// one's place first and moves down from name to name: at every moment each file that may be longer than the log knows
-    /// has a next one that bounds it. So what was truncated once cannot come back.
+    /// Replaces all segments after `keep` with an empty one at `end`. The empty file is renamed over each of them, last
+    /// to first, so a file with a truncated tail always has a successor that bounds it. Truncated records therefore
+    /// cannot reappear.
     fn move_tail_to(&mut self, keep: usize, end: Offset) -> Result<(), StorageError> {
         self.directory_changes += 1;
         let mut place = self.active().path.clone();
@@ -562,7 +562,7 @@ impl<D: Disk> Log<D> {
         Ok(())
     }
 
-    /// The error of a file that could not be made: final, unless only the disk was full.
+    /// Classifies a failure to create or rename a file: final, unless it is a resource shortage.
     fn refused(&self, path: &str, error: &std::io::Error) -> StorageError {
         self.failure.note_unless_for_want(path, error)
     }
@@ -579,7 +579,7 @@ impl<D: Disk> Log<D> {
         Ok(())
     }
 
-    /// Takes away the index files of these segments, by their numbers.
+    /// Removes the index files of `self.segments[numbers]`.
     pub(crate) fn remove_indexes_of(&mut self, numbers: Range<usize>) -> Result<(), StorageError> {
         for segment in &mut self.segments[numbers] {
             self.directory_changes += 1;
@@ -591,7 +591,7 @@ impl<D: Disk> Log<D> {
     }
 
     /// # Errors
-    /// What failed before; `Closed` after [`Log::begin_close`].
+    /// The log's earlier failure; `Closed` after [`Log::begin_close`].
     pub(crate) fn may_change(&self) -> Result<(), StorageError> {
         self.failure.check()?;
         if self.is_closed { Err(StorageError::Closed) } else { Ok(()) }

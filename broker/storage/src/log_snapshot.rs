@@ -1,7 +1,7 @@
-//! Snapshots beside a log: `<end>-<epoch>.checkpoint`, what stands for all of its records below `end`, the last of which is of `epoch`.
+//! Log snapshots: `<end>-<epoch>.checkpoint` replaces all records below `end`, the last of which has `epoch`.
 //!
-//! Written to a temporary name, synced, renamed, the directory synced: under its own name a snapshot is whole or it is not there. What is
-//! in one is its owner's affair. The log never looks at them; its owner moves the log's start once a snapshot is safe.
+//! A snapshot appears atomically: temporary file, sync, rename, directory sync. The log never reads snapshots. Its
+//! owner defines their content, and advances the log start offset once one is durable.
 
 use std::io;
 
@@ -19,7 +19,7 @@ fn path(directory: &str, snapshot: SnapshotId) -> String {
     format!("{directory}/{snapshot}{SUFFIX}")
 }
 
-/// The snapshot that a file of this name is.
+/// Parses a snapshot's file name.
 pub(crate) fn id_of(name: &str) -> Option<SnapshotId> {
     let (end, epoch) = name.strip_suffix(SUFFIX)?.split_once('-')?;
     let is_number = |text: &str, digits| text.len() == digits && text.bytes().all(|byte| byte.is_ascii_digit());
@@ -29,20 +29,20 @@ pub(crate) fn id_of(name: &str) -> Option<SnapshotId> {
     Some(SnapshotId { end: Offset(end.parse().ok()?), epoch: LeaderEpoch(epoch.parse().ok()?) })
 }
 
-/// Every snapshot in `directory`, oldest first. A log was opened there: what its recovery found outlives a loss of power.
+/// The snapshots in `directory`, oldest first. Open the log first, so that they are known to be durable.
 ///
 /// # Errors
-/// Those of the disk.
+/// Disk errors.
 pub fn list<D: Disk>(disk: &D, directory: &str) -> io::Result<Vec<SnapshotId>> {
     let mut found: Vec<SnapshotId> = disk.list(directory)?.iter().filter_map(|name| id_of(name)).collect();
     found.sort_unstable();
     Ok(found)
 }
 
-/// Puts a snapshot into `directory`. When it returns, it outlives a loss of power.
+/// Durably writes a snapshot to `directory`.
 ///
 /// # Errors
-/// Those of the disk: the snapshot is not there, or may be, and is whole then.
+/// Disk errors. The snapshot is then either absent or complete.
 pub async fn store<D: Disk>(
     disk: &D,
     directory: &str,
@@ -62,15 +62,15 @@ pub async fn store<D: Disk>(
 /// All bytes of a snapshot.
 ///
 /// # Errors
-/// Those of the disk; `NotFound` if there is none.
+/// Disk errors; `NotFound` if there is none.
 pub fn read<D: Disk>(disk: &D, directory: &str, snapshot: SnapshotId) -> io::Result<Bytes> {
     read_piece(disk, directory, snapshot, 0, usize::MAX).map(|(bytes, _)| bytes)
 }
 
-/// Some bytes of a snapshot from `position` on, at most `bytes_max`, and how many it has in all; none at or past its end.
+/// Reads up to `bytes_max` from `position` (nothing at or past the end), and also returns the snapshot's size.
 ///
 /// # Errors
-/// Those of the disk; `NotFound` if there is none.
+/// Disk errors; `NotFound` if there is none.
 pub fn read_piece<D: Disk>(
     disk: &D,
     directory: &str,
@@ -87,10 +87,10 @@ pub fn read_piece<D: Disk>(
     Ok((bytes.freeze(), size))
 }
 
-/// Removes a snapshot that another one stands for. After a crash it may be there again.
+/// Removes a superseded snapshot. It may reappear after a crash.
 ///
 /// # Errors
-/// Those of the disk.
+/// Disk errors.
 pub fn remove<D: Disk>(disk: &D, directory: &str, snapshot: SnapshotId) -> io::Result<()> {
     disk.remove(&path(directory, snapshot))
 }

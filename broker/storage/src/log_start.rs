@@ -1,8 +1,8 @@
 //! Where a log begins: `log-start-offset-checkpoint`.
 //!
-//! One line of text, `1 <offset> <checksum>`: records below `offset` are gone for good. It is safe before anything below it is removed
-//! and before anybody hears of it, so that a start never brings back what a reader was told is gone. A log that has no such file
-//! begins at zero; one that is damaged is rot, as it would be in a segment.
+//! One line of text, `1 <offset> <checksum>`: records below `offset` are deleted. The file is durable before they are
+//! removed and before the new offset is reported, so a restart never brings them back. Without the file, the log starts
+//! at zero. A damaged file is corruption, as in a segment.
 
 use host::Disk;
 use model::Offset;
@@ -25,10 +25,10 @@ pub(crate) fn from_text(text: &str) -> Option<Offset> {
     content.strip_prefix(VERSION)?.strip_prefix(' ')?.parse().ok().map(Offset)
 }
 
-/// What the file `name` of the log in `directory` says; none if there is none.
+/// The offset in the checkpoint file `name`, or `None` if the file does not exist.
 ///
 /// # Errors
-/// `Corrupt` if it makes no sense; others as the disk gives them.
+/// `Corrupt` if it is invalid; otherwise disk errors.
 pub(crate) fn read_file<D: Disk>(disk: &D, directory: &str, name: &str) -> Result<Option<Offset>, StorageError> {
     let file = format!("{directory}/{name}");
     let read = checkpoint::read_file(disk, &file);

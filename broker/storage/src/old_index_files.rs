@@ -1,12 +1,12 @@
-//! What stood beside a segment before its index proved itself: two files in Kafka's formats. They are read once, and an index file of today
-//! takes their place.
+//! Legacy indexes: two files in Kafka's formats, without checksums. They are read once and converted.
 //!
 //! ```text
 //! <base>.index       8 bytes an entry: offset i32, relative to the base | position i32
 //! <base>.timeindex  12 bytes an entry: timestamp i64 | offset i32, relative to the base
 //! ```
-//! Fault model. Nothing in them shows rot but bounds and order. So the last place and the last moment, by which retention goes, are compared with
-//! their batches; another wrong moment may have a look-up by time begin too late.
+//! Fault model. Only bounds and order reveal corruption. So the last offset entry and the last time entry, which
+//! retention uses, are checked against their batches. Another corrupt time entry can make a lookup by timestamp start
+//! too late.
 
 use host::{Disk, File};
 use model::{Offset, Timestamp};
@@ -26,7 +26,7 @@ pub(crate) fn time_index_path(directory: &str, base: Offset) -> String {
     numbered(directory, base, ".timeindex")
 }
 
-/// The places that they tell of as far as `is_within` is true of them, if they make sense. `segment` is the file that they belong to.
+/// The leading entries of `segment`'s legacy indexes that satisfy `is_within`. `None` if they are missing or invalid.
 pub(crate) fn read<D: Disk>(
     disk: &D,
     directory: &str,
@@ -66,7 +66,7 @@ pub(crate) fn read<D: Disk>(
     (is_true && is_latest).then_some(places)
 }
 
-/// Does a batch begin at `offset`, which lies not far behind `from`, and is its latest timestamp this one?
+/// True if a scan from `from` finds a batch that begins at `offset`, with the maximum timestamp `latest` if given.
 fn has_batch<F: File>(segment: &F, from: &Place, offset: Offset, latest: Option<Timestamp>) -> bool {
     let Ok(length) = segment.length() else { return false };
     let mut walk = Walk::new(segment, from.position.min(length), length, HEADER_CHUNK);
@@ -85,7 +85,7 @@ pub(crate) fn places_in(bytes: &[u8], base: Offset) -> impl Iterator<Item = (Off
     entries.map(move |entry| (base.plus(number(&entry[..4])), number(&entry[4..]) as u64))
 }
 
-/// The entries in the bytes of a time index: each is later than all before, and of the batch that begins at its offset.
+/// Decodes a time index: increasing timestamps, each with the base offset of its batch.
 pub(crate) fn moments_in(bytes: &[u8], base: Offset) -> impl Iterator<Item = (Timestamp, Offset)> {
     let entries = bytes.chunks_exact(MOMENT_BYTES);
     entries.map(move |entry| (Timestamp(number(&entry[..8])), base.plus(number(&entry[8..]))))

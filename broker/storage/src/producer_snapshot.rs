@@ -1,11 +1,11 @@
-//! What a log knew of its producers at some offset: `<offset>.snapshot`.
+//! Producer state snapshots: `<offset>.snapshot`.
 //!
-//! A checksum and [`Producers`] in CBOR, taken where a segment begins, now and then within the one that grows, and when the log is closed.
-//! It is put in place like the recovery point, and before it: once the log is safe up to there. So a start, or a truncation, reads the last
-//! batches alone, each of which it verifies, and what retention deletes stays known: where a crash came before the snapshot, or retention would, one is put at the
-//! log's new start before that holds. A file that is missing, damaged or cannot be read counts as none: then
-//! an older one and more batches tell. A truncation removes those beyond the log's new end before it makes the file of the new
-//! tail, so that none of another history is ever found.
+//! A checksum and [`Producers`] in CBOR, taken at each roll, periodically in the active segment, and on close. A
+//! snapshot is installed once the log is durable up to its offset, just before the recovery point. Recovery and
+//! truncation then replay and verify only the later batches. The state also survives retention: if no snapshot would
+//! cover the deleted segments, one is written at the new log start offset before that takes effect. A missing, damaged
+//! or unreadable file is skipped for an older one. Truncation removes snapshots beyond the new end before it creates
+//! the new tail's file, so recovery never finds one from a diverged history.
 
 use host::{Disk, File};
 use model::{Bug, Offset, Planted, Producers};
@@ -21,7 +21,7 @@ const SUFFIX: &str = ".snapshot";
 pub(crate) struct Snapshot {
     /// All batches that end here or before are in it.
     pub(crate) offset: Offset,
-    /// What its file will have, while it has none.
+    /// The encoded state, until it is written to its file.
     pub(crate) unkept: Option<Vec<u8>>,
 }
 
@@ -38,7 +38,7 @@ impl Snapshot {
     }
 }
 
-/// What was known, if a whole snapshot at `path` says so.
+/// The producer state at `path`, if the snapshot exists and is intact.
 pub(crate) fn read<D: Disk>(disk: &D, path: &str) -> Option<Producers> {
     let producers = match checkpoint::read_file(disk, path) {
         Ok(bytes) => decode(&bytes?),
@@ -54,7 +54,7 @@ pub(crate) fn read<D: Disk>(disk: &D, path: &str) -> Option<Producers> {
     producers
 }
 
-/// The producers of the batches that end at or before `end`: from the last snapshot on, the batches tell.
+/// Rebuilds the producer state at `end` from the last usable snapshot and the batches after it.
 ///
 /// # Errors
 /// `Corrupt` or `Unreadable` if these cannot be read.

@@ -1,4 +1,4 @@
-//! What a log knows of the producers that wrote it, and the snapshots that spare a start and a truncation the walk over all of it.
+//! A log's producer state, and the snapshots that save recovery and truncation a full scan.
 
 use host::Disk;
 use model::{Bug, Offset, ProducerId, Producers};
@@ -7,27 +7,27 @@ use crate::producer_snapshot::{self, Snapshot};
 use crate::{Log, StorageError};
 
 impl<D: Disk> Log<D> {
-    /// What the log tells of those who wrote it. Of a producer whose batches were all deleted, it may tell what it was before.
+    /// The producer state. It may still include producers whose batches were all deleted.
     pub fn producers(&self) -> &Producers {
         &self.producers
     }
 
-    /// Everything below `high_watermark` stays as it is: what was decided there is decided for good.
+    /// Marks the transaction outcomes below `high_watermark` as final.
     pub fn settle(&mut self, high_watermark: Offset) {
         self.producers.settle(high_watermark);
     }
 
-    /// Up to where readers find nothing that may still be aborted, of what lies below `high_watermark`.
+    /// The last stable offset for `high_watermark`: nothing below it can still be aborted.
     pub fn stable_end(&self, high_watermark: Offset) -> Offset {
         self.producers.transactions().stable_end(high_watermark).max(self.start).min(high_watermark.max(self.start))
     }
 
-    /// Forgets a producer that was silent for long. It is known again if its batches are read again.
+    /// Expires an idle producer. It reappears if the state is rebuilt from its batches.
     pub fn forget_producer(&mut self, id: ProducerId) {
         self.producers.forget(id);
     }
 
-    /// Keeps what is known of the producers at the log's end, with the next checkpoint.
+    /// Snapshots the producer state at the log's end. The next checkpoint writes it.
     pub(crate) fn take_snapshot(&mut self) {
         let end = self.end();
         self.told_position = self.active().length;
@@ -38,12 +38,12 @@ impl<D: Disk> Log<D> {
         }
     }
 
-    /// What is known of producers up to `start`, once the log begins there, if what stays of it would not tell: no snapshot on disk that
-    /// stays has it, and segments go. Where the batches are damaged that tell it, they go all the same: the next start knows none of whom
-    /// nothing is left.
+    /// The encoded producer state at `start`, if moving the log start there deletes segments that no remaining snapshot
+    /// on disk covers. Damaged batches are deleted without a snapshot, so a restart forgets the producers that have no
+    /// batches left.
     ///
     /// # Errors
-    /// Those of a disk that failed.
+    /// Disk failures.
     pub(crate) fn unkept_below(&self, start: Offset) -> Result<Option<Vec<u8>>, StorageError> {
         let first = self.segments.iter().find(|segment| start < segment.end).map_or(start, |segment| segment.base);
         let is_kept = |snapshot: &Snapshot| snapshot.unkept.is_none() && (first..=start).contains(&snapshot.offset);
@@ -62,7 +62,8 @@ impl<D: Disk> Log<D> {
         }
     }
 
-    /// A snapshot at `offset` is on disk. What was cut meanwhile lay above: a log start is committed.
+    /// Records that the snapshot at `offset` is on disk. A log start offset is committed, so no truncation can have
+    /// reached below it meanwhile.
     pub(crate) fn snapshot_kept(&mut self, offset: Offset) {
         match self.snapshots.binary_search_by_key(&offset, |snapshot| snapshot.offset) {
             Ok(index) => self.snapshots[index].unkept = None,
@@ -70,7 +71,7 @@ impl<D: Disk> Log<D> {
         }
     }
 
-    /// What will be known of producers once the log ends at `end`, if that is not what is known now.
+    /// The producer state after a truncation to `end`, or `None` if it is unchanged.
     pub(crate) fn producers_cut_at(&self, end: Offset) -> Result<Option<Producers>, StorageError> {
         if !self.producers.reach_beyond(end) || self.config.planted.has(Bug::ProducersSurviveTruncation) {
             return Ok(None);
@@ -83,7 +84,7 @@ impl<D: Disk> Log<D> {
         producer_snapshot::rebuild(disk, directory, snapshots, segments, end, config.planted)
     }
 
-    /// Removes the snapshots that speak of more than the log will have when it ends at `end`.
+    /// Removes the snapshots that a truncation to `end` invalidates.
     pub(crate) fn remove_snapshots_beyond(&mut self, end: Offset) -> Result<(), StorageError> {
         if self.config.planted.has(Bug::ProducersSurviveTruncation) {
             return Ok(());
@@ -94,7 +95,7 @@ impl<D: Disk> Log<D> {
         Ok(())
     }
 
-    /// Removes the snapshots that belong to segments that are no more.
+    /// Removes the snapshots of deleted segments.
     pub(crate) fn remove_snapshots_below(&mut self, base: Offset) -> Result<(), StorageError> {
         let below = self.snapshots.partition_point(|snapshot| snapshot.offset < base);
         for snapshot in self.snapshots.drain(..below).collect::<Vec<_>>() {
@@ -103,7 +104,7 @@ impl<D: Disk> Log<D> {
         Ok(())
     }
 
-    /// Removes the snapshots that a newer one in the same segment stands for. The next start would do it as well.
+    /// Removes superseded snapshots within segments, as recovery also does.
     pub(crate) fn remove_passed_snapshots(&mut self) {
         let Some(newest) = self.snapshots.iter().rfind(|snapshot| snapshot.unkept.is_none()) else { return };
         let between = self.snapshots[0].offset.plus(1)..newest.offset;

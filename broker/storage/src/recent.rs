@@ -1,20 +1,20 @@
-//! What was appended last, in memory: followers and consumers that keep up read it without asking the disk.
+//! A cache of recently appended batches, which serves caught-up followers and consumers without disk reads.
 //!
-//! The logs of a node share one room. What came first goes first, whichever log it is of, so that a log that is quiet holds nothing for
-//! long, and ten thousand of them no more than one. What is here was checked when it came, and need not be again.
+//! All logs of a node share one FIFO cache, so idle logs soon hold nothing and memory does not grow with the number of
+//! logs. Batches were verified on append and are not verified again.
 
 use std::collections::VecDeque;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-/// The room of a node, for [`Log::keep_in`](crate::Log::keep_in).
+/// A node's cache, for [`Log::keep_in`](crate::Log::keep_in).
 pub struct RecentBatches {
     bytes_max: usize,
     kept: Mutex<Kept>,
 }
 
-/// What somebody put here: its number.
+/// The sequence number of a cache entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Ticket(u64);
 
@@ -27,7 +27,7 @@ struct Kept {
 }
 
 impl RecentBatches {
-    /// Room for so many bytes; what is larger than all of it is not kept.
+    /// A cache of `bytes_max` bytes. A larger entry is not kept.
     pub fn new(bytes_max: usize) -> RecentBatches {
         RecentBatches { bytes_max, kept: Mutex::default() }
     }

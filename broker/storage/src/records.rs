@@ -1,4 +1,4 @@
-//! The records of a batch as they stand in its bytes: where each one is, its place in the batch, its key, and whether it has a value.
+//! Parses the records of a batch in place: their bytes, deltas and keys, and whether they have a value.
 
 use bytes::Bytes;
 use compression::{Compression, STORED_BYTES_MAX};
@@ -7,13 +7,13 @@ use model::{BATCH_HEADER_LENGTH, BatchHeader};
 /// One record. Numbers are relative to the batch's base.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct RawRecord<'a> {
-    /// All of it, its length included.
+    /// The whole record, including its length prefix.
     pub(crate) bytes: &'a [u8],
     pub(crate) attributes: u8,
     pub(crate) timestamp_delta: i64,
     pub(crate) offset_delta: i64,
     pub(crate) key: Option<&'a [u8]>,
-    /// False of a tombstone: the key is deleted.
+    /// False for a tombstone.
     pub(crate) has_value: bool,
     /// From the offset delta on.
     after_timestamp: &'a [u8],
@@ -22,7 +22,7 @@ pub(crate) struct RawRecord<'a> {
 /// The records of a batch, decompressed.
 ///
 /// # Errors
-/// Why they cannot be.
+/// Why decompression failed.
 pub(crate) fn plain_records(header: &BatchHeader, batch: &[u8]) -> Result<Bytes, String> {
     let number = header.compression();
     let codec = Compression::from_number(number).ok_or_else(|| format!("unknown compression type {number}"))?;
@@ -30,7 +30,7 @@ pub(crate) fn plain_records(header: &BatchHeader, batch: &[u8]) -> Result<Bytes,
     compression::decompress(codec, records, STORED_BYTES_MAX).map_err(|error| error.to_string())
 }
 
-/// Each record in `plain`; none where the bytes make no sense, and that is the last.
+/// Iterates over the records in `plain`. A malformed record yields `None` and ends the iteration.
 pub(crate) fn records(plain: &[u8]) -> impl Iterator<Item = Option<RawRecord<'_>>> {
     let mut rest = plain;
     std::iter::from_fn(move || {
@@ -73,7 +73,7 @@ impl RawRecord<'_> {
     }
 }
 
-/// Bytes behind their length; `Some(None)` if they are null.
+/// Length-prefixed bytes; `Some(None)` if they are null.
 fn sized<'a>(bytes: &mut &'a [u8]) -> Option<Option<&'a [u8]>> {
     let length = varint(bytes)?;
     let Ok(length) = usize::try_from(length) else { return (length == -1).then_some(None) };
@@ -82,7 +82,7 @@ fn sized<'a>(bytes: &mut &'a [u8]) -> Option<Option<&'a [u8]>> {
     Some(Some(sized))
 }
 
-/// A zigzag number of variable length, as records have them.
+/// Reads a zigzag varint.
 pub(crate) fn varint(bytes: &mut &[u8]) -> Option<i64> {
     let mut value = 0u64;
     for shift in (0..64).step_by(7) {

@@ -1,13 +1,12 @@
-//! Opening a log: what is whole is kept, a torn tail is cut, rot is named.
+//! Log recovery: keeps intact batches, truncates a torn tail and reports corruption.
 //!
-//! A segment ends where the next one begins, even if its file goes on: the next file was begun by a truncation. Where a batch
-//! is not whole, its checksum is wrong or its offset is not the next one, the log's end was torn, and everything from there on
-//! goes, later segments too. Unless it lies below the recovery point or the sync marker: those bytes were safe, and losing them is not ours to
-//! decide.
+//! A segment ends where the next one begins, even if a truncation left its file longer. An incomplete batch, a bad
+//! checksum or an unexpected offset marks a torn tail, which is removed with all later segments. Below the recovery
+//! point or the sync marker it is an error instead: recovery must not discard durable bytes.
 //!
-//! Of what lies below the recovery point nothing is read but the last block of each index, and the checkpoint of the leader epochs. Where these
-//! are damaged, the batches are walked that they should tell of. Every batch that is walked is verified, those that are known to be safe as well:
-//! an index that was made from a header alone would keep its rot when the batch is long mended.
+//! Below the recovery point, only the last block of each index and the leader epoch checkpoint are read. If these are
+//! damaged, their batches are scanned. Every scanned batch is verified, even a durable one: an index built from a
+//! corrupt header would stay wrong after the batch is repaired.
 
 use host::{Disk, File};
 use model::{Bug, Epochs, Offset, Producers};
@@ -27,11 +26,11 @@ use crate::{
 pub struct Recovery {
     /// Bytes of a torn tail that were cut off. Nothing in them was ever synced.
     pub cut_bytes: u64,
-    /// Bytes whose checksums were verified; the rest lies below the recovery point, and an index on disk tells of it.
+    /// Bytes whose checksums were verified; the rest lies below the recovery point, and an index on disk covers it.
     pub verified_bytes: u64,
-    /// Segments whose batches were walked from where their index ends, or all of them; the last one is always among them.
+    /// Segments that were scanned, in full or from their last index entry. Always includes the last segment.
     pub walked_segments: usize,
-    /// Where the log begins, empty, because an earlier life gave up what it had. It takes no records before it has
+    /// The start offset of the empty log, if an earlier process began a reset. The log accepts no records until it has
     /// [settled](crate::Log::begin_settling).
     pub begun_anew: Option<Offset>,
 }
@@ -41,7 +40,7 @@ pub(crate) struct Recovered<F: File> {
     pub(crate) segments: Vec<Segment<F>>,
     pub(crate) epochs: Epochs,
     pub(crate) producers: Producers,
-    /// Up to which offset the batches that were walked told of them, if they are known by that.
+    /// The offset up to which the scan has built `producers`, if it could.
     pub(crate) told_to: Option<Offset>,
     pub(crate) snapshots: Vec<Snapshot>,
     pub(crate) point: Option<RecoveryPoint>,
@@ -88,7 +87,7 @@ pub(crate) async fn recover<D: Disk>(
         other => other.map_err(failed)?,
     };
     let recovered = recover_from(disk, directory, config, &names).await;
-    // What was made or removed here, if only by an attempt that failed: whoever comes next goes by the names that he finds.
+    // Sync directory changes even if recovery failed: the next attempt trusts the files that it finds.
     if names != files::list(disk, directory).map_err(failed)? {
         disk.sync_directory(directory).await.map_err(failed)?;
     }
@@ -132,12 +131,12 @@ async fn recover_from<D: Disk>(
         disk.remove(&format!("{directory}/{orphan}")).map_err(failed)?;
     }
 
-    // A segment that retention took may have had the recovery point in it: the next one was not synced yet.
+    // Retention may have deleted the recovery point's segment before the next segment was synced.
     let is_gone = |point: RecoveryPoint| !bases.contains(&point.segment);
     let point = match point {
         Some(point) if is_gone(point) => {
             model::reached!("a recovery point was found whose segment is gone");
-            // It would vouch for another segment that begins where that one did.
+            // It would wrongly apply to a new segment with the same base offset.
             disk.remove(&format!("{directory}/{}", recovery_point::FILE_NAME)).map_err(failed)?;
             None
         }
@@ -163,7 +162,7 @@ async fn recover_from<D: Disk>(
     recovered.recovery.begun_anew = anew;
     recovered.withheld = names.iter().filter_map(|name| withheld::offsets_of(name)).collect();
     recovered.kept_epochs = kept_epochs;
-    // Before anything is cut: where that finds damage the log stays as it is.
+    // Before truncating, so that the log stays unchanged if this finds damage.
     find_producers(disk, directory, config, names, &mut recovered)?;
     recovered.recovery.cut_bytes = cut(disk, directory, &bases, &mut recovered)?;
     if recovered.segments.last().is_none_or(|last| last.end < start) {
@@ -173,7 +172,7 @@ async fn recover_from<D: Disk>(
     recovered.epochs.start_at(start);
     recovered.epochs.truncate_to(recovered.segments.last().map_or(start, |last| last.end));
 
-    // What a crash left in the page cache, which was written again, and what was cut must be safe before anything is built on it.
+    // The rewritten tail and the truncations must be durable before the log is used.
     for segment in &mut recovered.segments {
         if segment.has_surplus || segment.synced_length < segment.length {
             segment.file.sync().await.map_err(|error| StorageError::of(&segment.path, &error))?;
@@ -221,7 +220,7 @@ fn check_nothing_is_missing<D: Disk>(
     Ok(())
 }
 
-/// What the segments and the snapshots beside them tell of producers.
+/// Rebuilds the producer state from snapshots and segments.
 fn find_producers<D: Disk>(
     disk: &D,
     directory: &str,
@@ -243,8 +242,8 @@ fn find_producers<D: Disk>(
     Ok(())
 }
 
-/// The snapshots of producers that belong to these segments: one where each begins, the first one, which may stand for batches that are
-/// gone, and the last one. The others are removed.
+/// Keeps the producer snapshots at segment bases, the oldest (which may cover deleted batches) and the newest. Removes
+/// the others.
 fn sort_snapshots<D: Disk>(
     disk: &D,
     directory: &str,
@@ -269,7 +268,7 @@ fn sort_snapshots<D: Disk>(
     Ok(snapshots)
 }
 
-/// Takes away what the files have beyond what was gathered, and says how many bytes of a torn tail went.
+/// Truncates the files to the recovered batches. Returns the size of the torn tail in bytes.
 fn cut<D: Disk>(
     disk: &D,
     directory: &str,
@@ -288,7 +287,7 @@ fn cut<D: Disk>(
             }
         }
     }
-    // Last to first: should the power go meanwhile, what is left is still the beginning of the log.
+    // Last to first, so that a power loss leaves a prefix of the log.
     for &base in bases[count..].iter().rev() {
         model::reached!("a segment after a torn one was removed");
         cut_bytes += remove_segment(disk, directory, base)?;
@@ -296,7 +295,7 @@ fn cut<D: Disk>(
     Ok(cut_bytes)
 }
 
-/// Makes the log an empty one that begins at `start`: it is new, or what it had lies wholly below its start.
+/// Creates an empty log at `start`, because the log is new or all its records are below that offset.
 fn begin_at<D: Disk>(
     disk: &D,
     directory: &str,
@@ -318,7 +317,7 @@ fn begin_at<D: Disk>(
     Ok(())
 }
 
-/// Removes a segment's file, its index files before it, and says how long it was.
+/// Removes a segment's index files, then the segment, and returns its length.
 fn remove_segment<D: Disk>(disk: &D, directory: &str, base: Offset) -> Result<u64, StorageError> {
     let path = segment_path(directory, base);
     let failed = |error| StorageError::of(&path, &error);

@@ -1,9 +1,9 @@
 //! How far the files of a log are known to be synced: `recovery-point-checkpoint`.
 //!
-//! One line of text, `1 <segment> <position> <checksum>`: the segment that begins at offset `segment` is synced up to byte
-//! `position`, and so is every segment before it. Below, damage is rot; above, it is a torn tail. The file may lag behind the
-//! truth, and never runs ahead of it: it is put in place only after a sync has ended and while no truncation has gone below
-//! it, and a truncation removes it before it makes the segment file that begins the log's new tail.
+//! One line of text, `1 <segment> <position> <checksum>`: the segment that begins at offset `segment` is synced up to
+//! byte `position`, and so is every segment before it. Below, damage is corruption; above, it is a torn tail. The file
+//! may lag but never runs ahead: it is installed only after a sync has ended and while no truncation has gone below it,
+//! and a truncation removes it before it creates the segment file that begins the log's new tail.
 
 use std::io;
 

@@ -1,7 +1,7 @@
-//! The files that a log lets go when its start moves up: nothing in it speaks of them any more. There may be thousands, and each may take its
-//! time, so they are removed outside of the log's lock, a step at a time.
+//! Removes the unreferenced files below a new log start offset. There may be thousands and each can be slow, so they
+//! are removed step by step outside the log's lock.
 //!
-//! The start that they lie below is safe before. So whatever a crash leaves of them the next start removes.
+//! The log start offset is already durable, so recovery removes any that a crash leaves.
 
 use std::collections::VecDeque;
 
@@ -12,12 +12,12 @@ use crate::error::Failure;
 use crate::segment::Segment;
 use crate::{Log, StorageError, index_file, producer_snapshot};
 
-/// Files that are to go. Dropping it leaves them to the next start.
+/// Files to remove. Dropping it leaves them to the next recovery.
 #[must_use = "the files use disk space until this is run"]
 pub struct PendingRemoval<D: Disk> {
     disk: D,
     directory: String,
-    /// Oldest first. They are open, so that each gives its room back when it is dropped here.
+    /// Oldest first. The files are open, so their space is freed when they are dropped here.
     segments: VecDeque<Segment<D::File>>,
     snapshots: VecDeque<Offset>,
     failure: Failure,
@@ -46,7 +46,7 @@ impl<D: Disk> Log<D> {
         Ok(())
     }
 
-    /// What was let go is removed: the next sync makes that safe, too.
+    /// Records a completed removal, so that the next sync makes it durable.
     pub fn removed(&mut self) {
         self.directory_changes += 1;
     }
@@ -57,10 +57,10 @@ impl<D: Disk> PendingRemoval<D> {
         self.segments.is_empty() && self.snapshots.is_empty()
     }
 
-    /// Removes the files of one segment, or one other. False once nothing is left.
+    /// Removes the files of one segment, or one snapshot. False once nothing is left.
     ///
     /// # Errors
-    /// Those of the disk, final for the log.
+    /// Disk errors, final for the log.
     pub fn step(&mut self) -> Result<bool, StorageError> {
         let PendingRemoval { disk, directory, segments, snapshots, failure } = &mut *self;
         if let Some(segment) = segments.pop_front() {

@@ -1,8 +1,8 @@
 //! What retention may remove: whole segments from the log's start, by age and by size, never past the high watermark.
 //!
-//! Age goes by the latest timestamp of a segment's records. Where they have none, or one that no producer may write (a log that took any
-//! has some in microseconds, which are thousands of years ahead), it goes by when the file was last written. If every segment is due, the
-//! last one too, the log becomes empty and goes on in a new segment (Kafka rolls it likewise).
+//! A segment's age is that of its largest timestamp. If that is missing or too far in the future (such as one in
+//! microseconds), the file's modification time is used. If every segment is due, including the active one, the log
+//! rolls a new segment and becomes empty, as in Kafka.
 
 use host::{Disk, File};
 use model::{Bug, LogStartReason, Offset, Timestamp};
@@ -11,7 +11,7 @@ use crate::Log;
 use crate::segment::Segment;
 
 impl<D: Disk> Log<D> {
-    /// Where the log may begin by its configuration, if not where it does, and why. `now` is wall-clock time.
+    /// The new log start offset that retention calls for, if any, and the reason. `now` is wall-clock time.
     pub fn retention_due(&self, now: Timestamp, high_watermark: Offset) -> Option<(Offset, LogStartReason)> {
         if !self.config.cleanup_policy.deletes() {
             return None;
@@ -40,7 +40,7 @@ impl<D: Disk> Log<D> {
         Some((to, LogStartReason::Age { latest: latest?, now, retention_ms: age_ms }))
     }
 
-    /// When the newest records of a segment were written, as far as anybody can say.
+    /// The segment's largest timestamp if it is plausible, or else the file's modification time.
     pub(crate) fn latest_time(&self, segment: &Segment<D::File>, now: Timestamp) -> Option<Timestamp> {
         let told = segment.index.latest();
         if self.may_be_true(told, now) { Some(told) } else { segment.file.modified() }
@@ -51,7 +51,7 @@ impl<D: Disk> Log<D> {
         (0..=now.0.saturating_add(ahead_max)).contains(&time.0)
     }
 
-    /// Forgets how old the segment that grows is by its first record, if that is from a time that cannot be: the next one tells it.
+    /// Clears the active segment's first timestamp if it is implausible. The next batch sets it again.
     pub fn forget_false_age(&mut self, now: Timestamp) {
         let active = self.segments.len() - 1;
         let first_time = self.segments[active].first_time.filter(|time| self.may_be_true(*time, now));

@@ -1,4 +1,4 @@
-//! Reads on behind damage, for a reader that has no other copy to turn to.
+//! Reads past damage, for a reader that has no other copy.
 //!
 //! A damaged header hides where the next batch begins, so the file is searched for one whose checksum, offsets and leader epoch fit.
 

@@ -1,4 +1,4 @@
-//! Gathers the segments of a log that is being opened, by their indexes below the recovery point, by their batches above it.
+//! Loads segments during recovery: from their indexes below the recovery point, by scanning batches above it.
 
 use host::{Disk, File};
 use model::{BatchHeader, Bug, Epochs, Offset, Producers};
@@ -11,7 +11,7 @@ use crate::sync_marker::SyncMarker;
 use crate::walk::{WHOLE_CHUNK, Walk, WalkError};
 use crate::{LogConfig, Recovery, StorageError, index_file, producer_snapshot};
 
-/// What a start knows before it reads a segment.
+/// What recovery knows before it reads a segment.
 pub(crate) struct Scan<'a, D: Disk> {
     pub(crate) disk: &'a D,
     pub(crate) directory: &'a str,
@@ -21,17 +21,17 @@ pub(crate) struct Scan<'a, D: Disk> {
     pub(crate) durable: Option<RecoveryPoint>,
     pub(crate) sync_marker: Option<SyncMarker>,
     pub(crate) start: Offset,
-    /// There is a snapshot of producers, whatever it is of.
+    /// At least one producer snapshot exists, at any offset.
     pub(crate) has_snapshots: bool,
 }
 
-/// The leader epochs as the checkpoint has them, and the recovery point up to which it is true.
+/// The checkpointed leader epochs, and the recovery point up to which they are accurate.
 pub(crate) struct Known {
     pub(crate) epochs: Epochs,
     pub(crate) point: RecoveryPoint,
 }
 
-/// Why segments could not be gathered.
+/// Why the scan failed.
 pub(crate) enum Damage {
     /// A batch has another epoch than the checkpoint says: one of them is wrong.
     Epochs,
@@ -100,7 +100,7 @@ impl<D: Disk> Scan<'_, D> {
                 _ => false,
             };
             if !is_told {
-                // Whatever it says may be of batches that are gone.
+                // The index may refer to batches that no longer exist.
                 let removed = index_file::remove(self.disk, self.directory, base);
                 removed.map_err(|error| StorageError::of(&segment.path, &error))?;
             }
@@ -127,7 +127,7 @@ impl<D: Disk> Scan<'_, D> {
         Ok(recovered)
     }
 
-    /// Begins a segment with what its index tells of the part that is known to be safe: a walk may go on there. False if it tells nothing.
+    /// Initializes a segment from the index entries of its durable part, where the scan resumes. False if it has none.
     fn begin_from_index(&self, segment: &mut Segment<D::File>, bounds: &Bounds) -> Result<bool, StorageError> {
         let safe_bytes = bounds.file_length.min(bounds.synced_bytes);
         let is_within = |place: &Place| {
@@ -148,7 +148,7 @@ impl<D: Disk> Scan<'_, D> {
         Ok(true)
     }
 
-    /// The producers of all that lies before `offset`, if nothing need be read again to know them.
+    /// The producer state at `offset`, if it is available without reading batches.
     fn producers_at(&self, offset: Offset, bases: &[Offset]) -> Option<Producers> {
         if !self.has_snapshots && bases.first() == Some(&offset) {
             return Some(Producers::default());
@@ -156,7 +156,7 @@ impl<D: Disk> Scan<'_, D> {
         producer_snapshot::read(self.disk, &producer_snapshot::path(self.directory, offset))
     }
 
-    /// Is the batch's epoch the one that the checkpoint has there?
+    /// Checks the batch's leader epoch against the checkpoint.
     fn compare(&self, epochs: &Epochs, header: &BatchHeader) -> Result<(), Damage> {
         let known = epochs.epoch_at(header.base_offset.max(self.start));
         if known == Some(header.leader_epoch) || self.config.planted.has(Bug::StaleEpochCheckpoint) {
@@ -166,11 +166,11 @@ impl<D: Disk> Scan<'_, D> {
         }
     }
 
-    /// Takes the whole batches of a segment's file, from what is known of it on, and says whether they end before they should. Each is
-    /// verified, those that are known to be safe as well: what stays of them in an index would outlive rot.
+    /// Scans the rest of a segment and returns true if its tail is torn. Verifies even durable batches, so that
+    /// corruption does not persist in the index.
     ///
-    /// What may not be safe is written once more, the same bytes: if a sync failed before, the page cache counts them as written though
-    /// the device has lost them, and no sync would ever write them.
+    /// Rewrites bytes that may not be durable: after a failed sync the page cache marks them clean although the device
+    /// has lost them, so no later sync would write them.
     fn walk(
         &self,
         segment: &mut Segment<D::File>,

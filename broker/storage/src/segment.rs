@@ -11,7 +11,7 @@ use crate::recent::{RecentBatches, Ticket};
 use crate::walk::{HEADER_CHUNK, WHOLE_CHUNK, Walk, WalkError, refused};
 use crate::{LogConfig, StorageError};
 
-/// Batches at a segment's end whose place is known without reading: whoever keeps up reads these.
+/// Number of batch headers cached at a segment's end, for caught-up readers.
 const TAIL_MAX: usize = 16;
 
 pub(crate) struct Segment<F: File> {
@@ -20,27 +20,27 @@ pub(crate) struct Segment<F: File> {
     pub(crate) end: Offset,
     pub(crate) path: String,
     pub(crate) file: F,
-    /// Bytes that belong to the log. The file may be longer while a truncation is not yet safe.
+    /// Bytes that belong to the log. The file may be longer while a truncation is not yet durable.
     pub(crate) length: u64,
-    /// Bytes that outlive a loss of power.
+    /// Bytes that are durable.
     pub(crate) synced_length: u64,
     /// The file is longer than `length`: the next segment's file says where it ends.
     pub(crate) has_surplus: bool,
     pub(crate) index: Index<F>,
-    /// The timestamp of its first batch that has one: how old it is, for whoever rolls it by age.
+    /// The first batch timestamp that is set, for rolling by age.
     pub(crate) first_time: Option<Timestamp>,
     /// The last batches, oldest first.
     tail: VecDeque<Recent>,
 }
 
-/// A batch and where it stands in its segment.
+/// A batch's position and header.
 type Found = (u64, BatchHeader);
 
 /// One of the last batches of a segment.
 struct Recent {
     position: u64,
     header: BatchHeader,
-    /// Where it may still be in memory: in what was put there at once, and at which of its bytes.
+    /// Its cache entry, which may have been evicted, and its position within that entry.
     kept: Option<(Ticket, usize)>,
 }
 
@@ -60,7 +60,7 @@ impl<F: File> Segment<F> {
         }
     }
 
-    /// Takes the batch at the segment's end for its own.
+    /// Records a batch appended to the segment.
     pub(crate) fn note(&mut self, header: &BatchHeader) {
         self.index.note(header, self.length);
         if self.first_time.is_none() {
@@ -74,7 +74,7 @@ impl<F: File> Segment<F> {
         self.end = header.end_offset();
     }
 
-    /// Begins with what its index tells, up to its last place: from there on batches are noted again.
+    /// Restores the segment up to the last entry of `index`. The caller must note later batches again.
     pub(crate) fn begin_with(&mut self, index: Index<F>) {
         if let Some(Place { offset, position, .. }) = index.last_place() {
             (self.end, self.length) = (offset, position);
@@ -82,14 +82,14 @@ impl<F: File> Segment<F> {
         self.index = index;
     }
 
-    /// Writes what its file does not have of its index, the segment's end included.
+    /// Writes the unwritten index entries, including one for the segment's end.
     pub(crate) fn write_index<D: Disk<File = F>>(&mut self, disk: &D, directory: &str) -> Result<(), StorageError> {
         self.index.note_end(self.end, self.length);
         let written = self.index.write(disk, directory, self.base);
         written.map_err(|error| StorageError::of(&self.path, &error))
     }
 
-    /// It grows no more: whatever is to be found in it is found by its files.
+    /// Writes the index of an inactive segment and frees its in-memory lookup state.
     pub(crate) fn rest<D: Disk<File = F>>(&mut self, disk: &D, directory: &str) -> Result<(), StorageError> {
         self.write_index(disk, directory)?;
         self.index.rest();
@@ -97,7 +97,7 @@ impl<F: File> Segment<F> {
         Ok(())
     }
 
-    /// The same; what cannot be written stays in memory until the next checkpoint.
+    /// As `rest`, but on failure keeps the index in memory until the next checkpoint.
     pub(crate) fn rest_if_there_is_room<D: Disk<File = F>>(&mut self, disk: &D, directory: &str) {
         if let Err(error) = self.rest(disk, directory) {
             tracing::warn!(file = self.path, %error, "cannot write the index; keeping it in memory for now");
@@ -125,7 +125,7 @@ impl<F: File> Segment<F> {
         Ok(())
     }
 
-    /// Gives up the batches from `position` on, the first of which begins at `end`. The file keeps its bytes.
+    /// Drops the batches from `position` on, the first of which begins at `end`. The file keeps its bytes.
     pub(crate) fn cut(&mut self, position: u64, end: Offset) -> Result<(), StorageError> {
         let kept = self.index.forget_behind(position).map_err(|error| StorageError::of(&self.path, &error))?;
         let mut walk = Walk::new(&self.file, kept.map_or(0, |place| place.position), position, WHOLE_CHUNK);
@@ -149,7 +149,8 @@ impl<F: File> Segment<F> {
         self.find(self.index.before(offset), |header| offset <= header.last_offset())
     }
 
-    /// The same, if one of the last batches is it, or there is none: its number among them.
+    /// As `locate`, but returns an index into `tail` (its length if no batch matches). `None` if `tail` starts too
+    /// late.
     fn locate_recent(&self, offset: Offset) -> Option<usize> {
         let first = self.tail.front()?;
         (first.header.base_offset <= offset)
@@ -165,7 +166,7 @@ impl<F: File> Segment<F> {
         self.find(self.index.before(offset), |header| offset <= header.last_offset() && is_it(header))
     }
 
-    /// The batches in `bytes` are the segment's last, and may be had from there.
+    /// Caches `bytes`, which must be the segment's last batches.
     pub(crate) fn keep(&mut self, recent: &RecentBatches, bytes: &Bytes) {
         let ticket = recent.put(bytes);
         let begin = self.length - bytes.len() as u64;
@@ -195,7 +196,7 @@ impl<F: File> Segment<F> {
         while let Some(batch) = wanted.next() {
             let (ticket, begin) = batch.kept?;
             let mut end = begin + batch.header.size;
-            // Those that came with it lie beside it.
+            // Batches of one append are adjacent in one cache entry.
             while let Some(next) = wanted.next_if(|next| next.kept == Some((ticket, end))) {
                 end += next.header.size;
             }
@@ -221,7 +222,7 @@ impl<F: File> Segment<F> {
         self.find(place, |header| from <= header.last_offset() && at <= header.max_timestamp)
     }
 
-    /// The latest timestamp from the batch on that holds `from`; the smallest there is if there is no such batch.
+    /// The largest timestamp of the batch that holds `from` and all later ones, or `i64::MIN` if there are none.
     pub(crate) fn latest_from(&self, from: Offset) -> Result<Timestamp, StorageError> {
         let mut latest = Timestamp(i64::MIN);
         let mut next = from;
@@ -232,8 +233,7 @@ impl<F: File> Segment<F> {
         Ok(latest)
     }
 
-    /// Walks from the place that the index knows. Should that be wrong, as one of an earlier release may be, from the beginning: the segment
-    /// is what counts.
+    /// Scans from an index entry. If the entry is wrong, as a legacy one may be, scans from the segment's start.
     fn find(&self, from: Option<Place>, is_it: impl Fn(&BatchHeader) -> bool) -> Result<Option<Found>, StorageError> {
         let first = (self.base, 0);
         let from = from.map_or(first, |place| (place.offset, place.position));
@@ -260,7 +260,7 @@ impl<F: File> Segment<F> {
         Ok(None)
     }
 
-    /// Offsets are not under a batch's checksum: that each begins where the one before ended proves them.
+    /// Checks that a batch begins where the previous one ended, since the checksum does not cover its base offset.
     pub(crate) fn follows(&self, expected: Offset, header: &BatchHeader, position: u64) -> Result<(), StorageError> {
         if header.base_offset == expected {
             return Ok(());
@@ -279,7 +279,7 @@ impl<F: File> Segment<F> {
         let limit = self.position_of_first_from(below)?;
         let want = (limit - position).min(bytes_max.max(first.size) as u64) as usize;
         let mut bytes = self.read_exactly(position, want)?;
-        // The header that led here may be one that memory kept.
+        // `first` may be a cached header, so check the one on disk.
         let head = BatchHeader::parse(&bytes).map_err(|error| self.refused(position, WalkError::Damage(error)))?;
         self.follows(first.base_offset, &head, position)?;
         let whole: usize = batches(&bytes).map_while(Result::ok).map(|(header, _)| header.size).sum();
@@ -291,7 +291,8 @@ impl<F: File> Segment<F> {
         Ok(bytes.freeze())
     }
 
-    /// Those of [`Segment::read`], to be sent as they lie in the file. None if they have less than `bytes_min`, or the disk has no such way.
+    /// As [`Segment::read`], but returns a file range. `None` if it is under `bytes_min` or the disk has no file
+    /// ranges.
     pub(crate) fn range(
         &self,
         from: Offset,
@@ -309,7 +310,7 @@ impl<F: File> Segment<F> {
         Ok(if position + bytes_min <= end { self.file.range(position, length) } else { None })
     }
 
-    /// Where the last batch ends that does so at or before `most`, which lies behind the batch at `position`.
+    /// The last batch boundary at or before `most`, which must be at least the end of the batch at `position`.
     fn last_end_up_to(&self, most: u64, position: u64) -> Result<u64, StorageError> {
         let known = self.index.before_position(most).map_or(0, |place| place.position);
         let mut walk = Walk::new(&self.file, known.max(position), self.length, HEADER_CHUNK);
@@ -332,7 +333,7 @@ impl<F: File> Segment<F> {
         Ok(bytes)
     }
 
-    /// Where the first batch stands that begins at or after `offset`; the segment's length if there is none.
+    /// Position of the first batch that begins at or after `offset`; the segment's length if there is none.
     fn position_of_first_from(&self, offset: Offset) -> Result<u64, StorageError> {
         if self.end <= offset {
             return Ok(self.length);

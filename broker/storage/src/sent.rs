@@ -1,4 +1,4 @@
-//! Batches on their way out: bytes, or where they lie in a file, so that a host that can sends them from there.
+//! Batches to send: bytes in memory, or a file range that the host sends directly.
 
 use bytes::Bytes;
 use host::FileRange;
@@ -6,12 +6,12 @@ use host::FileRange;
 #[derive(Clone, Debug)]
 pub enum Records {
     InMemory(Bytes),
-    /// As they were written, with nobody having looked since.
+    /// Not verified since they were written.
     InFile(FileRange),
 }
 
 impl Records {
-    /// Bytes.
+    /// The size in bytes.
     pub fn len(&self) -> usize {
         match self {
             Records::InMemory(bytes) => bytes.len(),

@@ -1,9 +1,9 @@
-//! Moving a log's start: the new one is safe first, then it holds, and then whole segments below it are [removed](crate::removal).
+//! Advances the log start offset: makes it durable, applies it, then [removes](crate::removal) the segments below it.
 //!
-//! Begun and finished under the log's lock, waited for outside of it. A loss of power in between leaves a start that knows the new
-//! log start, and removes what lies below. So what these segments alone tell of producers is safe before the start is. A start beyond
-//! the log's end empties the log: it goes on there, as a follower must that comes back when its leader has nothing left of what it
-//! would need next.
+//! The change begins and finishes under the log's lock, with the I/O outside it. After a power loss in between,
+//! recovery finds the new offset and removes those segments, so their producer state is made durable first. An offset
+//! beyond the log's end empties the log, as a follower needs when its leader has deleted the records that it would
+//! fetch next.
 
 use host::Disk;
 use model::{Bug, Epochs, Offset, Producers};
@@ -13,19 +13,19 @@ use crate::recovery::segment_path;
 use crate::segment::Segment;
 use crate::{Log, PendingRemoval, StorageError, checkpoint, index_file, log_start, producer_snapshot, recovery_point};
 
-/// A log start that was decided on, and is not safe yet. One at a time for one log. Dropping it changes nothing.
+/// A new log start offset that is not yet durable. At most one per log. Dropping it changes nothing.
 #[must_use = "the log start offset is unchanged until this is run"]
 pub struct PendingStart<D: Disk> {
     disk: D,
     directory: String,
     to: Offset,
-    /// What of producers only segments tell that are to go; or why these cannot be read.
+    /// Producer state that would be lost with the deleted segments, or the error of reading them.
     snapshot: Result<Option<Vec<u8>>, StorageError>,
     is_planted: bool,
     failure: Failure,
 }
 
-/// A log start that is safe, for [`Log::finish_start`].
+/// A durable log start offset, for [`Log::finish_start`].
 #[derive(Clone, Debug)]
 #[must_use = "pass the result back to the log"]
 pub struct StartKept {
@@ -46,7 +46,7 @@ impl<D: Disk> Log<D> {
         })
     }
 
-    /// The log begins where it is known to be safe that it does, and whole segments below are removed.
+    /// Applies the durable log start offset and removes the segments wholly below it.
     ///
     /// # Errors
     /// As for [`Log::let_go`].
@@ -55,8 +55,8 @@ impl<D: Disk> Log<D> {
         self.remove_now(removal)
     }
 
-    /// The same, but the files of those segments are still to be removed. Until that is [done](Log::removed) the log is not to be begun
-    /// anew before its start: its files might have their names.
+    /// As [`Log::finish_start`], but leaves the removal to the caller. Until that is [done](Log::removed), the log must
+    /// not be reset to a lower offset, which could reuse the file names.
     ///
     /// # Errors
     /// `Full` if the start is beyond the log's end and its segment cannot be created. The log is then as it was, but a restart would find
@@ -83,11 +83,11 @@ impl<D: Disk> Log<D> {
         Ok(removal)
     }
 
-    /// There was no room to keep that the log begins at `to`. What goes then has indexes, which are no truth of their own: they go now, and
-    /// leave some.
+    /// Frees space for the log start checkpoint by removing the indexes of the segments below `to`, which are derived
+    /// data.
     ///
     /// # Errors
-    /// Those of the disk, final.
+    /// Disk errors, final.
     pub fn make_room_below(&mut self, to: Offset) -> Result<(), StorageError> {
         self.may_change()?;
         let below = self.segments[..self.segments.len() - 1].partition_point(|segment| segment.end <= to);
@@ -98,7 +98,7 @@ impl<D: Disk> Log<D> {
     pub(crate) fn take_whole_segments_below_start(&mut self) -> Result<PendingRemoval<D>, StorageError> {
         if self.end() == self.start && 0 < self.active().length {
             match self.roll(0, self.start) {
-                // The segment stays until there is room for the file of the next.
+                // Keep the segment until there is space for the next one.
                 Err(error) if !error.is_for_want() => return Err(error),
                 _ => {}
             }
@@ -111,7 +111,7 @@ impl<D: Disk> Log<D> {
         Ok(self.removal(gone, first))
     }
 
-    /// Puts an empty segment that begins at `start`, beyond the log's end, in the place of all that there is.
+    /// Replaces all segments with an empty one at `start`, which is beyond the log's end.
     fn begin_anew(&mut self, start: Offset) -> Result<PendingRemoval<D>, StorageError> {
         let path = segment_path(&self.directory, start);
         let file = self.disk.create(&path).map_err(|error| self.failure.note_unless_for_want(&path, &error))?;
@@ -147,10 +147,10 @@ impl<D: Disk> PendingStart<D> {
         self.to
     }
 
-    /// Waits for the device.
+    /// Performs the disk I/O.
     ///
     /// # Errors
-    /// `Full` if there is no room for the checkpoint: the log begins where it did. Others are final.
+    /// `Full` if there is no space for the checkpoint: the log start offset is unchanged. Others are final.
     pub async fn run(self) -> Result<StartKept, StorageError> {
         let PendingStart { disk, directory, to, snapshot, is_planted, failure } = self;
         failure.check()?;

@@ -1,7 +1,7 @@
-//! Takes stock of a log as its files lie on a disk: which batches they hold, and what in them contradicts the rest. Nothing is opened
-//! as a log, cut or mended: for a trial, which asks at its end whether disks hold what logs say.
+//! Lists the batches in a log's files and the inconsistencies between the files, without recovery, truncation or
+//! repair. A trial uses it at its end to compare the disks with the logs.
 //!
-//! A file may say less than the batches do, since it lags behind (see the fault models of each), and never anything else:
+//! A derived file may lag behind the batches (see its fault model), but must never contradict them:
 //! ```text
 //! segments          batches in order, each whole and with its checksum, up to where the next file begins
 //! indexes           at each place a batch begins, and what lies before is as late as it says; none is of a segment that is gone
@@ -34,7 +34,7 @@ pub struct Stock {
     pub flaws: Vec<Flaw>,
     /// Where each file begins, in order.
     pub segments: Vec<Offset>,
-    /// Files that lie wholly below the start, and their bytes: they are about to go.
+    /// Base offset and size of the segments wholly below the log start offset, which await removal.
     pub dead: Vec<(Offset, u64)>,
 }
 
@@ -42,17 +42,17 @@ pub struct Stock {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Flaw {
     pub file: String,
-    /// In bytes, of a segment; zero of any other file.
+    /// Byte position in the file, or zero if none applies.
     pub position: u64,
     pub reason: String,
-    /// Of which producer a snapshot tells something else. One that was forgotten is in none.
+    /// The producer whose snapshot state differs from the log. Expired producers are missing from snapshots.
     pub producer: Option<ProducerId>,
 }
 
-/// Takes stock of the log in `directory`. None while it is being given up, or put behind a start that lies beyond its end.
+/// Checks the log in `directory`. `None` during a reset, or while its start offset is moving beyond its end.
 ///
 /// # Errors
-/// Those of the disk.
+/// Disk errors.
 pub fn take_stock<D: Disk>(disk: &D, directory: &str) -> io::Result<Option<Stock>> {
     let names = crate::files::list(disk, directory)?;
     if names.iter().any(|name| name == anew::FILE_NAME) {
@@ -94,7 +94,7 @@ struct Taking<'a> {
     point: Option<RecoveryPoint>,
     compacted: Option<Offset>,
     last_epoch: LeaderEpoch,
-    /// What the batches so far tell; none where it takes what is not there any more.
+    /// Producer state rebuilt from the batches so far, or `None` if it depends on removed batches.
     producers: Option<Producers>,
 }
 
@@ -135,7 +135,7 @@ impl<'a> Taking<'a> {
                     });
                     self.places.insert(base, places.collect());
                 }
-                // Both are of an earlier release, and a start has not made another one yet.
+                // Both indexes are in the legacy format, and recovery has not converted them yet.
                 (Content::TimeIndex(_), LogFile::TimeIndex(base)) => _ = self.places.remove(&base),
                 (Content::Producers(producers), LogFile::Producers(offset)) => {
                     self.snapshots.insert(offset, producers);
@@ -153,9 +153,9 @@ impl<'a> Taking<'a> {
         }
     }
 
-    /// What the names of files must agree on, before any segment is read.
+    /// Checks that the file names are consistent, before any segment is read.
     fn judge_names(&mut self) {
-        // What lies wholly below the start is about to go, and may be cut within a batch.
+        // Segments wholly below the start await removal, and may end within a batch.
         let dead = self.bases.partition_point(|&base| base <= self.stock.start).saturating_sub(1);
         for base in self.bases.drain(..dead) {
             self.places.remove(&base);
@@ -178,7 +178,7 @@ impl<'a> Taking<'a> {
             let path = index_file::path(self.directory, base);
             self.flaw(path, 0, "the index has no segment".into());
         }
-        // What retention took may have had it.
+        // The recovery point may be in a segment that retention deleted.
         if let Some(point) = self.point
             && first.is_none_or(|first| first <= point.segment)
             && !self.bases.contains(&point.segment)
@@ -250,7 +250,7 @@ impl<'a> Taking<'a> {
         Ok(())
     }
 
-    /// Why a batch may not come next, if it may not.
+    /// Why a batch cannot follow the previous one, if so.
     fn misfit(&self, header: &BatchHeader, next: Option<Offset>) -> Option<String> {
         let (expected, end) = (self.stock.end, header.end_offset());
         if header.base_offset != expected {
@@ -285,7 +285,7 @@ impl<'a> Taking<'a> {
     fn note(&mut self, header: &BatchHeader, batch: &[u8]) {
         self.compare_producers_before(header.base_offset.plus(1));
         if header.is_placeholder() {
-            // It may stand for batches that told something, which whoever saw them knows; a snapshot from before it was made may lie within.
+            // The replaced batches may have changed producer state, and an older snapshot may fall within their range.
             self.producers = None;
             self.snapshots = self.snapshots.split_off(&header.end_offset());
         }
@@ -298,7 +298,7 @@ impl<'a> Taking<'a> {
         self.stock.batches.push(*header);
     }
 
-    /// Each snapshot before `end` against what the batches told until there. The first of them is believed, if they cannot tell.
+    /// Compares each snapshot before `end` with the rebuilt state. Without such state, the first snapshot is trusted.
     fn compare_producers_before(&mut self, end: Offset) {
         while let Some(entry) = self.snapshots.first_entry().filter(|entry| *entry.key() < end) {
             let (offset, kept) = entry.remove_entry();
@@ -323,7 +323,7 @@ impl<'a> Taking<'a> {
         }
     }
 
-    /// What must lie within the log, once its end is known.
+    /// Checks that no snapshot or cleaner checkpoint lies beyond the log's end.
     fn judge_ends(&mut self) {
         let end = self.stock.end;
         self.compare_producers_before(end.plus(1));

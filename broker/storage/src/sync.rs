@@ -1,4 +1,4 @@
-//! Making a log safe: begun and finished under its owner's lock, waited for outside of it.
+//! Syncs a log. A sync begins and finishes under the owner's lock, with the I/O outside it.
 
 use std::borrow::Cow;
 
@@ -13,14 +13,13 @@ use crate::recovery_point::{self, RecoveryPoint};
 use crate::segment::Segment;
 use crate::{Log, StorageError, checkpoint, epoch_checkpoint, index_file, producer_snapshot};
 
-/// The recovery point follows at the latest when so many bytes more are synced: a start writes about so much again.
+/// Maximum synced bytes beyond the recovery point. Recovery rewrites about this much.
 const RECOVERY_POINT_LAG_MAX: u64 = 16 << 20;
 
-/// What is known of producers is kept again when the last segment has grown by so many bytes for each of them: then it stays little beside
-/// the records.
+/// Segment growth per producer between snapshots, which keeps snapshots small relative to the records.
 const BYTES_A_PRODUCER: u64 = 1 << 10;
 
-/// A sync that was begun: what must reach the device for everything appended so far to be safe. Dropping it loses nothing.
+/// The I/O that makes all appends so far durable. Dropping it loses nothing.
 #[must_use = "nothing is synced until this is run"]
 pub struct PendingSync<D: Disk> {
     disk: D,
@@ -28,14 +27,14 @@ pub struct PendingSync<D: Disk> {
     /// If the journal takes it, the files are not synced.
     entry: Option<Entry<D>>,
     files: Vec<(String, D::File)>,
-    /// Of the checkpoint, if there is one.
+    /// Index files to sync with the checkpoint, if there is one.
     indexes: Vec<IndexFile<D::File>>,
     is_directory_dirty: bool,
     failure: Failure,
     done: SyncedTo,
 }
 
-/// What a sync has made safe, for [`Log::finish_sync`].
+/// What a sync has made durable, for [`Log::finish_sync`].
 #[derive(Debug)]
 #[must_use = "pass the result back to the log"]
 pub struct SyncedTo {
@@ -50,27 +49,27 @@ pub struct SyncedTo {
     is_last: bool,
     /// The bytes are in the journal, and the files are not synced.
     is_journaled: bool,
-    /// Of the log that it was begun for.
+    /// Identifies the log that began the sync.
     failure: Failure,
 }
 
 impl SyncedTo {
-    /// False if it was begun for another log, which this one took the place of.
+    /// False if the sync was begun by another log, which `log` has replaced.
     pub fn is_of<D: Disk>(&self, log: &Log<D>) -> bool {
         self.failure.is(&log.failure)
     }
 }
 
-/// What spares the next start work: in temporary files after the sync, and put in place by [`Log::finish_sync`].
+/// Files that shorten recovery. The sync writes them under temporary names, and [`Log::finish_sync`] installs them.
 #[derive(Debug)]
 struct Checkpoint {
-    /// Told from those of other syncs by this.
+    /// Distinguishes its temporary files from those of other syncs.
     number: u64,
     /// Base offsets of the segments whose index files are synced with it, and how often each was changed.
     indexes: Vec<(Offset, u32)>,
-    /// Leader epochs, if the file has others.
+    /// The leader epochs, if they differ from the file.
     epochs: Option<Epochs>,
-    /// Of producers, and up to which offset.
+    /// Producer snapshots and their offsets.
     snapshots: Vec<(Offset, Vec<u8>)>,
     point: RecoveryPoint,
 }
@@ -80,7 +79,7 @@ impl Checkpoint {
         format!("{path}.{}.tmp", self.number)
     }
 
-    /// The files that it consists of, in the order in which they are put in place: the recovery point vouches for the others.
+    /// Its files in installation order. The recovery point is last, because it declares the others valid.
     fn paths(&self, directory: &str) -> Vec<String> {
         let epochs = self.epochs.iter().map(|_| format!("{directory}/{}", epoch_checkpoint::FILE_NAME));
         let snapshots = self.snapshots.iter().map(|(offset, _)| producer_snapshot::path(directory, *offset));
@@ -88,7 +87,7 @@ impl Checkpoint {
         epochs.chain(snapshots).chain([point]).collect()
     }
 
-    /// What is in each of them.
+    /// The file contents, in the order of `paths`.
     fn contents(&self) -> impl Iterator<Item = Cow<'_, [u8]>> {
         let epochs = self.epochs.iter().map(|epochs| Cow::from(epoch_checkpoint::to_text(epochs).into_bytes()));
         let snapshots = self.snapshots.iter().map(|(_, bytes)| Cow::from(bytes));
@@ -105,14 +104,14 @@ impl Checkpoint {
         try_join_all(written).await.map(drop)
     }
 
-    /// Those that stay, the next start removes.
+    /// Best effort: recovery removes any that remain.
     fn remove_temporary<D: Disk>(&self, disk: &D, files: impl IntoIterator<Item = String>) {
         for path in files {
             let _is_left = disk.remove(&self.temporary(&path));
         }
     }
 
-    /// Takes out the snapshots that the log let go meanwhile: their files.
+    /// Drops the snapshots that the log has discarded meanwhile, and returns their paths.
     fn take_what_is_gone(&mut self, directory: &str, is_gone: impl Fn(Offset) -> bool) -> Vec<String> {
         let snapshots = self.snapshots.extract_if(.., |(offset, _)| is_gone(*offset));
         snapshots.map(|(offset, _)| producer_snapshot::path(directory, offset)).collect()
@@ -120,7 +119,7 @@ impl Checkpoint {
 }
 
 impl<D: Disk> Log<D> {
-    /// Begins to make everything appended so far outlive a loss of power. None if it does already.
+    /// Begins to make all appends so far durable. `None` if they already are.
     pub fn begin_sync(&mut self) -> Option<PendingSync<D>> {
         self.has_unsynced().then(|| {
             let point = self.current_point();
@@ -139,24 +138,24 @@ impl<D: Disk> Log<D> {
         })
     }
 
-    /// True if a loss of power could take something.
+    /// True if any append or directory change is not yet durable.
     pub fn has_unsynced(&self) -> bool {
         self.dirty().any(|segment| self.durable_length(segment) < segment.length)
             || self.directory_synced < self.directory_changes
     }
 
-    /// True if a start after a crash would have much to read and to write again: a segment that is full, or much of the last one.
+    /// True if crash recovery would have much to read and rewrite: an inactive segment, or much of the active one.
     pub fn has_much_unsynced(&self) -> bool {
         let active = self.active();
         self.synced < active.base || active.synced_length + RECOVERY_POINT_LAG_MAX <= active.length
     }
 
-    /// Begins the last sync of an orderly stop, after which a start checks hardly anything. The log can be read, and does not change any more.
+    /// Begins the final sync of a clean shutdown, which leaves recovery little to check. The log becomes read-only.
     pub fn begin_close(&mut self) -> PendingSync<D> {
         self.take_snapshot();
         self.is_closed = true;
         let point = self.current_point();
-        // A log that never had anything needs no word of it.
+        // A log that was always empty needs no checkpoint.
         let before = self.recovery_point.unwrap_or(RecoveryPoint { segment: self.segments[0].base, position: 0 });
         let has_unwritten = self.active().index.has_unwritten();
         let is_due = before != point || has_unwritten || self.unkept_snapshots().next().is_some();
@@ -166,11 +165,11 @@ impl<D: Disk> Log<D> {
         pending
     }
 
-    /// Takes note that a sync has ended, and gives the end below which everything is safe. A truncation that happened
-    /// meanwhile leaves nothing certain: the next sync settles it.
+    /// Records a completed sync and returns the durable end offset. If the log was truncated meanwhile, that offset
+    /// does not advance until the next sync.
     pub fn finish_sync(&mut self, done: SyncedTo) -> Offset {
         if self.is_closed && !done.is_last {
-            // The last one has all that this one had.
+            // The final sync covers this one.
             self.discard(done.checkpoint.as_deref());
             return self.synced();
         }
@@ -194,7 +193,7 @@ impl<D: Disk> Log<D> {
         // The log has failed then, which its next operation reports. What was synced is durable all the same.
         let _failed = self.release_entries();
         self.drop_surplus();
-        // Of a file that was compacted meanwhile, it has the index of before.
+        // If a segment was compacted meanwhile, the checkpoint covers its old index.
         let is_of_use = |checkpoint: &Checkpoint| {
             done.rewrites == self.rewrites && self.recovery_point.is_none_or(|before| before <= checkpoint.point)
         };
@@ -211,7 +210,7 @@ impl<D: Disk> Log<D> {
         self.synced()
     }
 
-    /// The end below which everything outlives a loss of power.
+    /// The offset below which all records are durable.
     pub fn synced(&self) -> Offset {
         self.synced.max(self.journaled)
     }
@@ -221,8 +220,8 @@ impl<D: Disk> Log<D> {
         RecoveryPoint { segment: active.base, position: active.length }
     }
 
-    /// What the next start need not find out again, once everything below `point`, the log's end, is synced. None if an index cannot be
-    /// written: what its file has instead would be taken for true below that point.
+    /// Prepares a checkpoint at `point`, the log's end. `None` if an index cannot be written, since recovery would
+    /// trust its stale content below that point.
     fn checkpoint(&mut self, point: RecoveryPoint) -> Option<Checkpoint> {
         let (active, full) = self.segments.split_last_mut()?;
         let mut full = full.iter_mut().filter(|segment| !segment.is_at_rest());
@@ -244,7 +243,7 @@ impl<D: Disk> Log<D> {
         self.snapshots.iter().filter_map(|snapshot| Some((snapshot.offset, snapshot.unkept.clone()?)))
     }
 
-    /// The leader epochs, if their checkpoint has others.
+    /// The leader epochs, if they differ from their checkpoint.
     fn unkept_epochs(&self) -> Option<Epochs> {
         let is_kept = match &self.kept_epochs {
             Some(kept) => *kept == self.epochs || self.config.planted.has(Bug::StaleEpochCheckpoint),
@@ -253,7 +252,7 @@ impl<D: Disk> Log<D> {
         (!is_kept).then(|| self.epochs.clone())
     }
 
-    /// Gives the files of a checkpoint their names. Not worth failing for: they only save time.
+    /// Renames a checkpoint's files into place. Errors are not fatal: the files only shorten recovery.
     fn put_in_place(&mut self, mut checkpoint: Checkpoint) {
         let gone = checkpoint.take_what_is_gone(&self.directory, |offset| {
             self.snapshots.binary_search_by_key(&offset, |snapshot| snapshot.offset).is_err()
@@ -291,15 +290,14 @@ impl<D: Disk> Log<D> {
         self.remove_passed_snapshots();
     }
 
-    /// Takes away the files of a checkpoint that is not put in place.
+    /// Removes the temporary files of an unused checkpoint.
     fn discard(&self, checkpoint: Option<&Checkpoint>) {
         if let Some(checkpoint) = checkpoint {
             checkpoint.remove_temporary(&self.disk, checkpoint.paths(&self.directory));
         }
     }
 
-    /// The segments of which a loss of power could take something. A log may have thousands of which it could not: what ends where
-    /// all is synced, or where the log begins.
+    /// The segments with unsynced bytes. Skips those below the synced offset or the log start: there may be thousands.
     fn dirty(&self) -> impl Iterator<Item = &Segment<D::File>> {
         let first = self.segments.partition_point(|segment| segment.end <= self.synced);
         let is_dirty = |segment: &&Segment<D::File>| segment.synced_length < segment.length;
@@ -340,7 +338,7 @@ impl<D: Disk> Log<D> {
         }
     }
 
-    /// Cuts files to what the log has of them, once the files that follow them are safe.
+    /// Trims truncated files to their logical length, once the files that follow them are durable.
     fn drop_surplus(&mut self) {
         if self.directory_synced < self.directory_changes || self.surplus_dropped == self.truncations {
             return;
@@ -351,7 +349,7 @@ impl<D: Disk> Log<D> {
         }
         self.surplus_dropped = self.truncations;
         for segment in self.segments.iter_mut().filter(|segment| segment.has_surplus) {
-            // Only room on the disk: a start knows where the segment ends.
+            // This only frees space: recovery knows where the segment ends.
             match segment.file.set_length(segment.length) {
                 Ok(()) => segment.has_surplus = false,
                 Err(error) => {
@@ -364,10 +362,10 @@ impl<D: Disk> Log<D> {
 }
 
 impl<D: Disk> PendingSync<D> {
-    /// Waits for the device.
+    /// Performs the disk I/O.
     ///
     /// # Errors
-    /// `Failed`, and then the log is failed for good: nobody can know any more what is safe.
+    /// `Failed`, which is final for the log: it is no longer known which writes are durable.
     pub async fn run(mut self) -> Result<SyncedTo, StorageError> {
         self.failure.check()?;
         if let Some(entry) = self.entry.take()
@@ -379,7 +377,7 @@ impl<D: Disk> PendingSync<D> {
             self.sync().await?;
             return Ok(self.done);
         };
-        // Side by side, so that the device may take them together: what vouches for the log is put in place once all of it is safe.
+        // Concurrently, so that the device can batch the syncs. The checkpoint is installed only after all complete.
         let kept = async {
             let indexes = self.indexes.iter().map(|index| async {
                 index.sync().await.map_err(|error| (index_file::path(&self.directory, index.base()), error))
@@ -392,7 +390,7 @@ impl<D: Disk> PendingSync<D> {
         synced?;
         let mut done = self.done;
         if let Err((path, error)) = kept {
-            // A full disk, say: the log itself is safe, and a start has more to check.
+            // For example a full disk. The records are durable; recovery only has more to check.
             tracing::warn!(path, %error, "cannot write a checkpoint file; the recovery point is not advanced");
             if let Some(checkpoint) = done.checkpoint.take() {
                 checkpoint.remove_temporary(&self.disk, checkpoint.paths(&self.directory));

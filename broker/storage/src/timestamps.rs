@@ -4,9 +4,9 @@ use model::{BatchHeader, Offset, Timestamp};
 
 use crate::records::{plain_records, records};
 
-/// The first record of `batch` whose timestamp is at or after `at` and whose offset is at or after `from`. None if all that are so late
-/// lie below `from`, or compaction took them. A batch whose records cannot be read answers with its first: a reader that begins there
-/// misses nothing.
+/// The first record of `batch` whose timestamp is at or after `at` and whose offset is at or after `from`. `None` if
+/// all such records are below `from` or were compacted. If the records cannot be parsed, returns the first eligible
+/// offset, so that a consumer misses nothing.
 pub(crate) fn first_record_from(
     header: &BatchHeader,
     batch: &[u8],

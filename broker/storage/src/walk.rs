@@ -19,9 +19,9 @@ pub(crate) struct Walk<'a, F: File> {
     /// Where the file ends, as far as this walk goes.
     end: u64,
     chunk: usize,
-    /// The batches are larger than a chunk: what lies behind a header is of no use for the next one.
+    /// Batches are larger than a chunk, so reading ahead would not reach the next header.
     is_sparse: bool,
-    /// Room for a chunk, of which so many bytes are read.
+    /// The read buffer, of which `have` bytes are valid.
     buffer: Vec<u8>,
     have: usize,
     buffer_position: u64,
@@ -30,7 +30,7 @@ pub(crate) struct Walk<'a, F: File> {
 #[derive(Debug)]
 pub(crate) enum WalkError {
     Read(io::Error),
-    /// What stands at the walk's position is no batch.
+    /// The bytes at the current position are not a valid batch.
     Damage(BatchError),
 }
 
@@ -53,7 +53,7 @@ impl<'a, F: File> Walk<'a, F> {
         self.position
     }
 
-    /// The header of the batch at the walk's position, if the walk is not at its end. The batch is whole, by its length.
+    /// The header at the current position, or `None` at the end. Checks that the batch's length fits.
     pub(crate) fn peek(&mut self) -> Result<Option<BatchHeader>, WalkError> {
         if self.position == self.end {
             return Ok(None);
@@ -71,7 +71,7 @@ impl<'a, F: File> Walk<'a, F> {
         self.bytes(header.size)
     }
 
-    /// As [`Walk::peek`], of a batch whose checksum is right.
+    /// As [`Walk::peek`], and verifies the checksum.
     pub(crate) fn verified(&mut self) -> Result<Option<BatchHeader>, WalkError> {
         let Some(header) = self.peek()? else { return Ok(None) };
         BatchHeader::verify(self.bytes(header.size)?).map(Some).map_err(WalkError::Damage)

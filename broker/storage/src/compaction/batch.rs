@@ -1,9 +1,9 @@
-//! What compaction makes of one batch.
+//! Compacts one batch.
 //!
-//! A record is kept if no later one has its key, and, if it is a tombstone, until its batch's *delete horizon* has passed. The horizon is
-//! the time of the compaction that first kept a tombstone of the batch, and `delete.retention.ms` more; it stands in the place of the
-//! base timestamp, with bit 6 of the attributes (KIP-534). What is kept keeps its bytes, its offset and its timestamp. A batch from
-//! which nothing goes keeps its own bytes, and is not compressed again.
+//! A record is kept if no later one has its key, and, if it is a tombstone, until its batch's *delete horizon* has
+//! passed. The horizon is the time of the compaction that first kept a tombstone of the batch, plus
+//! `delete.retention.ms`; it replaces the base timestamp, with bit 6 of the attributes (KIP-534). Retained records keep
+//! their bytes, offsets and timestamps. An unchanged batch is not recompressed.
 
 use compression::{Compression, Level};
 use model::{BatchHeader, Bug, Epochs, Offset, Planted, Timestamp};
@@ -13,7 +13,7 @@ use super::producers::LastBatches;
 use super::transactions::Aborted;
 use crate::records::{RawRecord, plain_records, records};
 
-/// What a compaction goes by.
+/// The inputs that decide which records a compaction keeps.
 pub(super) struct Rules<'a> {
     pub(super) keys: &'a Keys,
     pub(super) epochs: &'a Epochs,
@@ -37,7 +37,7 @@ impl Rules<'_> {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Compacted {
     AsItWas,
-    /// Some of its records are left, those at these offsets, or it has a delete horizon now.
+    /// The batch lost some records or gained a delete horizon. `kept` has the remaining offsets.
     Rewritten {
         bytes: Vec<u8>,
         kept: Vec<Offset>,

@@ -1,7 +1,7 @@
-//! Up to where a log is compacted: `cleaner-offset-checkpoint`, one line as that of the log's start.
+//! The offset up to which a log is compacted: `cleaner-offset-checkpoint`, in the log start checkpoint's format.
 //!
-//! It may lag behind the truth, and never runs ahead of it: it is put in place after the files that were compacted, in the same
-//! directory, and a truncation below it takes it away. One that is damaged counts as none: all is compacted again.
+//! It may lag but never runs ahead: it is renamed into place after the compacted segments, in the same directory, and a
+//! truncation below it removes it. If it is damaged, the whole log is compacted again.
 
 use std::io;
 
@@ -13,7 +13,7 @@ use crate::{Log, StorageError, checkpoint, log_start};
 
 pub(crate) const FILE_NAME: &str = "cleaner-offset-checkpoint";
 
-/// A compaction that is done and written down, for [`Log::finish_compaction`].
+/// A completed compaction whose checkpoint is written, for [`Log::finish_compaction`].
 #[derive(Debug)]
 #[must_use = "pass the result back to the log"]
 pub struct KeptCompaction {
@@ -30,7 +30,8 @@ fn temporary(directory: &str) -> String {
     format!("{directory}/{FILE_NAME}.tmp")
 }
 
-/// Up to where the log in `directory`, which has `start..end`, is compacted. What cannot be is taken away, lest it become true.
+/// Reads the checkpoint of a log that spans `start..end`. Removes an invalid one, which could look valid once the log
+/// has grown.
 pub(crate) fn read<D: Disk>(disk: &D, directory: &str, start: Offset, end: Offset) -> io::Result<Option<Offset>> {
     let Some(bytes) = checkpoint::read_file(disk, &path(directory))? else { return Ok(None) };
     let compacted = std::str::from_utf8(&bytes).ok().and_then(log_start::from_text);
@@ -45,10 +46,10 @@ pub(crate) fn read<D: Disk>(disk: &D, directory: &str, start: Offset, end: Offse
 }
 
 impl<D: Disk> Compaction<D> {
-    /// Writes down what was done, once every file is in its place.
+    /// Writes the checkpoint to a temporary file. Call it after the last swap.
     ///
     /// # Errors
-    /// `Full` if there is no room: the log is compacted, and does not know. Others are final.
+    /// `Full` if there is no space: the log is compacted, but its checkpoint lags. Others are final.
     pub async fn keep(self) -> Result<KeptCompaction, StorageError> {
         self.failure.check()?;
         // The log is about to forget the aborted transactions whose records were removed. A power loss must not bring those back.
@@ -62,7 +63,7 @@ impl<D: Disk> Compaction<D> {
 }
 
 impl<D: Disk> Log<D> {
-    /// The log is compacted up to there from now on.
+    /// Installs the cleaner checkpoint, unless the log was truncated meanwhile.
     ///
     /// # Errors
     /// As for [`Compaction::keep`].
@@ -80,7 +81,7 @@ impl<D: Disk> Log<D> {
         Ok(())
     }
 
-    /// A truncation takes all from `end` on, what was compacted too.
+    /// Removes the cleaner checkpoint if a truncation to `end` reaches below it.
     pub(crate) fn forget_compaction_from(&mut self, end: Offset) -> Result<(), StorageError> {
         if self.compacted.is_some_and(|compacted| end < compacted) {
             model::reached!("a truncation reached below what was compacted");

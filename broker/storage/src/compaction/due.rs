@@ -1,4 +1,4 @@
-//! What of a log may be compacted, and whether it is worth it.
+//! Which segments can be compacted, and whether compaction is due.
 
 use std::time::Duration;
 
@@ -11,9 +11,9 @@ use crate::{Log, StorageError};
 /// A log that may be compacted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Due {
-    /// Bytes that were never compacted, of those that may be, and those of expired markers.
+    /// Compactable bytes that were never compacted, plus those of expired markers.
     pub dirty_bytes: u64,
-    /// Bytes of those, and of those that were.
+    /// All compactable bytes, clean and dirty.
     pub bytes: u64,
     /// Its oldest record that was never compacted is older than `max.compaction.lag.ms`.
     pub is_overdue: bool,
@@ -50,9 +50,9 @@ impl<D: Disk> Log<D> {
         Ok(Some(due).filter(|due| is_overdue || self.config.min_cleanable_dirty_ratio <= due.dirty_ratio()))
     }
 
-    /// The files that may be compacted: full, synced for good, wholly below `below`, and of records that are old enough.
+    /// The segments that can be compacted: inactive, old enough, and wholly below the recovery point and `below`.
     pub(super) fn compactable(&self, now: Timestamp, below: Offset) -> &[Segment<D::File>] {
-        // What stands above the recovery point may be lost, and is not to be all that there is of a key.
+        // A record above the recovery point may be lost, so it must not become the only value of its key.
         let is_compacted = self.config.cleanup_policy.compacts() && !self.config.planted.has(Bug::CompactionAsleep);
         let (true, Some(point)) = (is_compacted, self.recovery_point) else { return &[] };
         let lag = milliseconds(self.config.min_compaction_lag);

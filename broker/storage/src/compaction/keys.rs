@@ -1,7 +1,7 @@
-//! The last offset of each key in the part of a log that was never compacted: what a compaction goes by.
+//! The offset map: the last offset of each key in the dirty part of a log.
 //!
-//! Keys are kept whole, since two keys that only look alike would cost one of them its value. So their size is bounded by
-//! `log.cleaner.dedupe.buffer.size`: a compaction that meets more of them ends where they no longer fit, and the next one goes on there.
+//! Keys are stored whole, because a hash collision would lose a value. `log.cleaner.dedupe.buffer.size` limits the map:
+//! a compaction stops where it is full, and the next one continues there.
 
 use std::collections::BTreeMap;
 
@@ -21,8 +21,7 @@ impl Keys {
         Keys { latest: BTreeMap::new(), bytes: 0, bytes_max }
     }
 
-    /// Takes the records of one batch, oldest first, if there is room for all. The first batch always has room: a compaction that
-    /// takes none would never come further.
+    /// Adds the keys of one batch, oldest first, if all fit. The first batch always fits, to guarantee progress.
     pub(super) fn take<'a>(&mut self, batch: impl Iterator<Item = (&'a [u8], Offset)> + Clone) -> bool {
         let needed: u64 = batch.clone().map(|(key, _)| key.len() as u64 + KEY_OVERHEAD_BYTES).sum();
         if self.bytes_max < self.bytes + needed && !self.latest.is_empty() {

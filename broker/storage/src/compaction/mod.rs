@@ -5,14 +5,13 @@
 //!     │  compacted before │  read for its keys          │  not touched  │
 //!     └──────── rewritten, oldest file first ───────────┘
 //! ```
-//! Files that are full, synced below the recovery point and wholly committed are read, and rewritten into new files, several small ones
-//! into one. The log serves and is written meanwhile: only [`Log::swap`] needs its lock. Offsets never change, and no gap appears:
-//! see `placeholder`.
+//! Inactive, committed segments below the recovery point are rewritten, and small ones are merged. Reads and appends
+//! continue meanwhile: only [`Log::swap`] needs the lock. Offsets never change, and no gap appears: see `placeholder`.
 //!
-//! Fault model. A new file is synced before it takes, in one rename, the place of the first file that it stands for; the others are
-//! then removed, oldest first. It has a batch border wherever one of those began. So after a crash or a loss of power at any
-//! point a start finds either what was there, or what is new up to the next file that was not removed, as after a truncation. Which
-//! part was compacted is known only once all of it was, and in the same directory later than the renames: `cleaner-offset-checkpoint`.
+//! Fault model. A new segment is synced, then renamed over the first segment that it replaces; the others are then
+//! removed, oldest first. It has a batch boundary at each of their base offsets. After a crash or power loss, recovery
+//! therefore finds either the old segments, or the new one up to the first remaining old one, as after a truncation.
+//! `cleaner-offset-checkpoint` is updated last, in the same directory.
 //!
 //! The last batches of each producer stay until it expires, as empty ones if their records go: see `producers`. Aborted records and
 //! markers go as in Kafka: see `transactions`.
@@ -53,7 +52,7 @@ use crate::segment::Segment;
 use crate::walk::{HEADER_CHUNK, WHOLE_CHUNK, Walk, refused};
 use crate::{Log, LogConfig, StorageError};
 
-/// Bytes that one step reads at least, if there are so many.
+/// Minimum bytes read per step, unless the segment ends first.
 const STEP_BYTES: u64 = 1 << 20;
 
 /// A file that a compaction reads.
@@ -72,14 +71,14 @@ pub struct Compaction<D: Disk> {
     disk: D,
     directory: String,
     config: LogConfig,
-    /// As the log knows them, with its start: what a batch says of its epoch may have rotted.
+    /// The log's leader epochs. The epoch in a batch header may be corrupt.
     epochs: Epochs,
     start: Offset,
     now: Timestamp,
     sources: Vec<Source<D::File>>,
-    /// What was there before has been compacted.
+    /// Offsets below this were compacted earlier.
     first_dirty: Offset,
-    /// Where the part ends whose keys are known.
+    /// End of the range that `keys` covers.
     end: Offset,
     keys: Keys,
     last_batches: LastBatches,
@@ -97,7 +96,7 @@ pub struct Compaction<D: Disk> {
 
 /// What one step did.
 pub enum Step<D: Disk> {
-    /// It read so many bytes, and these batches will be others.
+    /// The number of bytes read, and the batches that changed.
     Worked { bytes: u64, rewritten: Vec<RewrittenBatch> },
     /// A new file is written: [`PendingSwap::run`], then [`Log::swap`].
     Ready(Box<PendingSwap<D>>),
@@ -106,9 +105,9 @@ pub enum Step<D: Disk> {
 }
 
 impl<D: Disk> Log<D> {
-    /// Begins to compact what may be compacted: whole files below `below`, which lies at or below the high watermark, and below every
-    /// transaction that is open. `now` is
-    /// wall-clock time; keys take at most about `key_bytes_max` of memory. None if nothing may be.
+    /// Begins to compact the segments wholly below `below`, which must not exceed the high watermark or the start of
+    /// any open transaction. `now` is wall-clock time; keys use at most about `key_bytes_max` of memory. `None` if
+    /// there is nothing to compact.
     pub fn begin_compaction(&self, now: Timestamp, below: Offset, key_bytes_max: u64) -> Option<Compaction<D>> {
         let segments = self.compactable(now, below);
         let end = segments.last()?.end;
@@ -136,7 +135,7 @@ impl<D: Disk> Log<D> {
         })
     }
 
-    /// Where the part begins that was never compacted.
+    /// The first offset that was never compacted.
     fn first_dirty(&self) -> Offset {
         self.compacted.unwrap_or(Offset::ZERO).max(self.start)
     }
@@ -162,11 +161,11 @@ impl<D: Disk> Compaction<D> {
         self.keeps_markers = true;
     }
 
-    /// Does a little. Never waits.
+    /// Does a bounded amount of work. Never waits.
     ///
     /// # Errors
-    /// `Uncompactable` if records cannot be read that are as they were written; `Full` if there is no room for the new file; others
-    /// are final. After any, this compaction is over.
+    /// `Uncompactable` if an intact batch has invalid records; `Full` if there is no space for the new file; others are
+    /// final. Any error ends this compaction.
     pub fn step(&mut self) -> Result<Step<D>, StorageError> {
         self.failure.check()?;
         if let Some((source, position)) = self.reading {
@@ -213,12 +212,12 @@ impl<D: Disk> Compaction<D> {
         self.end
     }
 
-    /// By when: wall-clock time.
+    /// The wall-clock time at which the compaction began.
     pub fn now(&self) -> Timestamp {
         self.now
     }
 
-    /// Reads on from a place, and says how much it read.
+    /// Collects keys from position `from` of a source. Returns the number of bytes read.
     fn read_keys(&mut self, source: usize, from: u64) -> Result<u64, StorageError> {
         let Source { path, file, length, end, .. } = &self.sources[source];
         let is_dirty = self.first_dirty < *end;
@@ -265,7 +264,7 @@ impl<D: Disk> Compaction<D> {
     fn write_failed(&self, path: &str, error: &std::io::Error) -> StorageError {
         match StorageError::of(path, error) {
             wanting if wanting.is_for_want() => {
-                // What there is of it takes the room that others need.
+                // Free the space of the partial file.
                 let _is_left_for_the_next_start = self.disk.remove(path);
                 wanting
             }
@@ -274,13 +273,13 @@ impl<D: Disk> Compaction<D> {
     }
 }
 
-/// What is read is checked before anybody goes by it.
+/// Verifies a batch's checksum before it is used.
 fn verified(path: &str, position: u64, batch: &[u8]) -> Result<(), StorageError> {
     BatchHeader::verify(batch).map_err(|error| refused(path, position, crate::walk::WalkError::Damage(error)))?;
     Ok(())
 }
 
-/// Which files become one: neighbours that together are no larger than one may be.
+/// Groups adjacent segments that together fit within the limits of one segment.
 fn groups<F>(sources: &[Source<F>], config: &LogConfig) -> Vec<Range<usize>> {
     let mut groups: Vec<Range<usize>> = Vec::new();
     for (at, source) in sources.iter().enumerate() {

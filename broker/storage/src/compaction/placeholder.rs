@@ -1,8 +1,8 @@
-//! A placeholder: a batch without records that stands for the offsets of what compaction took.
+//! A placeholder: an empty batch that covers offsets that compaction removed.
 //!
-//! So no log has a gap: a batch that is missing is damage, here as in every other log, and leader epochs, ends of segments and of
-//! truncations are what they were. One placeholder stands for all neighbours of one epoch, in 61 bytes. Consumers are led past it: see
-//! `consumed`.
+//! Placeholders keep a compacted log contiguous: a missing batch still means damage, and leader epochs, segment ends
+//! and truncation points are unchanged. One 61-byte placeholder covers all adjacent removed batches of an epoch.
+//! Consumer reads skip it: see `consumed`.
 
 use bytes::{Bytes, BytesMut};
 use model::{BatchHeader, LeaderEpoch, Offset, Timestamp};
@@ -12,7 +12,7 @@ pub(crate) struct Placeholder {
     pub(crate) base: Offset,
     pub(crate) end: Offset,
     pub(crate) epoch: LeaderEpoch,
-    /// The latest of what it stands for: it grows old as that would have.
+    /// The largest timestamp of the replaced batches, so that it ages as they would have.
     pub(crate) latest: Timestamp,
 }
 
@@ -26,7 +26,7 @@ impl Placeholder {
         }
     }
 
-    /// One for this and for `next`, which begins where this one ends, if there can be.
+    /// Merges this with the adjacent `next`, if one batch can cover both.
     pub(crate) fn joined(&self, next: &Placeholder) -> Option<Placeholder> {
         let fits = self.epoch == next.epoch && next.end.0 - self.base.0 <= i64::from(i32::MAX);
         fits.then(|| Placeholder { end: next.end, latest: self.latest.max(next.latest), ..*self })
@@ -51,8 +51,8 @@ impl Placeholder {
     }
 }
 
-/// The batches of a leader's answer for a log that ends at `end`. Compaction may have joined what the log already has with what it
-/// lacks: then the placeholder that stands for both is cut to the latter.
+/// Fits fetched batches to a follower's log that ends at `end`. If the leader's compaction produced a placeholder that
+/// spans `end`, it is trimmed to start there.
 pub fn fit_to_end(batches: Bytes, end: Offset) -> Bytes {
     let Ok(header) = BatchHeader::parse(&batches) else { return batches };
     let spans_end = header.base_offset < end && end < header.end_offset();

@@ -14,16 +14,16 @@ use crate::segment::Segment;
 use crate::walk::{WHOLE_CHUNK, Walk, refused};
 use crate::{LogConfig, StorageError};
 
-/// What the name of a file ends with that is not in its place yet.
+/// Suffix of a compacted file before the swap.
 pub(crate) const SUFFIX: &str = ".cleaned";
 
-/// A batch that is another one in the new file: some records are gone, or all, or it has a delete horizon now.
+/// A batch that lost some or all of its records, or gained a delete horizon.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RewrittenBatch {
     pub base: Offset,
     pub end: Offset,
     pub epoch: LeaderEpoch,
-    /// Of the new batch; none of one without records.
+    /// Checksum of the new batch, or `None` if it is empty.
     pub crc: Option<u32>,
     /// The offsets of the records that are left.
     pub kept: Vec<Offset>,
@@ -32,15 +32,15 @@ pub struct RewrittenBatch {
 pub(super) struct Rewrite<F: File> {
     /// Sources that become one file.
     group: Range<usize>,
-    /// Which one is read, and from where.
+    /// Index of the source being read.
     source: usize,
     position: u64,
     /// The new file, as the log will have it.
     segment: Segment<F>,
     temporary: String,
-    /// What is not written yet; the segment counts it.
+    /// Unwritten bytes, already included in the segment's length.
     buffer: Vec<u8>,
-    /// Goes in before whatever comes next.
+    /// Pending placeholder, written before the next batch.
     placeholder: Option<Placeholder>,
     is_changed: bool,
     rewritten: Vec<RewrittenBatch>,
@@ -48,7 +48,7 @@ pub(super) struct Rewrite<F: File> {
 }
 
 impl<F: File> Rewrite<F> {
-    /// Makes the file. On an error its path comes too.
+    /// Creates the temporary file. An error includes its path.
     pub(super) fn begin<D: Disk<File = F>>(
         disk: &D,
         sources: &[Source<F>],
@@ -58,7 +58,7 @@ impl<F: File> Rewrite<F> {
         let Source { base, path, .. } = &sources[group.start];
         let temporary = format!("{path}{SUFFIX}");
         let made = match disk.create(&temporary) {
-            // One that was given up left it.
+            // Left over from an abandoned compaction.
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
                 disk.remove(&temporary).and_then(|()| disk.create(&temporary))
             }
@@ -82,7 +82,7 @@ impl<F: File> Rewrite<F> {
         })
     }
 
-    /// Reads on, and says how much it read and whether that was all. Batches at or after `end` stay as they are.
+    /// Returns the bytes read and whether the group is finished. Batches at or after `end` are copied unchanged.
     pub(super) fn advance(
         &mut self,
         sources: &[Source<F>],
@@ -110,7 +110,7 @@ impl<F: File> Rewrite<F> {
                 let reason = format!("the batch has offset {}, expected {next}", header.base_offset);
                 return Err(StorageError::Corrupt { file: path.clone(), position, reason });
             }
-            // Of what lies below the log's start it is not known any more.
+            // Epochs below the log start offset are no longer known.
             let epoch = rules.epochs.epoch_at(next.max(rules.start));
             if rules.start < header.end_offset() && epoch != Some(header.leader_epoch) {
                 let epoch = epoch.unwrap_or(LeaderEpoch::NONE);
@@ -128,7 +128,7 @@ impl<F: File> Rewrite<F> {
             walk.step(&header);
         }
         let read = walk.position() - from;
-        // The new file has a border wherever an old one begins.
+        // The new file needs a batch boundary at each old segment's base offset.
         self.put_placeholder();
         (self.source, self.position) = (self.source + 1, 0);
         Ok((read, self.source == self.group.end))
@@ -178,7 +178,7 @@ impl<F: File> Rewrite<F> {
         }
     }
 
-    /// Lets a placeholder stand for a batch.
+    /// Replaces a batch with a placeholder.
     fn hold(&mut self, header: &BatchHeader) {
         let own = Placeholder::of(header);
         self.is_changed |= !header.is_placeholder();
@@ -243,7 +243,7 @@ impl<F: File> Rewrite<F> {
         header
     }
 
-    /// What was rewritten since this was last asked.
+    /// The batches rewritten since the last call.
     pub(super) fn take_rewritten(&mut self) -> Vec<RewrittenBatch> {
         std::mem::take(&mut self.rewritten)
     }
@@ -268,7 +268,7 @@ impl<F: File> Rewrite<F> {
         self.is_changed || 1 < self.group.len()
     }
 
-    /// The new file, the name that it has, and the sources that it stands for.
+    /// The new segment, its temporary path, and the sources that it replaces.
     pub(super) fn into_parts(self) -> (Segment<F>, String, Range<usize>) {
         (self.segment, self.temporary, self.group)
     }

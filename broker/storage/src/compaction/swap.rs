@@ -1,4 +1,4 @@
-//! Putting a new file in the place of old ones.
+//! Replaces segments with their compacted version.
 
 use host::{Disk, File};
 use model::{Bug, Offset, Planted};
@@ -9,7 +9,7 @@ use crate::error::Failure;
 use crate::segment::Segment;
 use crate::{Log, StorageError};
 
-/// A new file that is written, and not safe yet.
+/// A compacted segment that is written but not yet synced.
 #[must_use = "the segments are not replaced until this is run"]
 pub struct PendingSwap<D: Disk> {
     swap: Swap<D::File>,
@@ -17,12 +17,12 @@ pub struct PendingSwap<D: Disk> {
     is_planted: bool,
 }
 
-/// A new file that is safe, for [`Log::swap`].
+/// A synced compacted segment, for [`Log::swap`].
 #[must_use = "pass the result back to the log"]
 pub struct Swap<F: File> {
     segment: Segment<F>,
     temporary: String,
-    /// Base and length of the files that it stands for.
+    /// Base offset and length of each segment that it replaces.
     replaced: Vec<(Offset, u64)>,
     last_removed_marker: Option<Offset>,
     truncations: u64,
@@ -49,10 +49,10 @@ impl<D: Disk> PendingSwap<D> {
         PendingSwap { is_planted: planted.has(Bug::SwapUnsynced), ..self }
     }
 
-    /// Waits for the device.
+    /// Performs the disk I/O.
     ///
     /// # Errors
-    /// `Failed`, for good.
+    /// `Failed`, which is final.
     pub async fn run(self) -> Result<Swap<D::File>, StorageError> {
         self.failure.check()?;
         let mut swap = self.swap;
@@ -72,8 +72,8 @@ impl<F: File> Swap<F> {
 }
 
 impl<D: Disk> Log<D> {
-    /// Puts a new file in the place of those that it was made from. False if the log has changed there meanwhile: nothing is then
-    /// done, and the compaction is over.
+    /// Replaces the source segments with the compacted one. If they have changed meanwhile, discards it and returns
+    /// false, which ends the compaction.
     ///
     /// # Errors
     /// `Full` if there is no space to rename the file: the log keeps the old ones. Others are final.
@@ -108,7 +108,7 @@ impl<D: Disk> Log<D> {
             return Err(self.failure.note_unless_for_want(&path, &error));
         }
         segment.rest_if_there_is_room(&self.disk, &self.directory);
-        // Oldest first: the new file ends where the first begins that is still there.
+        // Oldest first: after a crash, the new segment ends where the first remaining old one begins.
         let old: Vec<Segment<D::File>> = self.segments.splice(range, [segment]).collect();
         for gone in &old[1..] {
             self.remove(&gone.path)?;

@@ -240,7 +240,7 @@ impl<D: Disk> Entry<D> {
 /// Durably removes the journal of a log directory, if it has one. Its entries must not be needed any more.
 ///
 /// # Errors
-/// Those of the disk.
+/// Disk errors.
 pub async fn remove<D: Disk>(disk: &D, log_directory: &str) -> Result<(), StorageError> {
     let directory = format!("{log_directory}/{DIRECTORY}");
     lengths::remove(disk, log_directory).await?;
@@ -263,7 +263,7 @@ pub async fn remove<D: Disk>(disk: &D, log_directory: &str) -> Result<(), Storag
 /// True if the log in `directory` has a marker, so that some of its records may be only in the journal.
 ///
 /// # Errors
-/// Those of the disk.
+/// Disk errors.
 pub fn is_used_by<D: Disk>(disk: &D, directory: &str) -> std::io::Result<bool> {
     Ok(disk.list(directory)?.iter().any(|name| is_marker(name)))
 }

@@ -44,7 +44,7 @@ struct Target<F> {
 /// [removed](super::remove). The names below the directory must be durable ([`Disk::sync_names_below`]).
 ///
 /// # Errors
-/// Those of the disk. The journal is unchanged, and can be replayed again.
+/// Disk errors. The journal is unchanged, and can be replayed again.
 pub async fn replay<D: Disk>(disk: &D, log_directory: &str, planted: Planted) -> Result<Replayed, StorageError> {
     let mut replay = Replay { disk, log_directory, planted, segments: BTreeMap::new(), replayed: Replayed::default() };
     let Flaws { damage, torn } = scan(disk, log_directory, |entry| replay.apply(entry))?;

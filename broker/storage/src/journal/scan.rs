@@ -32,7 +32,7 @@ pub(super) enum Marked {
 /// Calls `visit` with the segment's path and the batches of each entry that a start would apply.
 ///
 /// # Errors
-/// Those of the disk.
+/// Disk errors.
 pub fn for_each_entry<D: Disk>(
     disk: &D,
     log_directory: &str,

@@ -147,7 +147,7 @@ impl<D: Disk> Writer<'_, D> {
             model::reached!("a full disk kept the journal from growing");
             return Ok(());
         }
-        // Before any log hears of it: it may drop its marker at once.
+        // Register the segments before notifying the logs, which may drop their markers at once.
         let mut state = self.journal.state.lock();
         for Request { source, bytes, .. } in &requests {
             state.current.insert(source.id, (Arc::clone(source), bytes.end));

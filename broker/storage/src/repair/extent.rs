@@ -15,7 +15,7 @@ pub(super) struct Extent {
     /// The segments, including a missing first or last one. None if the log is being reset.
     pub(super) bases: Vec<Offset>,
     pub(super) recovery_point: Option<RecoveryPoint>,
-    /// True below the recovery point.
+    /// Accurate below the recovery point.
     pub(super) epochs: Option<Epochs>,
     pub(super) marker: Option<SyncMarker>,
     /// How far the log was synced.

@@ -96,7 +96,7 @@ impl<D: Disk> TornTail<D> {
     /// None if there are no such batches. Reads only what is not known to be synced.
     ///
     /// # Errors
-    /// Those of the disk.
+    /// Disk errors.
     pub fn find(disk: &D, directory: &str) -> Result<Option<TornTail<D>>, StorageError> {
         let mut survey = Survey::unread(disk, directory, BadSectors::Fail)?;
         let point = survey.extent.durable.unwrap_or(RecoveryPoint { segment: Offset::ZERO, position: 0 });
@@ -111,7 +111,7 @@ impl<D: Disk> TornTail<D> {
     /// Durably copies them to segment files in `target`.
     ///
     /// # Errors
-    /// Those of the disk.
+    /// Disk errors.
     pub async fn save(&self, target: &str) -> Result<(), StorageError> {
         self.0.save(target).await
     }
@@ -121,7 +121,7 @@ impl<D: Disk> Survey<D> {
     /// Reads the whole log in `directory`. The caller knows that it had all offsets below `end_min`.
     ///
     /// # Errors
-    /// Those of the disk.
+    /// Disk errors.
     pub fn of(disk: &D, directory: &str, end_min: Offset, bad_sectors: BadSectors) -> Result<Survey<D>, StorageError> {
         let mut survey = Survey::unread(disk, directory, bad_sectors)?;
         survey.extent.end_min = survey.extent.end_min.max(end_min);
@@ -153,7 +153,7 @@ impl<D: Disk> Survey<D> {
     /// of a torn tail as segments.
     ///
     /// # Errors
-    /// Those of the disk.
+    /// Disk errors.
     pub async fn save(&self, target: &str) -> Result<(), StorageError> {
         let leaving: Vec<&Span> = self.spans.iter().filter(|span| span.is_lost()).chain(&self.tail).collect();
         for span in leaving {
@@ -169,7 +169,7 @@ impl<D: Disk> Survey<D> {
     /// [`Survey::repair`], which makes it durable.
     ///
     /// # Errors
-    /// Those of the disk.
+    /// Disk errors.
     pub fn withhold_losses(&self) -> std::io::Result<()> {
         let mut paths = self.losses().into_iter().map(|loss| withheld::path(&self.directory, &loss.offsets));
         paths.try_for_each(|path| self.disk.open(&path).or_else(|_| self.disk.create(&path)).map(drop))
@@ -178,7 +178,7 @@ impl<D: Disk> Survey<D> {
     /// Undoes [`Survey::withhold_losses`] of earlier repairs.
     ///
     /// # Errors
-    /// Those of the disk.
+    /// Disk errors.
     pub fn accept_losses(&self) -> std::io::Result<()> {
         let mut names =
             self.disk.list(&self.directory)?.into_iter().filter(|name| withheld::offsets_of(name).is_some());
@@ -188,7 +188,7 @@ impl<D: Disk> Survey<D> {
     /// Rewrites the damaged segments and the checkpoints, after which the log can be opened.
     ///
     /// # Errors
-    /// Those of the disk. It needs free space for a copy of one segment.
+    /// Disk errors. It needs free space for a copy of one segment.
     pub async fn repair(self) -> Result<(), StorageError> {
         let Survey { disk, directory, extent, .. } = &self;
         let Some(last) = self.torn_segment.or(extent.bases.last().copied()) else { return Ok(()) };
