@@ -1,4 +1,4 @@
-//! Questions and orders about the cluster as a whole.
+//! Admin requests for topics, settings and the cluster.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ use crate::{ClientConfig, ClientError, Cluster, TopicInfo};
 /// First version of DeleteTopics that takes a topic's id (KIP-516).
 const TOPIC_ID_SINCE: i16 = 6;
 
-/// A topic to make. Numbers of -1 leave the choice to the cluster.
+/// A topic to create. A value of -1 selects the cluster's default.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NewTopic {
     pub name: String,
@@ -35,7 +35,7 @@ pub struct NewTopic {
     pub settings: BTreeMap<String, String>,
 }
 
-/// Who makes up the cluster.
+/// The cluster's id, controller and brokers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterInfo {
     pub id: ClusterId,
@@ -43,26 +43,26 @@ pub struct ClusterInfo {
     pub brokers: BTreeMap<BrokerId, Endpoint>,
 }
 
-/// Whose settings.
+/// A resource that has settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Resource {
     Topic(String),
-    /// What holds for all topics of the cluster that say nothing themselves.
+    /// Cluster-wide defaults for topics that do not override them.
     Cluster,
 }
 
-/// One setting as the cluster tells it.
+/// One setting as the cluster reports it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SettingInfo {
     pub name: String,
     pub value: Option<String>,
-    /// Somebody said it: it is no default of the program.
+    /// Set explicitly, rather than a built-in default.
     pub is_set: bool,
-    /// The resource itself says it.
+    /// Set on this resource, rather than inherited.
     pub is_own: bool,
 }
 
-/// Makes and describes topics, describes the cluster.
+/// The admin client.
 pub struct Admin<H: Host> {
     pub(crate) cluster: Cluster<H>,
 }
@@ -72,11 +72,11 @@ impl<H: Host> Admin<H> {
         Admin { cluster: Cluster::new(host, config) }
     }
 
-    /// Makes a topic and waits until the cluster says that it is made. A topic of that name that is there already is an error,
-    /// unless an earlier attempt of this very call had no answer and may have made it.
+    /// Creates a topic and waits for confirmation. An existing topic is an error, unless an earlier attempt of this
+    /// call got no response and may have created it.
     ///
     /// # Errors
-    /// `Refused` with what is wrong with the request; others once the operation's time is over.
+    /// `Refused` with what is wrong with the request; others after the operation timeout.
     pub async fn create_topic(&self, topic: &NewTopic) -> Result<(), ClientError> {
         let wait_max = self.cluster.config().request_timeout;
         let mut in_doubt = false;
@@ -89,7 +89,7 @@ impl<H: Host> Admin<H> {
                 Ok(answer) => {
                     let result = answer.topics.first().ok_or(ClientError::Missing)?;
                     let message = result.error_message.as_deref();
-                    // The controller was asked, and may have made it.
+                    // The controller received the request and may have created the topic.
                     in_doubt |= result.error_code == ErrorCode::RequestTimedOut.code();
                     match ClientError::from_code(result.error_code, message) {
                         None => return Ok(()),
@@ -109,17 +109,17 @@ impl<H: Host> Admin<H> {
                 return Err(error);
             }
             host.sleep(pause).await;
-            // Where the controller is may have changed. Without an answer the next attempt says so itself.
+            // The controller may have moved. If the refresh fails, the next attempt reports the problem.
             let _unanswered = self.cluster.refresh(Some(&[])).await;
         }
     }
 
-    /// Deletes a topic and all that is in it, and waits until the cluster says so. One that is not there is an error, unless an
-    /// earlier attempt of this very call had no answer and may have deleted it. Such an attempt may still be on its way when another
-    /// topic has the name: it says the id of the one that is meant.
+    /// Deletes a topic and waits for confirmation. A missing topic is an error, unless an earlier attempt of this call
+    /// got no response and may have deleted it. Requests use the topic id if known, so that a delayed one cannot delete
+    /// a new topic of the same name.
     ///
     /// # Errors
-    /// `Unknown` if there is none; others once the operation's time is over: it may be deleted.
+    /// `Unknown` if there is none; others after the operation timeout: it may be deleted.
     pub async fn delete_topic(&self, name: &str) -> Result<(), ClientError> {
         if let Some(id) = self.known_id(name).await? {
             match self.delete_known(name, Some(id)).await {
@@ -127,11 +127,11 @@ impl<H: Host> Admin<H> {
                 decided => return decided,
             }
         }
-        // Whoever was asked for the id may not have heard of the topic yet. The controller has the last word.
+        // The broker's metadata may be stale, so let the controller decide.
         self.delete_known(name, None).await
     }
 
-    /// The id of a topic, if there is one that the broker which is asked has heard of.
+    /// The topic's id, if the responding broker knows it.
     async fn known_id(&self, name: &str) -> Result<Option<TopicId>, ClientError> {
         let asked = MetadataRequestTopic::default().with_name(Some(topic_name(name)));
         let request = MetadataRequest::default().with_topics(Some(vec![asked])).with_allow_auto_topic_creation(false);
@@ -141,7 +141,7 @@ impl<H: Host> Admin<H> {
             match ErrorCode::try_from_code(told.error_code) {
                 // Older brokers know no ids.
                 None => Ok(Some(topic_id(told.topic_id)).filter(|id| id.0 != 0)),
-                // It does not know its cluster yet.
+                // The broker has no cluster metadata yet.
                 Some(code @ ErrorCode::LeaderNotAvailable) => Err(ClientError::Refused { code, message: None }),
                 Some(_) => Ok(None),
             }
@@ -162,10 +162,10 @@ impl<H: Host> Admin<H> {
         self.change_named(name, request, ErrorCode::UnknownTopicOrPartition, outcome).await
     }
 
-    /// Gives a topic more partitions, so that it has `count` of them then.
+    /// Increases a topic's partition count to `count`.
     ///
     /// # Errors
-    /// `Unknown` if there is no such topic; `Refused` with what is wrong; others once the operation's time is over: it may have them.
+    /// `Unknown` if there is no such topic; `Refused` with the reason; others after the operation timeout: it may have them.
     pub async fn add_partitions(&self, name: &str, count: i32) -> Result<(), ClientError> {
         let timeout_ms = self.cluster.config().request_timeout.as_millis() as i32;
         let topic =
@@ -177,9 +177,8 @@ impl<H: Host> Admin<H> {
         self.change_named(name, |_version| request.clone(), ErrorCode::InvalidPartitions, outcome).await
     }
 
-    /// Orders a change of one topic until the cluster says that it is done. An attempt that had no answer may have done it:
-    /// `is_done_already` is then what the next one hears.
-    /// Changes what has this name. The error `is_done_already` is none where an earlier attempt may have done it.
+    /// Retries a change to `name` until it is confirmed. The error `is_done_already` counts as success if an earlier
+    /// attempt may have applied the change.
     pub(crate) async fn change_named<R: RequestMessage + Sync>(
         &self,
         name: &str,
@@ -199,7 +198,7 @@ impl<H: Host> Admin<H> {
             match ErrorCode::try_from_code(code) {
                 None => Ok(()),
                 Some(code) if code == is_done_already && in_doubt.load(Ordering::Relaxed) => Ok(()),
-                // Of one that is not there this is the last word.
+                // Not retriable here: the topic does not exist.
                 Some(ErrorCode::UnknownTopicOrPartition) => Err(ClientError::Unknown(name.to_owned())),
                 Some(code) => {
                     in_doubt.fetch_or(code == ErrorCode::RequestTimedOut, Ordering::Relaxed);
@@ -210,10 +209,10 @@ impl<H: Host> Admin<H> {
         self.cluster.retry(attempt).await
     }
 
-    /// Changes settings: each to its value, or without one back to what holds for who says nothing. All or none.
+    /// Changes settings atomically. A value of `None` restores the default.
     ///
     /// # Errors
-    /// `Refused` with what is wrong; others once the operation's time is over: it may have been done.
+    /// `Refused` with the reason; others after the operation timeout: it may have been done.
     pub async fn alter_settings(
         &self,
         resource: &Resource,
@@ -261,10 +260,10 @@ impl<H: Host> Admin<H> {
             .await
     }
 
-    /// What holds for a resource, by name.
+    /// The effective settings of a resource, sorted by name.
     ///
     /// # Errors
-    /// `Refused` with `UnknownTopicOrPartition` if there is none; others once the operation's time is over.
+    /// `Refused` with `UnknownTopicOrPartition` if there is none; others after the operation timeout.
     pub async fn settings(&self, resource: &Resource) -> Result<Vec<SettingInfo>, ClientError> {
         let (kind, name) = wire_resource(resource);
         let asked = DescribeConfigsResource::default()
@@ -293,7 +292,7 @@ impl<H: Host> Admin<H> {
     /// Every topic of the cluster.
     ///
     /// # Errors
-    /// Once the operation's time is over.
+    /// After the operation timeout.
     pub async fn topics(&self) -> Result<BTreeMap<Arc<str>, TopicInfo>, ClientError> {
         self.cluster.retry(|| async { self.cluster.refresh(None).await.map(|_errors| ()) }).await?;
         Ok(self.cluster.topics())
@@ -303,7 +302,7 @@ impl<H: Host> Admin<H> {
     /// without it.
     ///
     /// # Errors
-    /// Once the operation's time is over: `NoBroker` if only controllers are up, or no advertised address can be reached.
+    /// After the operation timeout: `NoBroker` if only controllers are up, or no advertised address can be reached.
     pub async fn reach_broker(&self) -> Result<(), ClientError> {
         self.cluster.reach_broker().await
     }
@@ -311,7 +310,7 @@ impl<H: Host> Admin<H> {
     /// Id, controller and brokers.
     ///
     /// # Errors
-    /// Once the operation's time is over.
+    /// After the operation timeout.
     pub async fn describe_cluster(&self) -> Result<ClusterInfo, ClientError> {
         let ask = || async {
             let answer = self.cluster.ask_any(|_version| DescribeClusterRequest::default()).await?;
@@ -333,7 +332,7 @@ impl<H: Host> Admin<H> {
     }
 }
 
-/// Who says a value (KIP-226): nobody.
+/// The config source `DEFAULT_CONFIG` (KIP-226).
 const DEFAULT_SOURCE: i8 = 5;
 
 fn own_source(resource: &Resource) -> i8 {
@@ -363,7 +362,7 @@ fn creation(topic: &NewTopic, timeout_ms: i32) -> CreateTopicsRequest {
     CreateTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(timeout_ms)
 }
 
-/// By the id where one is known and can be said, else by the name.
+/// Deletes by id if it is known and the version supports it, or else by name.
 fn deletion(version: i16, name: &str, id: Option<TopicId>) -> DeleteTopicsRequest {
     let request = DeleteTopicsRequest::default();
     if version < TOPIC_ID_SINCE {

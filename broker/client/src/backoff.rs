@@ -1,4 +1,4 @@
-//! Pauses between attempts: each twice as long as the last, up to a limit, give or take a fifth (KIP-580).
+//! Capped exponential backoff with 20% jitter (KIP-580).
 
 use std::time::Duration;
 
@@ -16,13 +16,13 @@ impl Backoff {
         Backoff { first: config.retry_backoff, max: config.retry_backoff_max, attempts: 0 }
     }
 
-    /// The next pause; `entropy` spreads it, so that clients that failed together do not come back together.
+    /// The next delay. `entropy` adds jitter, so that clients that failed together do not retry together.
     pub(crate) fn next(&mut self, entropy: u64) -> Duration {
         self.attempts += 1;
         self.after(self.attempts, entropy)
     }
 
-    /// The pause after so many attempts that failed, one at least.
+    /// The delay after `attempts` failures, which must be at least one.
     pub(crate) fn after(&self, attempts: u32, entropy: u64) -> Duration {
         let pause = self.first.saturating_mul(1 << (attempts - 1).min(20)).min(self.max);
         let permille = 800 + (entropy % 401) as u32;

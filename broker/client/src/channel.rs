@@ -1,4 +1,4 @@
-//! One connection: requests out, answers in, in the order in which they were asked. No task runs behind it.
+//! One connection, with responses in request order. It has no background task.
 
 use std::collections::VecDeque;
 use std::io::ErrorKind;
@@ -16,22 +16,22 @@ use thiserror::Error;
 use crate::ClientConfig;
 use crate::security::{Login, Security};
 
-/// Answers above this are refused: several times what a consumer asks for at once.
+/// Larger responses are rejected. This is several times a consumer's fetch size.
 pub(crate) const ANSWER_BYTES_MAX: usize = 256 << 20;
 
 /// The part of a SASL session after which it is renewed.
 const RENEWAL_SHARE: f64 = 0.8;
 
-/// Why a call has no answer. After any of these the channel is of no use: drop it.
+/// Why a call got no response. The channel is then unusable and must be dropped.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum CallError {
     /// Nothing was sent.
     #[error("cannot connect: {0}")]
     Connect(String),
-    /// Nothing was sent: the peer's machine says that nobody listens there.
+    /// Nothing was sent: the connection was refused.
     #[error("cannot connect: {0}")]
     Refused(String),
-    /// Nothing was sent: the request cannot be said in this version, or is too large.
+    /// Nothing was sent: the request cannot be encoded in this version, or is too large.
     #[error("cannot encode the request: {0}")]
     Request(String),
     /// Whether the request was served is unknown.
@@ -65,11 +65,11 @@ impl CallError {
 pub struct Channel<H: Host> {
     reader: <H::Connection as Connection>::Reader,
     writer: <H::Connection as Connection>::Writer,
-    /// What has arrived and was not taken yet; whole frames and the start of one.
+    /// Received bytes not yet consumed: whole frames and possibly a partial one.
     buffer: BytesMut,
     client_id: StrBytes,
     next_correlation_id: i32,
-    /// Requests that wait for their answers, oldest first.
+    /// Correlation ids of the requests in flight, oldest first.
     unanswered: VecDeque<i32>,
     /// Responses that were read to clear the connection for a login, and have not been taken yet.
     received: VecDeque<(i32, Bytes)>,
@@ -182,7 +182,7 @@ impl<H: Host> Channel<H> {
         decode_response::<R>(version, self.read_response().await?.1).map_err(malformed)
     }
 
-    /// Sends a request without waiting for its answer. Waits while the peer does not read.
+    /// Sends a request without waiting for its response. Waits while the peer does not read.
     ///
     /// # Errors
     /// `Request`, `Closed`, `Reset`. Once cancelled, the channel must be dropped: the stream may end within a frame.
@@ -207,7 +207,7 @@ impl<H: Host> Channel<H> {
         Ok(())
     }
 
-    /// Sends a request that has no answer: a Produce with acks=0.
+    /// Sends a request that has no response: a Produce with acks=0.
     ///
     /// # Errors
     /// As [`send`](Channel::send).
@@ -216,8 +216,8 @@ impl<H: Host> Channel<H> {
         self.write(version, request).await.map(|_correlation_id| ())
     }
 
-    /// Waits for the next answer, which belongs to the oldest request that has none: its correlation id and its frame, for
-    /// [`protocol::decode_response`]. May be cancelled without loss.
+    /// Waits for the response to the oldest request in flight. Returns its correlation id and its frame, for
+    /// [`protocol::decode_response`]. Cancel safe.
     ///
     /// # Errors
     /// `Closed`, `Reset`, `Malformed`.
@@ -245,7 +245,7 @@ impl<H: Host> Channel<H> {
         }
     }
 
-    /// Sends a request and waits for its answer, for `wait_max` in all. No other request may be under way.
+    /// Sends a request and waits for its response, for `wait_max` in total. No other request may be in flight.
     ///
     /// # Errors
     /// Any but `Connect` and `Refused`.
@@ -265,13 +265,13 @@ impl<H: Host> Channel<H> {
         decode_response::<R>(version, frame).map_err(malformed)
     }
 
-    /// False if the peer has closed the connection, as it may do with one that is idle. Nothing may be under way: whatever comes now
-    /// was not asked for.
+    /// False if the peer has closed the connection, for example as idle. No request may be in flight: any incoming data
+    /// counts as unsolicited.
     pub fn is_open(&mut self) -> bool {
         self.reader.read(&mut self.buffer).now_or_never().is_none()
     }
 
-    /// How many requests wait for their answers.
+    /// The number of requests in flight.
     pub fn unanswered(&self) -> usize {
         self.unanswered.len() + self.received.len()
     }

@@ -1,4 +1,4 @@
-//! What a client knows of its cluster: brokers, topics, leaders; and how it learns it again when it was wrong.
+//! A client's cached cluster metadata (brokers, topics, leaders), and how it is refreshed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use crate::backoff::Backoff;
 use crate::node::Node;
 use crate::{CallError, ClientConfig, ClientError, TopicPartition, TransactionVersion};
 
-/// One partition as the cluster tells it.
+/// A partition's metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionInfo {
     pub leader: Option<BrokerId>,
@@ -27,20 +27,20 @@ pub struct PartitionInfo {
     pub in_sync: Vec<BrokerId>,
 }
 
-/// One topic as the cluster tells it. Partitions are counted from zero.
+/// A topic's metadata. Partitions are numbered from zero.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TopicInfo {
     pub id: TopicId,
     pub partitions: Vec<PartitionInfo>,
 }
 
-/// Who leads a partition, and where.
+/// A partition's leader and its address.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Leader {
     pub(crate) broker: BrokerId,
     pub(crate) endpoint: Endpoint,
     pub(crate) epoch: LeaderEpoch,
-    /// The topic that has the partition's name.
+    /// The id of the topic that currently has this name.
     pub(crate) topic: TopicId,
 }
 
@@ -51,11 +51,11 @@ struct View {
     /// Addresses that refused what only a broker can do, and that no live broker advertises. They are tried last.
     not_brokers: BTreeSet<Endpoint>,
     topics: BTreeMap<Arc<str>, TopicInfo>,
-    /// Epochs that somebody read from, and until when no earlier leader is asked.
+    /// The minimum leader epoch per partition, and when that requirement expires.
     expected: BTreeMap<TopicPartition, (LeaderEpoch, Time)>,
 }
 
-/// The cluster as one client sees it. Clones share it, and one connection for questions that any broker can answer.
+/// The cluster as one client sees it. Clones share it, and one connection for requests that any broker can serve.
 pub struct Cluster<H: Host> {
     inner: Arc<Inner<H>>,
 }
@@ -65,7 +65,7 @@ struct Inner<H: Host> {
     config: ClientConfig,
     transactions: TransactionVersion,
     view: Mutex<View>,
-    /// Taken out while a question is under way: whoever asks may not be polled for long, and nobody is to wait for that.
+    /// Taken out during a request, so that a caller that is not being polled does not block the others.
     open: Mutex<Option<(Endpoint, Node<H>)>>,
 }
 
@@ -76,7 +76,7 @@ impl<H: Host> Clone for Cluster<H> {
 }
 
 impl<H: Host> Cluster<H> {
-    /// Nothing is asked yet.
+    /// Does not connect yet.
     pub fn new(host: H, config: ClientConfig) -> Cluster<H> {
         Cluster::with_transactions(host, config, TransactionVersion::default())
     }
@@ -94,7 +94,7 @@ impl<H: Host> Cluster<H> {
         &self.inner.host
     }
 
-    /// What is known of a topic; none if it was never learnt or is gone.
+    /// A topic's cached metadata, or `None` if it was never fetched or the topic is gone.
     pub fn topic(&self, topic: &str) -> Option<TopicInfo> {
         self.inner.view.lock().topics.get(topic).cloned()
     }
@@ -109,7 +109,7 @@ impl<H: Host> Cluster<H> {
         self.inner.view.lock().brokers.clone()
     }
 
-    /// Which topic has the name now, as far as is known.
+    /// The cached id of the topic with this name.
     pub(crate) fn topic_id(&self, topic: &str) -> Option<TopicId> {
         self.inner.view.lock().topics.get(topic).map(|topic| topic.id)
     }
@@ -135,8 +135,8 @@ impl<H: Host> Cluster<H> {
         Some(Leader { broker, endpoint, epoch: info.leader_epoch, topic: topic.id })
     }
 
-    /// Somebody read a record of this epoch: no leader of an earlier one is asked, though it may not know yet that it was deposed (KIP-320).
-    /// Not for ever: what was read may have been a deleted topic of the same name, whose epochs went further.
+    /// Ignores leaders older than `epoch`, from which a record was consumed: they may not know that they were replaced
+    /// (KIP-320). This expires, since the epoch may be from a deleted topic of the same name.
     pub(crate) fn expect_epoch(&self, partition: &TopicPartition, epoch: LeaderEpoch) {
         let until = self.inner.host.now() + self.inner.config.operation_timeout;
         self.inner.view.lock().expected.insert(partition.clone(), (epoch, until));
@@ -146,7 +146,7 @@ impl<H: Host> Cluster<H> {
         self.inner.view.lock().brokers.get(&broker).cloned()
     }
 
-    /// Takes anybody's word of who leads these, as one does who was never told.
+    /// Drops the metadata of these topics, so that the next response is accepted whatever its leader epochs.
     pub(crate) fn forget(&self, topics: &[Arc<str>]) {
         let mut view = self.inner.view.lock();
         topics.iter().for_each(|topic| drop(view.topics.remove(topic)));
@@ -161,10 +161,10 @@ impl<H: Host> Cluster<H> {
         Node::connect(host, endpoint, config, *transactions).await
     }
 
-    /// Asks once about `topics`, or about all; learns what the answer says, and gives the errors of single topics.
+    /// Fetches and caches metadata for `topics`, or for all, without retrying. Returns the per-topic errors.
     ///
     /// # Errors
-    /// If no broker answers.
+    /// If no broker responds.
     pub async fn refresh(&self, topics: Option<&[Arc<str>]>) -> Result<Vec<(Arc<str>, ErrorCode)>, ClientError> {
         let request = |version: i16| {
             let names = topics.map(|topics| {
@@ -178,10 +178,10 @@ impl<H: Host> Cluster<H> {
         Ok(self.learn(topics.is_none(), answer))
     }
 
-    /// Asks about one topic until its partitions are known.
+    /// Refreshes a topic's metadata until its partitions are known.
     ///
     /// # Errors
-    /// The last one, once the operation's time is over or asking again cannot help.
+    /// The last error, if it is not retriable or the operation has timed out.
     pub async fn find_topic(&self, topic: &str) -> Result<TopicInfo, ClientError> {
         let name: Arc<str> = topic.into();
         self.retry(|| async {
@@ -195,7 +195,7 @@ impl<H: Host> Cluster<H> {
         .await
     }
 
-    /// Tries until it succeeds, asking again cannot help, or the operation's time is over.
+    /// Retries until success, a non-retriable error or the operation timeout.
     pub(crate) async fn retry<T, F: Future<Output = Result<T, ClientError>>>(
         &self,
         mut attempt: impl FnMut() -> F,
@@ -216,7 +216,7 @@ impl<H: Host> Cluster<H> {
         }
     }
 
-    /// Asks any broker: the one that answered last, or each that is known in turn.
+    /// Sends a request to the broker that responded last, or else to each known broker in turn.
     pub(crate) async fn ask_any<R: RequestMessage + Sync>(
         &self,
         request: impl Fn(i16) -> R,
@@ -291,7 +291,7 @@ impl<H: Host> Cluster<H> {
         .await
     }
 
-    /// Asks the controller if one is known, else any broker.
+    /// Sends a request to the controller if one is known, or else to any broker.
     pub(crate) async fn ask_controller<R: RequestMessage + Sync>(
         &self,
         request: impl Fn(i16) -> R,
@@ -307,7 +307,7 @@ impl<H: Host> Cluster<H> {
         self.connect(&endpoint).await?.ask(request, wait_max).await
     }
 
-    /// Whom to ask, each once: the known brokers and the bootstrap servers, from a random one on.
+    /// The known brokers and bootstrap servers, without duplicates, starting at a random one.
     fn candidates(&self) -> Vec<Endpoint> {
         let mut candidates: Vec<Endpoint> = self.inner.view.lock().brokers.values().cloned().collect();
         for endpoint in &self.inner.config.bootstrap {
@@ -331,7 +331,7 @@ impl<H: Host> Cluster<H> {
         let brokers: BTreeMap<_, _> = brokers
             .filter_map(|broker| Some((BrokerId(broker.node_id.0), endpoint(&broker.host, broker.port)?)))
             .collect();
-        // A broker that just came up may know of nobody yet.
+        // A broker that has just started may know no brokers yet.
         if !brokers.is_empty() {
             view.not_brokers.retain(|endpoint| !brokers.values().any(|broker| broker == endpoint));
             view.brokers = brokers;
@@ -363,7 +363,7 @@ impl<H: Host> Cluster<H> {
     }
 }
 
-/// What is told of a topic, but for partitions of which a later epoch is known: brokers learn at different times (KIP-320).
+/// Merges a topic's metadata, keeping cached partitions with a later leader epoch, since brokers can lag (KIP-320).
 fn newer(known: Option<&TopicInfo>, told: &MetadataResponseTopic) -> TopicInfo {
     let id = topic_id(told.topic_id);
     let known = known.filter(|known| known.id == id);

@@ -1,4 +1,4 @@
-//! What every client must be told: whom to ask, and how patiently.
+//! Settings common to all clients: addresses, timeouts and security.
 
 use std::time::Duration;
 
@@ -13,17 +13,17 @@ pub struct ClientConfig {
     pub bootstrap: Vec<Endpoint>,
     /// `client.id`: for the logs of brokers.
     pub client_id: String,
-    /// `client.rack`: where this client stands. A consumer that says so may read from a follower there (KIP-392).
+    /// `client.rack`: lets a consumer fetch from a follower in the same rack (KIP-392).
     pub rack: Option<String>,
     /// `metadata.max.age.ms`: how long a consumer reads from a follower before it asks the leader again who should serve it.
     pub metadata_age_max: Duration,
-    /// `socket.connection.setup.timeout.ms`; and again as long for agreeing on versions.
+    /// `socket.connection.setup.timeout.ms`. Applies again to version negotiation.
     pub connect_timeout: Duration,
-    /// `request.timeout.ms`: how long one answer may take.
+    /// `request.timeout.ms`: how long one response may take.
     pub request_timeout: Duration,
     /// `default.api.timeout.ms`: how long an operation may take in all, retries included.
     pub operation_timeout: Duration,
-    /// `retry.backoff.ms`: the first pause before a retry; each next one is twice as long, give or take a fifth (KIP-580).
+    /// `retry.backoff.ms`: the first retry delay. It doubles each time, with 20% jitter (KIP-580).
     pub retry_backoff: Duration,
     /// `retry.backoff.max.ms`
     pub retry_backoff_max: Duration,

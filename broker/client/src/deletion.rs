@@ -8,15 +8,15 @@ use protocol::messages::{DeleteRecordsRequest, topic_name};
 use crate::consumer::look_up_once;
 use crate::{Admin, ClientError, Isolation, Position, TopicPartition};
 
-/// What asks a broker for everything that is committed.
+/// The DeleteRecords offset that selects all committed records.
 const HIGH_WATERMARK: Offset = Offset(-1);
 
 impl<H: Host> Admin<H> {
-    /// Deletes the records of `partition` below `before`, or all that are committed by now, and waits until every in-sync replica has.
-    /// The answer is the offset below which none of them has anything.
+    /// Deletes the records of `partition` below `before`, or all that are committed by now, and waits until every
+    /// in-sync replica has. Returns the low watermark.
     ///
     /// # Errors
-    /// `Refused` with `OffsetOutOfRange` if `before` is not committed; others once the operation's time is over.
+    /// `Refused` with `OffsetOutOfRange` if `before` is not committed; others after the operation timeout.
     pub async fn delete_records(
         &self,
         partition: &TopicPartition,
@@ -30,7 +30,7 @@ impl<H: Host> Admin<H> {
             .retry(|| async {
                 let answer = self.delete_once(partition, before).await;
                 if answer.is_err() {
-                    // The leader may be another. The error at hand says what is wrong; a second one would add nothing.
+                    // The leader may have changed. Report the original error, even if the refresh fails too.
                     let _unanswered = self.cluster.refresh(Some(std::slice::from_ref(&partition.topic))).await;
                 }
                 answer
@@ -38,8 +38,7 @@ impl<H: Host> Admin<H> {
             .await
     }
 
-    /// Found out once and sent as a number: an order for "all that is committed" that had no answer and is sent again would also take
-    /// what came since.
+    /// Resolves the high watermark once, so that a retry does not also delete records committed in the meantime.
     async fn committed_end(&self, partition: &TopicPartition) -> Result<Offset, ClientError> {
         let look_up = || look_up_once(&self.cluster, Isolation::ReadUncommitted, partition, Position::Latest);
         self.cluster.retry(look_up).await

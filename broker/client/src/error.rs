@@ -32,20 +32,20 @@ fn reason(message: &Option<String>) -> String {
 }
 
 impl ClientError {
-    /// True if asking again, later and perhaps elsewhere, may succeed.
+    /// True if a later retry, possibly on another broker, may succeed.
     pub fn is_retriable(&self) -> bool {
         match self {
             ClientError::NoBroker(CallError::Authentication(_)) => false,
             ClientError::NoBroker(_) | ClientError::NoLeader { .. } | ClientError::Missing => true,
             ClientError::Call(error) => !matches!(error, CallError::Request(_) | CallError::Authentication(_)),
-            // The transaction before this one is over soon.
+            // The controller has moved, or the previous transaction is still completing.
             ClientError::Refused { code: ErrorCode::NotController | ErrorCode::ConcurrentTransactions, .. } => true,
             ClientError::Refused { code, .. } => code.is_retriable(),
             ClientError::NoBootstrap | ClientError::Version(_) | ClientError::Unknown(_) => false,
         }
     }
 
-    /// The refusal that an error code of an answer means, if it means one.
+    /// Converts a response's error code. `None` on success.
     pub(crate) fn from_code(code: i16, message: Option<&str>) -> Option<ClientError> {
         let code = ErrorCode::try_from_code(code)?;
         Some(ClientError::Refused { code, message: message.map(str::to_owned) })

@@ -1,4 +1,4 @@
-//! The level that the cluster's metadata is at, and which levels its brokers know (KIP-584, KIP-778).
+//! The cluster's `metadata.version`, and the levels that its brokers support (KIP-584, KIP-778).
 
 use std::collections::BTreeMap;
 
@@ -10,12 +10,12 @@ use protocol::{ErrorCode, NO_ERROR};
 
 use crate::{Admin, CallError, Channel, ClientConfig, ClientError};
 
-/// What brokers say of the level.
+/// The levels that the brokers report.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FeaturesInfo {
-    /// What the cluster is at, as the broker says that has applied most of the metadata.
+    /// The cluster's level, according to the broker with the newest metadata.
     pub finalized: MetadataVersion,
-    /// What each live broker knows; none: it does not say.
+    /// The levels that each live broker supports, or `None` if it did not respond.
     pub brokers: BTreeMap<BrokerId, Option<MetadataVersions>>,
 }
 
@@ -25,7 +25,7 @@ pub enum LevelUpdate {
     Upgrade,
     /// Only if nothing is lost.
     Downgrade,
-    /// What a lower level cannot tell is lost.
+    /// Drops metadata that the lower level cannot represent.
     UnsafeDowngrade,
 }
 
@@ -39,7 +39,7 @@ impl LevelUpdate {
     }
 }
 
-/// Asks a broker what it speaks, and which features it knows.
+/// Requests a broker's supported API versions and features.
 pub(crate) async fn api_versions<H: Host>(
     channel: &mut Channel<H>,
     endpoint: &Endpoint,
@@ -53,7 +53,7 @@ pub(crate) async fn api_versions<H: Host>(
         other => CallError::Connect(format!("{endpoint}: {other}")),
     };
     let answer = channel.call(3, &request, config.connect_timeout).await.map_err(unsent)?;
-    // A refusal of version 3 names the ranges all the same.
+    // An UNSUPPORTED_VERSION response still lists version ranges.
     if answer.error_code != NO_ERROR && answer.error_code != ErrorCode::UnsupportedVersion.code() {
         return Err(CallError::Connect(format!(
             "{endpoint} rejected ApiVersions with error code {}",
@@ -64,10 +64,10 @@ pub(crate) async fn api_versions<H: Host>(
 }
 
 impl<H: Host> Admin<H> {
-    /// The level of the metadata, and what each live broker knows.
+    /// The cluster's metadata level, and the levels that each live broker supports.
     ///
     /// # Errors
-    /// Once the operation's time is over.
+    /// After the operation timeout.
     pub async fn describe_features(&self) -> Result<FeaturesInfo, ClientError> {
         let brokers = self.describe_cluster().await?.brokers;
         let mut info = FeaturesInfo { finalized: MetadataVersion::OLDEST, brokers: BTreeMap::new() };
@@ -95,11 +95,11 @@ impl<H: Host> Admin<H> {
         api_versions(&mut channel, endpoint, config).await
     }
 
-    /// Brings the metadata to another level, or with `validate_only` looks whether that could be done; waits until it is committed. To ask
-    /// for the level that the cluster is at is no error in an upgrade.
+    /// Changes the metadata level and waits for the commit, or only checks the change if `validate_only`. An upgrade to
+    /// the current level succeeds.
     ///
     /// # Errors
-    /// `Refused` with what is wrong; others once the operation's time is over: it may have been done.
+    /// `Refused` with the reason; others after the operation timeout: it may have been done.
     pub async fn update_level(
         &self,
         level: MetadataVersion,
@@ -141,7 +141,7 @@ pub(crate) fn finalized(answer: &ApiVersionsResponse) -> Option<MetadataVersion>
     level(feature.max_version_level)
 }
 
-/// What a broker knows that answers so. One that tells no features is of before there were any.
+/// The levels that a broker supports. One that reports no features predates them.
 pub(crate) fn known(answer: &ApiVersionsResponse) -> MetadataVersions {
     let told = answer.supported_features.iter().find(|feature| is_metadata(&feature.name));
     told.and_then(|told| Some(MetadataVersions { oldest: level(told.min_version)?, newest: level(told.max_version)? }))

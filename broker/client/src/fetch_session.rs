@@ -1,4 +1,5 @@
-//! A fetcher's half of its fetch session (KIP-227): what the leader was told, and so need not be told again.
+//! The fetcher's side of a fetch session (KIP-227). It tracks what the leader knows, so that requests carry only
+//! changes.
 //!
 //! ```text
 //!   ask: everything, epoch 0 ──▶ answered: the session's id ──▶ ask: what changed, epoch 1, 2, … ──▶ answered
@@ -10,30 +11,30 @@ use std::collections::BTreeMap;
 
 use protocol::ErrorCode;
 
-/// What an answer carries that belongs to no session.
+/// Session id of a sessionless response.
 const NO_SESSION: i32 = 0;
-/// Epoch of a request that names everything.
+/// Epoch of a full fetch request.
 const FIRST_EPOCH: i32 = 0;
 
-/// `K` names a partition, `V` is all that is asked of it.
+/// `K` identifies a partition, and `V` holds its fetch parameters.
 #[derive(Debug)]
 pub struct FetchSession<K, V> {
     id: i32,
     /// Of the next request.
     epoch: i32,
-    /// Of the request under way.
+    /// Epoch of the request in flight.
     asked: i32,
     told: BTreeMap<K, V>,
     /// How many requests the leader served without a session.
     declined: usize,
 }
 
-/// What a request says of its session and of partitions.
+/// The session fields and partitions of one request.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Ask<K, V> {
     pub id: i32,
     pub epoch: i32,
-    /// New, or not as it was told.
+    /// Added or changed partitions.
     pub named: Vec<(K, V)>,
     /// No longer wanted.
     pub forgotten: Vec<K>,
@@ -46,8 +47,9 @@ impl<K, V> Default for FetchSession<K, V> {
 }
 
 impl<K: Ord + Clone, V: PartialEq + Clone> FetchSession<K, V> {
-    /// What to say so that the leader knows of `wanted` and of nothing else. Unless [`answered`](FetchSession::answered) hears of
-    /// it, nobody knows what the leader was told: then the next request names everything, and ends the session.
+    /// Builds the request that makes the leader's session equal to `wanted`. Unless
+    /// [`answered`](FetchSession::answered) follows, the leader's state is unknown, so the next request is a full fetch
+    /// that closes the session.
     pub fn ask(&mut self, wanted: &BTreeMap<K, V>) -> Ask<K, V> {
         self.asked = std::mem::replace(&mut self.epoch, FIRST_EPOCH);
         if self.asked == FIRST_EPOCH {
@@ -65,7 +67,7 @@ impl<K: Ord + Clone, V: PartialEq + Clone> FetchSession<K, V> {
         Ask { id: self.id, epoch: self.asked, named, forgotten }
     }
 
-    /// The answer to the last request, with its session's id. True if there is more in it than the refusal of a session.
+    /// Records the response to the last request. False if it only reports a session error.
     pub fn answered(&mut self, error: Option<ErrorCode>, id: i32) -> bool {
         let is_refused = matches!(
             error,

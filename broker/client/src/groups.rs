@@ -26,7 +26,7 @@ pub struct GroupListing {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupInfo {
     pub state: String,
-    /// By what its partitions are shared out.
+    /// The name of its partition assignor.
     pub assignor: String,
     pub members: Vec<GroupMember>,
 }
@@ -41,10 +41,10 @@ pub struct GroupMember {
 }
 
 impl<H: Host> Admin<H> {
-    /// Every group of the cluster, by name: each broker tells of those that it coordinates.
+    /// All groups, sorted by name. Each broker lists those that it coordinates.
     ///
     /// # Errors
-    /// If a broker does not answer, or does not know its groups yet.
+    /// If a broker does not respond, or is still loading its groups.
     pub async fn groups(&self) -> Result<Vec<GroupListing>, ClientError> {
         self.cluster.retry(|| self.groups_once()).await
     }
@@ -72,7 +72,7 @@ impl<H: Host> Admin<H> {
     /// One group; none if there is none of that name.
     ///
     /// # Errors
-    /// The last one, once the operation's time is over or asking again cannot help.
+    /// The last error, if it is not retriable or the operation has timed out.
     pub async fn group(&self, name: &str) -> Result<Option<GroupInfo>, ClientError> {
         let mut coordinator = Coordinator::new(self.cluster.clone(), name);
         let deadline = coordinator.deadline();
@@ -84,7 +84,7 @@ impl<H: Host> Admin<H> {
         }
     }
 
-    /// How far a group has read.
+    /// A group's committed offsets.
     ///
     /// # Errors
     /// As [`group`](Admin::group).
@@ -92,7 +92,7 @@ impl<H: Host> Admin<H> {
         Coordinator::new(self.cluster.clone(), name).committed(None).await
     }
 
-    /// Has a group go on from these offsets. It must have no members.
+    /// Sets a group's committed offsets. It must have no members.
     ///
     /// # Errors
     /// `UnknownMemberId` if it has; others as [`group`](Admin::group).
@@ -140,7 +140,7 @@ async fn group_once<H: Host>(
     let answer = coordinator.ask(|_version| request.clone(), wait_max).await?;
     let group = answer.groups.into_iter().next().ok_or(ClientError::Missing)?;
     coordinator.check(group.error_code)?;
-    // A classic coordinator says this also of a group that it does not know as a classic one.
+    // DescribeGroups also reports `Dead` for a group that is not a classic one.
     if &*group.group_state != "Dead" {
         let member = |member: protocol::messages::describe_groups_response::DescribedGroupMember| GroupMember {
             member: member.member_id.to_string(),
@@ -155,7 +155,7 @@ async fn group_once<H: Host>(
     }
     let request = ConsumerGroupDescribeRequest::default().with_group_ids(vec![group_id(name)]);
     let answer = match coordinator.ask(|_version| request.clone(), wait_max).await {
-        // A broker that knows no such groups has none.
+        // A broker without this API has no such groups.
         Err(ClientError::Version(_)) => return Ok(None),
         answer => answer?,
     };

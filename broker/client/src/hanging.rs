@@ -1,4 +1,4 @@
-//! Hanging transactions: open in a log, and no coordinator knows of them, so that nobody would ever end them (KIP-664).
+//! Hanging transactions: open in a log but unknown to every coordinator, so they never end (KIP-664).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,22 +10,22 @@ use protocol::messages::{DescribeProducersRequest, WireProducerId, WriteTxnMarke
 
 use crate::{Admin, ClientError, TopicPartition};
 
-/// A transaction that keeps readers of committed records waiting for good.
+/// A transaction that blocks `read_committed` consumers indefinitely.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct HangingTransaction {
     pub partition: TopicPartition,
     pub producer: ProducerId,
     pub epoch: i16,
-    /// Where its first record lies.
+    /// The offset of its first record.
     pub first: Offset,
     coordinator_epoch: i32,
 }
 
 impl<H: Host> Admin<H> {
-    /// All of them, by partition.
+    /// All hanging transactions, sorted by partition.
     ///
     /// # Errors
-    /// If a broker does not answer, or does not know yet: one that nobody was asked about may well be known.
+    /// If a broker does not respond or is still loading, since its transactions would wrongly appear to hang.
     pub async fn hanging_transactions(&self) -> Result<Vec<HangingTransaction>, ClientError> {
         let before = self.open_transactions().await?;
         if before.is_empty() {
@@ -38,17 +38,17 @@ impl<H: Host> Admin<H> {
                 found.into_iter().flat_map(|found| found.partitions).map(|partition| (listed.producer, partition)),
             );
         }
-        // What ended while the coordinators were asked is none.
+        // Exclude transactions that ended while the coordinators were queried.
         let after: BTreeSet<HangingTransaction> = self.open_transactions().await?.into_iter().collect();
         let is_hanging =
             |one: &HangingTransaction| after.contains(one) && !known.contains(&(one.producer, one.partition.clone()));
         Ok(before.into_iter().filter(is_hanging).collect())
     }
 
-    /// Aborts one: its records are passed over by readers of committed records.
+    /// Aborts a hanging transaction, so that `read_committed` consumers skip its records.
     ///
     /// # Errors
-    /// The refusal of the partition's leader; others once the operation's time is over.
+    /// The refusal of the partition's leader; others after the operation timeout.
     pub async fn abort_hanging_transaction(&self, one: &HangingTransaction) -> Result<(), ClientError> {
         let topic = WritableTxnMarkerTopic::default()
             .with_name(topic_name(&one.partition.topic))

@@ -1,6 +1,6 @@
-//! What a Rust user of the log holds: a producer, a consumer, an admin, and the one connection that they and the brokers use.
+//! The Rust client: producer, consumer and admin, and the connection type that they and the brokers use.
 //!
-//! Absent from here: sockets, clocks and tasks other than the Host's; knowledge of how a broker works inside.
+//! This crate uses only the Host's sockets, clocks and tasks, and knows nothing of broker internals.
 
 mod access;
 mod admin;

@@ -1,4 +1,4 @@
-//! Whether there is a topic. Brokers learn of a new one at different times: one that has not heard of it speaks for itself alone.
+//! Topic lookup. Brokers learn of a new topic at different times, so one broker cannot prove that it does not exist.
 
 use std::sync::Arc;
 
@@ -13,10 +13,10 @@ use protocol::messages::{MetadataRequest, topic_name};
 use crate::{Admin, ClientError, Cluster, TopicInfo};
 
 impl<H: Host> Admin<H> {
-    /// One topic, as soon as any broker knows it. Whoever made it was told so by a broker that does.
+    /// A topic's metadata, from any broker that knows it. At least the broker that confirmed its creation does.
     ///
     /// # Errors
-    /// `Refused` with `UnknownTopicOrPartition` if none that answers has heard of it.
+    /// `Refused` with `UnknownTopicOrPartition` if no responding broker knows it.
     pub async fn topic(&self, name: &str) -> Result<TopicInfo, ClientError> {
         if let Some(topic) = self.topics().await?.remove(name) {
             return Ok(topic);

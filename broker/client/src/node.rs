@@ -6,7 +6,8 @@ use protocol::messages::{ApiKey, RequestMessage};
 
 use crate::{CallError, Channel, ClientConfig, ClientError, TransactionVersion, features};
 
-/// What this client asks with, oldest and newest version. Topics go by name but where one is deleted, so Fetch ends at 12.
+/// The oldest and newest supported version of each API. Topics are addressed by name, except for deletion, so Fetch
+/// ends at 12.
 const SPOKEN: &[(ApiKey, i16, i16)] = &[
     (ApiKey::Produce, 3, 12),
     (ApiKey::Fetch, 4, 12),
@@ -32,7 +33,7 @@ const SPOKEN: &[(ApiKey, i16, i16)] = &[
     (ApiKey::SyncGroup, 3, 5),
     (ApiKey::Heartbeat, 3, 4),
     (ApiKey::LeaveGroup, 3, 5),
-    // From 8 on it names many groups.
+    // Version 8 batches several groups.
     (ApiKey::OffsetFetch, 6, 7),
     (ApiKey::OffsetCommit, 7, 9),
     (ApiKey::OffsetDelete, 0, 0),
@@ -65,7 +66,7 @@ const SPOKEN: &[(ApiKey, i16, i16)] = &[
     (ApiKey::AlterUserScramCredentials, 0, 0),
 ];
 
-/// What is different where transactions share an epoch. From Produce 12 on, leaders tell the coordinator which partitions a transaction has.
+/// Overrides for transaction version 1. From Produce 12 on, leaders add partitions to the transaction implicitly.
 const SPOKEN_IN_ONE_EPOCH: &[(ApiKey, i16, i16)] = &[
     (ApiKey::Produce, 3, 11),
     (ApiKey::AddPartitionsToTxn, 0, 3),
@@ -129,7 +130,7 @@ impl Versions {
         }
     }
 
-    /// The version to ask with.
+    /// The negotiated version of a request.
     ///
     /// # Errors
     /// `Version` if there is none.
@@ -168,7 +169,7 @@ impl<H: Host> Node<H> {
         Ok(Node { channel, versions })
     }
 
-    /// One question and its answer.
+    /// Sends a request and waits for its response.
     pub(crate) async fn ask<R: RequestMessage + Sync>(
         &mut self,
         request: impl FnOnce(i16) -> R,

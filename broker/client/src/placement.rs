@@ -1,4 +1,4 @@
-//! Where partitions live and who leads them: moves, elections, brokers that leave for good.
+//! Partition reassignment, leader election and broker unregistration.
 
 use host::Host;
 use model::BrokerId;
@@ -17,29 +17,29 @@ use crate::{Admin, ClientError, TopicPartition};
 pub enum Election {
     /// The first of the replicas, which must be in sync.
     Preferred,
-    /// Any replica that is there, where nobody leads. What it lacks is lost.
+    /// Any live replica, if there is no leader. Records that it lacks are lost.
     Unclean,
 }
 
-/// Where a partition is to live: on these brokers, the preferred leader first, or where it was before it began to move.
+/// A partition's target replicas, preferred leader first. `None` cancels its reassignment.
 pub type Target = (TopicPartition, Option<Vec<BrokerId>>);
 
-/// A partition that is on its way to other brokers.
+/// A reassignment in progress.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Move {
     pub partition: TopicPartition,
-    /// Who holds it, those who come and those who go among them.
+    /// All replicas, including those being added and removed.
     pub replicas: Vec<BrokerId>,
     pub adding: Vec<BrokerId>,
     pub removing: Vec<BrokerId>,
 }
 
 impl<H: Host> Admin<H> {
-    /// Elects the leaders of these partitions. One that is led as asked already is no error.
+    /// Elects leaders for these partitions. ELECTION_NOT_NEEDED counts as success.
     ///
     /// # Errors
-    /// `Refused` with what is wrong with the first one that is refused, others being elected all the same; others once the operation's
-    /// time is over.
+    /// `Refused` with the first partition error; the other elections still happen. Other errors after the operation
+    /// timeout.
     pub async fn elect_leaders(&self, election: Election, partitions: &[TopicPartition]) -> Result<(), ClientError> {
         let topic = |partition: &TopicPartition| {
             TopicPartitions::default()
@@ -65,11 +65,11 @@ impl<H: Host> Admin<H> {
         self.cluster.retry(attempt).await
     }
 
-    /// Sets partitions on their way. The move goes on after this returns.
+    /// Starts reassignments, which continue after this returns.
     ///
     /// # Errors
-    /// `Refused` with what is wrong with the first one that is refused, others being moved all the same; others once the operation's
-    /// time is over: they may move.
+    /// `Refused` with the first partition error; the other partitions still move. Other errors after the operation
+    /// timeout, when the reassignments may have started.
     pub async fn reassign(&self, targets: &[Target]) -> Result<(), ClientError> {
         let topic = |(partition, replicas): &Target| {
             let replicas = replicas.as_ref().map(|ids| ids.iter().map(|id| WireId(id.0)).collect());
@@ -91,10 +91,10 @@ impl<H: Host> Admin<H> {
         self.cluster.retry(attempt).await
     }
 
-    /// Every partition that is on its way.
+    /// All reassignments in progress.
     ///
     /// # Errors
-    /// Once the operation's time is over.
+    /// After the operation timeout.
     pub async fn reassignments(&self) -> Result<Vec<Move>, ClientError> {
         let request = ListPartitionReassignmentsRequest::default().with_topics(None);
         let attempt = || async {
@@ -114,10 +114,11 @@ impl<H: Host> Admin<H> {
         Ok(moves.collect())
     }
 
-    /// Takes a broker out of the cluster that is not to come back.
+    /// Unregisters a broker that will not return.
     ///
     /// # Errors
-    /// `Refused` with `BrokerIdNotRegistered` if there is none; others once the operation's time is over: it may be out.
+    /// `Refused` with `BrokerIdNotRegistered` if there is none; others after the operation timeout: it may have been
+    /// unregistered.
     pub async fn unregister_broker(&self, broker: BrokerId) -> Result<(), ClientError> {
         let request = UnregisterBrokerRequest::default().with_broker_id(WireId(broker.0));
         let attempt = || async {

@@ -1,4 +1,4 @@
-//! Who votes on the cluster's metadata, and who follows (KIP-836); and other voters (KIP-853).
+//! Describes the metadata quorum (KIP-836) and changes its voters (KIP-853).
 
 use host::Host;
 use model::{BrokerId, DirectoryId, Endpoint, LeaderEpoch, Offset, PartitionId, Timestamp};
@@ -28,15 +28,15 @@ pub struct QuorumInfo {
     pub observers: Vec<QuorumReplica>,
 }
 
-/// One node's copy of the metadata log. None: its leader has not heard of it in this epoch.
+/// One replica of the metadata log. Progress is `None` if the leader has not heard from it in this epoch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QuorumReplica {
     pub id: BrokerId,
-    /// Of its disk, if that has one: of a voter that was configured it has none.
+    /// Its directory id, if any. A statically configured voter has none.
     pub directory: Option<DirectoryId>,
     pub log_end: Option<Offset>,
     pub last_fetch: Option<Timestamp>,
-    /// When it last had all that the leader had.
+    /// When it was last caught up with the leader.
     pub last_caught_up: Option<Timestamp>,
 }
 
@@ -49,10 +49,10 @@ impl QuorumInfo {
 }
 
 impl<H: Host> Admin<H> {
-    /// Who votes on the metadata, and how far each node is.
+    /// The quorum's voters and observers, with their replication progress.
     ///
     /// # Errors
-    /// Once the operation's time is over.
+    /// After the operation timeout.
     pub async fn describe_quorum(&self) -> Result<QuorumInfo, ClientError> {
         let partition = PartitionData::default().with_partition_index(PartitionId::METADATA.index);
         let topic = TopicData::default().with_topic_name(topic_name(TOPIC)).with_partitions(vec![partition]);
@@ -79,10 +79,10 @@ impl<H: Host> Admin<H> {
         })
     }
 
-    /// Has a node vote on the metadata that follows it and listens at `endpoint`; waits until that is committed.
+    /// Promotes the observer that listens at `endpoint` to a voter, and waits for the commit.
     ///
     /// # Errors
-    /// `Refused` with what is wrong; others once the operation's time is over: it may vote.
+    /// `Refused` with the reason; others after the operation timeout: the voter may have been added.
     pub async fn add_voter(&self, node: BrokerId, endpoint: &Endpoint) -> Result<(), ClientError> {
         let listener = Listener::default()
             .with_name(string("PLAINTEXT"))
@@ -97,10 +97,10 @@ impl<H: Host> Admin<H> {
         self.change_named(&node.to_string(), |_version| request.clone(), ErrorCode::DuplicateVoter, outcome).await
     }
 
-    /// Has a node vote on the metadata no more; waits until that is committed.
+    /// Removes a voter, and waits for the commit.
     ///
     /// # Errors
-    /// `Refused` with what is wrong; others once the operation's time is over: it may vote no more.
+    /// `Refused` with the reason; others after the operation timeout: the voter may have been removed.
     pub async fn remove_voter(&self, node: BrokerId) -> Result<(), ClientError> {
         let request = RemoveRaftVoterRequest::default().with_cluster_id(None).with_voter_id(node.0);
         let outcome = |answer: RemoveRaftVoterResponse| Some((answer.error_code, answer.error_message));

@@ -1,4 +1,4 @@
-//! How much each broker holds of partitions (KIP-113): how far a move is.
+//! Replica sizes per broker (KIP-113), which show the progress of a reassignment.
 
 use std::collections::BTreeMap;
 
@@ -9,14 +9,14 @@ use protocol::messages::{DescribeLogDirsRequest, topic_name};
 
 use crate::{Admin, ClientError, Move, TopicPartition};
 
-/// Bytes by partition and broker. Of a broker that is away nothing is known.
+/// Bytes by partition and broker. Unreachable brokers are omitted.
 pub type Sizes = BTreeMap<(TopicPartition, BrokerId), u64>;
 
 impl<H: Host> Admin<H> {
-    /// Asks each broker that takes part in these moves what it holds of them by now.
+    /// The current sizes of the replicas in these reassignments.
     ///
     /// # Errors
-    /// Once the operation's time is over and nobody tells who the brokers are.
+    /// If the brokers cannot be listed within the operation timeout.
     pub async fn sizes(&self, moves: &[Move]) -> Result<Sizes, ClientError> {
         let brokers = self.describe_cluster().await?.brokers;
         let wait_max = self.cluster.config().request_timeout;
@@ -43,13 +43,13 @@ impl<H: Host> Admin<H> {
 }
 
 impl Move {
-    /// How much of it those that come have, in hundredths; none if nobody knows. They go on while more is written.
+    /// The percentage that the new replicas have copied, or `None` if unknown. The total grows as producers write.
     pub fn percent(&self, sizes: &Sizes) -> Option<u64> {
         let size = |broker: &BrokerId| sizes.get(&(self.partition.clone(), *broker)).copied();
         let whole = self.replicas.iter().filter(|broker| !self.adding.contains(broker)).filter_map(size).max()?;
         let wanted = whole.saturating_mul(self.adding.len() as u64);
         let have: u64 = self.adding.iter().filter_map(size).map(|own| own.min(whole)).sum();
-        // Where there is nothing to copy, all of it is there.
+        // Nothing to copy counts as complete.
         Some(have.saturating_mul(100).checked_div(wanted).unwrap_or(100))
     }
 }

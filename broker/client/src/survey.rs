@@ -99,7 +99,7 @@ impl<H: Host> Admin<H> {
     /// Every registered broker, also those that are fenced.
     ///
     /// # Errors
-    /// Once the operation's time is over.
+    /// After the operation timeout.
     pub async fn registered_brokers(&self) -> Result<BTreeMap<BrokerId, BrokerInfo>, ClientError> {
         let attempt = || async {
             let (endpoint, _) = self.cluster.ask_any_node(|_version| DescribeClusterRequest::default()).await?;
@@ -111,7 +111,7 @@ impl<H: Host> Admin<H> {
     /// The values of `keys` for each of `topics`, in one request. A topic that does not exist is left out.
     ///
     /// # Errors
-    /// Once the operation's time is over.
+    /// After the operation timeout.
     pub async fn topic_settings(
         &self,
         topics: &[&str],

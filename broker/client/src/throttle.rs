@@ -1,4 +1,4 @@
-//! Throttles of replication (KIP-73): moves that leave room for everybody else.
+//! Replication throttles (KIP-73), which keep reassignments from starving other traffic.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,12 +13,12 @@ const LEADER_REPLICAS: &str = "leader.replication.throttled.replicas";
 const FOLLOWER_REPLICAS: &str = "follower.replication.throttled.replicas";
 
 impl<H: Host> Admin<H> {
-    /// Lets each broker send, and fetch, no more than so many bytes a second for replicas that these moves bring. To be asked for
-    /// before the moves are; it holds until [`lift_throttle`](Admin::lift_throttle), and harms nobody who is in sync. The rate must
-    /// be more than what producers write, or the moves never end.
+    /// Limits the rate at which each broker sends and fetches for the new replicas. Call it before reassigning. It
+    /// lasts until [`lift_throttle`](Admin::lift_throttle) and does not affect in-sync replicas. The rate must exceed
+    /// the produce rate, or the reassignments never finish.
     ///
     /// # Errors
-    /// `Refused` with what is wrong; others once the operation's time is over.
+    /// `Refused` with the reason; others after the operation timeout.
     pub async fn throttle(&self, targets: &[Target], bytes_per_second: u64) -> Result<(), ClientError> {
         let mut replicas = BTreeMap::<Arc<str>, (Vec<String>, Vec<String>)>::new();
         for (partition, to) in targets {
@@ -41,10 +41,10 @@ impl<H: Host> Admin<H> {
         Ok(())
     }
 
-    /// Lets the replicas of these topics fetch as fast as they can. The rates go too, once nothing moves any more.
+    /// Removes the throttles of these topics, and the cluster's rates too if no other topic is being reassigned.
     ///
     /// # Errors
-    /// `Refused` with what is wrong; others once the operation's time is over.
+    /// `Refused` with the reason; others after the operation timeout.
     pub async fn lift_throttle(&self, topics: &BTreeSet<Arc<str>>) -> Result<(), ClientError> {
         for topic in topics {
             let lists = [(LEADER_REPLICAS, None), (FOLLOWER_REPLICAS, None)];

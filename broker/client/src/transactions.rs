@@ -29,23 +29,23 @@ pub struct TransactionInfo {
     pub producer: ProducerId,
     pub epoch: i16,
     pub timeout: Duration,
-    /// Of the transaction that is open, or was the last one.
+    /// Start time of the open or most recent transaction.
     pub began: Option<Timestamp>,
     pub partitions: Vec<TopicPartition>,
 }
 
 impl TransactionInfo {
-    /// Is there something to abort?
+    /// True if there is a transaction to abort.
     pub fn is_open(&self) -> bool {
         self.state == "Ongoing"
     }
 }
 
 impl<H: Host> Admin<H> {
-    /// Every transactional id of the cluster, by name: each broker tells of those that it coordinates.
+    /// All transactional ids, sorted. Each broker lists those that it coordinates.
     ///
     /// # Errors
-    /// If a broker does not answer, or does not know them yet.
+    /// If a broker does not respond, or is still loading its transactions.
     pub async fn transactions(&self) -> Result<Vec<TransactionListing>, ClientError> {
         self.cluster.retry(|| self.transactions_once()).await
     }
@@ -70,10 +70,10 @@ impl<H: Host> Admin<H> {
         Ok(found)
     }
 
-    /// One transactional id; none if nobody uses it.
+    /// Describes a transactional id. `None` if it does not exist.
     ///
     /// # Errors
-    /// The last one, once the operation's time is over or asking again cannot help.
+    /// The last error, if it is not retriable or the operation has timed out.
     pub async fn transaction(&self, id: &str) -> Result<Option<TransactionInfo>, ClientError> {
         let mut coordinator = Coordinator::of_transactions(self.cluster.clone(), id);
         let (deadline, wait_max) = (coordinator.deadline(), self.cluster.config().request_timeout);
@@ -94,7 +94,7 @@ impl<H: Host> Admin<H> {
         }
     }
 
-    /// Aborts the transaction that is open under this id, if one is. Whoever wrote in it writes nothing under this id any more.
+    /// Aborts this id's open transaction, if any, and fences its producer.
     ///
     /// # Errors
     /// As [`transaction`](Admin::transaction).

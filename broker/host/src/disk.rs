@@ -1,4 +1,4 @@
-//! A disk: files in directories, with the difference between written and safe.
+//! The disk interface: files and directories, with a distinction between written and durable.
 //!
 //! Paths are relative to the host's root and use `/`.
 
@@ -20,16 +20,16 @@ pub trait Disk: Clone + Send + Sync + 'static {
     /// Opens a file that exists, for reading and writing. `NotFound` if there is none.
     fn open(&self, path: &str) -> io::Result<Self::File>;
 
-    /// Makes an empty file. `AlreadyExists` if there is one.
+    /// Creates an empty file. `AlreadyExists` if there is one.
     fn create(&self, path: &str) -> io::Result<Self::File>;
 
-    /// Makes a directory and its parents; content that is there already.
+    /// Creates a directory and its parents. Succeeds if it already exists.
     fn create_directory(&self, path: &str) -> io::Result<()>;
 
     /// Names in a directory, sorted. `NotFound` if there is no such directory.
     fn list(&self, path: &str) -> io::Result<Vec<String>>;
 
-    /// Puts `from` in the place of `to`, whether or not there is one.
+    /// Renames `from` to `to`, replacing any existing file.
     fn rename(&self, from: &str, to: &str) -> io::Result<()>;
 
     fn remove(&self, path: &str) -> io::Result<()>;
@@ -37,14 +37,14 @@ pub trait Disk: Clone + Send + Sync + 'static {
     /// Removes a directory and all in it.
     fn remove_directory(&self, path: &str) -> io::Result<()>;
 
-    /// Makes creations, renames and removals in this directory outlive a loss of power. What lies above the directories that the host
-    /// was given is its own affair, and safe.
+    /// Makes creations, renames and removals in this directory durable. The host is responsible for the durability of
+    /// the ancestors of its configured directories.
     fn sync_directory(&self, path: &str) -> impl Future<Output = io::Result<()>> + Send;
 
     /// The same for this directory and every directory below it, in one go.
     fn sync_names_below(&self, path: &str) -> impl Future<Output = io::Result<()>> + Send;
 
-    /// The room of the device that has this directory.
+    /// The total and free space of this directory's device.
     fn space(&self, directory: &str) -> io::Result<Space>;
 
     /// A number that stays the same while this file or directory exists, and differs for a copy of it. None if the file system has none.
@@ -52,7 +52,7 @@ pub trait Disk: Clone + Send + Sync + 'static {
         None
     }
 
-    /// How many files this process may have open. Whoever opens more than are left may meet [`TooManyFiles`].
+    /// The process's open file budget. Exceeding it may fail with [`TooManyFiles`].
     fn open_files(&self) -> OpenFiles {
         OpenFiles { limit: u64::MAX, left: usize::MAX }
     }
@@ -68,19 +68,20 @@ pub trait Disk: Clone + Send + Sync + 'static {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OpenFiles {
     pub limit: u64,
-    /// That many more may be held open for long. What is open for a moment has a share of its own, as have connections and the next files
-    /// of what is open already.
+    /// How many more files may be held open long-term. Short-lived files, connections and the next files of open logs
+    /// have separate reserves.
     pub left: usize,
 }
 
-/// This process has as many files and connections open as the system lets it. It comes in an [`io::Error`] of kind `QuotaExceeded`.
+/// The process has reached its limit of open files and connections. Wrapped in an [`io::Error`] of kind
+/// `QuotaExceeded`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TooManyFiles {
     pub limit: u64,
 }
 
 impl TooManyFiles {
-    /// If this is why something failed.
+    /// Extracts this cause from an I/O error.
     pub fn of(error: &io::Error) -> Option<TooManyFiles> {
         error.get_ref()?.downcast_ref().copied()
     }
@@ -105,7 +106,7 @@ impl From<TooManyFiles> for io::Error {
     }
 }
 
-/// Bytes of a device: all of them, and those that can still be written.
+/// The total and writable bytes of a device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Space {
     pub total: u64,
@@ -114,7 +115,7 @@ pub struct Space {
 
 /// An open file; clones share it. Positional, so that readers and the one writer need no lock.
 pub trait File: Clone + Send + Sync + 'static {
-    /// Fills as much of `buffer` as the file has from `position` on, and says how much; zero at or past its end.
+    /// Fills `buffer` from `position`, up to the end of the file. Returns the bytes read; zero at or past the end.
     fn read_at(&self, position: u64, buffer: &mut [u8]) -> io::Result<usize>;
 
     /// Writes all of `bytes` at `position`, extending the file where needed.
@@ -128,15 +129,15 @@ pub trait File: Clone + Send + Sync + 'static {
 
     fn length(&self) -> io::Result<u64>;
 
-    /// When it was last written, by the machine's wall clock. None where nobody keeps that.
+    /// The wall-clock modification time, if the host records it.
     fn modified(&self) -> Option<Timestamp> {
         None
     }
 
-    /// Cuts the file, or extends it with zeros.
+    /// Truncates the file, or extends it with zeros.
     fn set_length(&self, length: u64) -> io::Result<()>;
 
-    /// Makes every byte written before the call outlive a loss of power.
+    /// Makes every byte written before the call durable.
     ///
     /// # Errors
     /// Final: what was not synced before may be lost, and a later sync that succeeds proves nothing about it.

@@ -1,4 +1,4 @@
-//! What a broker may ask of the machine: network, disk, clock, tasks, entropy. The only door to the world.
+//! The broker's only interface to the machine: network, disk, clock, tasks and entropy.
 //!
 //! ```text
 //!            server::run(config, host)
@@ -7,12 +7,12 @@
 //!   real::RealHost            sim::SimHost
 //!   tokio, files              madsim, our own network, disk and clock
 //! ```
-//! Nothing else under `broker/` reaches the world (clippy's disallowed lists). If the simulation needs a behaviour, it goes
-//! into its Host, never into a second server.
+//! Nothing else under `broker/` accesses these directly (clippy's disallowed lists). If the simulation needs a
+//! behaviour, it goes into its Host, never into a second server.
 //!
-//! Reads and writes of files are what the page cache makes of them: immediate, and so synchronous here; a caller can never be
-//! cancelled half way through one. Only `sync` waits for the device, and only `sync` makes anything outlive a loss of power. What is not
-//! immediate on a real machine, as to open a thousand logs, runs by [`on_disk`], on threads that serve nobody.
+//! File reads and writes go to the page cache, so they are synchronous and cannot be cancelled halfway. Only `sync`
+//! waits for the device and makes data durable. Slow work, such as opening a thousand logs, runs through [`on_disk`] on
+//! threads that serve no requests.
 //!
 //! This crate is internal and not offered as a dependency. `docs/compatibility.md` lists the crates that are.
 
@@ -41,8 +41,8 @@ pub use model::reached;
 
 const NO_TLS: &str = "this host has no TLS: use PLAINTEXT or SASL_PLAINTEXT";
 
-/// True if this place is to do now what it may do and hardly ever does: one time in four unless it says otherwise, in a trial, and
-/// never in production. The name says what is done, as a sentence in the past tense; it is a point of coverage too.
+/// True if the caller should take a legal but rare path: by default one time in four in a trial, and never in
+/// production. The name describes the action as a past-tense sentence, and is also a coverage point.
 #[macro_export]
 macro_rules! buggify {
     ($host:expr, $name:literal) => {
@@ -68,13 +68,13 @@ pub trait Host: Clone + Send + Sync + 'static {
     /// Binds `endpoint`; port 0 takes a free one.
     ///
     /// # Errors
-    /// `AddrInUse` if somebody listens there; `AddrNotAvailable` if the address is not this machine's.
+    /// `AddrInUse` if the port is taken; `AddrNotAvailable` if the address is not this machine's.
     fn listen(&self, endpoint: &Endpoint) -> impl Future<Output = std::io::Result<Self::Listener>> + Send;
 
-    /// Connects to `endpoint`. Never answers while the other side is unreachable: wrap it in [`timeout`].
+    /// Connects to `endpoint`. Does not return while the other side is unreachable: wrap it in [`timeout`].
     ///
     /// # Errors
-    /// `ConnectionRefused` if the machine is there and nobody listens; `NotFound` if the name is unknown.
+    /// `ConnectionRefused` if the machine is up but the port is closed; `NotFound` if the name is unknown.
     fn connect(&self, endpoint: &Endpoint) -> impl Future<Output = std::io::Result<Self::Connection>> + Send;
 
     /// Reads the stores of `settings`, for [`Connection::accept_tls`] and [`Connection::connect_tls`].
@@ -106,27 +106,27 @@ pub trait Host: Clone + Send + Sync + 'static {
         self.sleep_until(self.now() + duration)
     }
 
-    /// Runs `future` beside its caller until it ends or this node dies. See [`spawn`] for one that its owner can end.
+    /// Runs `future` concurrently until it completes or this node dies. See [`spawn`] for a cancellable task.
     fn spawn_detached(&self, future: impl Future<Output = ()> + Send + 'static);
 
-    /// The same, where `future` may keep a thread waiting for the disk of `path`: none that serves. For whatever opens, makes or removes
-    /// files by the number, or reads what is not in memory. See [`on_disk`] for its result.
+    /// The same, on a thread that serves no requests and may block on the disk of `path`. Use it for bulk file
+    /// operations and uncached reads. [`on_disk`] also returns the result.
     fn spawn_on_disk(&self, path: &str, future: impl Future<Output = ()> + Send + 'static);
 
-    /// 64 random bits: the only source of chance.
+    /// 64 random bits: the only source of randomness.
     fn entropy(&self) -> u64;
 
-    /// Tells what became true. In production it feeds metrics and `tracing`; in a trial the promises.
+    /// Emits a trace event: to metrics and `tracing` in production, and to the invariant checks in a trial.
     fn witness(&self, event: Event);
 
-    /// Whether to do, at this place and time, what a broker may do and hardly ever does. Never on a real host; in a trial as
-    /// likely as `chance`, if the site is in use in this run at all. Asked through [`buggify!`].
+    /// Whether to take the legal but rare path at `site`. Never on a real host; in a trial with probability `chance`,
+    /// if the run enables this site. Call it through [`buggify!`].
     fn buggify(&self, site: &'static str, chance: f64) -> bool;
 
     /// Offers the state of the coordinator of `partition` to `trial inspect`. A real host never calls `state`.
     fn publish_state(&self, _partition: PartitionId, _state: &dyn Fn() -> StateFields) {}
 
-    /// What this process takes of the machine; none where nobody can tell, as in a trial.
+    /// The process's resource usage, or `None` if it is unavailable, as in a trial.
     fn usage(&self) -> Option<Usage> {
         None
     }

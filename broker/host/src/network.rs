@@ -8,7 +8,7 @@ use model::Endpoint;
 
 use crate::{FileRange, NO_TLS, Tls};
 
-/// Somebody who can be connected to. Dropping it frees the port.
+/// A listening socket. Dropping it frees the port.
 pub trait Listener: Send + Sync + 'static {
     type Connection: Connection;
 
@@ -23,7 +23,7 @@ pub trait Connection: Send + 'static {
     type Reader: Reader;
     type Writer: Writer;
 
-    /// Who is at the other end, for logs.
+    /// The peer's address, for logs.
     fn peer(&self) -> String;
 
     fn split(self) -> (Self::Reader, Self::Writer);
@@ -71,7 +71,7 @@ pub trait Writer: Send + 'static {
     /// Sends a part of a file, as [`Writer::write`] sends bytes.
     ///
     /// # Errors
-    /// As for [`Writer::write`]; `UnexpectedEof` if the file has become shorter; others as the disk gives them.
+    /// As for [`Writer::write`]; `UnexpectedEof` if the file has become shorter; disk errors.
     fn send_file(&mut self, range: &FileRange) -> impl Future<Output = io::Result<()>> + Send {
         let pieces = range.pieces();
         async {

@@ -1,4 +1,4 @@
-//! Tasks that end with their owner, and waits that end in time.
+//! Tasks that are cancelled with their owner, and timeouts.
 
 use std::future::{Future, poll_fn};
 use std::pin::{Pin, pin};
@@ -20,8 +20,8 @@ pub struct Task {
     over: oneshot::Receiver<()>,
 }
 
-/// By which its owner ends a task. As `futures_util::future::Abortable`, which takes the waker anew with every poll: that is as much as what
-/// many tasks do in one.
+/// A task's cancellation state. Like `futures_util::future::Abortable`, but without registering the waker on every
+/// poll, which costs as much as many polls do.
 #[derive(Default)]
 struct Leash {
     is_ended: AtomicBool,
@@ -64,10 +64,10 @@ impl Task {
         self.leash.is_ended()
     }
 
-    /// Ends the task, and returns when nothing of it is left.
+    /// Cancels the task and waits until its future is dropped.
     pub async fn end(mut self) {
         self.leash.end();
-        // Nobody says it: it is over when its sender is gone.
+        // Nothing is sent: the task drops the sender when it ends.
         let _over = (&mut self.over).await;
     }
 }
@@ -78,26 +78,26 @@ impl Drop for Task {
     }
 }
 
-/// Runs `future` beside its caller for as long as the returned [`Task`] is held.
+/// Runs `future` concurrently for as long as the returned [`Task`] is held.
 pub fn spawn<H: Host>(host: &H, future: impl Future<Output = ()> + Send + 'static) -> Task {
     let leash = Arc::<Leash>::default();
     let held = leash.clone();
-    // In its place once and for all: a task's future is large, and what is put around it would move it again and again.
+    // Box it first: the future is large, and each wrapper would move it again.
     let mut future = Box::pin(future);
     let (running, over) = oneshot::channel();
     host.spawn_detached(async move {
         let mut known = None;
         poll_fn(|context| held.poll(future.as_mut(), &mut known, context)).await;
         drop(future);
-        // Or the task would hold itself.
+        // Break the reference cycle between the task and its waker.
         held.waker.take();
         drop(running);
     });
     Task { leash, over }
 }
 
-/// What becomes of `work`, which runs where it may wait for the disk of `path`: see [`Host::spawn_on_disk`]. Once it has begun it goes on to
-/// its end, whether or not anybody still waits for it.
+/// Runs `work` on a thread that may block on the disk of `path`, and returns its result: see [`Host::spawn_on_disk`].
+/// Once started, it runs to completion even if the caller is cancelled.
 pub async fn on_disk<H: Host, T: Send + 'static>(
     host: &H,
     path: &str,

@@ -1,4 +1,4 @@
-//! What a consumer has under way beside its fetches: metadata, connections, offsets of positions in words.
+//! A consumer's background tasks: metadata refreshes, connection attempts and offset lookups.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use super::{Assigned, ConsumeError, Consumer, Position, Sought};
 use crate::node::Node;
 use crate::{CallError, ClientError, TopicPartition};
 
-/// How an errand ended.
+/// The result of a background task.
 pub(super) enum Errand<H: Host> {
     /// Whether it helped shows at the next fetch.
     Refreshed,
@@ -22,7 +22,7 @@ pub(super) enum Errand<H: Host> {
     LookedUp(TopicPartition, Sought, Result<Offset, ClientError>),
 }
 
-/// The errands under way, at most one of a kind for one thing.
+/// The running tasks, at most one per kind and target.
 pub(super) struct Errands<H: Host> {
     running: FuturesUnordered<BoxFuture<'static, Errand<H>>>,
     refreshing: bool,
@@ -46,7 +46,7 @@ impl<H: Host> Errands<H> {
         self.refreshing
     }
 
-    /// The next one that ends; none if none is under way. May be cancelled without loss.
+    /// The next task to finish, or `None` if none is running. Cancel safe.
     pub(super) async fn next(&mut self) -> Option<Errand<H>> {
         let errand = self.running.next().await?;
         match &errand {
@@ -95,7 +95,7 @@ impl<H: Host> Consumer<H> {
         self.errands.running.push(connect.boxed());
     }
 
-    /// Looks up every assigned position that is a word.
+    /// Starts an offset lookup for every symbolic position.
     pub(super) fn start_look_ups(&mut self) {
         let now = self.host.now();
         for (partition, assigned) in &self.assigned {
@@ -138,7 +138,7 @@ impl<H: Host> Consumer<H> {
     }
 
     fn place(&mut self, partition: &TopicPartition, asked: Sought, found: Result<Offset, ClientError>) {
-        // Somebody may have sought elsewhere, or given the partition up, meanwhile.
+        // The application may have called `seek` or unassigned the partition meanwhile.
         let is_wanted = |assigned: &&mut Assigned| assigned.sought() == Some(asked);
         let Some(assigned) = self.assigned.get_mut(partition).filter(is_wanted) else { return };
         match found {

@@ -1,6 +1,7 @@
-//! Fetches: one under way to each broker that is read from, answers taken as they come.
+//! Fetch requests: one in flight per broker, with responses handled as they arrive.
 //!
-//! That is the leader of a partition, or a follower that it names (KIP-392). Whatever goes wrong there, the leader is asked again.
+//! The consumer fetches from the leader or its preferred read replica (KIP-392). After any error it returns to the
+//! leader.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,19 +25,19 @@ use crate::{Ask, CallError, ClientError, FetchSession, TopicPartition};
 
 /// First version that fences by leader epoch (KIP-320).
 const LEADER_EPOCH_SINCE: i16 = 9;
-/// First version that says which record was read last, and hears where logs part (KIP-595).
+/// First version with the last fetched epoch and the diverging epoch (KIP-595).
 const LAST_EPOCH_SINCE: i16 = 12;
-/// First version in which a consumer tells its rack, and may be sent to a follower (KIP-392).
+/// First version in which a consumer sends its rack, and may be redirected to a follower (KIP-392).
 const RACK_SINCE: i16 = 11;
 /// First version that has sessions (KIP-227).
 const SESSIONS_SINCE: i16 = 7;
-/// Session epoch of a request that belongs to none.
+/// Session epoch of a sessionless request.
 const NO_SESSION_EPOCH: i32 = -1;
 
-/// What a broker is asked about each partition.
+/// The fetch session with one broker.
 pub(super) type Session = FetchSession<TopicPartition, Wanted>;
 
-/// A connection to one broker and the fetch that is under way on it.
+/// A connection to one broker, and its fetch in flight.
 pub(super) struct Link<H: Host> {
     node: Node<H>,
     fetch: Option<UnderWay>,
@@ -51,17 +52,17 @@ impl<H: Host> Link<H> {
 struct UnderWay {
     version: i16,
     deadline: Time,
-    /// What was asked for, so that an answer which has been overtaken by a seek is known.
+    /// The requested positions, to detect a response that a seek has made stale.
     asked: BTreeMap<TopicPartition, Wanted>,
 }
 
-/// What a wait may bring.
+/// A finished background task or a fetch response.
 enum News<H: Host> {
     Errand(Errand<H>),
     Answer(Endpoint, Result<Bytes, CallError>),
 }
 
-/// What is wanted of a partition.
+/// The fetch parameters of a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Wanted {
     offset: Offset,
@@ -70,7 +71,7 @@ pub(super) struct Wanted {
 }
 
 impl<H: Host> Consumer<H> {
-    /// Sends what is to be sent and waits for news, but not beyond `deadline`.
+    /// Sends pending requests and waits for a result, at most until `deadline`.
     pub(super) async fn advance(&mut self, deadline: Time) {
         self.start_refresh();
         self.start_look_ups();
@@ -93,7 +94,7 @@ impl<H: Host> Consumer<H> {
         self.drop_overdue();
     }
 
-    /// The next moment at which something is to be done though nothing happens.
+    /// The next timer deadline.
     fn wake_at(&self) -> Option<Time> {
         let now = self.host.now();
         let retries = self.assigned.values().map(|assigned| assigned.retry_at).filter(|at| now < *at);
@@ -102,7 +103,7 @@ impl<H: Host> Consumer<H> {
         retries.chain(fetches).chain(refresh).min()
     }
 
-    /// Sends a fetch to each broker that has none under way; connects to one that has no connection.
+    /// Sends a fetch to each broker that has none in flight, or starts connecting to it.
     async fn send_fetches(&mut self) {
         for (endpoint, wanted) in self.wanted() {
             // Taken out, so that a poll which is cancelled half way leaves no broken connection.
@@ -123,7 +124,7 @@ impl<H: Host> Consumer<H> {
         }
     }
 
-    /// Whom to read from: the follower that the leader named, while that holds; else the leader.
+    /// The broker to fetch from: the preferred read replica until it expires, or else the leader.
     pub(super) fn source(&self, partition: &TopicPartition, assigned: &Assigned) -> Option<Leader> {
         let leader = self.cluster.leader(partition)?;
         let now = self.host.now();
@@ -134,14 +135,14 @@ impl<H: Host> Consumer<H> {
         }
     }
 
-    /// Where this consumer says that it stands: nowhere, while one of these partitions is not to be read from a follower.
+    /// The rack to send. `None` while any of these partitions must be read from its leader.
     fn rack<'a>(&self, mut partitions: impl Iterator<Item = &'a TopicPartition>) -> Option<String> {
         let now = self.host.now();
         let may_move = |partition| self.assigned.get(partition).is_none_or(|assigned| assigned.by_leader_until <= now);
         self.config.client.rack.clone().filter(|_| partitions.all(may_move))
     }
 
-    /// What can be asked for now, by whom.
+    /// The partitions that can be fetched now, by broker.
     fn wanted(&mut self) -> BTreeMap<Endpoint, BTreeMap<TopicPartition, Wanted>> {
         let now = self.host.now();
         let mut wanted = BTreeMap::<Endpoint, BTreeMap<TopicPartition, Wanted>>::new();
@@ -172,7 +173,7 @@ impl<H: Host> Consumer<H> {
             let answer = link.node.channel.receive();
             async move { News::Answer(endpoint.clone(), answer.await.map(|(_, frame)| frame)) }.boxed()
         });
-        // What is not done may be dropped and asked again.
+        // `receive` is cancel safe, so the unfinished futures can be dropped.
         let mut answers: FuturesUnordered<_> = answers.collect();
         tokio::select! {
             biased;
@@ -196,7 +197,7 @@ impl<H: Host> Consumer<H> {
             asked.keys().for_each(|partition| self.hold_off(partition));
             return;
         };
-        // Partitions of which it does not speak are well, and have nothing new.
+        // Omitted partitions have no error and no new records.
         if answer.responses.iter().map(|topic| topic.partitions.len()).sum::<usize>() < asked.len() {
             self.backoff.reset();
         }
@@ -204,7 +205,7 @@ impl<H: Host> Consumer<H> {
             for data in topic.partitions {
                 let partition = TopicPartition::new(&topic.topic, data.partition_index);
                 let Some(&Wanted { offset, .. }) = asked.get(&partition) else { continue };
-                // Somebody may have sought elsewhere, or given the partition up, while the answer was on its way.
+                // The partition may have been repositioned, paused or unassigned while the fetch was in flight.
                 let is_paused = self.assigned.get(&partition).is_some_and(|assigned| assigned.is_paused);
                 if self.position(&partition) == Some(offset) && !is_paused {
                     self.take_partition(partition, offset, data);
@@ -223,7 +224,7 @@ impl<H: Host> Consumer<H> {
                 self.go_back(partition, position, LeaderEpoch(epoch), Offset(end_offset));
             }
             None => self.take_records(partition, position, data),
-            // Only the leader can say so.
+            // Only the leader's log range is authoritative.
             Some(ErrorCode::OffsetOutOfRange) if self.is_read_from_follower(&partition) => self.hold_off(&partition),
             Some(ErrorCode::OffsetOutOfRange) => {
                 model::reached!("a consumer's position was out of range");
@@ -249,13 +250,13 @@ impl<H: Host> Consumer<H> {
         }
     }
 
-    /// The log holds what was read only up to the end of `epoch`.
+    /// Handles divergence: the log matches the consumed records only up to `end`, where `epoch` ends.
     fn go_back(&mut self, partition: TopicPartition, position: Offset, epoch: LeaderEpoch, end: Offset) {
         let agreed = end.min(position);
         if let Some(assigned) = self.assigned.get_mut(&partition) {
             (assigned.position, assigned.last_epoch) = (Position::Offset(agreed), epoch);
         }
-        // Where it does not lie below the position, nothing is known to be lost: compaction may have taken all records of an epoch.
+        // Otherwise no loss is proven: compaction may have removed all records of an epoch.
         if agreed < position {
             model::reached!("a consumer heard that what it had read was given up");
             self.found.push(Err(ConsumeError::Truncated { partition, position, agreed }));
@@ -266,7 +267,7 @@ impl<H: Host> Consumer<H> {
         self.assigned.get(partition).is_some_and(|assigned| assigned.reader.is_some())
     }
 
-    /// The leader names a follower that should serve this partition here.
+    /// Switches to the preferred read replica that the leader named.
     fn read_elsewhere(&mut self, partition: &TopicPartition, reader: WireId) {
         let reader = BrokerId(reader.0);
         if self.cluster.endpoint(reader).is_none() {
@@ -316,7 +317,7 @@ impl<H: Host> Consumer<H> {
         }
     }
 
-    /// Gives up connections whose answer does not come.
+    /// Closes connections whose fetch has timed out.
     fn drop_overdue(&mut self) {
         let now = self.host.now();
         let is_overdue = |link: &Link<H>| link.fetch.as_ref().is_some_and(|fetch| fetch.deadline <= now);
@@ -330,7 +331,7 @@ impl<H: Host> Consumer<H> {
     }
 }
 
-/// Sends a fetch; the version that it has, and when its answer is overdue.
+/// Sends a fetch. Returns its version and the deadline for the response.
 async fn send_fetch<H: Host>(
     host: &H,
     config: &ConsumerConfig,
@@ -389,24 +390,24 @@ fn request(
     request.with_session_id(id).with_session_epoch(session_epoch).with_forgotten_topics_data(forgotten.collect())
 }
 
-/// What an answer's batches came to.
+/// A summary of the batches in a response.
 struct Walked {
-    /// Where to go on.
+    /// The next offset to fetch.
     next: Offset,
     first_epoch: Option<LeaderEpoch>,
     /// Of the last batch.
     last_epoch: Option<LeaderEpoch>,
-    /// In all of them, those below the position too.
+    /// Includes records below the position.
     record_count: u64,
-    /// Compaction took some.
+    /// Compaction has removed some records.
     has_holes: bool,
 }
 
-/// Which transactions were aborted, of those that an answer has records of.
+/// The aborted transactions that overlap a response's records.
 struct Aborted {
-    /// Where each begins, and its producer: the next one last.
+    /// First offset and producer id of those not reached yet, in descending order.
     to_come: Vec<(Offset, i64)>,
-    /// Producers whose records are not to be read now.
+    /// Producers whose current transaction is aborted.
     current: BTreeSet<i64>,
 }
 
@@ -416,7 +417,7 @@ impl Aborted {
         Aborted { to_come: all, current: BTreeSet::new() }
     }
 
-    /// Is the next batch part of one? Its marker ends it.
+    /// True if the next batch belongs to an aborted transaction. A marker ends the transaction.
     fn has(&mut self, header: &BatchHeader, batch: &[u8]) -> bool {
         while let Some((_, producer)) = self.to_come.pop_if(|(first, _)| *first <= header.last_offset()) {
             self.current.insert(producer);
@@ -428,8 +429,8 @@ impl Aborted {
     }
 }
 
-/// Takes the records from `position` on out of whole batches. A broker answers with whole batches, so the first may begin below the position
-/// (KIP-74), and the last may be cut short. Those of aborted transactions are passed over.
+/// Decodes the records from `position` on, skipping aborted transactions. The first batch may begin below the position
+/// (KIP-74), and the last may be incomplete.
 fn walk(
     mut bytes: Bytes,
     position: Offset,

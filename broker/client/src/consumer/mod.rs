@@ -1,8 +1,8 @@
-//! A consumer by assignment: it reads the partitions that it is told to, from where it is told to. No task runs behind it.
+//! A consumer with manually assigned partitions and positions. It spawns no task.
 //!
-//! One fetch is under way to each leader at a time; connections and look-ups are under way beside it, so that a broker which
-//! is away holds up nobody else. All of it stays under way between polls: the answer that the next poll finds may have
-//! arrived long ago. An answer for a position that has moved since is dropped.
+//! One fetch is in flight per broker. Connection attempts and offset lookups run concurrently, so an unreachable broker
+//! does not block the others. Requests stay in flight between polls, so a poll may find an old response. It is dropped
+//! if the position has moved since.
 
 mod errands;
 mod fetch;
@@ -39,7 +39,7 @@ pub enum Position {
 pub enum OutOfRange {
     Earliest,
     Latest,
-    /// Tell the caller of `poll`, who may seek.
+    /// Return an error from `poll`, so that the caller can seek.
     Fail,
 }
 
@@ -82,22 +82,22 @@ impl ConsumerConfig {
     }
 }
 
-/// Records of one partition, in order, none empty; offsets may have holes.
+/// One or more records of a partition, in order. Offsets may have gaps.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Polled {
     pub partition: TopicPartition,
     pub records: Vec<StoredRecord>,
-    /// Every record below it is safe from any loss that the cluster promises to survive.
+    /// Records below it are committed.
     pub high_watermark: Offset,
 }
 
-/// Why a poll has to tell its caller. What other partitions had is kept for the next poll.
+/// An error from a poll. Records of other partitions are kept for the next poll.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum ConsumeError {
     #[error("offset {} is out of range for {partition}: seek to a valid offset", position.0)]
     OutOfRange { partition: TopicPartition, position: Offset },
-    /// An unclean election gave up what this consumer had read, from `agreed` on; others may stand there now. It goes on from `agreed`
-    /// (KIP-320).
+    /// An unclean election discarded consumed records from `agreed` on, and their offsets may have been reused. The
+    /// consumer continues from `agreed` (KIP-320).
     #[error("log truncation detected for {partition}: the consumer is at offset {}, but the log diverges at offset {} \
          after an unclean leader election", position.0, agreed.0)]
     Truncated { partition: TopicPartition, position: Offset, agreed: Offset },
@@ -113,13 +113,13 @@ pub enum ConsumeError {
 #[derive(Debug)]
 struct Assigned {
     position: Position,
-    /// Of the last record before `position` that was read; NONE if none was.
+    /// Leader epoch of the last record read before `position`, or `NONE`.
     last_epoch: LeaderEpoch,
-    /// An offset that a leader did not have: it is gone on from there all the same if another leader has it.
+    /// An offset that was out of range. The consumer still resumes there if another leader has it.
     lost: Option<Offset>,
-    /// The follower that its leader named to read from, and until when that holds (KIP-392).
+    /// The preferred read replica, and when it expires (KIP-392).
     reader: Option<(BrokerId, Time)>,
-    /// The leader is to serve it until then: a follower did not.
+    /// Fetch only from the leader until then, because a follower failed.
     by_leader_until: Time,
     /// No attempt before this.
     retry_at: Time,
@@ -139,7 +139,7 @@ impl Assigned {
         }
     }
 
-    /// What is to be looked up before it can be fetched.
+    /// The offset lookup that must precede the next fetch, if any.
     fn sought(&self) -> Option<Sought> {
         let word = match self.position {
             Position::Offset(_) => return None,
@@ -149,24 +149,24 @@ impl Assigned {
     }
 }
 
-/// A position that is to be looked up, and the offset that was lost for it.
+/// A symbolic position to look up, and the out-of-range offset that it replaces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Sought {
     word: Position,
     lost: Option<Offset>,
 }
 
-/// Reads records. Everything that it has under way ends when it is dropped.
+/// Reads records. Dropping it cancels all its requests.
 pub struct Consumer<H: Host> {
     host: H,
     config: ConsumerConfig,
     cluster: Cluster<H>,
     assigned: BTreeMap<TopicPartition, Assigned>,
     links: BTreeMap<Endpoint, Link<H>>,
-    /// They outlive connections, so that the next ends what the last has left with its leader.
+    /// Sessions outlive connections, so that a new connection closes the old session on the broker.
     sessions: BTreeMap<Endpoint, Session>,
     errands: Errands<H>,
-    /// Found, and not yet given to the caller.
+    /// Results not yet returned to the caller.
     found: Vec<Result<Polled, ConsumeError>>,
     backoff: Backoff,
     refresh_needed: bool,
@@ -191,14 +191,14 @@ impl<H: Host> Consumer<H> {
         }
     }
 
-    /// Reads these partitions and no others. One that was assigned before and is again begins anew where it is told to.
+    /// Replaces the assignment. Every partition starts at its given position, even if it was already assigned.
     pub fn assign(&mut self, partitions: impl IntoIterator<Item = (TopicPartition, Position)>) {
         self.assigned =
             partitions.into_iter().map(|(partition, position)| (partition, Assigned::at(position))).collect();
         self.found.clear();
     }
 
-    /// Reads these partitions no more, and those from there on; the others go on.
+    /// Unassigns `gone` and assigns `new`. Other partitions keep their positions.
     pub(crate) fn change(&mut self, gone: &[TopicPartition], new: Vec<(TopicPartition, Position)>) {
         self.assigned.retain(|partition, _| !gone.contains(partition));
         self.found.retain(|found| !matches!(found, Ok(polled) if gone.contains(&polled.partition)));
@@ -209,7 +209,7 @@ impl<H: Host> Consumer<H> {
     pub fn pause(&mut self, partition: &TopicPartition) -> bool {
         let Some(assigned) = self.assigned.get_mut(partition) else { return false };
         assigned.is_paused = true;
-        // What was found and not given yet is read again.
+        // Drop the buffered records; they are fetched again after `resume`.
         let of_partition = |found: &Result<Polled, ConsumeError>| match found {
             Ok(polled) if polled.partition == *partition => polled.records.first().map(|first| first.offset),
             _ => None,
@@ -222,13 +222,14 @@ impl<H: Host> Consumer<H> {
         true
     }
 
-    /// Goes on where it was paused. False if it is not assigned.
+    /// Resumes a paused partition. False if it is not assigned.
     pub fn resume(&mut self, partition: &TopicPartition) -> bool {
         let assigned = self.assigned.get_mut(partition);
         assigned.map(|assigned| assigned.is_paused = false).is_some()
     }
 
-    /// Up to where everything was given to the caller; none while something waits to be, or a position in words was not looked up.
+    /// The offset below which all records were returned to the caller. `None` while records are buffered or the
+    /// position is unresolved.
     pub(crate) fn given(&self, partition: &TopicPartition) -> Option<Offset> {
         let waits =
             |found: &Result<Polled, ConsumeError>| matches!(found, Ok(polled) if polled.partition == *partition);
@@ -239,7 +240,7 @@ impl<H: Host> Consumer<H> {
         &self.cluster
     }
 
-    /// Goes on from another place in an assigned partition. False if it is not assigned.
+    /// Moves a partition's position. False if it is not assigned.
     pub fn seek(&mut self, partition: &TopicPartition, position: Position) -> bool {
         let Some(assigned) = self.assigned.get_mut(partition) else { return false };
         *assigned = Assigned::at(position);
@@ -247,7 +248,7 @@ impl<H: Host> Consumer<H> {
         true
     }
 
-    /// The offset that the next record of an assigned partition has at least; none before a position in words was looked up.
+    /// The next offset to fetch from an assigned partition. `None` until a symbolic position is resolved.
     pub fn position(&self, partition: &TopicPartition) -> Option<Offset> {
         match self.assigned.get(partition)?.position {
             Position::Offset(offset) => Some(offset),
@@ -255,13 +256,13 @@ impl<H: Host> Consumer<H> {
         }
     }
 
-    /// What is assigned, in order.
+    /// The assigned partitions, in order.
     pub fn assignment(&self) -> impl Iterator<Item = &TopicPartition> {
         self.assigned.keys()
     }
 
-    /// Waits until any partition has records, but no longer than `wait_max`; what it gives counts as read. Brokers that are
-    /// away and leaders that move are waited for in silence. May be cancelled without loss.
+    /// Waits up to `wait_max` for records, which count as consumed once returned. Retries silently when brokers are
+    /// unreachable or leaders change. Cancel safe.
     ///
     /// # Errors
     /// See [`ConsumeError`]; the consumer goes on at the next poll.
@@ -278,7 +279,7 @@ impl<H: Host> Consumer<H> {
         }
     }
 
-    /// Hands out what was found up to the first error, or the error itself if it comes first.
+    /// Returns the buffered records up to the first error, or the error itself if it comes first.
     fn give(&mut self) -> Result<Vec<Polled>, ConsumeError> {
         if matches!(self.found.first(), Some(Err(_))) {
             return self.found.remove(0).map(|polled| vec![polled]);
@@ -287,7 +288,7 @@ impl<H: Host> Consumer<H> {
         self.found.drain(..good).collect()
     }
 
-    /// No attempt on `partition` for a while, new metadata before the next, and that at the leader.
+    /// Backs off on `partition`, schedules a metadata refresh, and falls back to the leader.
     fn hold_off(&mut self, partition: &TopicPartition) {
         let pause = self.backoff.next(self.host.entropy());
         self.refresh_needed = true;

@@ -1,4 +1,4 @@
-//! Offsets by words: where a log begins, where it ends, and where a time is in it (ListOffsets).
+//! Resolves the earliest, latest and timestamp positions to offsets (ListOffsets).
 
 use host::Host;
 use model::{LeaderEpoch, Offset};
@@ -14,14 +14,14 @@ use crate::{ClientError, Cluster, TopicPartition};
 const LEADER_EPOCH_SINCE: i16 = 4;
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
-/// No record has the time that was asked for.
+/// No record is at or after the requested timestamp.
 const UNKNOWN_OFFSET: i64 = -1;
 
 impl<H: Host> Consumer<H> {
-    /// The offset that a position means now.
+    /// Resolves a position to an offset.
     ///
     /// # Errors
-    /// The last one, once the operation's time is over or asking again cannot help.
+    /// The last error, if it is not retriable or the operation has timed out.
     pub async fn look_up(&mut self, partition: &TopicPartition, position: Position) -> Result<Offset, ClientError> {
         let isolation = self.config.isolation;
         self.cluster.retry(|| look_up_once(&self.cluster, isolation, partition, position)).await
@@ -38,7 +38,7 @@ impl<H: Host> Consumer<H> {
     }
 }
 
-/// The offset that a position means now. After a failure it learns the cluster anew, for the next attempt.
+/// Resolves a position to an offset. After a failure, refreshes the metadata for the next attempt.
 pub(crate) async fn look_up_once<H: Host>(
     cluster: &Cluster<H>,
     isolation: Isolation,
@@ -48,7 +48,7 @@ pub(crate) async fn look_up_once<H: Host>(
     let ask = async |timestamp| {
         let answer = ask_leader(cluster, isolation, partition, timestamp).await;
         if answer.is_err() {
-            // The error at hand says what is wrong; a second one would add nothing.
+            // Report the original error, even if the refresh fails too.
             let _unanswered = cluster.refresh(Some(std::slice::from_ref(&partition.topic))).await;
         }
         answer
@@ -65,8 +65,8 @@ pub(crate) async fn look_up_once<H: Host>(
     found.ok_or(ClientError::Missing)
 }
 
-/// Where to go on from an offset that a leader did not have: from there, if the one that leads now has it. Logs of replicas begin where
-/// each let go of its own, so what one leader deleted another may still have; to begin there again would read it twice.
+/// Where to resume after `lost` was out of range: at `lost` if the current leader has it, or else at `word`. Replicas
+/// have different log start offsets, so a reset to a new leader's earliest offset could repeat records.
 pub(super) async fn go_on<H: Host>(
     cluster: &Cluster<H>,
     isolation: Isolation,
@@ -85,7 +85,7 @@ pub(super) async fn go_on<H: Host>(
     }
 }
 
-/// The offset that the leader answers with; none if no record has the time.
+/// Sends ListOffsets to the leader. `None` if no record matches the timestamp.
 async fn ask_leader<H: Host>(
     cluster: &Cluster<H>,
     isolation: Isolation,
@@ -111,7 +111,7 @@ async fn find_leader<H: Host>(cluster: &Cluster<H>, partition: &TopicPartition) 
     if let Some(leader) = cluster.leader(partition) {
         return Ok(leader);
     }
-    // A topic that is not known is perhaps only not known yet; anything else that is wrong with its name is final.
+    // An unknown topic may not have propagated yet. Non-retriable topic errors are final.
     match errors.first() {
         Some((_, code)) if !code.is_retriable() => Err(ClientError::Refused { code: *code, message: None }),
         _ => Err(ClientError::NoLeader { topic: partition.topic.to_string(), partition: partition.partition }),
@@ -145,7 +145,7 @@ impl Isolation {
     }
 }
 
-/// True if the metadata that led to this answer is likely to be old.
+/// True if this error suggests stale metadata.
 pub(super) fn is_stale(code: ErrorCode) -> bool {
     matches!(
         code,

@@ -1,4 +1,4 @@
-//! How the leader of a classic group shares partitions out, by the names that Kafka's clients have for it.
+//! The assignors that the leader of a classic group runs, under their Kafka names.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,14 +6,14 @@ use assignors::{Candidate, range, round_robin, uniform};
 use bytes::{Buf, BufMut, Bytes, BytesMut, TryGetError};
 use protocol::consumer_protocol::{Partitions, Subscription};
 
-/// One way of sharing (`partition.assignment.strategy`).
+/// An assignment strategy (`partition.assignment.strategy`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Assignor {
     Range,
     RoundRobin,
-    /// As even as can be, with as few moves as can be.
+    /// As balanced as possible, with the fewest moves.
     Sticky,
-    /// The same, and whoever keeps a partition reads on while the group meets (KIP-429).
+    /// As `Sticky`, but members keep consuming the partitions that they retain during a rebalance (KIP-429).
     CooperativeSticky,
 }
 
@@ -31,7 +31,7 @@ impl Assignor {
         self == Assignor::CooperativeSticky
     }
 
-    /// What a member says with its subscription, so that it may have again what it has had.
+    /// The subscription's user data, which lets a member regain its previous partitions.
     pub(super) fn user_data(self, had: &Partitions, generation: i32) -> Option<Bytes> {
         match self {
             Assignor::Sticky => Some(encode_history(had, generation)),
@@ -39,7 +39,7 @@ impl Assignor {
         }
     }
 
-    /// What each member gets, of topics with so many partitions.
+    /// Computes each member's assignment. `topics` has the partition counts.
     pub(super) fn assign(
         self,
         members: &BTreeMap<String, Subscription>,
@@ -48,7 +48,7 @@ impl Assignor {
         let latest = members.values().map(|said| history(said).1).max().unwrap_or(-1);
         let candidate = |(id, said): (&String, &Subscription)| {
             let (had, generation) = history(said);
-            // Of an earlier generation others may have had it since.
+            // Ignore ownership from an older generation: the partitions may have been reassigned since.
             let had = if generation == latest { had } else { Partitions::new() };
             let had = had.into_iter().map(|(topic, partitions)| (topic, partitions.into_iter().collect()));
             (id.clone(), Candidate { topics: said.topics.iter().cloned().collect(), had: had.collect() })
@@ -60,7 +60,7 @@ impl Assignor {
             Assignor::Sticky | Assignor::CooperativeSticky => uniform(&candidates, topics),
         };
         let is_given_up = |id: &String, topic: &String, partition: &i32| {
-            // Whoever has it must let it go first: then the group meets again.
+            // The current owner must revoke it first, which triggers another rebalance.
             self.is_cooperative()
                 && candidates.iter().any(|(other, candidate)| {
                     other != id && candidate.had.get(topic).is_some_and(|had: &BTreeSet<i32>| had.contains(partition))
@@ -78,7 +78,7 @@ impl Assignor {
     }
 }
 
-/// What a member had, and in which generation.
+/// A member's previous assignment and its generation.
 fn history(said: &Subscription) -> (Partitions, i32) {
     match said.user_data.as_ref().and_then(|data| decode_history(data.clone()).ok()) {
         Some(history) if said.owned.is_empty() => history,
@@ -86,7 +86,7 @@ fn history(said: &Subscription) -> (Partitions, i32) {
     }
 }
 
-/// As Kafka's sticky assignor has it.
+/// Uses the format of Kafka's sticky assignor.
 fn encode_history(had: &Partitions, generation: i32) -> Bytes {
     let mut out = BytesMut::new();
     let count = |count: usize| {
@@ -116,7 +116,7 @@ fn decode_history(mut data: Bytes) -> Result<(Partitions, i32), TryGetError> {
         }
         had.insert(topic, partitions);
     }
-    // The first version of it said no generation.
+    // The first version of the format has no generation.
     Ok((had, data.try_get_i32().unwrap_or(-1)))
 }
 

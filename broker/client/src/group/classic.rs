@@ -1,4 +1,4 @@
-//! A member of a classic group: it comes to each meeting, assigns if it leads, and says that it lives.
+//! A member of a classic group: joins each rebalance, assigns partitions if it is the leader, and sends heartbeats.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -20,11 +20,11 @@ use super::membership::{Fate, Membership, as_set, by_topic};
 use crate::{ClientError, TopicPartition};
 
 const PROTOCOL_TYPE: &str = "consumer";
-/// A coordinator answers a member that came to a meeting when that is over, and not at once then.
+/// Added to the rebalance timeout, since the coordinator responds only after the rebalance ends.
 const MEETING_MARGIN: Duration = Duration::from_secs(5);
 
 impl<H: Host> Membership<H> {
-    /// Goes from meeting to meeting, until something else is to be done.
+    /// Alternates between rebalances and heartbeats until the membership ends.
     pub(super) async fn take_part(&mut self, assignors: &[Assignor]) -> Fate {
         match self.go_on(assignors).await {
             Ok(never) => match never {},
@@ -42,7 +42,8 @@ impl<H: Host> Membership<H> {
                 self.until_it_has_only(&BTreeSet::new()).await?;
             }
             let Some(wanted) = self.meet(assignors, &has, &mut counts).await? else { continue };
-            // What it said it has nobody else gets before it has come again without: even if it has lost that since.
+            // Partitions reported as owned are reassigned only after a rejoin without them, even if they were lost
+            // since.
             let gives_up = is_cooperative && !has.is_subset(&wanted) || !self.may_have().is_subset(&wanted);
             self.guide_to(wanted.clone());
             if gives_up {
@@ -56,7 +57,7 @@ impl<H: Host> Membership<H> {
         }
     }
 
-    /// One meeting. What this member gets; none if it must come again at once.
+    /// Runs one rebalance. Returns this member's assignment, or `None` if it must rejoin.
     async fn meet(
         &mut self,
         assignors: &[Assignor],
@@ -68,7 +69,7 @@ impl<H: Host> Membership<H> {
             Err(error) => return self.try_again(error).await,
         };
         self.standing.generation = joined.generation_id;
-        // Whoever led before has nothing to look after any more.
+        // Only the current leader watches partition counts.
         let leads = joined.leader == joined.member_id;
         *counts = if leads { self.partition_counts(&joined).await } else { BTreeMap::new() };
         let assignments =
@@ -101,7 +102,7 @@ impl<H: Host> Membership<H> {
         if self.held.borrow().leaves {
             return Err(Fate::Leaves);
         }
-        // A coordinator that is away comes back, or another takes its place.
+        // Wait for the coordinator to recover or be replaced.
         let deadline = self.coordinator.deadline();
         self.coordinator.pause(error, deadline).await?;
         Ok(None)
@@ -158,7 +159,7 @@ impl<H: Host> Membership<H> {
         decode_assignment(&answer.assignment).map(|partitions| as_set(&partitions)).ok_or(ClientError::Missing)
     }
 
-    /// So many partitions the topics have that anybody in the group wants; a topic that is not known has none yet.
+    /// The partition counts of all topics that the group subscribes to; zero for unknown topics.
     async fn partition_counts(&mut self, joined: &JoinGroupResponse) -> BTreeMap<String, i32> {
         let said = joined.members.iter().filter_map(|member| Subscription::decode(&member.metadata));
         let topics: BTreeSet<String> = said.flat_map(|said| said.topics).collect();
@@ -186,7 +187,7 @@ impl<H: Host> Membership<H> {
         }
     }
 
-    /// Says that it lives until the group meets again, or must.
+    /// Sends heartbeats until a rebalance starts or is needed.
     async fn live(&mut self, counts: &BTreeMap<String, i32>) -> Result<(), Fate> {
         let mut look_at = self.host.now() + self.cluster.config().metadata_age_max;
         loop {
@@ -229,7 +230,7 @@ impl<H: Host> Membership<H> {
 
     pub(super) async fn leave_classic(&mut self) -> Result<(), ClientError> {
         if self.config.instance.is_some() {
-            // Its next process takes its place.
+            // A static member keeps its membership across restarts.
             return Ok(());
         }
         let member = MemberIdentity::default().with_member_id(string(&self.standing.member));
@@ -241,7 +242,7 @@ impl<H: Host> Membership<H> {
     }
 }
 
-/// The leader's word.
+/// Computes the leader's assignments for SyncGroup.
 fn assign(
     assignors: &[Assignor],
     joined: &JoinGroupResponse,

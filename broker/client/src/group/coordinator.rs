@@ -1,4 +1,4 @@
-//! The coordinator of a group, or of a producer's transactions, as a client sees it: found, asked, and found again when it is another.
+//! A client's connection to a group or transaction coordinator, which it rediscovers when the coordinator moves.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,14 +19,14 @@ use crate::backoff::Backoff;
 use crate::node::Node;
 use crate::{ClientError, Cluster, TopicPartition, fatal};
 
-/// What a coordinator is asked for by (FindCoordinator).
+/// Key types of FindCoordinator.
 const GROUP: i8 = 0;
 const TRANSACTION: i8 = 1;
 
-/// From here on OffsetFetch can be asked for offsets that no open transaction may change.
+/// First version of OffsetFetch with `require_stable`.
 const KNOWS_STABLE: i16 = 7;
 
-/// Offsets in the shape that requests have for them.
+/// Groups offsets by topic, as requests need them.
 pub(crate) fn by_topic<P>(
     offsets: &BTreeMap<TopicPartition, GroupOffset>,
     shape: impl Fn(i32, &GroupOffset) -> P,
@@ -41,9 +41,9 @@ pub(crate) fn by_topic<P>(
 pub(crate) struct Coordinator<H: Host> {
     cluster: Cluster<H>,
     kind: i8,
-    /// Or a transactional id.
+    /// The group id or transactional id.
     group: String,
-    /// None: it must be found first.
+    /// `None` until the coordinator is discovered.
     node: Option<Node<H>>,
     backoff: Backoff,
     /// The API of the last request.
@@ -62,13 +62,13 @@ impl<H: Host> Coordinator<H> {
         Coordinator { kind: TRANSACTION, ..Coordinator::new(cluster, id) }
     }
 
-    /// Asks once. Whatever the connection was worth, after an error there is a new one.
+    /// Sends a request without retrying. Any error drops the connection.
     pub(crate) async fn ask<R: RequestMessage + Sync>(
         &mut self,
         request: impl Fn(i16) -> R + Send,
         wait_max: Duration,
     ) -> Result<R::Response, ClientError> {
-        // Taken out, so that a question that is cancelled leaves no connection with an answer still to come.
+        // Taken out, so that cancellation drops a connection with a pending response.
         let open = self.node.take().and_then(|mut node| node.channel.is_open().then_some(node));
         let mut node = match open {
             Some(node) => node,
@@ -87,7 +87,7 @@ impl<H: Host> Coordinator<H> {
         self.has_lost_requests
     }
 
-    /// The refusal that a code of an answer means, if it means one. Somebody else may coordinate the group by now.
+    /// Converts a response's error code. A retriable error triggers rediscovery, since the coordinator may have moved.
     pub(crate) fn check(&mut self, code: i16) -> Result<(), ClientError> {
         self.check_with_message(code, None)
     }
@@ -137,10 +137,10 @@ impl<H: Host> Coordinator<H> {
         Ok(Endpoint::new(answer.host.as_str(), port))
     }
 
-    /// Commits offsets as a member, or as nobody in particular.
+    /// Commits offsets, as a member or from outside the group.
     ///
     /// # Errors
-    /// The first refusal of any partition; the last error once the operation's time is over.
+    /// The first non-retriable partition error, or the last error after the operation timeout.
     pub(crate) async fn commit(
         &mut self,
         by: &Standing,
@@ -189,11 +189,11 @@ impl<H: Host> Coordinator<H> {
         Ok(())
     }
 
-    /// The group's offsets of these partitions, or of all; none where nothing was committed. Of partitions that are named it waits for
-    /// transactions that may still change one: whoever went on from the old offset would process records twice (KIP-447).
+    /// The group's committed offsets for these partitions, or for all; partitions without one are omitted. For named
+    /// partitions, waits for pending transactional commits, since a stale offset would process records twice (KIP-447).
     ///
     /// # Errors
-    /// The last one, once the operation's time is over or asking again cannot help.
+    /// The last error, if it is not retriable or the operation has timed out.
     pub(crate) async fn committed(
         &mut self,
         partitions: Option<&[TopicPartition]>,
@@ -247,7 +247,7 @@ impl<H: Host> Coordinator<H> {
     }
 }
 
-/// True of the refusals after which a member is none any more, and may come again as a new one.
+/// True if the error means that the member was removed from the group and may rejoin as a new one.
 pub(super) fn is_out(code: ErrorCode) -> bool {
     matches!(code, ErrorCode::UnknownMemberId | ErrorCode::IllegalGeneration | ErrorCode::FencedMemberEpoch)
 }

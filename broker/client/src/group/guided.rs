@@ -1,4 +1,4 @@
-//! A member of a consumer group (KIP-848): it says what it has, and the coordinator what it is to have.
+//! A member of a consumer group (KIP-848): it reports its owned partitions and receives its assignment in heartbeats.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -17,7 +17,7 @@ use super::membership::{Fate, Membership, as_set, by_topic};
 use crate::{ClientError, TopicPartition};
 
 const LEAVES: i32 = -1;
-/// Its next process will take its place.
+/// Member epoch with which a static member leaves temporarily.
 const PAUSES: i32 = -2;
 
 impl<H: Host> Membership<H> {
@@ -29,7 +29,7 @@ impl<H: Host> Membership<H> {
     }
 
     async fn follow_guidance(&mut self, assignor: Option<&str>) -> Result<std::convert::Infallible, Fate> {
-        // Whoever comes has nothing.
+        // A joining member must own no partitions.
         self.until_it_has_only(&BTreeSet::new()).await?;
         if self.standing.member.is_empty() {
             self.standing.member = format!("{:016x}{:016x}", self.host.entropy(), self.host.entropy());
@@ -48,7 +48,7 @@ impl<H: Host> Membership<H> {
                     if let Some(assignment) = answer.assignment {
                         match self.named(&assignment).await {
                             Some(named) => wanted = named,
-                            // Asked again, the coordinator tells it again.
+                            // Resend the owned partitions, so that the coordinator repeats the assignment.
                             None => said = None,
                         }
                     }
@@ -60,7 +60,7 @@ impl<H: Host> Membership<H> {
                     return Err(Fate::Again);
                 }
                 Err(error) if error.is_retriable() => {
-                    // An answer may be lost: then all is said again.
+                    // The response may be lost, so resend the owned partitions.
                     said = None;
                     let deadline = self.coordinator.deadline();
                     self.coordinator.pause(error, deadline).await?;
@@ -108,7 +108,7 @@ impl<H: Host> Membership<H> {
         Ok(answer)
     }
 
-    /// Partitions by the names of their topics; none while a topic is not known here.
+    /// Resolves an assignment's topic ids to names. `None` if any is unknown.
     async fn named(&mut self, assignment: &Assignment) -> Option<BTreeSet<TopicPartition>> {
         let topics = &assignment.topic_partitions;
         let name_of = |known: &Membership<H>, id: TopicId| {

@@ -1,4 +1,4 @@
-//! A member's task: it speaks with the coordinator, and tells the consumer what it is to have.
+//! The membership task: it talks to the coordinator and passes assignments to the consumer.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,12 +14,12 @@ use super::coordinator::{Coordinator, is_out};
 use super::{GroupConfig, GroupProtocol};
 use crate::{ClientError, Cluster, TopicPartition};
 
-/// Who a member is to the coordinator now.
+/// A member's current id and generation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Standing {
-    /// Empty: nobody in the group.
+    /// Empty if it is not a member.
     pub member: String,
-    /// Or its epoch; -1: in none.
+    /// The generation or member epoch; -1 if there is none.
     pub generation: i32,
 }
 
@@ -29,19 +29,19 @@ impl Default for Standing {
     }
 }
 
-/// What the consumer is told.
+/// State that the membership task publishes to the consumer.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Guidance {
     pub(super) standing: Standing,
     pub(super) wanted: BTreeSet<TopicPartition>,
-    /// How often the group has given it up: others may have had since what it had then.
+    /// How often the member has lost its partitions, which other members may have owned since.
     pub(super) losses: u64,
-    /// The group does not take it.
+    /// The error with which the coordinator rejected the member.
     pub(super) refused: Option<ClientError>,
     pub(super) has_left: bool,
 }
 
-/// What the consumer tells.
+/// State that the consumer publishes to the membership task.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Holding {
     pub(super) partitions: BTreeSet<TopicPartition>,
@@ -49,10 +49,10 @@ pub(super) struct Holding {
     pub(super) leaves: bool,
 }
 
-/// Why a member does not go on in its generation.
+/// Why a member's generation ended.
 #[derive(Debug)]
 pub(super) enum Fate {
-    /// The group meets, or it has to come again.
+    /// The member must rejoin.
     Again,
     /// Its consumer closes.
     Leaves,
@@ -79,7 +79,7 @@ pub(super) struct Membership<H: Host> {
     pub(super) topics: Vec<Arc<str>>,
     pub(super) coordinator: Coordinator<H>,
     pub(super) standing: Standing,
-    /// When the coordinator was last heard: it gives a silent member up.
+    /// Time of the coordinator's last successful response, to detect session expiry.
     pub(super) heard: Time,
     guide: watch::Sender<Guidance>,
     pub(super) held: watch::Receiver<Holding>,
@@ -140,7 +140,7 @@ impl<H: Host> Membership<H> {
         if self.standing.generation < 0 {
             return;
         }
-        // If it is not heard, its session ends by itself.
+        // If the request fails, the session expires instead.
         let _unheard = match self.config.protocol {
             GroupProtocol::Classic(_) => self.leave_classic().await,
             GroupProtocol::Consumer(_) => self.leave_guided().await,
@@ -148,7 +148,7 @@ impl<H: Host> Membership<H> {
         self.standing.generation = -1;
     }
 
-    /// From here on the consumer is to have these.
+    /// Publishes a new assignment to the consumer.
     pub(super) fn guide_to(&self, wanted: BTreeSet<TopicPartition>) {
         let standing = self.standing.clone();
         self.guide.send_if_modified(|guidance| {
@@ -158,14 +158,14 @@ impl<H: Host> Membership<H> {
         });
     }
 
-    /// What the consumer has, and what it was told to take and may take at any moment.
+    /// The partitions that the consumer owns, plus assigned ones that it may take at any moment.
     pub(super) fn may_have(&self) -> BTreeSet<TopicPartition> {
         let mut all = self.held.borrow().partitions.clone();
         all.extend(self.guide.borrow().wanted.iter().cloned());
         all
     }
 
-    /// It is in no generation any more, and others may have what it has.
+    /// Marks all partitions as lost: other members may already own them.
     pub(super) fn lose_all(&mut self) {
         self.guide.send_modify(|guidance| {
             guidance.losses += 1;
@@ -177,7 +177,7 @@ impl<H: Host> Membership<H> {
         self.host.now().since(self.held.borrow().polled_at) <= self.config.poll_interval_max
     }
 
-    /// Waits until the consumer has no more than this, which it must say before its patience is over.
+    /// Waits up to `max.poll.interval.ms` for the consumer to revoke all partitions outside `wanted`.
     pub(super) async fn until_it_has_only(&mut self, wanted: &BTreeSet<TopicPartition>) -> Result<(), Fate> {
         let patience = self.config.poll_interval_max;
         let has_only = |holding: &Holding| holding.leaves || holding.partitions.is_subset(wanted);
@@ -192,7 +192,7 @@ impl<H: Host> Membership<H> {
         }
     }
 
-    /// Waits for `interval`, or until the consumer says something. It must poll, and may close.
+    /// Waits for `interval` or an update from the consumer. Fails if the consumer is closing or has stopped polling.
     pub(super) async fn rest(&mut self, interval: Duration) -> Result<(), Fate> {
         tokio::select! {
             biased;

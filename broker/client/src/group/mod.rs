@@ -5,8 +5,9 @@
 //!        │        ◀── what it is to have ──────────        │
 //!        └── polls, commits                                └── classic.rs, or guided.rs (KIP-848)
 //! ```
-//! Partitions come and go within [`GroupConsumer::poll`] and nowhere else: before one goes, what was read of it is committed, if this consumer
-//! commits by itself. Heartbeats go on between polls; whoever does not poll for `max.poll.interval.ms` leaves the group until it does.
+//! Partitions are assigned and revoked only within [`GroupConsumer::poll`]. With auto-commit, offsets are committed
+//! before revocation. Heartbeats continue between polls; a consumer that exceeds `max.poll.interval.ms` leaves the
+//! group until its next poll.
 
 mod assignor;
 mod classic;
@@ -35,9 +36,9 @@ use crate::{
 /// How a group shares its partitions (`group.protocol`).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum GroupProtocol {
-    /// A member of the group decides, by the first of these that all members know (`partition.assignment.strategy`).
+    /// The group's leader assigns, with the first of these that all members support (`partition.assignment.strategy`).
     Classic(Vec<Assignor>),
-    /// The coordinator decides (KIP-848), as `group.remote.assignor` says or as it likes.
+    /// The coordinator assigns (KIP-848), with `group.remote.assignor` or its default.
     Consumer(Option<String>),
 }
 
@@ -46,7 +47,7 @@ pub enum GroupProtocol {
 pub struct GroupConfig {
     /// `group.id`
     pub group: String,
-    /// `group.instance.id`: with it, this member's next process takes its place without a rebalance.
+    /// `group.instance.id`: lets the member restart without a rebalance.
     pub instance: Option<String>,
     pub protocol: GroupProtocol,
     /// `session.timeout.ms`, of a classic group
@@ -73,7 +74,7 @@ impl GroupConfig {
     }
 }
 
-/// What changed of a member's partitions.
+/// A change to a member's assignment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Change {
     pub kind: ChangeKind,
@@ -85,29 +86,29 @@ pub struct Change {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ChangeKind {
     Assigned,
-    /// Others may have them from now on.
+    /// Other members may own them from now on.
     Revoked,
-    /// Others may have had them for a while: what was read and not committed may be read twice.
+    /// Other members may already own them, so records after the committed offset may be read twice.
     Lost,
 }
 
-/// Why a member of a group cannot go on, or not as it was.
+/// An error from a group consumer.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum GroupError {
     #[error(transparent)]
     Consume(#[from] ConsumeError),
-    /// The group's coordinator does not answer, or does not take offsets of this member: others may have its partitions by now.
+    /// The coordinator did not respond, or rejected this member's offsets. Its partitions may have been reassigned.
     #[error("group coordinator request failed: {0}")]
     Coordinator(ClientError),
-    /// It is in no group any more.
+    /// The consumer is no longer a member.
     #[error("the coordinator rejected this member: {0}")]
     Refused(ClientError),
 }
 
-/// An offset of a group, and what its reader keeps with it.
+/// A group's offset for a partition, with its metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupOffset {
-    /// The next to be read.
+    /// The next offset to read.
     pub offset: Offset,
     /// Of the last record that was read, if that is known.
     pub leader_epoch: LeaderEpoch,
@@ -125,18 +126,18 @@ pub struct GroupConsumer<H: Host> {
     host: H,
     config: GroupConfig,
     consumer: Consumer<H>,
-    /// Where to begin where the group has no offset.
+    /// The start position for partitions without a committed offset.
     begin: Position,
     coordinator: Coordinator<H>,
     guidance: watch::Receiver<Guidance>,
     holding: watch::Sender<Holding>,
     generation: i32,
-    /// How often the group had given this member up when it was last polled.
+    /// The value of `Guidance::losses` at the last poll.
     losses: u64,
-    /// The last record that was read of each partition, if any was.
+    /// The offset after the last record read, per partition.
     read: BTreeMap<TopicPartition, GroupOffset>,
     committed: BTreeMap<TopicPartition, GroupOffset>,
-    /// What it reads by these names: a topic that is deleted and made again is another one.
+    /// The ids of the assigned topics, to detect a topic that was deleted and recreated.
     topics: BTreeMap<Arc<str>, TopicId>,
     commit_at: Time,
     changes: Vec<Change>,
@@ -144,7 +145,7 @@ pub struct GroupConsumer<H: Host> {
 }
 
 impl<H: Host> GroupConsumer<H> {
-    /// Joins the group with the first poll. Where the group has no offset, it begins as `consumer.out_of_range` says.
+    /// Joins the group in the background. Partitions without a committed offset start as `consumer.out_of_range` says.
     pub fn new(host: H, consumer: ConsumerConfig, config: GroupConfig, topics: &[String]) -> GroupConsumer<H> {
         let begin = match consumer.out_of_range {
             OutOfRange::Latest => Position::Latest,
@@ -174,16 +175,16 @@ impl<H: Host> GroupConsumer<H> {
         }
     }
 
-    /// Waits until any of its partitions has records, but no longer than `wait_max`. Partitions come and go meanwhile:
-    /// see [`take_changes`](GroupConsumer::take_changes).
+    /// Waits up to `wait_max` for records. The assignment may change meanwhile: see
+    /// [`take_changes`](GroupConsumer::take_changes).
     ///
     /// # Errors
-    /// `Refused` for good; others until the next poll.
+    /// `Refused` is permanent; after other errors, poll again.
     pub async fn poll(&mut self, wait_max: Duration) -> Result<Vec<Polled>, GroupError> {
         let deadline = self.host.now() + wait_max;
         loop {
             let now = self.host.now();
-            // Nobody need hear of it at once.
+            // No need to wake the membership task.
             self.holding.send_if_modified(|holding| {
                 holding.polled_at = now;
                 false
@@ -197,7 +198,7 @@ impl<H: Host> GroupConsumer<H> {
                 && self.commit_at <= self.host.now()
             {
                 self.commit_at = self.host.now() + interval;
-                // Whoever commits by itself tries again by itself.
+                // A failed auto-commit is retried at the next interval.
                 let _in_doubt = self.commit().await;
             }
             let wait = deadline.since(self.host.now()).min(Duration::from_secs(1));
@@ -216,32 +217,32 @@ impl<H: Host> GroupConsumer<H> {
         }
     }
 
-    /// What came and went since this was asked last, in order. A poll that finds any gives no records with it.
+    /// The assignment changes since the last call, in order. A poll returns no records while any are pending.
     pub fn take_changes(&mut self) -> Vec<Change> {
         std::mem::take(&mut self.changes)
     }
 
-    /// What it has now, in order.
+    /// The assigned partitions, in order.
     pub fn assignment(&self) -> impl Iterator<Item = &TopicPartition> {
         self.consumer.assignment()
     }
 
-    /// The next offset to be read of a partition that it has; none before that is known.
+    /// The next offset to read from an assigned partition, if it is known.
     pub fn position(&self, partition: &TopicPartition) -> Option<Offset> {
         self.consumer.given(partition)
     }
 
-    /// Reads nothing more of a partition until it is resumed. False if it does not have it.
+    /// Pauses a partition until it is resumed. False if it is not assigned.
     pub fn pause(&mut self, partition: &TopicPartition) -> bool {
         self.consumer.pause(partition)
     }
 
-    /// Goes on where it was paused. False if it does not have the partition.
+    /// Resumes a paused partition. False if it is not assigned.
     pub fn resume(&mut self, partition: &TopicPartition) -> bool {
         self.consumer.resume(partition)
     }
 
-    /// How far each partition was read that it has, where that is not committed yet. Of a topic that is gone there is nothing to commit.
+    /// The positions of assigned partitions that are not committed yet. Deleted topics are omitted.
     pub fn uncommitted(&self) -> BTreeMap<TopicPartition, GroupOffset> {
         let cluster = self.consumer.cluster();
         let read = |partition: &TopicPartition| {
@@ -249,7 +250,7 @@ impl<H: Host> GroupConsumer<H> {
             if is_gone {
                 return None;
             }
-            // Beyond the last record there may be more that has none, as after compaction.
+            // The position may be past the last record, for example after compaction.
             let offset = self.consumer.given(partition)?;
             let last = self.read.get(partition).filter(|last| last.offset == offset);
             let next = last.cloned().unwrap_or_else(|| GroupOffset::new(offset));
@@ -269,7 +270,7 @@ impl<H: Host> GroupConsumer<H> {
         Ok(offsets)
     }
 
-    /// Commits these offsets, whatever was read.
+    /// Commits these offsets, regardless of the consumer's positions.
     ///
     /// # Errors
     /// As [`commit`](GroupConsumer::commit).
@@ -284,13 +285,14 @@ impl<H: Host> GroupConsumer<H> {
         Ok(())
     }
 
-    /// Who it is in its group, for [`TransactionalProducer::send_offsets`](crate::TransactionalProducer::send_offsets).
+    /// The member id and generation, for
+    /// [`TransactionalProducer::send_offsets`](crate::TransactionalProducer::send_offsets).
     ///
     /// # Errors
-    /// `Coordinator`, if the group has given it up since it was last polled.
+    /// `Coordinator`, if the member was removed from the group since the last poll.
     pub fn member(&self) -> Result<Standing, GroupError> {
         let guidance = self.guidance.borrow();
-        // It may be a member again by now, but has not heard yet what it has lost.
+        // The member may have rejoined, but the consumer has not yet handled the loss of its partitions.
         if guidance.losses != self.losses {
             let refused = ClientError::Refused { code: ErrorCode::UnknownMemberId, message: None };
             return Err(GroupError::Coordinator(refused));
@@ -298,12 +300,12 @@ impl<H: Host> GroupConsumer<H> {
         Ok(guidance.standing.clone())
     }
 
-    /// These offsets were committed with a producer's transaction.
+    /// Records offsets that a producer's transaction has committed.
     pub fn note_committed(&mut self, offsets: &BTreeMap<TopicPartition, GroupOffset>) {
         self.committed.extend(offsets.iter().map(|(partition, offset)| (partition.clone(), offset.clone())));
     }
 
-    /// Reads again whatever is not committed: the transaction that was to commit it was aborted.
+    /// Seeks back to the committed offsets, after an aborted transaction.
     pub fn rewind(&mut self) {
         for partition in self.uncommitted().into_keys() {
             let committed = self.committed.get(&partition).map(|known| Position::Offset(known.offset));
@@ -311,7 +313,7 @@ impl<H: Host> GroupConsumer<H> {
         }
     }
 
-    /// What the group has committed of these partitions.
+    /// The group's committed offsets for these partitions.
     ///
     /// # Errors
     /// `Coordinator`.
@@ -322,19 +324,20 @@ impl<H: Host> GroupConsumer<H> {
         self.coordinator.committed(Some(partitions)).await.map_err(GroupError::Coordinator)
     }
 
-    /// Goes on from another place. False if it does not have the partition.
+    /// Moves a partition's position. False if it is not assigned.
     pub fn seek(&mut self, partition: &TopicPartition, position: Position) -> bool {
         self.read.remove(partition);
         self.consumer.seek(partition, position)
     }
 
-    /// Commits, if it does so by itself, and leaves the group: others have its partitions at once.
+    /// Commits if auto-commit is on, and leaves the group. Unless the member is static, its partitions are reassigned
+    /// at once.
     pub async fn close(mut self) {
         if self.config.auto_commit.is_some() {
             let _in_doubt = self.commit().await;
         }
         self.holding.send_modify(|holding| holding.leaves = true);
-        // It says when it has left.
+        // Wait for the membership task to leave the group.
         let wait_max = self.consumer.cluster().config().request_timeout;
         let guidance = &mut self.guidance;
         let left = async move { guidance.wait_for(|guidance| guidance.has_left).await.map(|_| ()) };
@@ -344,7 +347,7 @@ impl<H: Host> GroupConsumer<H> {
         }
     }
 
-    /// Reads topics from their beginning, or their end, that have taken the place of those it had.
+    /// Resets the positions in topics that were deleted and recreated.
     fn begin_topics_anew(&mut self) {
         let cluster = self.consumer.cluster();
         let has_changed = |(name, id): (&Arc<str>, &TopicId)| {
@@ -372,19 +375,19 @@ impl<H: Host> GroupConsumer<H> {
         }
     }
 
-    /// Gives up what it is not to have any more, and takes what it is to have.
+    /// Applies the latest assignment: revokes partitions, then adds new ones.
     async fn follow(&mut self) -> Result<(), GroupError> {
         let Guidance { standing, wanted, losses, refused, .. } = self.guidance.borrow_and_update().clone();
         let is_lost = self.losses != losses;
         self.losses = losses;
         let mut has: BTreeSet<TopicPartition> = self.consumer.assignment().cloned().collect();
-        // Others may have had them meanwhile, though it is to have some of them again.
+        // After a loss, drop even reassigned partitions: another member may have owned them meanwhile.
         let gone: Vec<TopicPartition> =
             if is_lost { has.iter().cloned().collect() } else { has.difference(&wanted).cloned().collect() };
         has.retain(|partition| gone.binary_search(partition).is_err());
         if !gone.is_empty() {
             if !is_lost && self.config.auto_commit.is_some() {
-                // If it is not heard, whoever has them next reads some records again.
+                // If the commit fails, the next owner rereads some records.
                 let _in_doubt = self.commit().await;
             }
             self.consumer.change(&gone, Vec::new());
@@ -433,12 +436,12 @@ impl<H: Host> GroupConsumer<H> {
     }
 }
 
-/// Which topics these are.
+/// Fetches metadata for topics whose ids are unknown.
 async fn learn_topics<H: Host>(cluster: &Cluster<H>, partitions: &[TopicPartition]) {
     let names: BTreeSet<&Arc<str>> = partitions.iter().map(|partition| &partition.topic).collect();
     let unknown: Vec<Arc<str>> = names.into_iter().filter(|name| cluster.topic_id(name).is_none()).cloned().collect();
     if !unknown.is_empty() {
-        // Without an answer nobody can be read from either.
+        // Ignore a failure: without metadata, nothing can be fetched either.
         let _unanswered = cluster.refresh(Some(&unknown)).await;
     }
 }

@@ -1,4 +1,4 @@
-//! The partitions of a transaction, told to its coordinator before their first batch, as clients do whose transactions share an epoch.
+//! Adds each partition to the transaction before its first batch (AddPartitionsToTxn), for transaction version 1.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,10 +20,10 @@ pub(super) struct Announced<H: Host> {
     cluster: Cluster<H>,
     id: Arc<str>,
     fatal: Fatal,
-    /// What the transaction that is open has.
+    /// The partitions already added to the open transaction.
     known: BTreeSet<TopicPartition>,
     wanted: BTreeSet<TopicPartition>,
-    /// None while somebody asks it.
+    /// `None` while a request is in flight.
     coordinator: Option<Coordinator<H>>,
     asking: Option<Task>,
     answers: (mpsc::UnboundedSender<Answer<H>>, mpsc::UnboundedReceiver<Answer<H>>),
@@ -38,7 +38,7 @@ impl<H: Host> Announced<H> {
         Announced { cluster, id, fatal, known, wanted, coordinator, asking: None, answers: mpsc::unbounded_channel() }
     }
 
-    /// May this partition be written to? If not, it will be asked for.
+    /// True if the partition is in the transaction. Otherwise queues it to be added.
     pub(super) fn has(&mut self, partition: &TopicPartition) -> bool {
         let has = self.known.contains(partition);
         if !has {
@@ -51,13 +51,13 @@ impl<H: Host> Announced<H> {
         self.asking.is_some()
     }
 
-    /// The next transaction has nothing yet.
+    /// Resets for the next transaction.
     pub(super) fn begin_again(&mut self) {
         self.known.clear();
         self.wanted.clear();
     }
 
-    /// Tells the coordinator what is wanted, unless it is being told something.
+    /// Sends the queued partitions to the coordinator, unless a request is in flight.
     pub(super) fn ask(&mut self, writer: Identity) {
         if self.wanted.is_empty() {
             return;
@@ -69,12 +69,12 @@ impl<H: Host> Announced<H> {
         let answers = self.answers.0.clone();
         self.asking = Some(host::spawn(self.cluster.host(), async move {
             let told = requester.ask(&mut coordinator, &request, code).await.map(|_| ());
-            // If the producer is gone, nobody wants to know.
+            // The producer may have been dropped.
             let _ = answers.send((coordinator, partitions, told));
         }));
     }
 
-    /// What came of it.
+    /// Waits for the result of the request in flight.
     pub(super) async fn hear(&mut self) -> Result<(), TransactionError> {
         let Some((coordinator, partitions, told)) = self.answers.1.recv().await else {
             return std::future::pending().await;
@@ -100,7 +100,7 @@ fn request(id: &str, writer: Identity, partitions: &BTreeSet<TopicPartition>) ->
         .with_v3_and_below_topics(topics.into_iter().map(topic).collect())
 }
 
-/// The first refusal. Partitions that were left out because of it have a word of their own, which says nothing.
+/// The first error, preferring the cause over the OPERATION_NOT_ATTEMPTED of the other partitions.
 fn code(answer: &AddPartitionsToTxnResponse) -> i16 {
     let topics = answer.results_by_topic_v3_and_below.iter();
     let codes = topics.flat_map(|topic| &topic.results_by_partition).map(|one| one.partition_error_code);

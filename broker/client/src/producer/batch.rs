@@ -1,4 +1,4 @@
-//! A batch on its way: its bytes, who waits for it, and what is known of its fate.
+//! A producer batch: its bytes, its waiting callers and its delivery state.
 
 use bytes::{Bytes, BytesMut};
 use model::{Offset, Time, mark_transactional, stamp_batch};
@@ -20,7 +20,7 @@ pub(super) struct OpenBatch {
     pub(super) size: usize,
     /// When it stops waiting for more.
     pub(super) linger_until: Time,
-    /// When the first of its records is given up.
+    /// The delivery deadline of its first record.
     pub(super) deadline: Time,
 }
 
@@ -53,7 +53,7 @@ impl OpenBatch {
 /// A batch that is being written.
 pub(super) struct Batch {
     pub(super) partition: TopicPartition,
-    /// Its place among the batches of its producer.
+    /// Its position in the producer's send order.
     pub(super) sequence: u64,
     pub(super) bytes: Bytes,
     replies: Vec<Reply>,
@@ -62,11 +62,11 @@ pub(super) struct Batch {
     pub(super) failed_attempts: u32,
     /// Whether some attempt may have written it.
     pub(super) in_doubt: bool,
-    /// Its number, from its first attempt on, if the producer is idempotent.
+    /// Its producer id, epoch and sequence number. An idempotent producer sets them before the first attempt.
     pub(super) stamp: Option<Stamp>,
 }
 
-/// What became of one attempt to write a batch.
+/// The result of one attempt to write a batch.
 pub(super) enum Outcome {
     Written(Option<Offset>),
     Failed(Reason),
@@ -77,9 +77,9 @@ impl Batch {
         self.replies.len()
     }
 
-    /// Writes its number into it.
+    /// Writes the producer id, epoch and sequence number into the header.
     pub(super) fn put_stamp(&mut self, stamp: Stamp, is_transactional: bool) {
-        // An attempt that is over has let go of the bytes, unless its connection still writes them: then they are copied.
+        // Copies the bytes only if the connection of an earlier attempt still holds them.
         let mut bytes =
             std::mem::take(&mut self.bytes).try_into_mut().unwrap_or_else(|shared| BytesMut::from(&shared[..]));
         stamp_batch(&mut bytes, stamp.identity.id, stamp.identity.epoch, stamp.first_sequence);
@@ -90,7 +90,7 @@ impl Batch {
         self.stamp = Some(stamp);
     }
 
-    /// May it be in the log, given up for this reason?
+    /// True if the batch may be in the log after failing for this reason.
     pub(super) fn may_be_written(&self, reason: &Reason) -> bool {
         self.in_doubt || !is_definite(reason)
     }
@@ -107,7 +107,7 @@ impl Batch {
         buffer.written(self.size);
         for (index, reply) in self.replies.into_iter().enumerate() {
             let offset = base.map(|base| base.plus(index as i64));
-            // Whoever dropped the future does not want to know.
+            // The caller may have dropped the future.
             let _ = reply.send(Ok(Sent { partition: self.partition.partition, offset }));
         }
     }
@@ -125,7 +125,7 @@ impl Batch {
     }
 }
 
-/// True if an attempt that ended so has certainly written nothing.
+/// True if an attempt that failed for this reason certainly wrote nothing.
 fn is_definite(reason: &Reason) -> bool {
     match reason {
         Reason::Refused(code) => is_refused_before_append(*code),
@@ -183,7 +183,7 @@ pub(super) fn is_retriable(reason: &Reason) -> bool {
     }
 }
 
-/// True if a broker refuses a batch for its number: the same number will not do later.
+/// True if the broker rejected the batch's producer id, epoch or sequence, so a retry needs a new stamp.
 pub(super) fn breaks_sequences(code: ErrorCode) -> bool {
     matches!(code, ErrorCode::OutOfOrderSequenceNumber | ErrorCode::InvalidProducerEpoch | ErrorCode::UnknownProducerId)
 }

@@ -1,4 +1,4 @@
-//! The task that writes to one broker: requests out in order, several under way, outcomes back.
+//! The task that pipelines Produce requests to one broker, in order, and reports their outcomes.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use super::{Acks, Reason};
 use crate::node::{Node, OLDER_PRODUCE};
 use crate::{CallError, Cluster};
 
-/// The batches of one request and what became of them.
+/// The batches of one request and their outcomes.
 pub(super) struct Done {
     pub(super) endpoint: Endpoint,
     pub(super) outcomes: Vec<(Batch, Outcome)>,
@@ -32,7 +32,7 @@ pub(super) struct ProduceConnection<H: Host> {
     pub(super) done: mpsc::UnboundedSender<Done>,
 }
 
-/// Batches that wait for an answer, and until when.
+/// A request in flight and its deadline.
 struct Unanswered {
     batches: Vec<Batch>,
     version: i16,
@@ -64,8 +64,8 @@ impl<H: Host> ProduceConnection<H> {
         }
     }
 
-    /// Serves requests over one connection until it fails; then everything under way is in doubt. Gives what is to be sent over the next
-    /// one, if the broker closed this one while it was idle.
+    /// Serves requests on one connection until it fails, which leaves all batches in flight in doubt. If the broker
+    /// closed it while idle, returns the batches to send on the next connection.
     async fn serve(
         &self,
         mut node: Node<H>,
@@ -99,7 +99,7 @@ impl<H: Host> ProduceConnection<H> {
                     return Some(batches);
                 }
                 Input::Request(Some(batches)) => next = Some(batches),
-                // The producer is gone, and nobody waits for an answer.
+                // The producer was dropped.
                 Input::Request(None) => return None,
                 Input::Answer(Err(error)) => break error,
                 Input::Answer(Ok(frame)) => {
@@ -123,7 +123,7 @@ impl<H: Host> ProduceConnection<H> {
         None
     }
 
-    /// Sends one request. An error ends the connection; the request itself is then dealt with.
+    /// Sends one request. On error, its batches are reported as failed and the connection must be closed.
     async fn send(
         &self,
         node: &mut Node<H>,
@@ -171,7 +171,7 @@ impl<H: Host> ProduceConnection<H> {
             let is_of_batch = |(topic, answer): &&(&str, &PartitionProduceResponse)| {
                 (*topic, answer.index) == (&*batch.partition.topic, batch.partition.partition)
             };
-            // Answers have the order of what was asked, with all brokers that we know.
+            // Fast path: all known brokers respond in request order.
             let found = told.get(number).filter(is_of_batch).or_else(|| told.iter().find(is_of_batch));
             let outcome = match found.map(|(_, answer)| (answer, ErrorCode::try_from_code(answer.error_code))) {
                 Some((answer, None)) => Outcome::Written(Some(Offset(answer.base_offset))),
@@ -190,7 +190,7 @@ impl<H: Host> ProduceConnection<H> {
     }
 
     fn report(&self, outcomes: Vec<(Batch, Outcome)>) {
-        // If the producer is gone, so is everybody who waits.
+        // The producer may have been dropped.
         let _ = self.done.send(Done { endpoint: self.endpoint.clone(), outcomes });
     }
 }

@@ -1,12 +1,12 @@
-//! A producer: records in, batches out, one answer for each record.
+//! A producer: records in, batches out, one result for each record.
 //!
 //! ```text
 //! send ─> Sender (one task) ─ a batch for each partition, by leader ─> Connection (a task for each broker) ─> broker
 //!   ^                                                                        │
 //!   └───────────── Sent, or why not ────── Sender <── outcome of each batch ─┘
 //! ```
-//! An idempotent producer numbers its batches, and brokers know one that comes again: it is written once, in its place. Without that, a
-//! batch that is sent again after an attempt whose fate is unknown may be written twice.
+//! An idempotent producer assigns sequence numbers, so brokers write each batch once and in order. Otherwise a retry
+//! after an unknown outcome may write a duplicate.
 
 mod announced;
 mod batch;
@@ -37,7 +37,7 @@ pub use transactions::{TransactionError, TransactionVersion, TransactionalProduc
 /// When a record counts as written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Acks {
-    /// `acks=0`: as soon as it is sent. Nobody says where it went, or whether.
+    /// `acks=0`: as soon as it is sent. There is no response, and so no offset.
     None,
     /// `acks=1`: once the leader has it.
     Leader,
@@ -45,31 +45,33 @@ pub enum Acks {
     All,
 }
 
-/// How a producer batches and how patiently it tries. Names are those of Kafka's producer configuration.
+/// How a producer batches and retries. Names are those of Kafka's producer configuration.
 #[derive(Clone, Debug)]
 pub struct ProducerConfig {
     pub client: ClientConfig,
     pub acks: Acks,
     /// `linger.ms`: how long a batch waits for more records.
     pub linger: Duration,
-    /// `batch.size`: a batch of so many bytes waits no longer.
+    /// `batch.size`: a batch of this size stops lingering.
     pub batch_bytes: usize,
-    /// `max.request.size`: a record above this is refused, a request never grows beyond it by a second batch.
+    /// `max.request.size`: a larger record is rejected, and batches share a request only up to this size.
     pub request_bytes_max: usize,
-    /// `buffer.memory`: bytes of records that may wait for their answers.
+    /// `buffer.memory`: the limit for bytes of unacknowledged records.
     pub buffer_bytes_max: usize,
     /// `compression.type`
     pub compression: Compression,
-    /// `delivery.timeout.ms`: a record that was not written by then is given up.
+    /// `delivery.timeout.ms`: a record that was not written by then fails.
     pub delivery_timeout: Duration,
     /// `retries`: whether a batch is sent again after an attempt that failed. Waiting for a leader is no attempt.
     pub retries: bool,
-    /// `enable.idempotence`: no batch is written twice, and each in its place. Needs `acks=all` and retries, and is off without them.
+    /// `enable.idempotence`: batches are written once and in order. Needs `acks=all` and retries, and is off without
+    /// them.
     pub idempotent: bool,
     /// `max.in.flight.requests.per.connection`
     pub in_flight_max: usize,
-    /// Batches of one partition that may be under way at once, without idempotence. One keeps their order through retries; more are faster
-    /// on long ways, and keep it only without retries. An idempotent producer has as many as brokers know again, in order.
+    /// Maximum batches in flight per partition, without idempotence. One preserves order across retries; more help on
+    /// high-latency links, but retries can reorder them. An idempotent producer uses as many as brokers can
+    /// deduplicate, and preserves order.
     pub in_flight_per_partition_max: usize,
 }
 
@@ -128,7 +130,7 @@ pub struct Sent {
     pub offset: Option<Offset>,
 }
 
-/// Why a record has no offset. The difference that matters: whether it may be in the log all the same.
+/// Why a send failed, and whether the record may still be in the log.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum SendError {
     /// It certainly was not written and never will be.
@@ -161,7 +163,7 @@ pub enum Reason {
     Closed,
 }
 
-/// What a producer knows of the transactions that it writes in.
+/// The transactional context of a producer.
 #[derive(Clone)]
 struct InTransactions {
     id: Arc<str>,
@@ -181,13 +183,13 @@ pub struct Producer<H: Host> {
 }
 
 impl<H: Host> Producer<H> {
-    /// Nothing is asked of the cluster before the first record.
+    /// Does not contact the cluster before the first record.
     pub fn new(host: H, config: ProducerConfig) -> Producer<H> {
         Producer::begin(host, config, None)
     }
 
-    /// One whose batches are part of transactions. It writes nothing before it is told who it is, and nothing more under that identity once
-    /// something was not written.
+    /// A transactional producer. It sends nothing until it has an id and epoch, and nothing more with them after a
+    /// failed write.
     fn in_transactions(host: H, config: ProducerConfig, transactions: InTransactions) -> Producer<H> {
         let config = ProducerConfig { acks: Acks::All, retries: true, idempotent: true, ..config };
         Producer::begin(host, config, Some(transactions))
@@ -205,8 +207,8 @@ impl<H: Host> Producer<H> {
         Producer { host, commands, buffer, buffer_bytes_max, request_bytes_max, delivery_timeout, _sender: task }
     }
 
-    /// Takes a record now, in the order of calls, and gives a future of what becomes of it. Without a partition, its key
-    /// chooses one, as in Java; without a key, a batch after another goes to a partition after another (KIP-480).
+    /// Queues a record at once, in call order, and returns a future of its result. Without a partition, the key selects
+    /// one, as in Java; without a key, successive batches go to successive partitions (KIP-480).
     ///
     /// The future may be dropped; the record is sent all the same.
     pub fn send(
@@ -231,7 +233,7 @@ impl<H: Host> Producer<H> {
         let _ = self.commands.send(Command::Resume(Identity { id, epoch }, next_sequences));
     }
 
-    /// From now on its batches are those of this producer, and begin at zero.
+    /// Switches to this producer id and epoch, and restarts sequences at zero.
     fn go_on_as(&self, identity: Identity) {
         // An error means that the sender is gone, and then nothing is written any more.
         let _ = self.commands.send(Command::GoOnAs(identity));
@@ -265,7 +267,7 @@ impl<H: Host> Producer<H> {
         self.commands.send(Command::Submit(submitted)).map_err(|_| Reason::Closed)
     }
 
-    /// Sends what waits for company at once, and waits until every record taken so far has its answer.
+    /// Sends lingering batches at once, and waits until every queued record has a result.
     pub async fn flush(&self) {
         let (reply, done) = oneshot::channel();
         if self.commands.send(Command::Flush(reply)).is_ok() {

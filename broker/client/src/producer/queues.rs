@@ -1,4 +1,4 @@
-//! What waits for each partition.
+//! The producer's per-partition batch queues.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -12,18 +12,18 @@ use super::buffer::Buffer;
 use super::sequences::{Break, Sequences};
 use crate::TopicPartition;
 
-/// What waits for one partition, oldest first.
+/// The pending batches of one partition, oldest first.
 #[derive(Default)]
 pub(super) struct Queue {
     pub(super) ready: VecDeque<Batch>,
     pub(super) open: Option<OpenBatch>,
-    /// The batches under way, by their place among all of the producer.
+    /// The `Batch::sequence` of each batch in flight.
     pub(super) in_flight: BTreeSet<u64>,
     /// No attempt before this.
     pub(super) retry_at: Time,
 }
 
-/// The queues of all partitions, by topic and number: each record looks for its own, so names are compared as seldom as may be.
+/// The queues by topic, then partition. Every record needs a lookup, so the nesting minimizes name comparisons.
 #[derive(Default)]
 pub(super) struct Queues(BTreeMap<Arc<str>, BTreeMap<i32, Queue>>);
 
@@ -56,7 +56,7 @@ impl Queues {
         self.0.is_empty()
     }
 
-    /// Forgets partitions for which nothing waits and nothing is under way.
+    /// Removes queues with no batches pending or in flight.
     pub(super) fn forget_idle(&mut self) {
         self.0.retain(|_, queues| {
             queues.retain(|_, queue| !queue.in_flight.is_empty() || !queue.ready.is_empty() || queue.open.is_some());
@@ -66,15 +66,15 @@ impl Queues {
 }
 
 impl Queue {
-    /// Is nothing of the partition still to come that was handed in before `batch`?
+    /// True if no earlier batch of the partition is queued or in flight.
     pub(super) fn is_first(&self, batch: &Batch) -> bool {
         let before = |other: u64| other < batch.sequence;
         !self.in_flight.first().is_some_and(|first| before(*first))
             && !self.ready.front().is_some_and(|first| before(first.sequence))
     }
 
-    /// Gives the first batch its number, unless it has one; false if it must wait. Where the line of numbers is broken, a new one begins
-    /// once nothing is under way: what may be in the log by its old number is given up, since with a new one it could be there twice.
+    /// Assigns the first batch a sequence number if it has none; false if it must wait. A broken sequence restarts once
+    /// nothing is in flight. Batches that may be in the log then fail, since renumbering could duplicate them.
     pub(super) fn number(
         &mut self,
         partition: &TopicPartition,

@@ -1,4 +1,4 @@
-//! The task behind a producer: gathers records into batches, gives each batch to its leader's connection, tries again.
+//! The producer's background task: batches records, dispatches the batches to their leaders, and retries.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -21,7 +21,7 @@ use crate::backoff::Backoff;
 use crate::partition::partition_of_key;
 use crate::{ClientError, Cluster, TopicPartition, fatal};
 
-/// Commands that are taken before batches are given out: what has been waiting together goes together.
+/// Maximum commands drained before a dispatch, so that records queued together are sent together.
 const COMMANDS_AT_ONCE: usize = 1024;
 
 pub(super) enum Command {
@@ -30,11 +30,11 @@ pub(super) enum Command {
     Resume(Identity, Vec<(TopicPartition, i32)>),
     /// The next transaction begins.
     GoOn,
-    /// Sends what lingers, and answers once nothing waits any more.
+    /// Sends lingering batches, and replies once nothing is pending.
     Flush(oneshot::Sender<()>),
 }
 
-/// A record as it was handed in.
+/// A record as submitted by the application.
 pub(super) struct Submitted {
     pub(super) topic: Arc<str>,
     pub(super) partition: Option<i32>,
@@ -44,30 +44,30 @@ pub(super) struct Submitted {
     pub(super) reply: Reply,
 }
 
-/// A connection's task and how much it has to do.
+/// A connection's task and its number of requests in flight.
 struct Link {
     requests: mpsc::UnboundedSender<Vec<Batch>>,
     in_flight: usize,
     _task: Task,
 }
 
-/// What was learnt from asking for metadata.
+/// The result of a metadata refresh.
 type Refreshed = Result<Vec<(Arc<str>, ErrorCode)>, ClientError>;
 
-/// What came of asking for a producer id.
+/// The result of InitProducerId.
 type Identified = Result<ProducerId, ClientError>;
 
 pub(super) struct Sender<H: Host> {
     cluster: Cluster<H>,
     config: ProducerConfig,
     transactions: Option<InTransactions>,
-    /// None if leaders see to it.
+    /// Only for transaction version 1. In version 2, leaders add the partitions.
     announced: Option<Announced<H>>,
     buffer: Arc<Buffer>,
     queues: Queues,
     /// Records of topics whose partitions are not known yet.
     unplaced: BTreeMap<Arc<str>, VecDeque<Submitted>>,
-    /// Where records of a topic without a key go until their batch is closed.
+    /// Per topic, the partition for keyless records until its batch is closed.
     sticky: BTreeMap<Arc<str>, i32>,
     links: BTreeMap<Endpoint, Link>,
     flushes: Vec<oneshot::Sender<()>>,
@@ -78,7 +78,7 @@ pub(super) struct Sender<H: Host> {
     identified: (mpsc::UnboundedSender<Identified>, mpsc::UnboundedReceiver<Identified>),
     retry_backoff: Backoff,
     refresh_backoff: Backoff,
-    /// No question for metadata before this.
+    /// The earliest time for the next metadata refresh.
     refresh_at: Time,
     refresh_needed: bool,
     refreshing: Option<Task>,
@@ -167,7 +167,7 @@ impl<H: Host> Sender<H> {
         }
     }
 
-    /// The next moment at which something is to be done though nothing happens.
+    /// The next timer deadline.
     fn wake_at(&self) -> Option<Time> {
         let now = self.cluster.host().now();
         let queues = self.queues.iter().flat_map(|(_, _, queue)| {
@@ -248,7 +248,7 @@ impl<H: Host> Sender<H> {
         }
     }
 
-    /// Everything that time or news allow.
+    /// Does all work that is now due or unblocked.
     fn advance(&mut self) {
         let now = self.cluster.host().now();
         self.give_up(now);
@@ -266,13 +266,13 @@ impl<H: Host> Sender<H> {
         let is_asking = self.announced.as_ref().is_some_and(Announced::is_asking);
         if self.queues.is_empty() && self.unplaced.is_empty() && !is_asking {
             for flush in self.flushes.drain(..) {
-                // Whoever dropped the future does not want to know.
+                // The caller may have dropped the future.
                 let _ = flush.send(());
             }
         }
     }
 
-    /// Fails what has waited too long.
+    /// Fails records whose delivery timeout has expired.
     fn give_up(&mut self, now: Time) {
         for (topic, partition, queue) in self.queues.iter_mut() {
             if let Some(open) = queue.open.take_if(|open| open.deadline <= now) {
@@ -293,7 +293,7 @@ impl<H: Host> Sender<H> {
         self.unplaced.retain(|_, waiting| !waiting.is_empty());
     }
 
-    /// Of a transaction of which something was not written, nothing else need be.
+    /// Fails the queued batches of a transaction that already has a failure.
     fn give_up_transaction(&mut self) {
         if self.transactions.is_some() && self.buffer.has_failed() {
             for (_, _, queue) in self.queues.iter_mut() {
@@ -418,7 +418,7 @@ impl<H: Host> Sender<H> {
                     batch.succeed(base, &self.buffer);
                 }
                 Outcome::Failed(reason) => {
-                    // Whatever it was, the leader may be another by now.
+                    // After any error, the leader may have changed.
                     self.refresh_needed = true;
                     batch.failed_attempts += 1;
                     let pause = self.retry_backoff.after(batch.failed_attempts, self.cluster.host().entropy());
@@ -436,7 +436,7 @@ impl<H: Host> Sender<H> {
                             {
                                 fatal::report(self.cluster.host(), ApiKey::Produce, *code, kind);
                             }
-                            // Who does not know the producer may have deleted what it wrote, this batch too.
+                            // Retention may have deleted the producer's records, including this batch.
                             let may_be_deleted = *code == ErrorCode::UnknownProducerId && batch.in_doubt;
                             let why = if may_be_deleted { Break::InDoubt } else { Break::Missing };
                             sequences.break_off(&batch.partition, why);
@@ -451,7 +451,7 @@ impl<H: Host> Sender<H> {
         }
     }
 
-    /// Puts a batch back in its place, or fails it.
+    /// Requeues a batch in send order, or fails it.
     fn try_again(&mut self, mut batch: Batch, reason: &Reason, now: Time) {
         if let (Some(transactions), Reason::Refused(code), Some(stamp)) = (&self.transactions, reason, batch.stamp) {
             transactions.fatal.note(self.cluster.host(), ApiKey::Produce, *code, stamp.identity.fenced());
@@ -486,13 +486,13 @@ impl<H: Host> Sender<H> {
         topics.extend(self.queues.topics().cloned());
         topics.sort();
         topics.dedup();
-        // Other clients do, once they have lost sight of a broker: they may go back to a leader that was deposed.
+        // Other clients do this after losing a broker, and may then return to a stale leader.
         if buggify!(*self.cluster.host(), "a producer forgot which leaders it had known", 0.2) {
             self.cluster.forget(&topics);
         }
         let (cluster, answer) = (self.cluster.clone(), self.refreshed.0.clone());
         self.refreshing = Some(host::spawn(self.cluster.host(), async move {
-            // If the producer is gone, nobody wants to know.
+            // The producer may have been dropped.
             let _ = answer.send(cluster.refresh(Some(&topics)).await);
         }));
     }
@@ -504,7 +504,7 @@ impl<H: Host> Sender<H> {
         }
         let (cluster, answer) = (self.cluster.clone(), self.identified.0.clone());
         self.identifying = Some(host::spawn(self.cluster.host(), async move {
-            // If the producer is gone, nobody wants to know.
+            // The producer may have been dropped.
             let _ = answer.send(cluster.retry(|| producer_id(&cluster)).await);
         }));
     }
@@ -514,7 +514,7 @@ impl<H: Host> Sender<H> {
         let Some(sequences) = &mut self.sequences else { return };
         match identified {
             Ok(id) => sequences.identify(id),
-            // It was asked for as long as an operation may take. Those who are patient ask again.
+            // The operation timed out. The request is repeated while batches are still queued.
             Err(error) if error.is_retriable() => model::reached!("a producer waited long for its id"),
             Err(error) => {
                 let reason = Reason::NoProducerId(error);
@@ -558,7 +558,7 @@ async fn hear<H: Host>(announced: &mut Option<Announced<H>>) -> Result<(), Trans
     }
 }
 
-/// A batch that has a number is given up: no number after it fits any more.
+/// Breaks the partition's sequence when a numbered batch fails, since later batches would leave a gap.
 fn break_off(sequences: &mut Option<Sequences>, batch: &Batch, reason: &Reason) {
     if let Some(sequences) = sequences.as_mut().filter(|_| batch.stamp.is_some()) {
         let why = if batch.may_be_written(reason) { Break::InDoubt } else { Break::Missing };
@@ -566,8 +566,8 @@ fn break_off(sequences: &mut Option<Sequences>, batch: &Batch, reason: &Reason) 
     }
 }
 
-/// Whatever a log holds, somebody sent it: said before it can arrive, and while it is known which topic is meant. By the time that it
-/// leaves, the name may be another's, or nobody's.
+/// Traces a batch, for the check that every batch in a log was sent. This must precede its arrival, and happen while
+/// the topic id is known: the topic may be deleted or recreated before the batch is sent.
 fn witness_sent<H: Host>(host: &H, topic: TopicId, batch: &Batch) {
     if let Ok(header) = BatchHeader::parse(&batch.bytes) {
         let partition = PartitionId { topic, index: batch.partition.partition };
@@ -591,6 +591,6 @@ async fn producer_id<H: Host>(cluster: &Cluster<H>) -> Identified {
 
 fn fail_unplaced(submitted: Submitted, reason: Reason, buffer: &Buffer) {
     buffer.failed(submitted.size);
-    // Whoever dropped the future does not want to know.
+    // The caller may have dropped the future.
     let _ = submitted.reply.send(Err(super::SendError::NotWritten(reason)));
 }

@@ -1,10 +1,10 @@
-//! The numbers of an idempotent producer's batches, by which a broker knows one that comes again (KIP-98, KIP-360).
+//! An idempotent producer's sequence numbers, which brokers use to detect duplicates (KIP-98, KIP-360).
 //!
 //! ```text
 //!   producer id, epoch ── one line of sequences a partition: 0..4  5..5  6..19  …
 //!                                                                  └─ given up: nothing fits after it, so a new epoch begins at 0
 //! ```
-//! A batch keeps its number through all attempts. Absent from here: the batches.
+//! A batch keeps its sequence number across retries. The batches themselves are stored elsewhere.
 
 use std::collections::BTreeMap;
 
@@ -12,14 +12,14 @@ use model::{Endpoint, ProducerId, sequence_after};
 
 use crate::TopicPartition;
 
-/// Who the producer is to the brokers.
+/// A producer id and epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Identity {
     pub(super) id: ProducerId,
     pub(super) epoch: i16,
 }
 
-/// The number of one batch.
+/// The producer id, epoch and base sequence of one batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Stamp {
     pub(super) identity: Identity,
@@ -28,26 +28,26 @@ pub(super) struct Stamp {
 
 #[derive(Default)]
 pub(super) struct Sequences {
-    /// None until the cluster gave one.
+    /// `None` until the cluster assigns one.
     identity: Option<Identity>,
     lines: BTreeMap<TopicPartition, Line>,
 }
 
-/// What one partition was sent under one epoch.
+/// The sequence state of one partition in one epoch.
 struct Line {
     identity: Identity,
     next: i32,
-    /// Who took a batch of it, the last of all that were sent: a broker that was new to it refuses gaps from then on.
+    /// The broker that accepted the latest batch. It has state for this producer, and so rejects gaps.
     known_to: Option<Endpoint>,
     broken: Option<Break>,
 }
 
-/// Why a line cannot go on.
+/// Why a sequence cannot continue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Break {
-    /// A batch of it is certainly not in the log and will not come again under its number: nothing after it can be there.
+    /// A batch is certainly not in the log and will not be resent with its sequence, so no later batch is there either.
     Missing,
-    /// A batch was given up that may be in the log, and so may those after it.
+    /// A failed batch may be in the log, and so may later ones.
     InDoubt,
 }
 
@@ -64,7 +64,7 @@ impl Sequences {
         self.identity = Some(Identity { id, epoch: 0 });
     }
 
-    /// It is another one to the brokers, and begins anew in every partition.
+    /// Switches to a new identity and restarts every partition's sequence.
     pub(super) fn go_on_as(&mut self, identity: Identity) {
         *self = Sequences { identity: Some(identity), lines: BTreeMap::new() };
     }
@@ -75,12 +75,12 @@ impl Sequences {
         *self = Sequences { identity: Some(identity), lines: next.into_iter().map(line).collect() };
     }
 
-    /// The brokers do not know this producer any more: it must become another.
+    /// Drops an identity that the brokers no longer accept, so that a new one is requested.
     pub(super) fn forget_identity(&mut self) {
         self.identity = None;
     }
 
-    /// The number of the next batch of a partition, of `records` records. None if the producer has no identity yet.
+    /// Assigns sequence numbers to a partition's next batch. None if the producer has no identity yet.
     pub(super) fn stamp(&mut self, partition: &TopicPartition, records: usize) -> Option<Stamp> {
         let line = match self.lines.get_mut(partition) {
             Some(line) => line,
@@ -95,7 +95,7 @@ impl Sequences {
         Some(stamp)
     }
 
-    /// A batch of the line of a partition was taken.
+    /// Records that the broker at `by` accepted a batch.
     pub(super) fn note_taken(&mut self, partition: &TopicPartition, stamp: Stamp, by: &Endpoint) {
         if let Some(line) = self.lines.get_mut(partition).filter(|line| line.identity == stamp.identity)
             && line.known_to.as_ref() != Some(by)
@@ -104,21 +104,20 @@ impl Sequences {
         }
     }
 
-    /// A batch of a partition was not taken, or nobody knows: whoever leads now may be new to the line. One that began with an empty log, since
-    /// it had fallen behind what was deleted, knows none whose records went.
+    /// Records a failed or uncertain attempt. The current leader may have no state for this producer: a replica that
+    /// reset its log after falling behind retention does not know producers whose records were deleted.
     pub(super) fn note_not_taken(&mut self, partition: &TopicPartition) {
         if let Some(line) = self.lines.get_mut(partition) {
             line.known_to = None;
         }
     }
 
-    /// False while this leader may take any number of a partition for its first: whoever sends it two then may have the second taken and
-    /// the first refused.
+    /// False while the leader may accept any sequence as the first: of two batches, it could accept only the second.
     pub(super) fn may_pipeline(&self, partition: &TopicPartition, leader: &Endpoint) -> bool {
         self.lines.get(partition).is_some_and(|line| line.known_to.as_ref() == Some(leader))
     }
 
-    /// Ends the line of a partition. What was in doubt before stays in doubt.
+    /// Marks a partition's sequence as broken. An earlier `InDoubt` takes precedence.
     pub(super) fn break_off(&mut self, partition: &TopicPartition, why: Break) {
         if let Some(line) = self.lines.get_mut(partition)
             && line.broken != Some(Break::InDoubt)
@@ -131,7 +130,7 @@ impl Sequences {
         self.lines.get(partition)?.broken
     }
 
-    /// Lets a partition begin at zero again, under an epoch that comes after that of its broken line.
+    /// Restarts a partition's sequence at zero, in a later epoch than the broken one.
     pub(super) fn begin_again(&mut self, partition: &TopicPartition) {
         let Some(line) = self.lines.remove(partition) else { return };
         if self.identity == Some(line.identity) {

@@ -1,9 +1,10 @@
-//! A producer whose records and committed offsets count together, or not at all (KIP-98, KIP-890).
+//! A producer that commits records and consumer offsets atomically (KIP-98, KIP-890).
 //!
 //! ```text
 //! begin ─▶ send, send_offsets … ─▶ commit or abort ─▶ send …      each transaction begins with the first record after the one before
 //! ```
-//! Each transaction has an epoch of its own, so that nothing late falls into the next one. [`TransactionVersion::One`] is how it was before.
+//! Each transaction has its own epoch, so that a delayed request cannot join the next one. [`TransactionVersion::One`]
+//! is the older protocol.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -25,10 +26,10 @@ use super::{InTransactions, Message, Producer, ProducerConfig, SendError, Sent};
 use crate::group::{Coordinator, by_topic};
 use crate::{ClientError, Cluster, GroupOffset, TopicPartition, fatal};
 
-/// Why a transaction did not end as it was to.
+/// Why a transactional operation failed.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum TransactionError {
-    /// Nothing else can be done with it.
+    /// The transaction can only be aborted.
     #[error("a record of the transaction was not written: abort the transaction")]
     MustAbort,
     /// Every later call fails in the same way. Create a new producer.
@@ -42,9 +43,9 @@ pub enum TransactionError {
 /// How producer and coordinator keep transactions apart: Kafka's `transaction.version`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum TransactionVersion {
-    /// All have one epoch, and the coordinator is told first which partitions each has. So do clients before Kafka 4.
+    /// Transactions share an epoch, and the producer adds partitions explicitly, as clients before Kafka 4 do.
     One,
-    /// Each has its own epoch, and leaders tell the coordinator (KIP-890).
+    /// Each transaction has its own epoch, and leaders add partitions implicitly (KIP-890).
     #[default]
     Two,
 }
@@ -63,11 +64,11 @@ pub struct TransactionalProducer<H: Host> {
 }
 
 impl<H: Host> TransactionalProducer<H> {
-    /// Begins under a transactional id. What was left open under it is aborted, and whoever wrote in that is fenced. The cluster aborts a
-    /// transaction that is open for longer than `timeout`.
+    /// Initializes a transactional id, which aborts its open transaction and fences its previous producer. The cluster
+    /// aborts a transaction that is open for longer than `timeout`.
     ///
     /// # Errors
-    /// The last one, once the operation's time is over or asking again cannot help.
+    /// The last error, if it is not retriable or the operation has timed out.
     pub async fn begin(
         host: H,
         config: ProducerConfig,
@@ -109,7 +110,7 @@ impl<H: Host> TransactionalProducer<H> {
         Ok(begun)
     }
 
-    /// Gets an epoch that nobody has written in.
+    /// Gets a fresh epoch with InitProducerId.
     async fn introduce(&mut self) -> Result<(), TransactionError> {
         let request = InitProducerIdRequest::default()
             .with_transactional_id(Some(transactional_id(&self.id)))
@@ -143,7 +144,7 @@ impl<H: Host> TransactionalProducer<H> {
         self.producer.go_on_as(identity);
     }
 
-    /// As [`Producer::send`]. The record counts once the transaction is committed.
+    /// As [`Producer::send`]. The record takes effect when the transaction commits.
     pub fn send(
         &mut self,
         topic: &Arc<str>,
@@ -154,10 +155,11 @@ impl<H: Host> TransactionalProducer<H> {
         self.producer.send(topic, partition, message)
     }
 
-    /// Commits how far a group has read, with the transaction: `member` and `generation` are those of the consumer that read.
+    /// Adds a group's offsets to the transaction. `member` and `generation` identify the consumer that read the
+    /// records.
     ///
     /// # Errors
-    /// `Fenced`; others leave the transaction to be aborted.
+    /// `Fenced`; after other errors the transaction must be aborted.
     pub async fn send_offsets(
         &mut self,
         group: &str,
@@ -213,10 +215,11 @@ impl<H: Host> TransactionalProducer<H> {
         self.requester().ask(&mut self.coordinator, &request, |answer| answer.error_code).await.map(|_| ())
     }
 
-    /// Has all that was sent since the last transaction count.
+    /// Flushes and commits the current transaction.
     ///
     /// # Errors
-    /// `MustAbort` if something of it was not written: it never counts. After a retriable error the outcome is unknown: call it again.
+    /// `MustAbort` if any part of the transaction failed. After a retriable error the outcome is unknown: call it
+    /// again.
     pub async fn commit(&mut self) -> Result<(), TransactionError> {
         self.producer.flush().await;
         if self.producer.buffer.has_failed() {
@@ -225,12 +228,12 @@ impl<H: Host> TransactionalProducer<H> {
         self.end(true).await
     }
 
-    /// Has nothing of it count.
+    /// Flushes and aborts the current transaction.
     ///
     /// # Errors
     /// As [`commit`](TransactionalProducer::commit).
     pub async fn abort(&mut self) -> Result<(), TransactionError> {
-        // What is still on its way comes under an epoch that has passed.
+        // Batches still in flight would otherwise arrive with a stale epoch.
         self.producer.flush().await;
         self.end(false).await
     }
@@ -258,7 +261,7 @@ impl<H: Host> TransactionalProducer<H> {
         let keeps_epoch = self.version == TransactionVersion::One;
         let requester = if is_commit || keeps_epoch { self.requester() } else { self.recovering() };
         let code = |answer: &EndTxnResponse| {
-            // Nothing of the transaction may have reached the coordinator.
+            // The coordinator may never have heard of this transaction.
             let was_not_open = keeps_epoch && !is_commit && answer.error_code == ErrorCode::InvalidTxnState.code();
             if was_not_open { NO_ERROR } else { answer.error_code }
         };
@@ -271,7 +274,7 @@ impl<H: Host> TransactionalProducer<H> {
         if !keeps_epoch {
             self.go_on_as(Identity { id: ProducerId(answer.producer_id.0), epoch: answer.producer_epoch });
         } else if self.producer.buffer.has_failed() {
-            // What is still on its way could fall into the next one.
+            // Bump the epoch, or a delayed batch could join the next transaction.
             self.introduce().await?;
         } else {
             self.producer.go_on();
@@ -337,7 +340,7 @@ pub(super) struct Requester<H: Host> {
 }
 
 impl<H: Host> Requester<H> {
-    /// Asks until there is an answer, for as long as an operation may take.
+    /// Sends a request, retrying until the operation timeout.
     pub(super) async fn ask<R: RequestMessage + Clone + Sync>(
         &self,
         coordinator: &mut Coordinator<H>,
