@@ -165,7 +165,7 @@ impl<H: Host> Admin<H> {
     /// Increases a topic's partition count to `count`.
     ///
     /// # Errors
-    /// `Unknown` if there is no such topic; `Refused` with the reason; others after the operation timeout: it may have them.
+    /// `Unknown` for a missing topic; `Refused` with the reason; others after the operation timeout: it may have them.
     pub async fn add_partitions(&self, name: &str, count: i32) -> Result<(), ClientError> {
         let timeout_ms = self.cluster.config().request_timeout.as_millis() as i32;
         let topic =

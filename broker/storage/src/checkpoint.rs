@@ -11,7 +11,7 @@ pub const FILE_BYTES_MAX: u64 = 16 << 20;
 /// path must not overlap.
 ///
 /// # Errors
-/// Disk errors. The old content is then still there, unless the directory's sync was what failed: then it may be either.
+/// Disk errors. The old content remains, unless the directory sync failed: then either version may survive.
 pub async fn replace_file<D: Disk>(disk: &D, path: &str, bytes: &[u8]) -> io::Result<()> {
     let temporary = format!("{path}{TEMPORARY}");
     write_temporary(disk, &temporary, bytes).await?;
