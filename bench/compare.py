@@ -219,6 +219,8 @@ def main() -> None:
     print(f"report: {options.report / 'bench.html'}", file=sys.stderr)
     text = tables.render_tls(results) if options.tls else tables.render(results)
     print(results.to_json() if options.json else text)
+    if not (options.json or options.tls):
+        print(f"\n{tables.targets(results)}")
     if options.write:
         if obstacles := results.obstacles():
             fail("\n  ".join([f"bench/{PAGE.name} was not changed:", *obstacles]))

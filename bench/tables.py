@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 import rules
 from results import JAVA_CLIENTS, MACHINE, Results
-from rows import DEFAULTS, HALF_PEAK, MEMORY, PAIRS, SYNCING, SYSTEMS, UNSYNCED, Pair, Row, counted
+from rows import DEFAULTS, HALF_PEAK, MEMORY, PAIRS, SYNCING, SYSTEMS, TRIAL, UNSYNCED, Pair, Row, counted
 from targets import TARGETS, Figure, Target, ratio
 
 BEGIN, END = "<!-- figures: bench/run --write -->\n", "<!-- end of the figures -->\n"
@@ -24,8 +24,8 @@ def render(results: Results) -> str:
         tables = [f"**{pair.title}**\n\n{text}" for pair in PAIRS if (text := comparison(results, nodes, pair))]
         if tables:
             blocks += [f"### {counted(nodes, 'node')}", *([STARVED] if nodes > 1 else []), *tables]
-    if text := targets(results):
-        blocks += ["### Targets", text]
+    if megabytes := results.median(1, TRIAL, MEMORY):
+        blocks += ["### Memory", f"A Trial node with {MEMORY.partitions:,} partitions peaks at {number(megabytes)} MB."]
     return "\n\n".join([*blocks, "### Conditions", *conditions(results)])
 
 
@@ -105,27 +105,19 @@ def verdict(target: Target, figure: Figure | None) -> str:
 
 
 def conditions(results: Results) -> list[str]:
-    warm_ups = [
-        [
-            "Java clients" if each.system == JAVA_CLIENTS else f"{counted(each.nodes, 'node')}: {SYSTEMS[each.system]}",
-            number(each.start_seconds or None),
-            f"{each.seconds:.0f}",
-            "yes" if each.is_level else "no",
-        ]
-        for each in results.current_warm_ups()
-    ]
+    warm_ups = results.current_warm_ups()
+    starts = {f"{counted(each.nodes, 'node')}: {SYSTEMS[each.system]}": number(each.start_seconds) for each in warm_ups if each.system in SYSTEMS}
     runs = []
     for index, run in enumerate(results.runs):
-        samples = [each for each in results.samples if each.run == index]
-        if not samples:
-            continue
-        shares = [each.figures["others_share"] for each in samples if "others_share" in each.figures]
-        others = f" Other processes and steal took {sum(shares) / len(shares):.0%} of the CPU." if shares else ""
         retries = f" Failed once and repeated: {', '.join(run.retries)}." if run.retries else ""
-        versions = ", ".join(f"{name} {version}" for name, version in run.versions.items())
-        runs.append(f"- `{run.command}`, {run.date} UTC; {run.machine}; {versions}.{others}{retries}")
+        versions = ", ".join(f"{name} {version.partition(' (')[0]}" for name, version in run.versions.items())
+        line = f"- {run.machine}; {versions}.{retries}"
+        if line not in runs and any(each.run == index for each in results.samples):
+            runs.append(line)
+    if any(each.system == JAVA_CLIENTS and not each.is_level for each in warm_ups):
+        runs.append("- The Java clients were not level at the end of their warm-up.")
     for nodes in results.sizes():
         for row in results.rows(nodes):
             for title, share in results.disturbed(nodes, row).items():
                 runs.append(f"- {counted(nodes, 'node')}, `{row.name}`: other processes and steal took {share:.0%} while measuring {title}.")
-    return [block for block in (table([""], ["start to first response, s", "warm-up, s", "level"], warm_ups), "\n".join(runs)) if block]
+    return [block for block in (table([""], ["start to first response, s"], list(starts.items())), "\n".join(runs)) if block]

@@ -29,7 +29,7 @@ def test_tables_show_wins_losses_and_limits():
 
 
 def test_targets_are_met_or_missed():
-    text = tables.render(measure(Results()))
+    text = tables.targets(measure(Results()))
     assert "| both synced: 6 times Kafka's throughput | 1 partition | 10: met |" in text
     assert "| neither synced: 3 times Kafka's throughput | 1 partition | 2: **missed** |" in text
     assert "| neither synced: a third of Kafka's CPU per GB | 1 partition | 0.5: **missed** |" in text
