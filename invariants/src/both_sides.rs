@@ -1,8 +1,7 @@
-//! Both sides of one run: what clients were told, against what brokers witnessed; and what one side saw and the other missed.
+//! Compares the client history with the brokers' trace, and reports violations that only one of them shows.
 //!
-//! Broken if (a) a client reads a record before any leader counted it as committed (Redpanda 14794: visible beyond the
-//! majority); (b) a client is told of an offset for which no broker vouched. A broker may well vouch for what its
-//! client never hears: answers get lost.
+//! Violated if (a) a client reads a record before any leader has committed it (Redpanda 14794: visible beyond the
+//! majority); (b) a client receives an offset that no broker acknowledged. The reverse is legal: responses get lost.
 
 use std::collections::BTreeMap;
 
@@ -20,9 +19,9 @@ const VOUCHED: &str = "clients hear only what brokers vouched for";
 /// What one side saw and the other missed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Comparison {
-    /// Broken by the brokers' own word, and no client noticed (yet: a run ends at the first bad event).
+    /// Violated in the trace, but not yet noticed by a client (a run ends at the first violation).
     pub latent: Vec<&'static str>,
-    /// Noticed by clients, and every invariant over the trace was kept: the brokers witness too little.
+    /// Noticed by clients while every trace invariant held: the brokers trace too little.
     pub missed: Vec<&'static str>,
 }
 
@@ -31,7 +30,7 @@ impl Comparison {
         self.latent.is_empty() && self.missed.is_empty()
     }
 
-    /// Each in a sentence.
+    /// One sentence per invariant.
     pub fn sentences(&self) -> Vec<String> {
         let latent = self
             .latent
@@ -56,7 +55,7 @@ pub fn compare(verdicts: &[Verdict]) -> Comparison {
     }
 }
 
-/// Judges what clients were told by what brokers witnessed.
+/// Checks the responses to clients against the trace.
 pub(crate) fn judge(
     history: &History,
     world: &World,

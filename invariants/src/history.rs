@@ -1,14 +1,14 @@
-//! Invariants over the history: what clients asked and were told, and nothing else, so that the history of any cluster can be judged.
+//! Invariants over the history. They use only clients' requests and responses, so they can check any cluster.
 //!
 //! ```text
-//!   Table ─▶ Logs: what stands where ─▶ values    who sent it, and was it refused
+//!   Table ─▶ Logs: records by offset ─▶ values    who sent it, and was it refused
 //!                                    ─▶ sessions  each client from its first line to its last
 //!                                    ─▶ loss      what was acknowledged and never read
 //!                                    ─▶ results   what pipelines made of each input
 //!                                    ─▶ real_time, deletions, commits, owners, cycles
 //!                                    ─▶ impact    how much clients suffered, allowed or not
 //! ```
-//! Definitions and names are those of Jepsen's Kafka workload where it has one: docs/histories.md tells them all. Claims decide
+//! Definitions and names are those of Jepsen's Kafka workload where it has one: docs/histories.md lists them all. Claims decide
 //! whether an anomaly breaks an invariant or is allowed ([`anomaly`]). Nothing here looks into a broker: what brokers know only helps to
 //! tell where a lost record went.
 

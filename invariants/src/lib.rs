@@ -1,4 +1,4 @@
-//! The invariants: what a cluster must keep, each a file and a sentence, pure over a history or a trace.
+//! The invariants that a cluster must keep, one per file, as pure checks of a history or a trace.
 //!
 //! ```text
 //!   trace ── Entry ──▶ Watch::observe ──▶ Violation at the first bad event
@@ -7,7 +7,7 @@
 //!   history alone ───▶ check ───────────▶ Report: findings with their names, and verdicts
 //!   a Clue ──────────▶ trace_back ──────▶ the events that led to a failure
 //! ```
-//! Absent from here: the broker. An invariant knows the nouns of `model` and the evidence, and nothing of how a record travels.
+//! Invariants use only the types of `model` and `evidence`, never the broker's implementation.
 //!
 //! This crate is internal and not offered as a dependency. `docs/compatibility.md` lists the crates that are.
 

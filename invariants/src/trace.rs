@@ -1,7 +1,7 @@
-//! Invariants over the trace: what brokers witnessed of themselves, judged event by event.
+//! Invariants over the trace, checked event by event.
 //!
-//! Each invariant sees an event together with the [`World`] as it was just before. They use what brokers say of their logs,
-//! never what they say of each other's, and stay silent about stretches of a log that nobody witnessed.
+//! Each invariant sees an event with the [`World`] just before it. It uses only what brokers report about their own
+//! logs, and ignores offset ranges that the trace does not cover.
 
 mod admin;
 mod consumers;
@@ -31,10 +31,10 @@ pub(crate) use world::{Excusable, NodeId, World};
 
 /// One invariant over the trace.
 pub(crate) trait Invariant: Send + CloneBoxed {
-    /// The invariant, a sentence.
+    /// The invariant's name, a sentence.
     fn name(&self) -> &'static str;
 
-    /// Which of the facts that come by the thousand it must see. It sees every other entry anyway.
+    /// The high-volume events that it needs. It always sees all other entries.
     fn frequent(&self) -> &'static [Frequent] {
         &[]
     }
@@ -52,7 +52,7 @@ pub(crate) trait Invariant: Send + CloneBoxed {
     /// Takes the next entry; `before` is the world without it.
     ///
     /// # Errors
-    /// Why the invariant is broken.
+    /// Why the invariant is violated.
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String>;
 
     /// What the last error of `observe` is about, if not its entry.
@@ -60,15 +60,15 @@ pub(crate) trait Invariant: Send + CloneBoxed {
         None
     }
 
-    /// Judges the world as the run left it.
+    /// Checks the final state of the run.
     ///
     /// # Errors
-    /// As above, and what that is about.
+    /// Why the invariant is violated, and a clue to the cause.
     fn at_end(&self, _world: &World) -> Result<(), (String, Clue)> {
         Ok(())
     }
 
-    /// How many facts were judged; with none the invariant is unknown.
+    /// The number of events checked. With none, the outcome is unknown.
     fn judged(&self) -> u64;
 
     /// Details of what was excused, if the excuses alone do not say enough.
@@ -88,7 +88,7 @@ impl<P: Invariant + Clone + 'static> CloneBoxed for P {
     }
 }
 
-/// True of an invariant that is judged by what brokers witnessed.
+/// Whether this is the name of a trace invariant.
 pub(crate) fn is_of_the_trace(invariant: &str) -> bool {
     let strictest = Expectations {
         claims: evidence::Claims::default(),
@@ -99,7 +99,6 @@ pub(crate) fn is_of_the_trace(invariant: &str) -> bool {
     invariant == converges_after_healing::NAME || invariants(&strictest).iter().any(|known| known.name() == invariant)
 }
 
-/// All of them.
 pub(crate) fn invariants(expectations: &Expectations) -> Vec<Box<dyn Invariant>> {
     let unclean = expectations.claims.unclean_election;
     let mut invariants: Vec<Box<dyn Invariant>> = vec![
@@ -171,7 +170,7 @@ pub(crate) fn invariants(expectations: &Expectations) -> Vec<Box<dyn Invariant>>
         Box::<replication::CommitsGoOn>::default(),
         Box::new(requests::WhatWaitsIsAnswered::new(expectations.flush_on_commit)),
     ];
-    // With acks=0 nobody is told anything.
+    // With acks=0 there are no acknowledgements.
     if expectations.claims.acks != Acks::None {
         invariants.push(Box::new(replication::AcksAreHonest::new(expectations.flush_on_commit)));
     }

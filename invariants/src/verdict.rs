@@ -1,35 +1,35 @@
-//! What can be said of an invariant after a run.
+//! The results of checking invariants.
 
 use std::fmt;
 
 use serde::Serialize;
 
-/// How an invariant came out. The order is that of gravity: a later one outweighs an earlier one.
+/// An invariant's outcome, in order of increasing severity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Outcome {
     /// The run gave no evidence.
     Unknown,
     Kept,
-    /// It was not kept, and the claims allow that.
+    /// It did not hold, but the claims allow that.
     Allowed,
     Broken,
 }
 
-/// The judgement on one invariant.
+/// The result for one invariant.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Verdict {
-    /// A sentence: `acknowledged records survive`.
+    /// The invariant's name: `acknowledged records survive`.
     pub promise: &'static str,
     pub outcome: Outcome,
-    /// What happened, for people; empty if there is nothing to tell.
+    /// A human-readable explanation; may be empty.
     pub detail: String,
-    /// The trace entry that showed it, for invariants that are judged by the trace.
+    /// The violating entry, for trace invariants.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub at: Option<u64>,
 }
 
-/// An invariant was broken by the entry that was just observed.
+/// The entry just observed has violated an invariant.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Violation {
     pub promise: &'static str,

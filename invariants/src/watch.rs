@@ -1,4 +1,4 @@
-//! The watch: all invariants at once, fed by the trace as it happens and by the history when the run is over.
+//! Runs all invariants: on the trace during a run, and on the history after it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -19,7 +19,7 @@ use crate::{Clue, Clues, Outcome, Report, Verdict, Violation};
 /// A run has this verdict only if a stop was excused. One that is not excused is a missed expectation.
 const NODES_KEEP_RUNNING: &str = "nodes keep running";
 
-/// A verdict lists so many excuses in full.
+/// A verdict lists this many excuses in full.
 const EXCUSES_LISTED_MAX: usize = 3;
 
 /// What a scenario expects of its cluster, beyond and including what its history claims.
@@ -28,9 +28,9 @@ pub struct Expectations {
     pub claims: Claims,
     /// Every replica syncs a batch before it counts as replicated (`flush.policy = commit`).
     pub flush_on_commit: bool,
-    /// Producers send again what they got no answer for.
+    /// Producers retry requests that got no response.
     pub producers_retry: bool,
-    /// With no fault going on, every partition takes records again within this time. None: nobody asked.
+    /// Without an active fault, every partition accepts writes again within this time. `None` disables the check.
     pub unavailable_at_most: Option<Duration>,
 }
 
@@ -39,12 +39,12 @@ pub struct Watch {
     expectations: Expectations,
     world: World,
     invariants: Vec<Watched<dyn Invariant>>,
-    /// Which of them see a kind of [`Frequent`] facts, by its number; and last all, which see whatever else there is.
+    /// The invariants that see each [`Frequent`] kind. The last element lists all of them, for other entries.
     audiences: Vec<Vec<usize>>,
     convergence: Watched<ConvergesAfterHealing>,
     calm: Calm,
     topics: BTreeMap<String, TopicId>,
-    /// Names under which there was more than one topic, or of which one is gone.
+    /// Names of topics that were recreated or deleted.
     remade: BTreeSet<String>,
     power_losses: u32,
     /// When the operator made the mistake that is not corrected yet.
@@ -58,7 +58,7 @@ pub struct Watch {
     backup: Option<Box<Watch>>,
 }
 
-/// An invariant, and how it was first broken.
+/// An invariant and its first violation.
 struct Watched<P: Invariant + ?Sized> {
     invariant: Box<P>,
     violation: Option<Violation>,
@@ -70,7 +70,7 @@ impl<P: Invariant + ?Sized> Watched<P> {
         Watched { invariant, violation: None, excused: Vec::new() }
     }
 
-    /// Shows an entry to the invariant, unless that was broken before. True if it is broken now.
+    /// Passes an entry to the invariant unless it is already violated. True if this entry violates it.
     fn look(&mut self, entry: &Entry, node: NodeId, before: &World) -> bool {
         if self.violation.is_some() {
             return false;
@@ -127,8 +127,8 @@ impl Watch {
         }
     }
 
-    /// Tells which topic a name of the history stands for, so that a loss can be traced to the replicas' logs. Needless where
-    /// trace and history speak of one topic.
+    /// Maps a topic name in the history to its id, so that a loss can be traced to the replicas' logs. Not needed if
+    /// there is only one topic.
     pub fn name_topic(&mut self, name: &str, topic: TopicId) {
         self.world.name_topic(name, topic);
         self.topics.insert(name.to_owned(), topic);
@@ -165,19 +165,19 @@ impl Watch {
         is_excused
     }
 
-    /// A client has asked for less than the scenario's own producers do.
+    /// A client uses weaker `acks` than the scenario's own producers.
     pub fn lower_acks(&mut self, acks: Acks) {
         if self.expectations.claims.acks == Acks::All {
             self.expectations.claims.acks = acks;
         }
     }
 
-    /// The topics that have these names by now: one that was made again has the name of the one before.
+    /// The latest topic of each name.
     pub fn topics_by_name(&self) -> BTreeMap<String, TopicId> {
         self.world.topics_by_name().clone()
     }
 
-    /// What each topic is called that there ever was. One whose name another has by now is an earlier one.
+    /// The name of every topic so far. One whose name was reused is marked `(earlier)`.
     pub fn names_of_topics(&self) -> BTreeMap<TopicId, String> {
         let now = self.world.topics_by_name();
         let name = |(topic, name): (&TopicId, &String)| match now.get(name) == Some(topic) {
@@ -215,7 +215,7 @@ impl Watch {
             _ => {}
         }
         let kind = Frequent::of(&entry.what);
-        // Every invariant sees every entry that it judges by, whichever breaks first.
+        // Every subscribed invariant sees the entry, even if another has just failed.
         let mut first = None;
         for &number in &self.audiences[kind.map_or(Frequent::ALL.len(), |kind| kind as usize)] {
             let is_broken = self.invariants[number].look(entry, node, &self.world);
@@ -271,13 +271,13 @@ impl Watch {
         self.world = backup.world;
     }
 
-    /// What the core of a quiet phase has not found yet, a sentence each; but for what is excused by a proven reason.
+    /// What has not converged yet in a quiet phase, one sentence each, without excused stalls.
     pub fn stalls(&self) -> Vec<String> {
         let stalls = self.convergence.invariant.stalls(&self.world);
         stalls.into_iter().filter(|stall| stall.excuse.is_none()).map(|stall| stall.what).collect()
     }
 
-    /// The judgement on every invariant: those over the trace, then those over the history.
+    /// The verdict on every invariant: those over the trace, then those over the history.
     ///
     /// # Errors
     /// As [`Watch::table`].
@@ -286,7 +286,7 @@ impl Watch {
         Ok(self.finish_with(history, &table))
     }
 
-    /// The same for whoever has the [`Watch::table`] of the history already.
+    /// Like `finish`, for a caller that already has the [`Watch::table`].
     pub fn finish_with(self, history: &History, table: &Table) -> Vec<Verdict> {
         self.finish_with_clues(history, table).0
     }
@@ -325,7 +325,7 @@ impl Watch {
         (verdicts, clues, excused)
     }
 
-    /// The history checks pass over them: see [`Case::destroyed`].
+    /// The history checks skip these records: see [`Case::destroyed`].
     fn excuse_destroyed_records(&self, verdicts: &mut [Verdict], excused: &mut Vec<Excused>) {
         let of_partition = |id| {
             let at = self.world.partition(id)?.destroyed_at?;
@@ -339,8 +339,8 @@ impl Watch {
         excused.extend(destroyed);
     }
 
-    /// Offsets at which clients may miss a record: those below where a log begins by now, and those that compaction took, of each
-    /// partition whose topic's name was told. None of a kind if something was taken that may not be.
+    /// Offset ranges of named topics that clients may miss: below the log start offset, or compacted away. Each kind is
+    /// omitted if its invariant was violated.
     pub fn holes(&self) -> Vec<(Key, i64, i64)> {
         let is_kept = |name| !self.invariants.iter().any(|one| one.violation.is_some() && one.invariant.name() == name);
         let (retention, compaction) = (is_kept(RETENTION), is_kept(COMPACTION));
@@ -361,7 +361,7 @@ impl Watch {
         holes
     }
 
-    /// What the history shows, each finding with where the brokers say that its record went.
+    /// The history's findings, each with what the trace says happened to its record.
     ///
     /// # Errors
     /// As [`Watch::table`].
@@ -369,9 +369,9 @@ impl Watch {
         Ok(self.judge(&self.table(history)?, |case| case.into_report()))
     }
 
-    /// What the history of this run claims: nothing that was not tried counts against it. Producers that never send again leave
-    /// one record each. Where disks are not waited for, what outlives so many losses of power is held by one replica more, and
-    /// as many crashed as lost power.
+    /// The claims to check this run's history against, given what happened. Producers that never retry count as
+    /// idempotent. Without sync on commit, a budget of n power losses counts as n + 1 in-sync replicas, and each power
+    /// loss as a crash.
     pub fn claims(&self) -> Claims {
         let Expectations { claims, flush_on_commit, producers_retry, .. } = &self.expectations;
         let mut claims = Claims { idempotent: claims.idempotent || !producers_retry, ..claims.clone() };
@@ -385,10 +385,10 @@ impl Watch {
         claims
     }
 
-    /// The history in columns, with what it may be held to.
+    /// The history as a table, with this run's claims.
     ///
     /// # Errors
-    /// If the history is not of the contract.
+    /// If the history is malformed.
     pub fn table(&self, history: &History) -> Result<Table, HistoryError> {
         let mut table = Table::of(history)?;
         table.claims = self.claims();
@@ -459,7 +459,7 @@ impl Watch {
         Verdict { promise: invariant.name(), outcome, detail, at: violation.map(|violation| violation.at) }
     }
 
-    /// The topics that names stand for. One name in the history and one topic in the trace belong together.
+    /// Topic ids by name. If the history and the trace each have only one topic, they are matched.
     fn topics(&self, history: &Table) -> BTreeMap<String, TopicId> {
         let mut topics = self.topics.clone();
         let sent = history.rows().iter().flat_map(|row| history.sends(row));

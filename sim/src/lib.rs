@@ -6,9 +6,9 @@
 //!      World ── node(name) ──► Node  start, crash, power_loss, restart, pause, clock
 //!        │                       └─► SimHost (host::Host): what server::run and client are given
 //!        └───── network() ──► Network  links, partitions, hold
-//!   Streams (chance by label) · Clock (world time) · Digest (every event)
+//!   Streams (randomness by label) · Clock (world time) · Digest (every event)
 //! ```
-//! Absent from here: what a broker is, what an invariant is, real sockets, real files.
+//! This crate knows nothing of brokers, invariants, real sockets or real files.
 //!
 //! This crate is internal and not offered as a dependency. `docs/compatibility.md` lists the crates that are.
 

@@ -32,7 +32,7 @@ impl<'a> Tracer<'a> {
         let earlier = || self.before(decision.index).iter().rev();
         let state = find!(earlier(), Event::PartitionChanged { partition, .. } if partition == id);
         find!(state.iter(), Event::PartitionChanged { ref in_sync, .. } if in_sync.contains(&leader))?;
-        // It was in sync only on the word of its previous process.
+        // Only its previous process had earned the place in the in-sync set.
         let last = find!(earlier(), Event::BrokerRegistered { broker, .. } if broker == leader)?;
         let registered = self.entries.iter().find(|first| first.what == last.what)?;
         last_role.filter(|role| role.index < registered.index)?;

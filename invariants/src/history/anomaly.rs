@@ -1,30 +1,30 @@
-//! The anomalies: their names, the invariants they speak of, and what the claims make of them.
+//! The anomalies: their names, their invariants, and the claims that allow them.
 //!
 //! | claim | what it allows |
 //! |---|---|
-//! | acks = 1 or 0 | losses, torn transactions, sends told out of order, an end below what was acknowledged |
-//! | unclean election, or as many crashes as replicas in sync | also that what was committed vanishes, its offsets are given again, and deleted records come back |
-//! | not idempotent | duplicates, sends told out of order |
-//! | read_uncommitted | reads of aborted and undecided transactions, circles through them |
+//! | acks = 1 or 0 | losses, torn transactions, sends acknowledged out of order, an end below what was acknowledged |
+//! | unclean election, or as many crashes as replicas in sync | also that what was committed vanishes, its offsets are reused, and deleted records come back |
+//! | not idempotent | duplicates, sends acknowledged out of order |
+//! | read_uncommitted | reads of aborted and undecided transactions, cycles through them |
 //! | a subscription | skips and repetitions between polls |
 //!
-//! Kafka never promised that writes of transactions do not interleave, so a circle that needs the order of writes is allowed.
+//! Kafka lets the writes of transactions interleave, so a cycle that depends on write order is allowed.
 
 use evidence::{Acks, Claims, Isolation};
 use serde::Serialize;
 
-/// How grave a finding is.
+/// The severity of a finding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Gravity {
-    /// Worth knowing; no invariant speaks of it.
+    /// Worth knowing, but violates no invariant.
     Informational,
     /// The claims permit it.
     Allowed,
     Broken,
 }
 
-/// An invariant over the history: its sentence, and what is counted as evidence for it.
+/// An invariant over the history: its name, and what counts as evidence for it.
 #[derive(Debug)]
 pub(crate) struct Invariant {
     pub(crate) name: &'static str,
@@ -66,7 +66,7 @@ pub(crate) enum Anomaly {
     LostWrite,
     Unseen,
     Duplicate,
-    /// A record is found at another offset than its producer was told: to Jepsen a duplicate too.
+    /// A record is read at a different offset than was acknowledged. Jepsen also calls this a duplicate.
     ToldElsewhere,
     InconsistentOffset,
     AbortedRead {
@@ -93,7 +93,7 @@ pub(crate) enum Anomaly {
         by_order_of_writes: bool,
     },
     RealtimeOrder,
-    /// `by_acknowledgement`: it contradicts what producers were told, and not what was read or looked up.
+    /// `by_acknowledgement`: it contradicts an acknowledgement, rather than a read or a lookup.
     StaleRead {
         by_acknowledgement: bool,
     },
@@ -167,7 +167,7 @@ impl Anomaly {
     }
 }
 
-/// What the claims leave open.
+/// The claims that decide which anomalies are allowed.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Terms {
     pub(crate) acks: Acks,
@@ -200,7 +200,7 @@ impl Terms {
         Terms { unclean_election: false, ..self }
     }
 
-    /// Even what was committed may vanish, and its offsets be given again.
+    /// Whether committed records may be lost and their offsets reused.
     pub(crate) fn may_vanish(self) -> bool {
         self.unclean_election || self.beyond_crashes
     }
@@ -256,7 +256,7 @@ impl Terms {
             | Anomaly::RealtimeOrder
             | Anomaly::DeletedRead
             | Anomaly::CommitRegression => self.may_vanish(),
-            // Whoever reads undecided records sees results that were aborted.
+            // A `read_uncommitted` consumer sees aborted results.
             Anomaly::ResultTwice | Anomaly::ResultMissing => !self.read_committed || self.may_vanish(),
             Anomaly::InventedRecord | Anomaly::DoubleOwnership => false,
         };

@@ -1,11 +1,10 @@
 //! Available again within a bound after healing (L1 and L2 of the references: bounded claims make liveness a safety check).
 //!
-//! A *calm* is a stretch of world time in which no fault is going on and every node that ever bore witness of a broker is
-//! up. Broken if in a calm a key goes without an acknowledgement for longer than the bound although somebody tried all
-//! the while: counted from the first attempt after the last acknowledgement, or from the beginning of the calm. Attempts
-//! count as one trying if less than a quarter of the bound lies between them, or producers failed on other keys meanwhile.
-//! Where nobody tries, or no calm comes, there
-//! is nothing to judge.
+//! A *calm* is a period in which no fault is active and every node that ever reported a broker event is up. Violated
+//! if, in a calm, producers keep trying a key for longer than the bound without an acknowledgement. The time counts
+//! from the first attempt after the last acknowledgement, or from the start of the calm. Attempts count as continuous
+//! if they are less than a quarter of the bound apart, or producers failed on other keys meanwhile. Without attempts or
+//! without a calm, nothing is checked.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -19,13 +18,13 @@ use crate::trace::NodeId;
 
 const NAME: &str = "available again within a bound after healing";
 
-/// Collects from the trace when faults were going on.
+/// Tracks when faults were active.
 #[derive(Default)]
 pub(crate) struct Calm {
     changes: Vec<(Time, Change)>,
-    /// By the number of a node: did it ever bear witness?
+    /// By node number: whether it has reported a broker event.
     witnesses: Vec<bool>,
-    /// Whenever anything happened that a group of readers may have to follow.
+    /// Times of events that may disturb a consumer group.
     unrest: Vec<Time>,
     /// How many offsets each key had when the run began. They are not in the history.
     pub(super) imported: BTreeMap<String, usize>,
@@ -39,7 +38,7 @@ enum Change {
     Up(NodeId),
 }
 
-/// A stretch of time in which somebody tried.
+/// A period of continuous attempts.
 struct Spell {
     from: Time,
     to: Time,
@@ -68,7 +67,7 @@ impl Calm {
             What::FaultEnded { id } => Change::Ended(*id),
             What::NodeCrashed | What::PowerLost | What::NodePaused | What::NodeStopped { .. } => Change::Down(node),
             What::NodeStarted | What::NodeResumed => Change::Up(node),
-            // What clients say of themselves: one that is done is no broker that is down.
+            // Client events: a client that has finished must not count as a broker that is down.
             What::Witnessed(
                 Event::BatchSent { .. }
                 | Event::CompactedRead { .. }
@@ -116,7 +115,7 @@ impl Calm {
         self.end
     }
 
-    /// The calms, each from its first moment to its last.
+    /// The start and end of each calm.
     pub(super) fn windows(&self, end: Time) -> Vec<(Time, Time)> {
         let (mut faults, mut down) = (BTreeSet::new(), BTreeSet::new());
         let mut windows = Vec::new();
@@ -175,7 +174,7 @@ impl Calm {
     }
 }
 
-/// By key: the longest time in which somebody tried to write and nothing was acknowledged, whatever went on.
+/// By key: the longest period of write attempts without an acknowledgement, with or without faults.
 pub(super) fn longest_waits(history: &Table, pause: Duration) -> BTreeMap<u32, (Time, Time)> {
     let end = history.rows().iter().filter_map(|row| row.told?.time).max().unwrap_or(Time::ZERO);
     let attempts = attempts(history);
@@ -191,7 +190,7 @@ fn seconds(time: Time) -> f64 {
     (time - Time::ZERO).as_secs_f64()
 }
 
-/// One try to send a record: asked, answered, and whether it was acknowledged.
+/// One attempt to send a record.
 struct Attempt {
     asked: Time,
     answered: Option<Time>,

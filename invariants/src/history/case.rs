@@ -1,4 +1,4 @@
-//! The case: a history with all that invariants look up in it, and what they have found so far.
+//! A history under check, with its indexes and the findings so far.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -14,10 +14,10 @@ use super::clues::Sighting;
 use super::logs::Logs;
 use crate::{Outcome, Verdict};
 
-/// Findings of one name that are told each; those beyond are counted.
+/// Findings listed per anomaly name; the rest are only counted.
 const TOLD_MAX: u64 = 1_000;
 
-/// Of these so many are told in the detail of a verdict.
+/// Findings quoted in a verdict's detail.
 const DETAIL_MAX: usize = 3;
 
 /// One anomaly of a history.
@@ -31,12 +31,12 @@ pub struct Finding {
     pub operations: Vec<u64>,
     /// One sentence.
     pub why: String,
-    /// The invariant that it speaks of.
+    /// The name of its invariant.
     #[serde(skip)]
     pub promise: &'static str,
 }
 
-/// All that a history shows.
+/// The result of checking a history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Report {
     pub findings: Vec<Finding>,
@@ -46,13 +46,13 @@ pub struct Report {
 }
 
 impl Report {
-    /// The gravest of all verdicts. An invariant that the history holds nothing for counts for nothing: unknown if that is all of them.
+    /// The most severe verdict. Invariants without evidence are ignored; if none has any, the outcome is unknown.
     pub fn outcome(&self) -> Outcome {
         self.verdicts.iter().map(|verdict| verdict.outcome).max().unwrap_or(Outcome::Unknown)
     }
 }
 
-/// Where a record went, by the replicas' own word.
+/// Explains from the trace what happened to a record.
 pub(crate) type Whereabouts<'a> = &'a dyn Fn(&Key, i64) -> Option<String>;
 
 pub(crate) struct Case<'a> {
@@ -60,11 +60,11 @@ pub(crate) struct Case<'a> {
     pub(crate) logs: Logs,
     pub(crate) terms: Terms,
     pub(crate) whereabouts: Whereabouts<'a>,
-    /// The offsets that unclean elections have replaced, for the partitions of which the trace tells. The claim excuses no others.
+    /// The offsets that unclean elections have replaced, for traced partitions. The claim excuses no others.
     pub(crate) replaced: BTreeMap<Key, Vec<Range<Offset>>>,
     /// The deleted offsets that they have brought back. A consumer that was out of range among them starts over.
     pub(crate) undeleted: BTreeMap<Key, Vec<Range<Offset>>>,
-    /// The offsets of which the trace tells that a fault has destroyed the last copy. Consumers may miss them.
+    /// Offsets whose last copy a fault has destroyed, according to the trace. Consumers may miss them.
     pub(crate) destroyed: BTreeMap<Key, &'a RangeSet<Offset>>,
     /// By invariant: its earliest violation.
     pub(super) earliest: BTreeMap<&'static str, Sighting>,
@@ -72,20 +72,20 @@ pub(crate) struct Case<'a> {
     pub(crate) lost: BTreeMap<u32, Vec<Option<i64>>>,
     /// By key: the offsets of acknowledged records that lie below the log's start, and were never read.
     pub(crate) expired: BTreeMap<u32, Vec<i64>>,
-    /// By key: how many records stand at several offsets.
+    /// By key: how many records appear at several offsets.
     pub(crate) duplicated: BTreeMap<u32, u64>,
     findings: Vec<Finding>,
     counts: BTreeMap<(&'static str, Gravity), u64>,
     tallies: BTreeMap<&'static str, Tally>,
 }
 
-/// What was looked at for an invariant.
+/// Counts of the checks of one invariant.
 #[derive(Default)]
 struct Tally {
     judged: u64,
-    /// Facts that nobody looked at: with one of them the invariant is not kept but unknown.
+    /// Items that could not be checked. Any of them makes the outcome unknown instead of kept.
     unjudged: u64,
-    /// Findings by gravity.
+    /// Findings by severity.
     found: BTreeMap<Gravity, u64>,
 }
 
@@ -118,7 +118,7 @@ impl<'a> Case<'a> {
         self.tallies.entry(invariant.name).or_default().unjudged += count;
     }
 
-    /// Notes an anomaly; `tell` gives the lines that show it and the sentence.
+    /// Records an anomaly. `tell` returns the lines that show it and its description.
     pub(crate) fn find(&mut self, anomaly: Anomaly, key: u32, tell: impl FnOnce(&Self) -> (Vec<u64>, String)) {
         self.find_at(anomaly, key, &[], tell);
     }
@@ -177,7 +177,7 @@ impl<'a> Case<'a> {
             && self.destroyed.get(&self.table.keys.key(key)).is_some_and(|all| all.contains(&Offset(offset)))
     }
 
-    /// Was the one line written before the other, for certain? By their times where every line has one, else by their order.
+    /// Whether `first` certainly precedes `second`: by time if every line has one, otherwise by index.
     pub(crate) fn precedes(&self, first: Moment, second: Moment) -> bool {
         match (first.time, second.time) {
             (Some(first), Some(second)) if self.table.is_timed() => first < second,
@@ -185,7 +185,7 @@ impl<'a> Case<'a> {
         }
     }
 
-    /// Where a line stands among all, in the sense of [`Case::precedes`].
+    /// A line's position in the order of [`Case::precedes`].
     pub(crate) fn when(&self, moment: Moment) -> u64 {
         match moment.time {
             Some(time) if self.table.is_timed() => time.0,
@@ -205,7 +205,7 @@ impl<'a> Case<'a> {
         self.table.row(operation)
     }
 
-    /// Where the record certainly stands. With acks other than all its producer's word alone does not prove that.
+    /// The record's offset, if certain. Without acks=all, an acknowledgement alone does not prove it.
     pub(crate) fn certain_place(&self, sent: Sent) -> Option<i64> {
         let place = self.logs.stands(sent);
         place.filter(|&offset| self.terms.acks_all || self.logs.is_read_at(sent.record, offset))
@@ -218,7 +218,7 @@ impl<'a> Case<'a> {
 
     pub(crate) fn into_report(self) -> Report {
         let Case { mut findings, counts, tallies, .. } = self;
-        // The gravest first; within it the order in which invariants are reported, and in which they were found.
+        // Most severe first, then in the order found.
         findings.sort_by_key(|finding| std::cmp::Reverse(finding.verdict));
         let mut more = BTreeMap::new();
         for ((name, _), count) in &counts {

@@ -1,9 +1,9 @@
 //! Committed offsets stay committed.
 //!
-//! `commit-regression`: whoever asks for a group's committed offset after a commit was answered hears of a lower one, or of none,
-//! and no other commit can explain it: none of that value was under way or came later. For each group and key this is a register
-//! whose values go up and down; a commit with `info` may happen at any time, one with `fail` never does. An offset that nobody asked
-//! to commit is no fault by itself, since clients commit on their own; a key that an answer leaves out was perhaps not asked for.
+//! `commit-regression`: an offset lookup after an acknowledged commit returns a lower offset or none, and no concurrent
+//! or later commit has that value. Each group and key is a register whose value may rise or fall. An `info` commit may
+//! take effect at any time, a `fail` commit never. An offset without a commit in the history is no violation by itself,
+//! because clients auto-commit. A key missing from a response may not have been requested.
 
 use std::collections::BTreeMap;
 
@@ -22,7 +22,7 @@ struct Register {
 struct Commit {
     offset: i64,
     begins: u64,
-    /// `u64::MAX`: never answered.
+    /// `u64::MAX` if there was no response.
     ends: u64,
     operation: u32,
 }
@@ -68,7 +68,7 @@ fn registers(case: &Case<'_>) -> BTreeMap<(u32, u32), Register> {
 
 fn check(case: &mut Case<'_>, group: u32, key: u32, register: Register) {
     let Register { mut commits, mut answers } = register;
-    // By value: when each commit of it begins, and until when the last of those that begin no later may have happened.
+    // By offset: the start time of each commit, and the latest end time of the commits started by then.
     let mut by_offset: BTreeMap<i64, Vec<(u64, u64)>> = BTreeMap::new();
     commits.sort_by_key(|commit| commit.begins);
     for commit in &commits {
@@ -91,7 +91,7 @@ fn check(case: &mut Case<'_>, group: u32, key: u32, register: Register) {
         let any = latest.most(offsets.len());
         case.judged(&COMMITS, u64::from(any.is_some()));
         let Some((begins, by, offset)) = latest.most(higher) else { continue };
-        // The commits of what was told that may be what it tells of.
+        // The latest end of a commit that could explain the returned offset.
         let until = by_offset.get(&answer.offset).and_then(|list| {
             let begun = list.partition_point(|&(begins, _)| begins <= answer.ends);
             begun.checked_sub(1).map(|last| list[last].1)
@@ -108,8 +108,7 @@ fn check(case: &mut Case<'_>, group: u32, key: u32, register: Register) {
     }
 }
 
-/// Of the commits that are over, with their offsets numbered from the highest: the latest beginning among the first so many
-/// (a Fenwick tree of maxima).
+/// A Fenwick tree of maxima over completed commits, highest offset first. Finds the latest start time in a prefix.
 struct Latest {
     tree: Vec<Option<(u64, u32, i64)>>,
 }

@@ -1,14 +1,14 @@
-//! Transactions never depend on each other in a circle.
+//! Transactions never form a dependency cycle.
 //!
-//! One depends on another by the order of writes (`ww`: it wrote the next record of a key) or by reading (`wr`: it read as far as a
-//! record of the other or beyond, and what is read beyond a record was decided after it). `G0`: a circle of `ww` alone; Kafka never
-//! forbade that writes interleave, so it is allowed. `G1c`: a circle with a `wr` in it; by `wr` alone it breaks read_committed, and
-//! with a `ww` it is allowed as G0 is. A transaction that reads its own write is no circle but a `precommitted-read`. Only those
-//! that certainly were committed take part, and only offsets of which no two records contend.
+//! A transaction depends on another by write order (`ww`: it wrote the next record of a key) or by reading (`wr`: it
+//! read up to or past a record of the other, which must have been decided by then). `G0` is a cycle of only `ww` edges;
+//! Kafka lets writes interleave, so it is allowed. `G1c` is a cycle with a `wr` edge: with only `wr` edges it violates
+//! read_committed, and with a `ww` edge it is allowed like G0. Reading one's own write is a `precommitted-read`, not a
+//! cycle. Only certainly committed transactions count, and only offsets without conflicting records.
 //!
-//! No edge is drawn for every record read. Each written offset has a node of its own, that leads to the next one of its key: a
-//! writer leads to its node, and the node of the last record read leads to the reader. Paths between transactions are the same,
-//! in as many edges as there are records written. Circles are strongly connected components (Tarjan), each explained by a short one.
+//! To avoid an edge per record read, each written offset is a node with an edge to the next of its key. A writer points
+//! to its nodes, and the last node read points to the reader. This keeps all paths between transactions, with edges
+//! linear in the records written. Each strongly connected component (Tarjan) is reported as one short cycle.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -17,15 +17,15 @@ use evidence::history::{Kind, NONE};
 use super::anomaly::{Anomaly, CIRCLES};
 use super::case::Case;
 
-/// Of a component larger than this no shortest circle is searched: its members are told instead.
+/// A larger component is reported by its members, without searching for a short cycle.
 const SEARCHED_MAX: usize = 20_000;
 
-/// Members of a circle that are told by name.
+/// Members of a cycle that a message names.
 const NAMED_MAX: usize = 8;
 
-/// A graph in columns. Nodes are transactions first, then written offsets.
+/// A graph in compressed sparse row form. Nodes are transactions first, then written offsets.
 struct Graph {
-    /// Of each node, where its edges begin.
+    /// The index of each node's first edge.
     starts: Vec<u32>,
     targets: Vec<u32>,
 }
@@ -221,7 +221,7 @@ impl Graph {
         components
     }
 
-    /// The shortest way from one node to another inside a component.
+    /// The shortest path between two nodes of a component.
     fn way(&self, component: &[u32], from: u32, to: u32) -> Option<Vec<u32>> {
         let mut came: BTreeMap<u32, u32> = BTreeMap::new();
         let mut ahead = VecDeque::from([from]);
@@ -245,13 +245,12 @@ impl Graph {
     }
 }
 
-/// Transactions that depend on each other in a circle, the first one not again at the end. None if the component has none of
-/// this kind.
+/// A cycle of transactions, without repeating the first. `None` if the component has no cycle of this kind.
 fn circle(graph: &Graph, deeds: &Deeds, component: &[u32], members: &[u32], anomaly: Anomaly) -> Option<Vec<u32>> {
     let count = deeds.transactions.len() as u32;
     let only = |way: &[u32]| way.iter().copied().filter(|&node| node < count).collect::<Vec<_>>();
     if anomaly == (Anomaly::G1c { by_order_of_writes: true }) {
-        // A reader and one whose record it read, both inside: from the reader back to the writer is the rest of the circle.
+        // Find a `wr` edge in the component. The path from its reader back to its writer closes the cycle.
         let is_inside = |transaction: u32| members.binary_search(&transaction).is_ok();
         let (reader, writer) =
             deeds.read.iter().filter(|(reader, ..)| is_inside(*reader)).find_map(|&(reader, key, last)| {

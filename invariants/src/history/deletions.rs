@@ -1,11 +1,11 @@
-//! Deleted records stay deleted, whoever leads later.
+//! Deleted records stay deleted across leader changes.
 //!
-//! `deleted-read`: a deletion was answered `ok` and told below which offset nothing is left; and somebody who began afterwards is given
-//! a record below it, or told by a look-up that the log starts below it.
+//! `deleted-read`: a deletion succeeded with some low watermark, and a client that started later reads a record below
+//! it or looks up a log start offset below it.
 //!
-//! A client fetches ahead: what it had when the answer came it may give out long after. So a read counts only if its process was
-//! given the key by an `assign` that it asked for after the answer, and had not had the key before. Members of a group never
-//! count: after an `info` one goes on as another process, with all that it had fetched, and is subscribed and assigned anew.
+//! A client may return prefetched records long after the deletion. So a read counts only if its process newly got the
+//! key from an `assign` invoked after the deletion's response. Group members never count: after an `info`, a member
+//! resubscribes as a new process but keeps what it had fetched.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +15,7 @@ use evidence::history::{Detail, Kind, Row};
 use super::anomaly::{Anomaly, DELETED};
 use super::case::Case;
 
-/// A deletion that was answered.
+/// A successful deletion.
 #[derive(Clone, Copy)]
 struct Deletion {
     answered: u64,
@@ -24,14 +24,14 @@ struct Deletion {
     operation: u32,
 }
 
-/// By key, in the order of their answers, each replaced by the one that went furthest until then.
+/// By key, in response order: the furthest deletion so far.
 struct Deletions(BTreeMap<u32, Vec<Deletion>>);
 
-/// What a process is to a key.
+/// A process's state for one key.
 #[derive(Clone, Copy, Default)]
 struct Reader {
     has_it: bool,
-    /// What was gone before it could fetch anything.
+    /// The furthest deletion before it could fetch anything.
     gone: Option<Deletion>,
 }
 
@@ -87,7 +87,7 @@ pub(super) fn judge(case: &mut Case<'_>) {
     }
 }
 
-/// The process has these keys from now on, and no others.
+/// Replaces the process's assignment with these keys.
 fn given(
     readers: &mut BTreeMap<(u32, u32), Reader>,
     row: &Row,
@@ -138,7 +138,7 @@ impl Deletions {
         Deletions(deletions)
     }
 
-    /// The one that had gone furthest when something began.
+    /// The furthest deletion that completed before `begun`.
     fn before(&self, key: u32, begun: u64) -> Option<Deletion> {
         let list = self.0.get(&key)?;
         let before = list.partition_point(|deletion| deletion.answered < begun);

@@ -1,9 +1,9 @@
 //! A group settles, and every partition has an owner.
 //!
-//! Once nothing has disturbed a group for [`SETTLED`], its members keep what they have, and between them they have all that they subscribed
-//! to. Broken if a member is given or loses a key then, or if nobody has one. A disturbance is whatever begins or ends, dies, sleeps or comes
-//! back in the trial's world, and any change of its topics and leaders. So is a member that leaves because one transaction kept it from
-//! polling for too long (KIP-62). Where no such rest comes there is nothing to judge.
+//! Once a group has been undisturbed for [`SETTLED`], its assignment is stable and covers all subscribed keys. Violated
+//! if a member then gains or loses a key, or a key has no owner. Disturbances are any start, end, crash, pause or
+//! resumption in the simulation, any topic or leader change, and a member leaving because a transaction kept it from
+//! polling for too long (KIP-62). Without such a quiet period, nothing is checked.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -17,8 +17,8 @@ use crate::{Clue, Clues, Verdict};
 
 const NAME: &str = "a group settles, and every partition has an owner";
 
-/// Longer than a member waits for the answer to its join, which is the time between two polls and 5 s more: a coordinator that lost power
-/// in the middle never answers, and nothing else tells the member. Kafka's clients wait as long.
+/// Longer than a member's JoinGroup timeout: the poll interval plus 5 s, as in Kafka's clients. Only that timeout tells
+/// a member that its coordinator has lost power.
 const SETTLED: Duration = Duration::from_secs(15);
 
 /// The longest time between two polls of a simulated member. A transaction can take longer without any fault being active: each connection
@@ -35,7 +35,7 @@ struct Member {
     /// When it subscribed, and when each overlong transaction ended.
     joined: Vec<Time>,
     wants: BTreeSet<u32>,
-    /// What it had, and since when.
+    /// Each of its assignments, with its start time.
     had: Vec<(Time, BTreeSet<u32>)>,
 }
 
@@ -79,7 +79,7 @@ pub(crate) fn judge(calm: &Calm, table: &Table, clues: &mut Clues) -> Verdict {
     Verdict { promise: NAME, outcome, detail, at: None }
 }
 
-/// A member was given or lost something while the group was at rest.
+/// Finds an assignment change in an undisturbed group.
 fn disturbed<'a>(
     table: &Table,
     mut members: impl Iterator<Item = &'a (u32, Member)>,
@@ -98,7 +98,7 @@ fn disturbed<'a>(
     })
 }
 
-/// Nobody had a key that members of the group had subscribed to.
+/// Finds a subscribed key without an owner.
 fn unowned<'a>(
     table: &Table,
     present: impl Iterator<Item = &'a (u32, Member)>,
@@ -129,7 +129,7 @@ fn unowned<'a>(
     Some((format!("{key} had no owner in group {group} {rest} s after the last disturbance: {last}"), clue))
 }
 
-/// Who had a key last, until when, and whether it gave it up or was heard no more.
+/// A key's last owner, when its ownership ended, and whether it gave the key up rather than went silent.
 fn last_owner(members: &[(u32, Member)], group: u32, key: u32) -> Option<(u32, Time, bool)> {
     let owners = members.iter().filter(|(_, member)| member.group == Some(group)).filter_map(|(process, member)| {
         let last = member.had.iter().rposition(|(_, had)| had.contains(&key))?;
@@ -155,7 +155,7 @@ fn members(table: &Table) -> Vec<(u32, Member)> {
             (Kind::Assigned | Kind::Revoked | Kind::Lost, Some(Detail::Membership { group, generation, keys })) => {
                 let Some(member) = members.get_mut(&row.process) else { continue };
                 member.group = Some(*group);
-                // It says again what it has, since it begins anew there.
+                // A member reports the same assignment again when it restarts reading.
                 let is_again = row.kind == Kind::Assigned && member.generation == Some(*generation);
                 if is_again && member.had.last().is_some_and(|(_, had)| keys.iter().all(|key| had.contains(key))) {
                     continue;

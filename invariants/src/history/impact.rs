@@ -1,5 +1,4 @@
-//! What clients suffered, whether the claims allow it or not: records that are gone, records that are there twice, and time in which
-//! nobody could write. Verdicts say who is to blame; this says how much it was.
+//! The impact on clients, whether or not the claims allow it: lost records, duplicates and write outages.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,24 +9,24 @@ use model::Time;
 use super::anomaly::Terms;
 use super::{available_after_healing, judge};
 
-/// Attempts that lie closer together than this are one attempt that goes on.
+/// Attempts closer together than this count as continuous.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// What a history shows in numbers, by partition.
+/// The impact on clients, by partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Impact {
-    /// Records that were acknowledged and are gone, each with its offset if its producer was told one.
+    /// Lost acknowledged records, each with its offset if the producer received one.
     pub lost: BTreeMap<Key, Vec<Option<i64>>>,
-    /// The claim that allows losses; none: nothing does.
+    /// The claim that allows losses, if any.
     pub loss_allowed_by: Option<&'static str>,
-    /// The offsets of acknowledged records that were deleted, as retention or somebody asked, before anybody read them.
+    /// Offsets of acknowledged records that retention or DeleteRecords removed before any consumer read them.
     pub expired: BTreeMap<Key, Vec<i64>>,
     /// How many records are in the log more than once.
     pub duplicated: BTreeMap<Key, u64>,
-    /// The claim that allows duplicates; none: nothing does.
+    /// The claim that allows duplicates, if any.
     pub duplicates_allowed_by: Option<&'static str>,
-    /// The longest time in which producers tried to write and nothing was acknowledged, from its begin to its end.
+    /// Start and end of the longest period of write attempts without an acknowledgement.
     pub unwritable: BTreeMap<Key, (Time, Time)>,
 }
 

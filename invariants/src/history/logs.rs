@@ -1,9 +1,9 @@
-//! The logs: for each key which record stands at which offset, by the word of every poll and of acknowledgements that prove it.
+//! Each key's log, reconstructed from polls and from acknowledgements that prove an offset.
 //!
-//! Offsets are counted densely over those that are known to exist, since control records, compaction and retention leave holes
-//! that a client cannot see. An offset exists if somebody read a record there that was not refused, or if a producer was told
-//! so after the record was committed: acks=all, or a transaction of which somebody read a record. Of a send in doubt some records may
-//! have been told, and these count as any other.
+//! Only offsets known to exist are counted, since control records, compaction and retention leave holes that a client
+//! cannot see. An offset exists if a consumer read a record there that was not rejected, or if a producer received it
+//! for a committed record: with acks=all, or in a transaction from which a consumer read. Offsets acknowledged within
+//! an indeterminate send count too.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +12,7 @@ use evidence::history::{Detail, Kind, NONE, Row, Sent, Table};
 
 use super::anomaly::Terms;
 
-/// Offsets of a key are held in a plain vector if it is at most so many times longer than what is told of them.
+/// A key uses a dense vector if its offset range is at most this many times its number of observations.
 const SPREAD_MAX: u64 = 8;
 
 pub(crate) struct Logs {
@@ -25,30 +25,30 @@ pub(crate) struct Logs {
     pub(crate) own_reads: Vec<(u32, i64)>,
     /// Records that were read at yet another offset: record, offset, operation.
     pub(crate) moved: Vec<(u32, i64, u32)>,
-    /// Of these record and offset.
+    /// The record and offset of each entry in `moved`.
     elsewhere: BTreeSet<(u32, i64)>,
-    /// Records that stand where another one stands: key, offset, record, operation.
+    /// Records seen at the offset of another record: key, offset, record, operation.
     pub(crate) contests: Vec<(u32, i64, u32, u32)>,
 }
 
-/// One key.
+/// The log of one key.
 #[derive(Default)]
 pub(crate) struct Log {
     offsets: Offsets,
-    /// The first record that was told to stand at each of `offsets`.
+    /// The first record seen at each of `offsets`.
     records: Vec<u32>,
     /// How many offsets below each of `offsets` exist and are not gone.
     ranks: Vec<u32>,
-    /// The highest offset that anybody read, and who did.
+    /// The highest offset read, and the operation that read it.
     pub(crate) highest: Option<(i64, u32)>,
-    /// Records below are legally gone: a look-up named this as the log's start, or a deletion took them, or may have.
+    /// Records below may be missing, according to a log start lookup or a deletion that may have succeeded.
     pub(crate) start: i64,
-    /// Known holes, sorted and apart.
+    /// Known holes, sorted and disjoint.
     holes: Vec<(i64, i64)>,
 }
 
 enum Offsets {
-    /// All from here on.
+    /// Consecutive offsets from this one.
     Plain(i64),
     Sorted(Vec<i64>),
 }
@@ -59,7 +59,7 @@ impl Default for Offsets {
     }
 }
 
-/// What is told of a key's offsets before they are held.
+/// The range and count of a key's observed offsets, for sizing its storage.
 #[derive(Clone, Copy)]
 struct Span {
     least: i64,
@@ -110,9 +110,9 @@ impl Logs {
         logs
     }
 
-    /// Finds out where the logs start.
+    /// Determines the log start offsets.
     fn begin(&mut self, table: &Table) {
-        // By key: the line after which a deletion of nobody knows how much may have happened, and the last question for a start.
+        // By key: the line at which the last deletion of unknown extent ended, and the line of the last lookup.
         let mut doubts: BTreeMap<u32, u64> = BTreeMap::new();
         let mut asked: BTreeMap<u32, u64> = BTreeMap::new();
         for row in table.rows().iter().filter(|row| row.outcome != Outcome::Fail) {
@@ -136,7 +136,7 @@ impl Logs {
                 _ => {}
             }
         }
-        // What such a deletion took the next look-up shows. Without one it may have been everything.
+        // The next lookup shows the extent of such a deletion. Without one, it may have deleted everything.
         for (key, since) in doubts {
             if asked.get(&key).is_none_or(|asked| *asked < since) {
                 self.start(key, i64::MAX);
@@ -220,7 +220,7 @@ impl Logs {
         }
     }
 
-    /// Did all that the operation sent, and was told an offset, certainly take its place in the log?
+    /// Whether the offsets that this operation received are certainly committed.
     pub(crate) fn is_proven(&self, table: &Table, row: &Row, terms: Terms) -> bool {
         match (row.kind, row.outcome) {
             (Kind::Send | Kind::Txn, Outcome::Ok) | (Kind::Send, Outcome::Info) => terms.acks_all,
@@ -229,7 +229,7 @@ impl Logs {
         }
     }
 
-    /// Somebody who read a record that the operation sent.
+    /// An operation that read one of this operation's records.
     pub(crate) fn witness(&self, table: &Table, row: &Row) -> Option<u32> {
         table.sends(row).iter().filter_map(|sent| self.reader(sent.record)).min()
     }
@@ -238,23 +238,22 @@ impl Logs {
         &self.logs[key as usize]
     }
 
-    /// The first offset at which anybody read the record.
+    /// The first offset at which the record was read.
     pub(crate) fn place(&self, record: u32) -> Option<i64> {
         Some(self.places[record as usize]).filter(|&place| 0 <= place)
     }
 
-    /// Where the record stands: as its producer was told, or else at the one offset at which it was read.
+    /// The record's acknowledged offset, or else the only offset at which it was read.
     pub(crate) fn stands(&self, sent: Sent) -> Option<i64> {
         let is_moved = || self.elsewhere.range((sent.record, 0)..=(sent.record, i64::MAX)).next().is_some();
         sent.offset().or_else(|| self.place(sent.record).filter(|_| !is_moved()))
     }
 
-    /// Did anybody read the record at this offset?
     pub(crate) fn is_read_at(&self, record: u32, offset: i64) -> bool {
         self.place(record) == Some(offset) || self.elsewhere.contains(&(record, offset))
     }
 
-    /// The first who read the record, other than the operation that sent it.
+    /// The first operation that read the record, other than its sender.
     pub(crate) fn reader(&self, record: u32) -> Option<u32> {
         Some(self.readers[record as usize]).filter(|&reader| reader != NONE)
     }
@@ -283,7 +282,7 @@ impl Offsets {
         }
     }
 
-    /// How many lie below.
+    /// The number of offsets below `offset`.
     fn below(&self, offset: i64, length: usize) -> usize {
         match self {
             Offsets::Plain(least) => usize::try_from(offset - least).unwrap_or(0).min(length),
@@ -313,7 +312,7 @@ impl Log {
         self.ranks = ranks;
     }
 
-    /// Nobody can expect a record there: it lies below the log's start, or in a known hole.
+    /// Whether the offset is below the log start or in a known hole.
     pub(crate) fn is_gone(&self, offset: i64) -> bool {
         let hole = self.holes.partition_point(|&(from, _)| from <= offset).checked_sub(1);
         offset < self.start || hole.is_some_and(|hole| offset < self.holes[hole].1)
@@ -343,20 +342,20 @@ impl Log {
         found.map(|at| self.offsets.get(at))
     }
 
-    /// The first record that is known to stand there.
+    /// The first record seen at `offset`.
     pub(crate) fn at(&self, offset: i64) -> Option<u32> {
         let at = self.offsets.find(offset)?;
         self.records.get(at).copied().filter(|&record| record != NONE)
     }
 
-    /// Offsets of which something is told, with the first record told to stand there.
+    /// Each observed offset, with the first record seen there.
     pub(crate) fn known(&self) -> impl Iterator<Item = (i64, u32)> {
         let known = self.records.iter().enumerate().filter(|(_, record)| **record != NONE);
         known.map(|(at, &record)| (self.offsets.get(at), record))
     }
 }
 
-/// Was the record refused for certain?
+/// Whether the record's send definitely failed.
 pub(crate) fn is_refused(table: &Table, record: u32) -> bool {
     table.records.sender(record).is_some_and(|sender| table.row(sender).outcome == Outcome::Fail)
 }

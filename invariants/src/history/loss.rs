@@ -1,16 +1,17 @@
-//! Acknowledged records survive, and transactions whole.
+//! Acknowledged records survive, and transactions are atomic.
 //!
-//! `lost-write`: a record whose send was answered `ok`, or whose transaction must have been committed since somebody read another
-//! record of it, was never read by anyone, although somebody read its offset or beyond in its key. `unseen`: nobody came that far,
-//! but somebody should have: a look-up named an end beyond it, and the last thing that a reader heard, who stood before it and
-//! asked after that answer, was that there is nothing; or a look-up after the acknowledgement named an end below it. That a poll is empty proves nothing by itself: a client may fetch ahead, and
-//! give out later. Where the offset is not known, a look-up that was asked after the acknowledgement bounds it.
-//! `torn-transaction`: of one transaction some records were read and others are gone.
+//! - `lost-write`: a record was never read, although a consumer read up to or past its offset. Its send returned `ok`,
+//!   or another record of its transaction was read, which proves the commit.
+//! - `unseen`: no consumer got that far, but one should have. Either a lookup returned an end offset beyond the record,
+//!   and after that the last poll of a consumer positioned before it was empty; or a lookup after the acknowledgement
+//!   returned an end offset below it. An empty poll alone proves nothing, because clients prefetch. An unknown offset
+//!   is bounded by a lookup that began after the acknowledgement.
+//! - `torn-transaction`: some records of a transaction were read and others are lost.
 //!
-//! Legal: the record lies below a start that a look-up named, or may do so, was deleted, or lies in a known hole. A record
-//! of a transaction in doubt that has no offset may lie in any hole after the records before it. Of a send with `info`
-//! the records that were told no offset may be missing, and those of one with `fail` must. A record that nobody tried to read leaves
-//! the invariant unknown.
+//! Legal: the record is or may be below a looked-up start offset, was deleted, or is in a known hole. In an
+//! indeterminate transaction, a record without an offset may be in any hole after the preceding records. Records of an
+//! `info` send that got no offset may be missing, and those of a `fail` send must be. A record that no consumer tried
+//! to read makes the outcome unknown.
 
 use std::collections::BTreeMap;
 
@@ -21,14 +22,14 @@ use super::anomaly::{Anomaly, SURVIVE, WHOLE};
 use super::case::Case;
 use super::sessions::{Rest, transactional};
 
-/// By key: what is known of its end.
+/// What is known about one key's end offset.
 #[derive(Clone, Default)]
 pub(super) struct Ends {
-    /// A reader stood at the first offset and heard of nothing more, though the log went on to the second: look-up and poll.
+    /// Consumers whose last poll was empty although a lookup had shown more records.
     drains: Vec<Drain>,
-    /// The last question for an end that readers did reach, and the look-up's answer.
+    /// The last lookup whose end offset consumers reached: its start and its operation.
     covered: Option<(Moment, u32)>,
-    /// Questions for an end in their order: when, the lowest end from there on, and who was told it.
+    /// Lookups in request order: start time, the lowest end offset from then on, and the operation that returned it.
     lowest: Vec<(u64, i64, u32)>,
 }
 
@@ -40,17 +41,17 @@ struct Drain {
     poll: u32,
 }
 
-/// What became of a record that nobody read.
+/// What happened to a record that was never read.
 enum Fate {
-    /// Somebody read past it.
+    /// A consumer read past it.
     Lost { highest: i64, reader: u32 },
-    /// It lies below an end that a reader could have come to, and did not.
+    /// It is below an end offset, but consumers that read to the end did not get it.
     Unseen { lookup: u32, reader: Option<u32>, end: i64 },
-    /// The log was said to end below it.
+    /// A lookup returned an end offset at or below it.
     Cut { lookup: u32, end: i64 },
-    /// It lies where nobody can expect it any more.
+    /// It is legally missing.
     Gone,
-    /// Nobody looked.
+    /// No consumer tried to read it.
     Unread,
 }
 
@@ -70,7 +71,7 @@ pub(super) fn judge(case: &mut Case<'_>, rests: &[Rest]) {
 pub(super) fn ends(case: &Case<'_>, rests: &[Rest]) -> Vec<Ends> {
     let table = case.table;
     let mut ends = vec![Ends::default(); table.keys.len()];
-    // By key, in the order of their answers: when, end, and the highest end so far.
+    // By key, in response order: time, the highest end offset so far, and its operation.
     let mut lookups: Vec<Vec<(u64, i64, u32)>> = vec![Vec::new(); table.keys.len()];
     for (operation, row) in (0..).zip(table.rows()) {
         let (Some(Detail::Ends(list)), Some(told), Outcome::Ok) = (table.detail(row), row.told, row.outcome) else {
@@ -123,12 +124,12 @@ pub(super) fn ends(case: &Case<'_>, rests: &[Rest]) -> Vec<Ends> {
     ends
 }
 
-/// What became of a record that nobody read, and that certainly was in the log at `since`.
+/// Classifies an unread record that was certainly in the log at `since`.
 fn fate(case: &Case<'_>, ends: &[Ends], sent: Sent, since: Option<Moment>) -> Fate {
     let key = case.table.records.key(sent.record);
     let (log, ends) = (case.logs.of(key), &ends[key as usize]);
     let Some(offset) = sent.offset() else {
-        // It may lie below.
+        // It may be below the log start offset.
         if 0 < log.start {
             return Fate::Gone;
         }
@@ -162,14 +163,14 @@ fn fate(case: &Case<'_>, ends: &[Ends], sent: Sent, since: Option<Moment>) -> Fa
     }
 }
 
-/// Did readers look in vain for a record that was decided by `since`?
+/// Whether a record that was decided by `since` is provably missing.
 pub(super) fn is_gone(case: &Case<'_>, ends: &[Ends], sent: Sent, since: Option<Moment>) -> bool {
     matches!(fate(case, ends, sent, since), Fate::Lost { .. } | Fate::Unseen { .. } | Fate::Cut { .. })
 }
 
 fn acknowledged(case: &mut Case<'_>, ends: &[Ends], operation: u32, row: &Row) {
     let (mut seen, mut missing) = (None, Vec::new());
-    // Of a send in doubt only those of which its producer was told.
+    // In an indeterminate send, only records that got an offset count.
     let is_told = |sent: &&Sent| row.outcome == Outcome::Ok || sent.offset().is_some();
     for &sent in case.table.sends(row).iter().filter(is_told) {
         if case.logs.place(sent.record).is_some() {
@@ -182,7 +183,7 @@ fn acknowledged(case: &mut Case<'_>, ends: &[Ends], operation: u32, row: &Row) {
             Fate::Gone => {
                 case.judged(&SURVIVE, 1);
                 let key = case.table.records.key(sent.record);
-                // In a hole lies what was compacted away: there is a newer record of its key.
+                // Records in holes were compacted away, so they do not count as expired.
                 if let Some(offset) = sent.offset().filter(|offset| *offset < case.logs.of(key).start) {
                     case.expired.entry(key).or_default().push(offset);
                 }
@@ -200,7 +201,7 @@ fn acknowledged(case: &mut Case<'_>, ends: &[Ends], operation: u32, row: &Row) {
     }
 }
 
-/// A transaction of which nobody was told that it was committed. That somebody read a record of it says so.
+/// Checks an indeterminate transaction. A read of any of its records proves that it committed.
 fn in_doubt(case: &mut Case<'_>, ends: &[Ends], operation: u32, row: &Row) {
     let Some(witness) = case.logs.witness(case.table, row) else { return };
     case.judged(&WHOLE, 1);

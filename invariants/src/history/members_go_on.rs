@@ -1,9 +1,8 @@
-//! A member goes on where its group had committed.
+//! A member resumes at its group's committed offset.
 //!
-//! Broken if a member that is given a key begins to read it below what its group had committed by then, or above that with records in
-//! between, and no commit that was under way explains it. Judged only where it is known that members never seek: in a trial's own world,
-//! and not in a history from elsewhere. Nor is anything asked of a topic that was made again, whose offsets went with it, or where the claims
-//! allow that what was committed vanishes.
+//! Violated if a member starts reading a newly assigned key below the committed offset, or skips records above it, and
+//! no concurrent commit explains that. Checked only in simulations, where members never seek. Not checked for a
+//! recreated topic, whose offsets were deleted, or if the claims allow the loss of committed records.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,13 +15,13 @@ use crate::{Clue, Clues, Verdict};
 
 const NAME: &str = "a member goes on where its group had committed";
 
-/// Where a member began to read what it was given.
+/// Where a member started reading a newly assigned key.
 struct Beginning {
     process: u32,
     group: u32,
     key: u32,
     offset: i64,
-    /// It asked for the group's offset between these.
+    /// It fetched the committed offset between these times.
     from: u64,
     to: u64,
 }
@@ -31,11 +30,11 @@ struct Beginning {
 struct Commit {
     offset: i64,
     from: u64,
-    /// `u64::MAX`: never answered.
+    /// `u64::MAX` if there was no response.
     to: u64,
 }
 
-/// What a process was given, and has not read yet.
+/// A process's assigned keys, and those that it has not read yet.
 #[derive(Clone, Default)]
 struct Member {
     polled: u64,
@@ -49,7 +48,7 @@ pub(crate) fn judge(case: &Case<'_>, remade: &BTreeSet<String>, clues: &mut Clue
     for beginning in beginnings(case) {
         let Some(commits) = commits.get(&(beginning.group, beginning.key)) else { continue };
         let topic = case.key(beginning.key).rsplit_once('/').map_or("", |(topic, _)| topic);
-        // The last of those that were there for certain.
+        // The last commit that had certainly completed.
         let last = commits.iter().filter(|commit| commit.to < beginning.from).max_by_key(|commit| commit.from);
         let Some(last) = last.filter(|_| !remade.contains(topic) && !case.terms.may_vanish()) else { continue };
         judged += 1;
@@ -111,7 +110,7 @@ fn beginnings(case: &Case<'_>) -> Vec<Beginning> {
                 member.polled = case.when(row.asked);
             }
             (Kind::Assigned, Some(Detail::Membership { group, keys, .. })) => {
-                // It asked within the poll that told it.
+                // It fetched the offset within the poll that reported the assignment.
                 let given =
                     keys.iter().filter(|key| !member.has.contains(key)).map(|key| (*key, (*group, member.polled)));
                 member.given.extend(given);

@@ -1,9 +1,9 @@
 //! A partition has one owner in its group.
 //!
-//! `double-ownership`: two processes are assigned one key by one generation of their group and hold it at the same time; or a process
-//! whose key went to another by a later generation, and who was not told, still commits for it and is answered `ok`. A process holds a
-//! key from `assigned` until it is revoked or lost, until a later assignment leaves it out, or until the process ends by `crash` or
-//! `info`. That a member which was not told still believes in an earlier generation is legal: it is fenced, and may only not act.
+//! `double-ownership`: one generation assigns a key to two processes at once; or a later generation has reassigned a
+//! key, and the unaware old owner still commits for it successfully. A process owns a key from `assigned` until it is
+//! revoked or lost, a later assignment omits it, or the process ends with `crash` or `info`. A fenced member may still
+//! believe in an earlier generation, as long as it cannot act.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +13,7 @@ use evidence::history::{Detail, Kind, Row};
 use super::anomaly::{Anomaly, OWNER};
 use super::case::Case;
 
-/// A key in the hands of a process.
+/// A process's ownership of a key.
 #[derive(Clone, Copy)]
 struct Hold {
     generation: i64,
@@ -21,16 +21,16 @@ struct Hold {
     operation: u32,
 }
 
-/// Who holds what, by group and key.
+/// The owners, by group and key.
 #[derive(Default)]
 struct Holds {
     owners: BTreeMap<(u32, u32), BTreeMap<u32, Hold>>,
     by_process: BTreeMap<u32, BTreeSet<(u32, u32)>>,
-    /// Processes that end at the moment at hand: their clients may go on as others at once.
+    /// Processes that end at the current time. Their clients may continue at once as new processes.
     ending: BTreeSet<u32>,
 }
 
-/// Something that changes who holds what, or asks for it.
+/// An operation that changes or depends on ownership.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Turn {
     when: u64,
@@ -53,7 +53,7 @@ pub(super) fn judge(case: &mut Case<'_>) {
     turns.sort_unstable();
     let mut holds = Holds::default();
     for moment in turns.chunk_by(|a, b| a.when == b.when) {
-        // Nobody knows which came first at one moment: whoever lets go did so before another took.
+        // Simultaneous events have no known order, so assume that releases come first.
         moment.iter().for_each(|turn| holds.let_go(case, *turn));
         let ends = |turn: &&Turn| matches!(case.row(turn.operation), row if row.outcome == Outcome::Info || row.kind == Kind::Crash);
         holds.ending = moment.iter().filter(ends).map(|turn| case.row(turn.operation).process).collect();
@@ -63,13 +63,13 @@ pub(super) fn judge(case: &mut Case<'_>) {
     }
 }
 
-/// Does the process give something up with this?
+/// Whether this operation releases keys.
 fn lets_go(row: &Row) -> bool {
     row.outcome == Outcome::Info || matches!(row.kind, Kind::Revoked | Kind::Lost | Kind::Crash)
 }
 
 impl Holds {
-    /// Gives up what the process took before this line.
+    /// Releases keys that the process acquired before this line.
     fn let_go(&mut self, case: &Case<'_>, turn: Turn) {
         let row = case.row(turn.operation);
         if !lets_go(row) {
@@ -109,7 +109,7 @@ fn take(case: &mut Case<'_>, holds: &mut Holds, turn: Turn) {
     };
     let (process, group, generation) = (row.process, *group, *generation);
     let keys: BTreeSet<u32> = keys.iter().copied().collect();
-    // A later assignment says all that the process holds, or what it holds besides; in doubt it holds no more.
+    // A later assignment may be complete or incremental. Assume that it is complete.
     let held = holds.by_process.get(&process).into_iter().flatten().copied();
     let left: Vec<(u32, u32)> = held.filter(|(other, key)| *other == group && !keys.contains(key)).collect();
     for place in left {

@@ -1,13 +1,13 @@
 //! Appends keep real-time order, and the end of a log is never stale, between any two clients. Needs times.
 //!
-//! `realtime-order`: a send begins after another was answered, or after a look-up was, and stands below it. `stale-read`: a look-up
-//! begins after a send was answered, a record read or another end named, and names an end that is not beyond it.
+//! - `realtime-order`: a send starts after another send or a lookup completed, but gets a lower offset.
+//! - `stale-read`: a lookup starts after a send, read or lookup completed, but returns an end offset that is behind it.
 //!
-//! Exact for logs, in n log n, since the order is known: an append at offset o stands at 2o+1, a look-up of end e at 2e. A
-//! linearization exists unless something is answered before something that stands below it begins (interval order), so one
-//! sweep upwards that remembers the latest beginning below finds all. A record in doubt that somebody read at one offset only
-//! takes part as if it were never answered, and so does one with acks=0. With acks other than all an acknowledgement proves no place
-//! in the log: only records that were read where they were acknowledged take part.
+//! The check is exact and O(n log n), since the order is known: an append at offset o has place 2o+1, a lookup of end e
+//! has 2e. A linearization exists unless an operation completes before one with a lower place starts (interval order),
+//! so one upward sweep that tracks the latest start finds every violation. An indeterminate record read at only one
+//! offset counts as never completed, as does one with acks=0. Without acks=all an acknowledgement proves no offset, so
+//! only records read at their acknowledged offset count.
 
 use evidence::history::{Detail, Kind};
 use evidence::{Acks, Outcome};
@@ -16,13 +16,13 @@ use super::anomaly::{Anomaly, ENDS, REAL_TIME};
 use super::case::Case;
 use super::sessions::{Told, transactional};
 
-/// Something that has its place in a log.
+/// An operation with a place in the log's order.
 #[derive(Clone, Copy)]
 struct Item {
     place: u64,
     what: What,
     begins: u64,
-    /// `u64::MAX`: never answered.
+    /// `u64::MAX` if there was no response.
     ends: u64,
     operation: u32,
 }
@@ -32,7 +32,7 @@ enum What {
     /// By record.
     Append(u32),
     LookUp,
-    /// It stands where its last record does, and may have begun at any time.
+    /// It has the place of its last record, and may have started at any time.
     Read,
 }
 
@@ -63,8 +63,8 @@ fn items(case: &Case<'_>) -> Vec<Vec<Item>> {
             (Kind::Send | Kind::Txn, ..) if row.outcome != Outcome::Fail => {
                 for &sent in table.sends(row) {
                     if let Some(offset) = case.certain_place(sent) {
-                        // With acks=0 the answer is the client's own, and says nothing of the log.
-                        // And without idempotence the copy that was read may have come later than the one that was acknowledged.
+                        // With acks=0 the client completes the send itself, which says nothing about the log. Without
+                        // idempotence, the copy that was read may be later than the acknowledged one.
                         let ends = if sent.offset().is_some() { told } else { ends.filter(|_| case.terms.idempotent) };
                         let ends = ends.filter(|_| case.terms.acks != Acks::None).map_or(u64::MAX, |ends| ends.0);
                         let what = What::Append(sent.record);
@@ -98,7 +98,7 @@ fn items(case: &Case<'_>) -> Vec<Vec<Item>> {
     items
 }
 
-/// The latest beginnings among strictly lower places.
+/// The items that started last among strictly lower places.
 #[derive(Clone, Copy, Default)]
 struct Latest {
     append: Option<Item>,
@@ -145,7 +145,7 @@ fn sweep(case: &mut Case<'_>, key: u32, items: &[Item], is_stable: bool, told: &
     }
 }
 
-/// `item` was answered before `later`, an append that stands below it, began.
+/// Reports that `item` completed before the start of `later`, an append with a lower offset.
 fn out_of_order(case: &mut Case<'_>, key: u32, item: Item, later: Item) {
     let What::Append(record) = later.what else { return };
     case.find(Anomaly::RealtimeOrder, key, |case| {
@@ -167,7 +167,7 @@ fn out_of_order(case: &mut Case<'_>, key: u32, item: Item, later: Item) {
     });
 }
 
-/// `item` was known before `later`, a look-up of an end that is not beyond it, began.
+/// Reports that `item` completed before the start of `later`, a lookup whose end offset is behind it.
 fn stale(case: &mut Case<'_>, key: u32, item: Item, later: Item) {
     let by_acknowledgement = matches!(item.what, What::Append(_));
     case.find(Anomaly::StaleRead { by_acknowledgement }, key, |case| {

@@ -1,12 +1,14 @@
 //! Each input has one result.
 //!
-//! A pipeline reads a record, writes a result, and commits both together. Its results say what they are of: their value is a JSON object
-//! `{"by": PIPELINE, "of": [KEY, OFFSET]}`, with whatever else makes it unique. `result-twice`: two results of one pipeline and one input were
-//! committed. `result-missing`: an input has none, though the same pipeline has committed results of inputs before and after it in its key.
+//! A pipeline reads a record, writes a result, and commits both together. A result names its input: its value is a JSON
+//! object `{"by": PIPELINE, "of": [KEY, OFFSET]}`, plus fields that make it unique.
+//! - `result-twice`: a pipeline committed two results for one input.
+//! - `result-missing`: an input has no result, but the pipeline committed results for earlier and later inputs of its
+//!   key.
 //!
-//! A result is committed if its transaction was answered `ok`, or if somebody read it who sees decided transactions alone. An input that
-//! a result in doubt is of is missing only if readers have looked for it in vain: since a later input has a result, that one was decided
-//! before. Inputs that nobody knows of, or that are gone, ask for nothing.
+//! A result is committed if its transaction returned `ok` or a `read_committed` consumer read it. An indeterminate
+//! result counts as missing only if consumers should have seen it: it was decided before the result of a later input.
+//! Unknown or deleted inputs need no result.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +27,7 @@ struct Made {
     of: (String, i64),
 }
 
-/// Of one pipeline and one key that it reads: by offset, the records that were made of it.
+/// Result records, by pipeline, input key and input offset.
 type Results = BTreeMap<(String, u32), BTreeMap<i64, Vec<u32>>>;
 
 pub(super) fn judge(case: &mut Case<'_>, rests: &[Rest]) {
@@ -94,19 +96,19 @@ fn is_committed(case: &Case<'_>, record: u32) -> bool {
     }
 }
 
-/// When it was known that a committed result is there.
+/// When a result was known to be committed.
 fn was_there(case: &Case<'_>, result: u32) -> Option<Moment> {
     let sender = case.table.records.sender(result).map(|sender| case.row(sender));
     let told = sender.filter(|row| row.outcome == Outcome::Ok).and_then(|row| row.told);
     told.or_else(|| case.row(case.logs.reader(result)?).told)
 }
 
-/// When the result of the next input that has one was there: by then all that came before was decided.
+/// When the next result after `input` was known to be committed. All earlier ones were decided by then.
 fn decided_by(whole: &[(i64, Option<Moment>)], input: i64) -> Option<Moment> {
     whole.get(whole.partition_point(|(offset, _)| *offset <= input))?.1
 }
 
-/// Is it certain that the record is not there?
+/// Whether the record is certainly absent.
 fn is_nowhere(case: &Case<'_>, ends: &[Ends], record: u32, since: Option<Moment>) -> bool {
     let Some(sender) = case.table.records.sender(record) else { return true };
     let row = case.row(sender);

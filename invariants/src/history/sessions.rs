@@ -1,17 +1,18 @@
-//! Each client from its first line to its last: every reader and every producer sees the one order of the log.
+//! Per-client checks: every consumer and producer sees the same log order.
 //!
-//! `int-poll-skip`, `int-nonmonotonic-poll`: inside one operation a record that exists is passed over, or offsets do not rise.
-//! `poll-skip`, `nonmonotonic-poll`: the same between an operation and the last `ok` one of the same process: an aborted transaction
-//! seeks back to where it began. An assign keeps the positions of the keys that stay and drops the others; being assigned, revoked
-//! or lost drops them. Under a subscription of which no assignment is told, a rebalance may lie between any two polls, and both are
-//! allowed. Keys that a rebalance log names are not judged.
-//! `int-nonmonotonic-send`, `nonmonotonic-send`: a producer's later record has a lower offset, inside one operation or between two. An
-//! offset that no producer was told is known from who read the record. A record in doubt may have been written at any time after it
-//! was sent: it may stand above later ones, and not below earlier ones.
-//! `int-send-skip`: others wrote between two records of one operation, which is no fault. `realtime-order`: who has read a record
-//! writes to the same key below it. `stale-read`: who was told, has read or was acknowledged an offset hears of an end that is not
-//! beyond it, or of a start before one that was named earlier. `committed-too-far`: a reader's group commits past records that it
-//! has not read yet.
+//! - `int-poll-skip`, `int-nonmonotonic-poll`: one operation skips an existing record, or its offsets do not increase.
+//! - `poll-skip`, `nonmonotonic-poll`: the same since the process's last `ok` operation (an aborted transaction seeks
+//!   back to its start). An assign keeps only the positions of retained keys; assigned, revoked and lost keys lose
+//!   theirs. Both are allowed for a subscription that reports no assignments, since it may rebalance between any two
+//!   polls. Keys in a rebalance log are not checked.
+//! - `int-nonmonotonic-send`, `nonmonotonic-send`: a producer's later record has a lower offset, within or across
+//!   operations. Unacknowledged offsets are taken from reads. An indeterminate record may be written any time after it
+//!   was sent, so it may follow later records but not precede earlier ones.
+//! - `int-send-skip`: other producers wrote between two records of one operation, which is legal.
+//! - `realtime-order`: a client reads a record and then writes to the same key at a lower offset.
+//! - `stale-read`: a lookup returns an end offset behind what the client has looked up, read or written, or a start
+//!   offset below an earlier one.
+//! - `committed-too-far`: a consumer commits past records that it has not read.
 
 use std::collections::BTreeMap;
 
@@ -21,14 +22,14 @@ use evidence::history::{Detail, Kind, NONE, Row, Sent};
 use super::anomaly::{Anomaly, ENDS, ORDER};
 use super::case::Case;
 
-/// A reader that heard last that there is nothing more: where it stood, and with which poll.
+/// A consumer whose last poll was empty.
 pub(super) struct Rest {
     pub(super) key: u32,
     pub(super) position: i64,
     pub(super) poll: u32,
 }
 
-/// What the sessions leave for other invariants.
+/// Results that other invariants use.
 pub(super) struct Told {
     pub(super) rests: Vec<Rest>,
     /// Look-ups that their own session already shows to be stale, by operation and key.
@@ -39,33 +40,33 @@ pub(super) struct Told {
 #[derive(Clone, Default)]
 struct Session {
     is_subscribed: bool,
-    /// It tells of its assignments, so that none is missed.
+    /// It reports every assignment.
     tells_assignments: bool,
     keys: BTreeMap<u32, Place>,
-    /// The last poll, if it brought nothing at all.
+    /// The last poll, if it was empty.
     empty: Option<u32>,
 }
 
 /// What a process knows of a key.
 #[derive(Clone, Copy)]
 struct Place {
-    /// The last offset that an `ok` operation read, with it; none if the client may now stand anywhere.
+    /// The last offset read by an `ok` operation, and that operation. `None` if the position is unknown.
     read: Option<(i64, u32)>,
-    /// The last offset of a poll that failed thereafter: perhaps the client went on from there.
+    /// The last offset of a later failed poll, from which the client may continue.
     perhaps: Option<i64>,
-    /// Where the last record stands that it certainly sent.
+    /// The offset of the last record that it certainly sent.
     sent: Option<(i64, u32)>,
-    /// The last offset that a send was told.
+    /// The last acknowledged offset.
     acknowledged: Option<(i64, u32)>,
     /// The highest offset ever read.
     highest: Option<(i64, u32)>,
-    /// The last start and end that a look-up named.
+    /// The start and end offsets from the last lookup.
     told: Option<(i64, i64, u32)>,
 }
 
 const NOWHERE: Place = Place { read: None, perhaps: None, sent: None, acknowledged: None, highest: None, told: None };
 
-/// What happened to a key so far in the operation at hand.
+/// A key's last offset within the current operation.
 #[derive(Clone, Copy)]
 struct Here {
     operation: u32,
@@ -129,8 +130,8 @@ pub(super) fn judge(case: &mut Case<'_>) -> Told {
     told
 }
 
-/// Keys that transactions write to. What consumers see as their end is that of the last decided transaction, and a transaction's
-/// answer may come before it is visible: there an acknowledgement bounds no look-up.
+/// Keys that transactions write to. Their visible end is the last stable offset, which may lag a commit's response, so
+/// an acknowledgement does not bound a lookup.
 pub(super) fn transactional(case: &Case<'_>) -> Vec<bool> {
     let mut keys = vec![false; case.table.keys.len()];
     let transactions = case.table.rows().iter().filter(|row| row.kind == Kind::Txn && case.terms.read_committed);
@@ -141,7 +142,7 @@ pub(super) fn transactional(case: &Case<'_>) -> Vec<bool> {
 }
 
 impl Place {
-    /// The client may stand anywhere in the key now.
+    /// Forgets the consumer's position.
     fn leave(&mut self) {
         (self.read, self.perhaps) = (None, None);
     }
@@ -186,7 +187,7 @@ fn polls(case: &mut Case<'_>, session: &mut Session, here: &mut [Here], operatio
         }
     }
     case.judged(&ORDER, steps);
-    // Only now: a key may come in several polls of one operation.
+    // Update positions only now, because a key may appear in several polls of one operation.
     let mut is_empty = true;
     for (key, reads) in table.lists(row) {
         let Some(last) = reads.last() else { continue };
@@ -206,7 +207,7 @@ fn polls(case: &mut Case<'_>, session: &mut Session, here: &mut [Here], operatio
     }
 }
 
-/// What is wrong between the last read of one operation and the first of a later one.
+/// Reports a skip or rewind between the reads of two operations.
 fn between(case: &mut Case<'_>, row: &Row, key: u32, last: (i64, u32), next: (i64, u32), in_group: bool) {
     if next.0 <= last.0 {
         let anomaly = Anomaly::NonmonotonicPoll { in_group };
@@ -264,7 +265,7 @@ fn sends(case: &mut Case<'_>, session: &mut Session, here: &mut [Here], operatio
     }
     let table = case.table;
     let mut steps = 0;
-    // What was read in this operation is told apart from what is sent in it.
+    // Sent offsets are stored complemented, to distinguish them from offsets read in this operation.
     let apart = |offset: i64| Here { operation, offset: !offset };
     // A record in doubt may be written long after those that were sent later.
     let is_done = |sent: &Sent| row.outcome == Outcome::Ok || sent.offset().is_some();
@@ -345,13 +346,13 @@ fn sent_backwards(
     });
 }
 
-/// An answer that names the end of a key, held against what the same process knew before.
+/// An offset lookup, to be checked against what the same process already knew.
 struct LookUp {
     operation: u32,
     key: u32,
     start: i64,
     end: i64,
-    /// The end is that of decided transactions.
+    /// `end` is the last stable offset.
     is_stable: bool,
 }
 
@@ -398,7 +399,7 @@ impl LookUp {
     }
 }
 
-/// A commit of the process's own, held against how far it has read.
+/// Checks a process's commit against how far it has read.
 fn committed(case: &mut Case<'_>, place: Option<&Place>, operation: u32, key: u32, offset: i64) {
     let Some((last, since)) = place.and_then(|place| place.read) else { return };
     let last = last.max(place.and_then(|place| place.perhaps).unwrap_or(last));
@@ -416,7 +417,7 @@ fn committed(case: &mut Case<'_>, place: Option<&Place>, operation: u32, key: u3
 }
 
 impl Case<'_> {
-    /// An offset strictly between two at which a record is known to exist.
+    /// The first offset strictly between `last` and `next` that is known to hold a record.
     fn skipped(&self, key: u32, last: i64, next: i64) -> Option<i64> {
         let after = |last: &i64| self.logs.of(key).first_existing(last.saturating_add(1), next);
         std::iter::successors(after(&last), after).find(|&offset| !self.is_destroyed(key, offset))

@@ -1,10 +1,11 @@
-//! What stands where: every record at one offset, at every offset one record, and nothing that nobody sent.
+//! Each record has one offset, each offset has one record, and every record was sent.
 //!
-//! `inconsistent-offset`: two records at one offset, by the word of any poll, or of an acknowledgement that proves it.
-//! `duplicate`: a record that is read at two offsets, or at another one than its producer was told.
-//! `invented-record`: a value that nobody asked to send to its key, or not before it was read. One that arrives altered is one
-//! that nobody sent. `aborted-read` (Adya's G1a): a record whose send or transaction was answered `fail`; a timeout is `info`, and
-//! may surface at any time. `precommitted-read`: a transaction that reads what it is itself writing.
+//! - `inconsistent-offset`: two records at one offset, according to polls or acknowledgements that prove it.
+//! - `duplicate`: a record is read at two offsets, or at a different one than was acknowledged.
+//! - `invented-record`: a value is read that had not been sent to its key. This includes altered values.
+//! - `aborted-read` (Adya's G1a): a record is read whose send or transaction returned `fail`. A timeout is `info`, and
+//!   its records may appear at any time.
+//! - `precommitted-read`: a transaction reads its own writes.
 
 use std::collections::BTreeMap;
 
@@ -49,7 +50,7 @@ fn one_record_an_offset(case: &mut Case<'_>) {
     }
 }
 
-/// Records that were read at several offsets: where, and by whom.
+/// Records read at several offsets: each further offset and the operation that read it.
 type Moved = BTreeMap<u32, BTreeMap<i64, u32>>;
 
 fn one_offset_a_record(case: &mut Case<'_>) -> Moved {
@@ -124,7 +125,7 @@ fn sent_and_not_refused(case: &mut Case<'_>, record: u32) {
             }
         });
     };
-    // Only times can tell which of two clients was first.
+    // Only timestamps can order two clients.
     if let Some(told) = read.told
         && case.table.is_timed()
         && case.precedes(told, sent.asked)

@@ -1,9 +1,9 @@
 //! The cluster converges after healing (L3 of the references; TigerBeetle's liveness mode).
 //!
-//! When a quiet phase ends, its *core*, the nodes that are whole by then, must have found itself: one of them controls; all of
-//! them have the same metadata; each partition is led by one of them, has every replica among them in sync, and no others; it
-//! took a record, and does not move any more if all who are to hold it are there; and those replicas hold the same log, all of it
-//! committed. Broken otherwise. Who goes on without one of its log directories, or has no room for more in it, holds nothing of what lies there.
+//! When a quiet phase ends, its *core*, the healthy nodes, must have converged: one is the active controller, and all
+//! have the same metadata. Each partition has a leader in the core, and exactly its replicas in the core are in sync,
+//! with identical, fully committed logs. It has accepted a record, and has finished any reassignment whose new replicas
+//! are up. A replica in a failed or full log directory does not count.
 //!
 //! A stall is excused if no replica in the core is in sync or [electable](World::is_electable). It is also excused if a disk fault has
 //! stopped a node of the core, and the rest are fewer than `min.insync.replicas`, or no majority, or had less than [`NOTICED`] without it.
@@ -19,20 +19,20 @@ use crate::Clue;
 
 pub(crate) const NAME: &str = "the cluster converges after healing";
 
-/// By then everybody has noticed that a node is gone: more than three times the longest session that a scenario gives its brokers.
+/// Time for all nodes to notice that one is gone: over three times the longest broker session of any scenario.
 const NOTICED: Duration = Duration::from_secs(30);
 
 #[derive(Clone, Default)]
 pub(crate) struct ConvergesAfterHealing {
     partitions: BTreeMap<PartitionId, State>,
-    /// Topics that were deleted: whoever reads the metadata from its beginning meets them again.
+    /// Deleted topics, which reappear when a node replays the metadata log.
     removed: BTreeSet<TopicId>,
     controller: Option<(LeaderEpoch, NodeId)>,
-    /// Metadata of each node, in this life of it.
+    /// The metadata offset and digest of each node's current process.
     applied: BTreeMap<NodeId, (Offset, u64)>,
-    /// Nodes that gave up by themselves, when and why.
+    /// Nodes that stopped with an error: when and why.
     gave_up: BTreeMap<NodeId, (Time, String)>,
-    /// Replicas that lay in a log directory which their node goes on without, or have no room there.
+    /// Replicas in a failed or full log directory.
     lost: BTreeSet<(NodeId, PartitionId)>,
     now: Time,
     quiet: Option<Quiet>,
@@ -41,13 +41,13 @@ pub(crate) struct ConvergesAfterHealing {
     judged: u64,
 }
 
-/// A partition by the newest metadata that anybody applied.
+/// A partition's state in the newest metadata that any node has applied.
 #[derive(Clone, Default)]
 struct State {
     version: (LeaderEpoch, PartitionEpoch),
     leader: Option<BrokerId>,
     in_sync: BTreeSet<BrokerId>,
-    /// Who holds it, in which state it came to that, and who of them is on its way.
+    /// The assignment, its partition epoch, and the replicas being added.
     replicas: BTreeSet<BrokerId>,
     placed: PartitionEpoch,
     adding: BTreeSet<BrokerId>,
@@ -80,7 +80,7 @@ pub(crate) struct Cause {
 }
 
 impl ConvergesAfterHealing {
-    /// What is not as it must be in the end, while a quiet phase lasts.
+    /// What has not converged yet. Empty outside a quiet phase.
     pub(crate) fn stalls(&self, world: &World) -> Vec<Stall> {
         let Some(quiet) = &self.quiet else { return Vec::new() };
         let whole: BTreeSet<NodeId> =
@@ -140,7 +140,7 @@ impl ConvergesAfterHealing {
                 "the reassignment of {name} to {coming} has not finished, although all new replicas are healthy"
             ));
         }
-        // Brokers alone write there, when a group or a transaction has something to say.
+        // Only brokers write to internal topics, on behalf of groups and transactions.
         let is_probed =
             !world.is_internal(partition) && !world.has_external_clients && !world.is_of_a_program(partition);
         if is_probed && !quiet.acked.contains(&partition) {
@@ -177,7 +177,7 @@ impl ConvergesAfterHealing {
         }
     }
 
-    /// Is this broker in the core, and not without its log of the partition?
+    /// Whether this broker is in the core and its log of the partition is usable.
     fn is_here(&self, broker: BrokerId, partition: PartitionId, whole: &BTreeSet<NodeId>, world: &World) -> bool {
         let has_lost = |node| self.lost.contains(&(node, partition)) && world.faults.is_active(Effect::Disk, node);
         world.node_of(broker).is_some_and(|node| whole.contains(&node) && !has_lost(node))
@@ -203,7 +203,7 @@ impl ConvergesAfterHealing {
         Some(Cause { stopped: None, text })
     }
 
-    /// Whether too few voters run, since some gave up.
+    /// An excuse if stopped voters have cost the quorum its majority.
     fn lost_quorum(&self, whole: &BTreeSet<NodeId>, world: &World) -> Option<Cause> {
         let voters = world.voters();
         let running = voters.iter().filter(|node| whole.contains(node)).count();
@@ -320,7 +320,7 @@ impl Invariant for ConvergesAfterHealing {
     }
 }
 
-/// A cause, behind what it caused.
+/// Formats a cause as a suffix in parentheses.
 fn told(cause: Option<String>) -> String {
     cause.map_or(String::new(), |cause| format!(" ({cause})"))
 }

@@ -1,4 +1,4 @@
-//! Facts that come by the thousand: several for each record that is sent. An invariant is shown those that it judges by, and no others.
+//! High-volume trace events, several per record. An invariant sees only the kinds that it subscribes to.
 
 use evidence::What;
 use model::Event;
@@ -29,7 +29,7 @@ impl Frequent {
         Frequent::RecordsCompared,
     ];
 
-    /// None for an entry of any other kind: it comes seldom, and everybody sees it.
+    /// `None` for a rare entry, which every invariant sees.
     pub(crate) fn of(what: &What) -> Option<Frequent> {
         let What::Witnessed(event) = what else { return None };
         match event {
@@ -56,7 +56,7 @@ mod tests {
     use super::*;
     use crate::Expectations;
 
-    /// One fact of each kind, of a partition that leads, follows and has records.
+    /// One event of each kind.
     fn facts() -> Vec<Event> {
         let partition = PartitionId { topic: TopicId(7), index: 0 };
         let (epoch, base, end, to) = (LeaderEpoch(1), Offset(0), Offset(1), Offset(1));

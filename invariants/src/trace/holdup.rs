@@ -1,4 +1,4 @@
-//! Who holds something up: from a state that should have come and did not, back to the first who did not do their part.
+//! Explains a missing state change by finding the first node that failed to act.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ fn at(time: Time) -> String {
     format!("{:.1} s", time.0 as f64 / 1e9)
 }
 
-/// Why `member` is not in sync with `leader`, though both are there.
+/// Why `member` is not in sync with `leader`, although both are up.
 pub(super) fn of_being_out_of_sync(
     partition: PartitionId,
     leader: BrokerId,
@@ -57,7 +57,7 @@ pub(super) fn of_being_out_of_sync(
     })
 }
 
-/// Why nobody leads, though `members` are there.
+/// Why there is no leader, although `members` are up.
 pub(super) fn of_having_no_leader(
     in_sync: &BTreeSet<BrokerId>,
     members: &BTreeSet<BrokerId>,

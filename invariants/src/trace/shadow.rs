@@ -1,12 +1,12 @@
-//! A shadow log: which batches a log holds, as its owner witnessed them.
+//! A shadow log: the batches of a log, according to its broker's trace events.
 //!
-//! Stretches that nobody witnessed are left open, and nothing is concluded from them.
+//! Offsets that the trace does not cover are gaps, from which nothing is concluded.
 
 use std::fmt;
 
 use model::{LeaderEpoch, Offset};
 
-/// One batch in a log. `epoch` is the batch's own: of the leader that wrote it.
+/// One batch in a log. `epoch` is that of the leader that wrote it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Batch {
     pub(crate) base: Offset,
@@ -16,7 +16,7 @@ pub(crate) struct Batch {
 }
 
 impl Batch {
-    /// What compaction made or left: which records it has differs from replica to replica, and so may its borders.
+    /// A compacted batch. Its records and boundaries may differ between replicas.
     pub(crate) fn compacted(base: Offset, end: Offset, epoch: LeaderEpoch) -> Batch {
         Batch { base, end, epoch, crc: COMPACTED }
     }
@@ -25,7 +25,7 @@ impl Batch {
         self.crc == COMPACTED
     }
 
-    /// May both stand at the same offsets? What was compacted is known by its epoch alone.
+    /// Whether both may occupy the same offsets. Compacted batches are compared only by epoch.
     pub(crate) fn agrees_with(&self, other: &Batch) -> bool {
         if self.is_compacted() || other.is_compacted() { self.epoch == other.epoch } else { self == other }
     }
@@ -37,10 +37,10 @@ impl fmt::Display for Batch {
     }
 }
 
-/// In the place of the checksum of a batch that was compacted.
+/// Placeholder checksum of a compacted batch.
 const COMPACTED: u32 = 0;
 
-/// Batches that are looked through from the end before the search begins in the middle.
+/// Batches to scan from the end before falling back to binary search.
 pub(super) const NEAR_END: usize = 4;
 
 /// Batches in the order of their offsets; no two overlap.
@@ -48,20 +48,20 @@ pub(super) const NEAR_END: usize = 4;
 pub(crate) struct Shadow(Vec<Batch>);
 
 impl Shadow {
-    /// Puts a batch at the end: whatever stood from its base on is gone.
+    /// Truncates to the batch's base offset, then appends it.
     pub(crate) fn append(&mut self, batch: Batch) {
         self.cut(batch.base);
         self.0.push(batch);
     }
 
-    /// Puts a batch among the others, unless one stands there.
+    /// Inserts a batch unless it overlaps another.
     pub(crate) fn put(&mut self, batch: Batch) {
         if self.overlapping(batch.base, batch.end).next().is_none() {
             self.0.insert(self.first_past(batch.base), batch);
         }
     }
 
-    /// Puts a batch that was compacted in the place of those that stand at its offsets. Where nothing was witnessed, nothing is.
+    /// Replaces the batches that a compacted batch overlaps. Does nothing if there are none.
     pub(crate) fn compact(&mut self, batch: Batch) {
         let from = self.first_past(batch.base);
         let count = self.0[from..].iter().take_while(|other| other.base < batch.end).count();
@@ -89,7 +89,7 @@ impl Shadow {
         self.holding(base).filter(|batch| batch.base == base)
     }
 
-    /// The batch that holds `offset`, if it was witnessed.
+    /// The batch that holds `offset`, if it was traced.
     pub(crate) fn holding(&self, offset: Offset) -> Option<&Batch> {
         self.0.get(self.first_past(offset)).filter(|batch| batch.base <= offset)
     }
@@ -99,12 +99,12 @@ impl Shadow {
         self.0[self.first_past(from)..].iter().take_while(move |batch| batch.base < to)
     }
 
-    /// The first pair of batches, ours and the other's, that stand at the same offsets in `from..to` and differ.
+    /// The first pair of overlapping batches in `from..to` that differ: ours, then the other's.
     pub(crate) fn conflict(&self, other: &Shadow, from: Offset, to: Offset) -> Option<(Batch, Batch)> {
         if to <= from {
             return None;
         }
-        // Logs that agree hold the same batches, side by side.
+        // Skip the identical prefix.
         let (ours, theirs) = (&self.0[self.first_past(from)..], &other.0[other.first_past(from)..]);
         let same = ours.iter().zip(theirs).take_while(|(ours, theirs)| ours == theirs).count();
         ours[same..].iter().take_while(|ours| ours.base < to).find_map(|ours| {
@@ -113,7 +113,7 @@ impl Shadow {
         })
     }
 
-    /// The index of the first batch that reaches past `offset`. Most questions are about a log's end.
+    /// The index of the first batch that ends after `offset`. Most lookups are near the end.
     fn first_past(&self, offset: Offset) -> usize {
         let from_end = self.0.iter().rev().take(NEAR_END).take_while(|batch| offset < batch.end).count();
         let index = self.0.len() - from_end;

@@ -1,10 +1,10 @@
-//! Triage of a loss: where an acknowledged record went, by the replicas' own word.
+//! Triage of a loss: what happened to an acknowledged record, according to the trace.
 //!
 //! | the record | means |
 //! |---|---|
-//! | on no replica, and cut by some | truncated: by whom, when, to follow which epoch, or by a recovery |
-//! | on no replica, and cut by none | it was never there, or nobody bore witness |
-//! | below a replica's log start | retention took it |
+//! | on no replica, and truncated by some | truncated: by whom, when, to follow which epoch, or by a recovery |
+//! | on no replica, and truncated by none | it was never there, or it was not traced |
+//! | below a replica's log start | retention deleted it |
 //! | on a replica, below the high watermark | it was not delivered: a fault between the log and the reader |
 //! | on a replica, not below it | the high watermark is stuck |
 //!
@@ -17,7 +17,7 @@ use model::{Offset, PartitionId};
 use super::World;
 use super::world::{Cut, CutWhy};
 
-/// What became of `offset`, and what each replica holds there; none if nobody ever bore witness of the partition.
+/// What happened to `offset`, and what each replica holds there. `None` if the partition is not in the trace.
 pub(crate) fn whereabouts(world: &World, partition: PartitionId, offset: Offset) -> Option<String> {
     let state = world.partition(partition)?;
     let acknowledged = state.acknowledged.holding(offset);
@@ -53,7 +53,7 @@ pub(crate) fn whereabouts(world: &World, partition: PartitionId, offset: Offset)
     Some(format!("{fate}; {}", parts.join(", ")))
 }
 
-/// Who cut, when, and why.
+/// Describes each truncation: node, time and reason.
 fn told(cuts: &[&Cut], world: &World) -> String {
     let mut text = String::new();
     for cut in cuts {

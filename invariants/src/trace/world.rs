@@ -1,21 +1,21 @@
-//! The world as the trace tells it: each replica's log, each partition's committed prefix, and who may count as in sync.
+//! The cluster state derived from the trace: each replica's log, and each partition's committed prefix and in-sync set.
 //!
-//! The *true high watermark* of a partition is the furthest that any of its leaders moved it, and the *canonical log* is
-//! what those leaders held below it. A follower's own high watermark lags and may fall after a restart or an election:
-//! that is no error (KIP-207; Vanlightly, "Kafka replication protocol", 6.4). Only an unclean election that the claims
-//! allow cuts the canonical log; and once its leader begins, what leaders of before it commit is no part of that: they have not heard
-//! of it, and nobody who is to have their records is asked. Metadata tells of such an election: a leader from outside the in-sync set.
+//! A partition's *true high watermark* is the highest of any of its leaders, and the *canonical log* is what those
+//! leaders held below it. A follower's high watermark lags, and may decrease after a restart or election (KIP-207;
+//! Vanlightly, "Kafka replication protocol", 6.4). Only an allowed unclean election, seen in the metadata as a leader
+//! from outside the in-sync set, truncates the canonical log. Once that leader starts, commits by unaware earlier
+//! leaders are not canonical, and no replica needs to have them.
 //!
 //! ```text
 //! replica     one node's copy of one partition
-//! partition   what all nodes together know of it
+//! partition   its cluster-wide state
 //! told        how each entry of the trace changes the world
-//! orders      what whoever runs the cluster wanted of it
+//! orders      admin requests
 //! faults      what the simulator has done to each node
 //! destroyed   the records of which a fault has left no copy
 //! electable   the replicas that a correct controller can elect
 //! excuses     which excuse covers a failed check
-//! kept        what lay on the disks in the end
+//! kept        the logs on disk at the end
 //! ```
 
 mod clues;
@@ -79,29 +79,29 @@ pub(crate) struct World {
     excused: RefCell<Vec<Excused>>,
     nodes: BTreeMap<NodeName, NodeId>,
     names: Vec<NodeName>,
-    /// Of each node, whether its first entry was its start: then nothing of it went unseen; none before its first entry.
+    /// Whether each node's first entry was its start, so that it is fully traced. `None` before its first entry.
     seen_from_start: Vec<Option<bool>>,
     brokers: BTreeMap<BrokerId, NodeId>,
-    /// Where each partition stands in `known`.
+    /// Each partition's index in `known`.
     places: BTreeMap<PartitionId, usize>,
     known: Vec<Known>,
-    /// The place of the last partition that was asked for: nearly always of the next one too.
+    /// Caches the last index looked up, which is nearly always the next one too.
     recent: Cell<usize>,
-    /// By the directory of their logs: of a name that several topics had, the last one.
+    /// Topic ids by log directory name. A reused name maps to its latest topic.
     directories: BTreeMap<String, TopicId>,
-    /// Of every topic that was ever told of.
+    /// Includes deleted topics.
     topic_names: BTreeMap<TopicId, String>,
     /// When each deleted topic was deleted.
     removed: BTreeMap<TopicId, Time>,
-    /// Who votes in the metadata quorum, as the last node told that took part in it.
+    /// The voters reported by the last node to join the quorum.
     joined: BTreeSet<BrokerId>,
-    /// Who votes by each node's metadata log.
+    /// The voters in each node's metadata log.
     voters: BTreeMap<NodeId, BTreeSet<BrokerId>>,
-    /// Whoever led the quorum last.
+    /// The latest quorum leader.
     controller: Option<NodeId>,
-    /// When each node began its present life.
+    /// When each node last started.
     started: BTreeMap<NodeId, Time>,
-    /// Logs that their brokers could not hold at some time, for want of a disk, of room or of sound files.
+    /// Logs that have had a failed disk, a full disk or damaged files.
     pub(crate) troubled: BTreeMap<(PartitionId, NodeId), Time>,
     /// The replicas on each node's disk when the operator last saved it.
     saved: BTreeMap<NodeId, BTreeMap<PartitionId, Replica>>,
@@ -127,9 +127,9 @@ impl World {
         World { unclean_election: claims.unclean_election, flush_on_commit: *flush_on_commit, ..World::default() }
     }
 
-    /// The number of a node; a new one if it was not heard of.
+    /// The id of a node, assigned on first use.
     pub(crate) fn node(&mut self, name: &NodeName) -> NodeId {
-        // Nearly always the very name that its first entry had.
+        // The pointer nearly always matches, which saves comparing strings.
         if let Some(known) = self.names.iter().position(|known| Arc::ptr_eq(&known.0, &name.0)) {
             return NodeId(known);
         }
@@ -146,7 +146,7 @@ impl World {
         id
     }
 
-    /// True if this topic was deleted: a node that was down then drops its log at its next start, and says no word.
+    /// True if this topic was deleted. A node that was down then drops its log at startup, without a trace event.
     pub(crate) fn is_removed(&self, topic: TopicId) -> bool {
         self.removed.contains_key(&topic)
     }
@@ -170,7 +170,7 @@ impl World {
         &self.names[node.0]
     }
 
-    /// The identity that a node's name tells.
+    /// The broker id in a node's name.
     pub(crate) fn broker(&self, node: NodeId) -> Option<BrokerId> {
         number_of(self.name(node))
     }
@@ -183,7 +183,7 @@ impl World {
         (0..self.names.len()).map(NodeId)
     }
 
-    /// Every broker and controller that was heard of.
+    /// Every broker and controller seen so far.
     pub(crate) fn servers(&self) -> impl Iterator<Item = NodeId> {
         self.brokers.values().copied()
     }
@@ -192,8 +192,8 @@ impl World {
         self.nodes.get(name).copied()
     }
 
-    /// Who votes in the metadata quorum, by the log of whoever led it last; if nobody told, controllers of their own if there are some, else
-    /// every broker.
+    /// The voters: the fixed set, or that of the latest quorum leader's log. Failing both, the dedicated controllers if
+    /// there are any, else all brokers.
     pub(crate) fn voters(&self) -> Vec<NodeId> {
         let told = self.controller.and_then(|controller| self.voters.get(&controller));
         if let Some(told) = self.fixed_voters.as_ref().or(told) {
@@ -204,12 +204,12 @@ impl World {
         self.nodes.iter().filter(|(name, _)| name.0.starts_with(role)).map(|(_, &node)| node).collect()
     }
 
-    /// Who votes in the metadata quorum by the log of `node`.
+    /// The voters in the metadata log of `node`.
     pub(crate) fn voters_by(&self, node: NodeId) -> &BTreeSet<BrokerId> {
         self.voters.get(&node).unwrap_or(&self.joined)
     }
 
-    /// Was this node's process there at `time`, and ever since?
+    /// Whether this node's latest process had started by `time`.
     pub(crate) fn runs_since(&self, node: NodeId, time: Time) -> bool {
         self.started.get(&node).is_none_or(|started| *started <= time)
     }
@@ -219,7 +219,7 @@ impl World {
         self.started.get(&node).copied().unwrap_or(Time::ZERO)
     }
 
-    /// A partition as scenarios call it, if its topic's name was told.
+    /// A partition's name as in scenarios, if its topic name is known.
     pub(crate) fn words(&self, partition: PartitionId) -> String {
         match self.topic_names.get(&partition.topic) {
             Some(name) => format!("{name}/{}", partition.index),
@@ -242,15 +242,15 @@ impl World {
         self.replica(partition, *self.brokers.get(&broker)?)
     }
 
-    /// True if this broker held a replica and let it go since metadata wanted it no more; or gave up what it had, since that was damaged,
-    /// and metadata has it out of the in-sync set.
+    /// True if this broker has removed a replica that is no longer assigned to it, or has discarded a damaged log and
+    /// is out of the in-sync set.
     pub(crate) fn has_let_go(&self, partition: PartitionId, broker: BrokerId) -> bool {
         let (Some(node), Some(state)) = (self.brokers.get(&broker), self.partition(partition)) else { return false };
         let is_counted_on = || state.newest().is_none_or(|newest| newest.members.contains(&broker));
         state.let_go.contains(node) || state.begun_anew.contains(node) && !is_counted_on()
     }
 
-    /// The log of whoever leads this epoch, if somebody does as far as is known.
+    /// The replica that leads this epoch, if known.
     pub(crate) fn leader_of(&self, partition: PartitionId, epoch: LeaderEpoch) -> Option<(NodeId, &Replica)> {
         self.replicas(partition).find(|(_, replica)| replica.leading == Some(epoch))
     }
@@ -270,12 +270,12 @@ impl World {
         (0..).map(NodeId).zip(replicas).filter_map(|(node, replica)| Some((node, replica.as_ref()?)))
     }
 
-    /// Where the replica begins that begins last: records below may be gone from what clients read.
+    /// The highest log start offset of any replica. Clients may miss records below it.
     pub(crate) fn furthest_start(&self, partition: PartitionId) -> Offset {
         self.replicas(partition).map(|(_, replica)| replica.start).max().unwrap_or(Offset::ZERO)
     }
 
-    /// Stretches of records that compaction took from some replica: clients may miss them.
+    /// Offset ranges that compaction removed from some replica. Clients may miss them.
     pub(crate) fn compacted_away(&self, partition: PartitionId) -> Vec<(Offset, Offset)> {
         let gone = self.partition(partition).into_iter().flat_map(|partition| partition.gone.iter());
         gone.map(|stretch| (stretch.start, stretch.end)).collect()

@@ -1,12 +1,12 @@
-//! Partitions are given back to their preferred leaders: at once if an operator says so (KIP-460), and in time by the controller itself
+//! Preferred leaders are restored: at once on an operator's request (KIP-460), and eventually by the controller
 //! (`auto.leader.rebalance.enable`).
 //!
-//! Whoever accepts a loss gets a leader, too.
+//! A requested unclean election also produces a leader.
 //!
-//! Broken if (a) an administrator was told that partitions are led by the first of their replicas, and one was not since that was asked; (b) in
-//! the end a broker has led none of its own for longer than two of `leader.imbalance.check.interval.seconds` and [`SLACK`], though it is in sync,
-//! and others lead more than a tenth of them; (c) an administrator was told that partitions are led by whoever is left, and one was led by nobody
-//! since that was asked.
+//! Violated if (a) a preferred election is confirmed, but a partition's first replica has not led since the request;
+//! (b) at the end, others have led more than a tenth of an in-sync broker's preferred partitions for longer than twice
+//! `leader.imbalance.check.interval.seconds` plus [`SLACK`]; (c) an unclean election is confirmed, but a partition has
+//! had no leader since the request.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,7 +19,7 @@ use crate::trace::{Invariant, NodeId, World};
 
 const SLACK: Duration = Duration::from_secs(2);
 
-/// Who is to lead a partition, who does, and since when that is so.
+/// A partition's preferred and current leader, and the time of its last change.
 #[derive(Clone, Debug, Default)]
 struct Led {
     version: (LeaderEpoch, PartitionEpoch),

@@ -1,7 +1,7 @@
-//! The metadata have the version that was ordered (KIP-584).
+//! The metadata has the requested version (KIP-584).
 //!
-//! Broken if an administrator was told that the metadata are of a version, and no node had applied that since it was asked for, unless they were of
-//! that version before.
+//! Violated if an update is confirmed, but the version was neither in force before nor applied by any node since the
+//! request.
 
 use evidence::{Entry, Order, What};
 use model::{Event, MetadataVersion, Time};

@@ -1,7 +1,7 @@
-//! A throttle that was lifted holds nobody back (KIP-73).
+//! A removed throttle no longer slows replication (KIP-73).
 //!
-//! Broken if a replica of a topic is held back more than [`SOON`] after an administrator was told that its throttle is lifted, and after the
-//! world was healed: by then every broker has heard of it.
+//! Violated if a replica is throttled more than [`SOON`] after both the confirmed removal and healing. By then every
+//! broker has applied the change.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use model::{Event, Time};
 use crate::Clue;
 use crate::trace::{Invariant, NodeId, World};
 
-/// Brokers that were cut off need a moment to hear what they missed.
+/// Time for isolated brokers to catch up on metadata.
 const SOON: Duration = Duration::from_secs(3);
 
 #[derive(Clone, Default)]

@@ -1,13 +1,12 @@
-//! Logs lie where they were ordered to lie: on the disks of exactly those brokers, and of a topic that was deleted nothing is left.
+//! Logs are on exactly their assigned brokers, and a deleted topic leaves no files.
 //!
-//! Judged by the disks, when all is over and healed, and by what administrators asked for and were told is done. Broken if (a) a broker that
-//! is to hold a partition has no log of it; (b) one has a log that is not to hold it, or of a topic that is no more; (c) a partition that was
-//! asked for lies on fewer or more brokers than its topic has replicas; (d) the files of a replica that is gone are there for longer than
-//! `file.delete.delay.ms` and [`SLACK`]. Where several orders may have come last, or one was never answered,
-//! nothing is asked.
+//! Compares the disks at the end, after healing, with confirmed admin requests. Violated if (a) an assigned broker has
+//! no log; (b) a broker has a log that is not assigned to it, or whose topic was deleted; (c) a requested partition is
+//! on fewer or more brokers than its replication factor; (d) a removed replica's files outlast `file.delete.delay.ms`
+//! plus [`SLACK`]. Not checked if several requests may have been last, or one got no response.
 //!
-//! Not asked of a replica whose broker lost its disk, log or room; nor is a broker blamed for a topic that was deleted while it was down: if that
-//! was the last one, it cannot tell whether the metadata is lost.
+//! Not checked for a replica whose disk failed or filled up, or whose log was lost. Nor for a topic deleted while the
+//! broker was down: if it was the last topic, the broker cannot tell deletion from lost metadata.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -24,19 +23,19 @@ const SLACK: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Default)]
 pub(crate) struct LogsLieWhereOrdered {
-    /// When nodes gave up their replicas.
+    /// When each replica was removed.
     given_up: BTreeMap<(PartitionId, NodeId), Time>,
     judged: u64,
 }
 
-/// Who is to have a partition.
+/// The brokers that should have a partition.
 enum Holders {
     These(BTreeSet<BrokerId>),
     SoMany(usize),
     Unknown,
 }
 
-/// Does a partition lie where it is to?
+/// Checks that a partition is on the expected brokers.
 fn judge((topic, index): (&str, i32), holders: &Holders, here: &[&Kept], world: &World) -> Result<(), String> {
     let Some(&id) = world.topics_by_name().get(topic) else { return Ok(()) };
     let id = PartitionId { topic: id, index };
@@ -71,7 +70,7 @@ fn judge((topic, index): (&str, i32), holders: &Holders, here: &[&Kept], world: 
     }
 }
 
-/// Was this node's disk looked at in the end? Each has a log of the metadata.
+/// Whether this node's disk was inspected at the end. Every node has at least the metadata log.
 fn is_seen(node: NodeId, world: &World) -> bool {
     world.kept.iter().any(|kept| kept.node == node)
 }
@@ -111,7 +110,7 @@ impl Invariant for LogsLieWhereOrdered {
         }
         for left in &world.doomed {
             let Some(&given_up) = self.given_up.get(&(left.partition, left.node)) else { continue };
-            // What holds for the topic when its replica goes is what counts.
+            // The setting at the time of the removal applies.
             let setting =
                 world.orders.setting(&left.name, "file.delete.delay.ms").filter(|(_, since)| *since <= given_up);
             let delay = setting.into_iter().flat_map(|(delays, _)| delays).filter_map(|delay| delay.parse().ok()).max();

@@ -1,9 +1,8 @@
-//! Nodes come and go as ordered: who is to vote on the metadata votes, and who is not does not (KIP-853); a broker that was taken out is
-//! registered no more.
+//! Requests to add or remove a voter (KIP-853), or to unregister a broker, take effect.
 //!
-//! Broken if an administrator was told so, and neither does the log of whoever leads the quorum say it, nor did any node apply it since it was
-//! asked for. Nothing is judged where the opposite was asked for at the same time; nor where the controller changed meanwhile: the one before may
-//! have refused a second attempt because of a first one that was never committed, as Kafka's does.
+//! Violated if a confirmed change is neither in the quorum leader's log nor applied by any node since the request. Not
+//! checked if the opposite was requested concurrently, or if the controller changed meanwhile: as in Kafka, the old one
+//! may have rejected a retry because of a first attempt that was never committed.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,22 +12,22 @@ use model::{BrokerId, Event, Time};
 
 use crate::trace::{Invariant, NodeId, World};
 
-/// By then a controller has heard of its successor.
+/// Time for a controller to learn of its successor.
 const DEPOSED: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Default)]
 pub(crate) struct NodesComeAndGoAsOrdered {
-    /// When a log last said of a node that it votes, or that it does not.
+    /// When a metadata log last showed each node as a voter (true) or as removed (false).
     voted: BTreeMap<(BrokerId, bool), Time>,
-    /// When somebody last applied that a broker is registered no more.
+    /// When a node last applied each broker's unregistration.
     unregistered: BTreeMap<BrokerId, Time>,
-    /// When somebody last became the controller.
+    /// The time of the last controller election.
     controlled_since: Option<Time>,
     judged: u64,
 }
 
 impl NodesComeAndGoAsOrdered {
-    /// What is not as it was ordered.
+    /// Checks a request that was just confirmed.
     fn answered(&mut self, id: u32, world: &World) -> Result<(), String> {
         let Some(given) = world.orders.get(id) else { return Ok(()) };
         if self.controlled_since.is_some_and(|since| given.asked <= since + DEPOSED) {
@@ -37,7 +36,7 @@ impl NodesComeAndGoAsOrdered {
         let is_new = |at: Option<&Time>| at.is_some_and(|at| given.asked <= *at);
         match given.order {
             Order::Vote { node, votes } => {
-                // Where the opposite was asked for at the same time, either may have come last.
+                // Of two concurrent opposite requests, either may win.
                 let opposite = world.orders.in_force(|order| match order {
                     Order::Vote { node: of, votes: other } => (*of == node && *other != votes).then_some(()),
                     _ => None,

@@ -1,8 +1,9 @@
 //! A restored cluster reuses no leader epoch or producer id: clients that kept running still have the old ones.
 //!
-//! Broken if, after a backup was restored, (a) a broker leads a partition in an epoch that is not above all epochs from before the
-//! restore: consumers detect the loss of records by comparing epochs (KIP-320); (b) the first batch of a producer id and epoch in a
-//! partition differs from the one between backup and restore: two producers share the id, and one's records pass for duplicates.
+//! Violated if, after a backup was restored, (a) a broker leads a partition in an epoch that is not above all epochs
+//! from before the restore: consumers detect the loss of records by comparing epochs (KIP-320); (b) the first batch of
+//! a producer id and epoch in a partition differs from the one between backup and restore: two producers share the id,
+//! and one's records pass for duplicates.
 
 use std::collections::BTreeMap;
 

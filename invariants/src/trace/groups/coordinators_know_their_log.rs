@@ -1,7 +1,7 @@
-//! A coordinator's state equals its rebuild: what it knows of groups is what its log tells.
+//! A coordinator's state equals the state rebuilt from its log.
 //!
-//! Broken if a coordinator, while nothing of its own is on its way into the log, knows anything else than whoever reads all of that log: the
-//! next coordinator will be such a one. Nothing is asked of a log of which the world itself destroyed a part on this node.
+//! Violated if a coordinator with no writes in flight differs from a full replay of its log, which is what its
+//! successor will load. Not checked if a fault has damaged the log on this node.
 
 use evidence::{Entry, Excuse, What};
 use model::Event;

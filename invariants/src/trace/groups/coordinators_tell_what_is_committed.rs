@@ -1,7 +1,7 @@
-//! A coordinator tells what is committed: no group hears of a decision that may still be undone.
+//! A coordinator responds only with committed state: no group learns of a decision that may be undone.
 //!
-//! Broken if an answer rests on a part of the coordinator's log that the true high watermark has not passed. As with acknowledgements,
-//! nothing is asked of a leader whose epoch an unclean election gave up.
+//! Violated if a response depends on records above the true high watermark. As with acknowledgements, a leader deposed
+//! by an unclean election is excused.
 
 use evidence::{Entry, What};
 use model::Event;

@@ -1,8 +1,8 @@
 //! A deposed controller steps down (KRaft's check-quorum, KAFKA-15489).
 //!
-//! Broken if the leader of the metadata quorum still leads [`PATIENCE`] fetch timeouts after a later epoch has its leader: a
-//! majority has turned away from it by then, and it must notice by itself, however it is cut off. A node that is down, or stands
-//! still, cannot; one that wakes has the same time again.
+//! Violated if a quorum leader still leads [`PATIENCE`] fetch timeouts after a later epoch has a leader. It has lost
+//! its majority, and must notice that however it is isolated. A stopped or paused node cannot, so the time restarts on
+//! resume.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,16 +12,16 @@ use model::{Event, LeaderEpoch, Time};
 
 use crate::trace::{Frequent, Invariant, NodeId, World};
 
-/// It gives up after one and a half; the rest is for clocks that run slowly and machines that are busy.
+/// A leader resigns after 1.5 fetch timeouts; the rest allows for slow clocks and busy machines.
 const PATIENCE: u32 = 4;
 
 #[derive(Clone, Default)]
 pub(crate) struct DeposedControllerStepsDown {
     fetch_timeout: Duration,
     leaders: BTreeMap<NodeId, Leader>,
-    /// The last epoch that had a leader, whatever became of that.
+    /// The highest epoch that has had a leader.
     newest: Option<LeaderEpoch>,
-    /// The first moment at which somebody is late.
+    /// The earliest deadline of any leader.
     next: Option<Time>,
     judged: u64,
 }
@@ -29,7 +29,7 @@ pub(crate) struct DeposedControllerStepsDown {
 #[derive(Clone)]
 struct Leader {
     epoch: LeaderEpoch,
-    /// When it must have noticed; none while it is nobody's predecessor, or cannot notice.
+    /// Its deadline to step down; `None` while it has no successor or is paused.
     until: Option<Time>,
     is_paused: bool,
 }
@@ -55,7 +55,7 @@ impl DeposedControllerStepsDown {
     }
 
     fn plan(&mut self) {
-        // Whoever was not told of the quorum's patience holds nobody to it.
+        // There is no deadline until the trace has reported the fetch timeout.
         let untils = self.leaders.values().filter_map(|leader| leader.until);
         self.next = untils.min().filter(|_| !self.fetch_timeout.is_zero());
     }
@@ -67,7 +67,7 @@ impl Invariant for DeposedControllerStepsDown {
     }
 
     fn frequent(&self) -> &'static [Frequent] {
-        // Time passes with every fact.
+        // Any event can pass a deadline.
         Frequent::ALL
     }
 

@@ -1,9 +1,8 @@
 //! Metadata agrees: equal offsets, equal images (Kafka's metadata log is replicated state; TLA+ `MetadataLogMatching`).
 //!
-//! Broken if (a) two nodes, or one node in two lives, have different images after the same metadata offset, whether by records or by a
-//! snapshot; (b) one state
-//! of a partition is told in two ways; (c) the applied offset of a node falls within one life. A node may lag as far as
-//! it likes, and starts over when it starts again.
+//! Violated if (a) two nodes, or two processes of one node, have different images at the same metadata offset, from
+//! records or a snapshot; (b) one partition epoch has two different states; (c) a process's applied offset decreases. A
+//! node may lag by any amount, and starts over after a restart.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -74,7 +73,7 @@ impl MetadataAgrees {
 }
 
 impl State {
-    /// Whoever tells it.
+    /// Equality, ignoring the reporting node.
     fn is_told_by(&self, other: &State) -> bool {
         (self.leader, self.leader_epoch) == (other.leader, other.leader_epoch) && self.in_sync == other.in_sync
     }

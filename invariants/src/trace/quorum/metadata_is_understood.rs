@@ -1,8 +1,8 @@
-//! Every broker reads the metadata of its cluster (KIP-584, KIP-778).
+//! Every broker can read its cluster's metadata (KIP-584, KIP-778).
 //!
-//! Broken if (a) a record is applied that only nodes of a later level read rightly than the one that is finalized where it stands: a node of
-//! the release before skips it, or stops at it; (b) a level is finalized, or a broker registered, so that a registered broker does not know
-//! the level. What a decision leaves is judged where it is whole: at the end of its batch.
+//! Violated if (a) an applied record needs a higher level than is finalized at its offset: a node of the previous
+//! release would skip it or stop; (b) a level change or registration leaves a registered broker that does not support
+//! the level. The latter is checked at the end of each batch, when the decision is complete.
 
 use std::collections::BTreeMap;
 

@@ -1,8 +1,9 @@
 //! The quorum commits by majority (KRaft's `MajorityReachedHighWatermark`; Raft, sections 5.3 and 5.4.2).
 //!
-//! Broken if the leader of the metadata quorum moves its high watermark (a) beyond what a majority of voters ever had on disk
-//! since each last truncated, of those who vote by the last such record of its own log, committed or not (KIP-853); (b) to an offset whose last record is of an earlier epoch than its own: such a record may
-//! be on a majority and yet be replaced (Raft, figure 8). What followers and observers say follows from the leader's word.
+//! Violated if the quorum leader advances its high watermark (a) beyond what a majority of voters have synced since
+//! their last truncation, by the latest voter set in its own log, committed or not (KIP-853); (b) to an offset whose
+//! last record is from an earlier epoch: such a record can be replaced even if a majority has it (Raft, figure 8).
+//! Followers and observers only copy the leader's high watermark.
 
 use evidence::{Entry, What};
 use model::{Event, LeaderEpoch, Offset, PartitionId};

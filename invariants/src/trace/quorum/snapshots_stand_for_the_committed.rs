@@ -1,9 +1,9 @@
-//! Snapshots stand for what was committed (KIP-630; Raft, section 7).
+//! Snapshots contain only committed metadata (KIP-630; Raft, section 7).
 //!
-//! Broken if (a) a node takes a snapshot of metadata that it does not know to be committed, or installs one that ends beyond what any
-//! leader committed; (b) two snapshots of the same metadata are not the same bytes; (c) the metadata log lets go of what no snapshot on
-//! that node's disk stands for (KAFKA-14238); (d) a node comes back with less than the newest snapshot that was safe on its disk. What is
-//! in a snapshot is judged by "metadata agrees". Of a disk that the world hurt nothing is asked.
+//! Violated if (a) a node takes a snapshot beyond its own high watermark, or installs one beyond that of any leader;
+//! (b) two snapshots of the same metadata differ in bytes; (c) a node deletes metadata that no snapshot on its disk
+//! covers (KAFKA-14238); (d) a node restarts with less than its newest durable snapshot. "metadata agrees" checks the
+//! content. A disk damaged by a fault is not checked.
 
 use std::collections::BTreeMap;
 
@@ -15,9 +15,9 @@ use crate::trace::{Invariant, NodeId, World};
 #[derive(Clone, Default)]
 pub(crate) struct SnapshotsStandForTheCommitted {
     contents: BTreeMap<(Offset, LeaderEpoch), (u32, NodeId)>,
-    /// How far the newest snapshot reaches that is safe on each node's disk; none since the world hurt that disk.
+    /// End offset of each node's newest durable snapshot; `None` after a fault has damaged its disk.
     safe: BTreeMap<NodeId, Option<Offset>>,
-    /// How far the one reaches that each node found in this life.
+    /// End offset of the snapshot that each node's current process loaded.
     found: BTreeMap<NodeId, Offset>,
     judged: u64,
 }

@@ -1,8 +1,8 @@
 //! Voters change one at a time (KIP-853; Ongaro, "Consensus", 4.1, and his correction of 2015).
 //!
-//! Broken if the leader of the metadata quorum has others vote (a) who differ from those before by more than one; (b) before it has committed
-//! a record of its own epoch; (c) while its last change is not committed. Each would allow two majorities without a voter in common, and so
-//! two histories. What followers have in their logs follows from the leader's.
+//! Violated if the quorum leader changes the voter set (a) by more than one voter; (b) before it has committed a record
+//! of its own epoch; (c) while its last change is uncommitted. Each would allow two disjoint majorities, and so two
+//! histories. Followers only copy the leader's changes.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use crate::trace::{Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct VotersChangeOneAtATime {
-    /// Where the record of each leader's last change ends, and in which epoch it made it.
+    /// The epoch and end offset of each leader's last change.
     last: BTreeMap<NodeId, (LeaderEpoch, Offset)>,
     judged: u64,
 }

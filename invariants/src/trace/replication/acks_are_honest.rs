@@ -1,11 +1,11 @@
-//! Acks are honest: a producer hears of success only once its records are as safe as it asked for.
+//! Acks are honest: a producer gets an acknowledgement only once its records are as durable as it requested.
 //!
-//! Broken if (a) acks=all is answered for records that the true high watermark has not passed, or that are not in the
-//! canonical log; (b) acks=1 for records that are not in the answering node's log, be it a zombie's; (c) an answer names
-//! an offset where no batch of that log begins; (d) under `flush.policy = commit` an answer comes before the disks have
-//! the records: for acks=1 the leader's, for acks=all those of every replica that may be in sync; (e) acks=all is answered
-//! with fewer in sync than `min.insync.replicas` (KIP-966). A replica that never witnessed a sync is not judged under (d),
-//! nor is an offset under (a) to (c) in a stretch of the log that nobody witnessed.
+//! Violated if (a) an acks=all response covers records above the true high watermark or outside the canonical log; (b)
+//! an acks=1 response covers records missing from the responding node's log, even a zombie's; (c) a response has an
+//! offset at which no batch of that log starts; (d) under `flush.policy = commit`, a response precedes the sync: the
+//! leader's for acks=1, that of every possibly in-sync replica for acks=all; (e) acks=all succeeds with fewer than
+//! `min.insync.replicas` in sync (KIP-966). (d) skips replicas that never reported a sync, and (a) to (c) skip offsets
+//! that the trace does not cover.
 
 use evidence::{Entry, What};
 use model::{Event, Offset, PartitionId};
@@ -23,7 +23,7 @@ impl AcksAreHonest {
         AcksAreHonest { flush_on_commit, judged: 0 }
     }
 
-    /// Acks=all: committed, everywhere it must be.
+    /// Checks that acks=all records are committed and on every required replica.
     fn all(
         &self,
         partition: PartitionId,
@@ -61,7 +61,7 @@ impl AcksAreHonest {
         }
         for &broker in &replica.in_sync_at_most {
             let on_disk = world.replica_of(partition, broker).and_then(|replica| replica.on_disk);
-            // Who is out of the set already may have begun anew before the leader hears of it.
+            // A replica that has left the set may reset its log before the leader learns of that.
             if let Some(on_disk) = on_disk.filter(|&on_disk| on_disk < end && !world.has_let_go(partition, broker)) {
                 return Err(format!(
                     "{partition}: {base}..{end} is acknowledged, but in-sync broker {broker} has synced only up to \
@@ -72,7 +72,7 @@ impl AcksAreHonest {
         Ok(())
     }
 
-    /// Acks=1: in the log of whoever answers.
+    /// Checks that acks=1 records are in the responding node's log.
     fn leader(&self, partition: PartitionId, end: Offset, node: NodeId, world: &World) -> Result<(), String> {
         let Some(replica) = world.replica(partition, node) else { return Ok(()) };
         if replica.end < end {

@@ -26,8 +26,8 @@ const RECOVERY: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Default)]
 pub(crate) struct CommitsGoOn {
-    /// Since when each leader has something to commit, and commits nothing. What a deposed one still appends is nothing that its
-    /// successor could commit.
+    /// Since when each leader has had uncommitted records without progress. Tracked per leader, because a successor
+    /// cannot commit what a deposed leader still appends.
     waits: BTreeMap<PartitionId, BTreeMap<NodeId, Time>>,
     clue: Option<Clue>,
     judged: u64,
@@ -95,7 +95,7 @@ impl Invariant for CommitsGoOn {
                 }
             }
             &What::Witnessed(Event::BecameLeader { partition, .. } | Event::BecameFollower { partition, .. }) => {
-                // What waited there may be gone, by a truncation or a crash.
+                // A truncation or crash may have removed the waiting records.
                 self.waits_of(partition).remove(&node);
                 self.begin_anew(partition, entry.time);
             }

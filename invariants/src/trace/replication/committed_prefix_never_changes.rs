@@ -1,9 +1,8 @@
 //! The committed prefix never changes: state machine safety (Raft), Kafka's `ConsistentCommittedData`.
 //!
-//! Broken if a leader moves its high watermark over a batch that is not the one that an earlier leader committed at those
-//! offsets. The high watermark of a follower, and that of a leader just elected, may be lower than what was committed:
-//! only what a leader newly claims is compared. An unclean election that the claims allow ends the old prefix where the
-//! new leader's log ends.
+//! Violated if a leader commits a different batch than an earlier leader committed at those offsets. The high watermark
+//! of a follower or new leader may lag, so only the range that a leader newly commits is compared. An allowed unclean
+//! election truncates the prefix to the new leader's log.
 
 use evidence::{Entry, What};
 use model::{Event, Offset};

@@ -1,12 +1,11 @@
 //! Epochs never fall, on any one node.
 //!
-//! In the metadata quorum: within one life of a node its epoch never falls, and after a restart it is at least that of
-//! the last vote on its disk (which may lag behind the epoch in which it already is); the epoch on its disk never falls; a
-//! node votes for one candidate in an epoch, restarts or not, and tells nobody of a vote that is not on its disk (Raft,
-//! figure 2: respond only after updating stable storage). Of partitions: within one life neither the leader epoch nor the state of a partition falls.
-//! A node that starts again reads its metadata from its log or snapshot, and so passes through older epochs once more:
-//! that is legal, and that the content is the same is what `metadata agrees` judges. A node that got an empty disk cannot know
-//! how it voted; the two leaders that may come of it are judged by `one leader an epoch`.
+//! In the metadata quorum: a process's epoch never decreases, and after a restart it is at least that of the last vote
+//! on disk (which may lag the epoch in memory). The epoch on disk never decreases. A node votes for one candidate per
+//! epoch, even across restarts, and persists the vote before it responds (Raft, figure 2).
+//! For partitions: neither the leader epoch nor the partition epoch decreases within a process. A restarted node
+//! legally replays older epochs from its log or snapshot; `metadata agrees` checks their content. A node with a wiped
+//! disk forgets its vote; `one leader an epoch` catches any resulting second leader.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +19,7 @@ pub(crate) struct EpochsNeverFall {
     /// On each node's disk.
     votes: BTreeMap<NodeId, (LeaderEpoch, BrokerId)>,
     kept: BTreeMap<NodeId, LeaderEpoch>,
-    /// In this life of the node.
+    /// In the node's current process.
     quorum: BTreeMap<NodeId, LeaderEpoch>,
     roles: BTreeMap<(NodeId, PartitionId), LeaderEpoch>,
     states: BTreeMap<(NodeId, PartitionId), (LeaderEpoch, PartitionEpoch)>,
@@ -61,7 +60,7 @@ impl EpochsNeverFall {
         }
     }
 
-    /// What a candidate is told must be on the voter's disk, or an epoch beyond it, in which the vote means nothing any more.
+    /// Before a vote is granted, the disk must have it, or a later epoch that makes it irrelevant.
     fn granted(&self, node: NodeId, epoch: LeaderEpoch, candidate: BrokerId, before: &World) -> Result<(), String> {
         let is_over = self.kept.get(&node).is_some_and(|&kept| epoch < kept);
         match self.votes.get(&node) {
@@ -110,7 +109,7 @@ impl Invariant for EpochsNeverFall {
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
         let event = match &entry.what {
             What::Witnessed(event) => event,
-            // The quorum's state lies beside the metadata log, and goes with its directory.
+            // The quorum state is in the metadata log's directory, and is lost with it.
             What::DiskHurt { harm, file, .. }
                 if *harm == Harm::Wiped
                     || matches!(harm, Harm::Rotted | Harm::Lost) && file.ends_with("/quorum-state")

@@ -1,12 +1,12 @@
 //! The high watermark waits for every in-sync replica (Kafka's `MajorityReachedHighWatermark`, for the in-sync set; hachikuji's
 //! `StrongIsr`).
 //!
-//! Broken if (a) a leader moves it past the end of a log that may be in sync, its own among them; (b) a leader moves it with
-//! fewer in sync than `min.insync.replicas` (KIP-966); (c) a replica joins the in-sync set while its log ends below the true
-//! high watermark, or holds other batches below it than the committed ones. Whom a leader must wait for is what it says of
-//! itself; that this is enough is what `the in-sync set holds whom it should` judges. A log counts by the furthest that it
-//! reached since it last truncated: a tail lost with the power was there when the leader heard of it. The metadata quorum
-//! has a majority instead of a set: `the quorum commits by majority`.
+//! Violated if (a) a leader advances it past the log end of a possibly in-sync replica, including itself; (b) a leader
+//! advances it with fewer than `min.insync.replicas` in sync (KIP-966); (c) a replica joins the in-sync set with a log
+//! that ends or diverges below the true high watermark. The leader reports which replicas it waits for; `the in-sync
+//! set holds whom it should` checks that set. A log counts with its highest end since its last truncation, because a
+//! tail lost in a power loss existed when the leader counted it. For the metadata log, see `the quorum commits by
+//! majority`.
 
 use std::collections::BTreeSet;
 
@@ -45,7 +45,7 @@ impl HighWatermarkWaitsForInSync {
         let name = world.name(node);
         for &broker in &replica.in_sync_at_most {
             let reached = world.replica_of(partition, broker).map_or(Offset::ZERO, |replica| replica.reached);
-            // One that metadata has let go is gone with its log before its leader hears of it.
+            // A removed replica may delete its log before the leader learns of the removal.
             if world.knows_broker(broker) && reached < to && !world.has_let_go(partition, broker) {
                 return Err(format!(
                     "{partition}: leader {name} moves the high watermark to {to}, but the log of in-sync broker \
@@ -64,7 +64,7 @@ impl HighWatermarkWaitsForInSync {
         Ok(())
     }
 
-    /// Who joins with a newer state than anybody saw must have what is committed.
+    /// A replica that joins in a new partition epoch must have every committed record.
     fn joins(
         &mut self,
         partition: PartitionId,

@@ -1,15 +1,13 @@
-//! The in-sync set holds whom it should (Vanlightly's KIP-966 properties: `ValidControllerState`,
+//! The in-sync set has the right members (Vanlightly's KIP-966 properties: `ValidControllerState`,
 //! `ReplicationQuorumSuperset`; KIP-497, KIP-903).
 //!
-//! Broken if (a) metadata names a leader outside the in-sync set, a member without a replica, a member twice, or none; (b) a
-//! fenced broker leads, or is in the set of one that does; (c) a set that a leader asked for holds another process of a
-//! broker than the one that fetched, or a leader asks for one that has less than it had itself when it began (KAFKA-7128);
-//! (d) a leader that the controller still counts on waits for fewer than the controller
-//! counts as in sync, or may count by what the leader asked for and never heard of; (e) a broker gives up a damaged log while it is in the
-//! set, by the newest metadata that anybody has. The controller may drop members before
-//! their leader hears of it; where nobody would be left, all of them stay, since each has everything, and nobody leads. A
-//! node that starts again passes through old states once more: each is
-//! judged by what that node knew then.
+//! Violated if (a) the set is empty, lacks the leader, or has a duplicate or non-replica member; (b) a fenced broker
+//! leads, or is in the set of a partition with a leader; (c) a broker joins under a different broker epoch than it
+//! fetched with, or a leader proposes a follower that has not reached the start of its epoch (KAFKA-7128); (d) the
+//! current leader does not wait for a replica that is in sync for the controller, or may be after a proposal with an
+//! unknown outcome; (e) a broker discards a damaged log while the newest metadata has it in the set.
+//! The controller may remove members before the leader knows. If none would remain, all stay, since each is complete,
+//! and there is no leader. A restarted node replays old states; each is checked against that node's image at the time.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,9 +21,9 @@ type Members = Vec<(BrokerId, Option<BrokerEpoch>)>;
 
 #[derive(Clone, Default)]
 pub(crate) struct InSyncSetIsSane {
-    /// What leaders asked for, by the state that it was to change.
+    /// Leaders' proposals, by the partition epoch that they are based on.
     proposals: BTreeMap<(PartitionId, PartitionEpoch), Vec<Members>>,
-    /// What leaders asked for on a state, and cannot know the fate of.
+    /// Proposals whose outcome the leader does not know.
     doubts: BTreeMap<(PartitionId, NodeId), (LeaderEpoch, PartitionEpoch, BTreeSet<BrokerId>)>,
     /// Metadata as each node has applied it.
     images: BTreeMap<NodeId, Image>,
@@ -60,7 +58,7 @@ fn list<'a>(brokers: impl IntoIterator<Item = &'a BrokerId>) -> String {
 }
 
 impl InSyncSetIsSane {
-    /// One state, by itself.
+    /// Checks one partition state in isolation.
     fn state(
         &mut self,
         node: NodeId,
@@ -86,8 +84,8 @@ impl InSyncSetIsSane {
         }
     }
 
-    /// Who joins in the same epoch does so by its leader's proposal, which must speak of the process that is registered. Whoever is
-    /// elected from outside was asked for by nobody: that the claims allow it, others judge.
+    /// Within a leader epoch, a replica joins by the leader's proposal, which must have its registered broker epoch. A
+    /// leader elected from outside the set has no proposal; other invariants check that the claims allow it.
     fn joins(
         &self,
         partition: PartitionId,
@@ -111,7 +109,7 @@ impl InSyncSetIsSane {
         Ok(())
     }
 
-    /// What one batch of metadata leaves: fenced brokers neither lead nor make others wait.
+    /// After each metadata batch, no fenced broker may lead or hold up commits.
     fn batch(&mut self, node: NodeId) -> Result<(), String> {
         let Some(image) = self.images.get_mut(&node).filter(|image| image.is_changed) else { return Ok(()) };
         image.is_changed = false;
@@ -120,7 +118,7 @@ impl InSyncSetIsSane {
                 return Err(format!("{partition}: broker {leader} is fenced, but is the leader"));
             }
             let fenced = in_sync.iter().find(|member| image.is_fenced(**member));
-            // Without a leader nobody is made to wait: the set stays until one of it is back.
+            // Without a leader no commit waits, so the set stays until a member returns.
             if let Some(fenced) = fenced.filter(|_| leader.is_some()) {
                 return Err(format!(
                     "{partition}: broker {fenced} is fenced, but is in the in-sync set {{{}}}",
@@ -132,7 +130,7 @@ impl InSyncSetIsSane {
     }
 }
 
-/// The leader of this epoch, if it leads still, waits for all of `in_sync`.
+/// Checks that this epoch's leader, if it still leads, waits for all of `in_sync`.
 fn is_waited_for(
     partition: PartitionId,
     leader: Option<BrokerId>,
@@ -152,13 +150,14 @@ fn is_waited_for(
     }
 }
 
-/// A leader takes back only who has all that it had itself when it began: any of it may be committed (KAFKA-7128).
+/// A leader may add only followers that have reached its epoch's start: any earlier record may be committed
+/// (KAFKA-7128).
 fn has_reached_the_start(partition: PartitionId, members: &Members, node: NodeId, world: &World) -> Result<(), String> {
     let Some(leader) = world.replica(partition, node).filter(|replica| replica.leading.is_some()) else {
         return Ok(());
     };
     for (member, _) in members.iter().filter(|(member, _)| !leader.in_sync.contains(member)) {
-        // What it did since it turned to a later leader is not held against one that has not heard.
+        // Skip a follower that has moved to a later epoch, which this leader may not know of.
         let follower = world.replica_of(partition, *member).filter(|replica| replica.following == leader.leading);
         let reached = follower.map(|replica| replica.reached);
         if let Some(reached) = reached.filter(|&reached| reached < leader.leading_from) {

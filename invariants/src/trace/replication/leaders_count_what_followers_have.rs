@@ -1,10 +1,10 @@
 //! Leaders count what followers have (TLA+ `ValidFetcherState`: a leader fetches from nobody, a follower from its log's end).
 //!
-//! Broken if a leader counts (a) itself, or a broker that leads in the same epoch; (b) a follower that never followed this
-//! epoch: it believes in another, and may cut what was counted (KIP-320); (c) more than the follower's log ever held since
-//! it last truncated, or a log that ends with another batch than its own has there (KIP-279; equal ends mean equal logs);
-//! (d) under `flush.policy = commit`, more than the follower ever had on its disk. A fetch may be on its way for long:
-//! what a follower did since it left the epoch is not held against the leader that has not heard.
+//! Violated if a leader counts (a) itself, or a broker that leads in the same epoch; (b) a follower that never followed
+//! this epoch, and so may truncate what was counted (KIP-320); (c) more than the follower has held since its last
+//! truncation, or a log whose last batch differs from the leader's (KIP-279; equal ends mean equal logs); (d) under
+//! `flush.policy = commit`, more than the follower ever synced. A fetch may be delayed, so what a follower does after
+//! leaving the epoch is ignored.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,11 +1,10 @@
-//! Nothing comes from nowhere (TigerBeetle's state checker: whatever is committed, some client has asked for).
+//! Every batch comes from a client (as in TigerBeetle's state checker).
 //!
-//! Broken if a log takes a batch whose checksum, which covers its records, is not that of a batch that a client sent to this
-//! partition: somebody altered it, made it up, or put it elsewhere. One batch may be written more than once: a client that
-//! heard no answer asks again. And one that writes by name, as all do before version 13 of Produce (KIP-516), may reach a topic that
-//! was made again under the name that it means. What a leader packs by its topic's codec has another checksum from then on, and must have been
-//! sent before; whether the records in it are the same, clients tell. The metadata log holds decisions, not requests. A trace in which no client ever spoke leaves
-//! the invariant unknown.
+//! Violated if a log appends a batch whose checksum matches none that a client sent to this partition: it was altered,
+//! invented or misrouted. A retry may write a batch more than once. Before Produce version 13 (KIP-516), clients
+//! address topics by name and may reach a recreated topic. A batch that the leader recompresses must have been sent,
+//! and gets a new checksum; clients check its records. The metadata log is exempt. Without client events the outcome is
+//! unknown.
 
 use std::collections::BTreeMap;
 
@@ -63,7 +62,7 @@ impl Invariant for NothingComesFromNowhere {
                 if partition != PartitionId::METADATA && !self.sent.is_empty() =>
             {
                 self.judged += 1;
-                // What compaction made of what was sent is judged where it is made.
+                // Compacted batches are checked when compaction writes them.
                 let is_compacted = before.batch(partition, base, end, epoch, crc).is_compacted();
                 if is_compacted
                     || self.was_sent(before, partition, crc)

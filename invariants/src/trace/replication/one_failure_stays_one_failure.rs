@@ -1,8 +1,9 @@
 //! One failure stays one failure: a broker that is down stops neither new partitions nor, in a cluster that has grown, the groups.
 //!
-//! Broken if (a) the run's only fault is that one node has crashed, a majority of the voters is up, and partitions that an administrator asked
-//! for are not added within [`LIMIT`]; (b) the replication factor of `__consumer_offsets` is automatic, and in the end a partition of it that
-//! has a leader and does not move has fewer replicas than three, and than there are brokers that have been unfenced for [`LIMIT`].
+//! Violated if (a) the run's only fault is one crashed node, a majority of the voters is up, and requested partitions
+//! are not added within [`LIMIT`]; (b) the replication factor of `__consumer_offsets` is automatic, and at the end one
+//! of its partitions, with a leader and no reassignment, has fewer than min(3, brokers unfenced for [`LIMIT`])
+//! replicas.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -24,9 +25,9 @@ pub(crate) struct OneFailureStaysOneFailure {
     faults: usize,
     /// Nodes that have crashed and not started again, and since when.
     down: BTreeMap<NodeId, Time>,
-    /// Orders to add partitions that are not done, and since when.
+    /// Pending requests to add partitions, with their start times.
     growing: BTreeMap<u32, Time>,
-    /// An administrator has taken a broker, a voter or a topic away, which may rightly stop such an order.
+    /// An administrator has removed a broker, voter or topic, which may legally block such a request.
     has_removed: bool,
     /// When a node last applied that a broker is unfenced, unless one has applied the opposite since.
     unfenced: BTreeMap<BrokerId, Time>,
@@ -104,7 +105,7 @@ impl Invariant for OneFailureStaysOneFailure {
                     *newest = (*partition_epoch, adding.is_empty().then_some(replicas.len()));
                 }
             }
-            // The first look at the disks: everything has been healed.
+            // The first disk inspection: all faults have healed.
             What::LogStored { .. } if !self.is_over => {
                 self.is_over = true;
                 return self.offsets_are_replicated(entry.time, before);

@@ -1,8 +1,8 @@
-//! One leader an epoch: election safety (Raft, KIP-595; for partitions, the controller's epoch numbers).
+//! One leader per epoch: election safety (Raft, KIP-595; for partitions, the controller's epoch numbers).
 //!
-//! Broken if two brokers lead the same partition, or the metadata quorum, in the same epoch, by their own word or by that
-//! of metadata and followers. Two leaders at the same time in *different* epochs are legal: the older one is a zombie
-//! that has not heard yet. The same broker may become leader of one epoch twice, before and after a restart.
+//! Violated if two brokers lead a partition or the metadata quorum in the same epoch, according to themselves, the
+//! metadata or followers. Concurrent leaders in *different* epochs are legal: the older one is a zombie. A broker may
+//! lead the same epoch again after a restart.
 
 use std::collections::BTreeMap;
 

@@ -1,12 +1,12 @@
 //! Replicas agree below the high watermark, and one leader writes one batch at an offset (log matching: Raft; Kafka's
 //! ReplicaVerificationTool compares up to the high watermark).
 //!
-//! Broken if (a) two logs hold different batches at the same base offset and of the same leader epoch; (b) a follower writes
-//! what the leader that it follows, and that still leads, does not have; (c) a follower moves its high watermark over a
-//! batch that is not the committed one; (d) at the end a log holds another batch than the
-//! committed one below its own high watermark. What lies below the start of any log is about to go from all. Above the high watermark logs may differ: the tail of a deposed leader goes when it
-//! follows again. The same bytes under another epoch are another batch: a producer's retry may stand at the same offset
-//! of two leaders.
+//! Violated if (a) two logs have different batches with the same base offset and leader epoch; (b) a follower appends a
+//! batch that its still active leader lacks; (c) a follower's high watermark passes a batch other than the committed
+//! one; (d) at the end, a log differs from the committed log below its own high watermark. Records below any replica's
+//! log start are about to be deleted everywhere. Above the high watermark logs may differ, until a deposed leader
+//! truncates its tail. The same bytes in another epoch are a different batch: a retry may get the same offset from two
+//! leaders.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,7 @@ use crate::trace::{Frequent, Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct ReplicasAgree {
-    /// Every batch that was ever written, and who had it first: of each leader by offset.
+    /// Every batch ever written and the first node that had it, by leader epoch and then offset.
     written: BTreeMap<(PartitionId, LeaderEpoch), Vec<(Batch, NodeId)>>,
     judged: u64,
 }
@@ -57,7 +57,7 @@ impl Invariant for ReplicasAgree {
                     return copies_its_leader(partition, batch, node, before);
                 }
                 let written = self.written.entry((partition, epoch)).or_default();
-                // Nearly always the last, or what its followers copy.
+                // The batch is nearly always at or near the end.
                 let from_end = written.iter().rev().take(NEAR_END).take_while(|(known, _)| base <= known.base).count();
                 let place = match from_end {
                     NEAR_END => written.partition_point(|(known, _)| known.base < base),

@@ -1,6 +1,6 @@
-//! Throttles spare those in sync (KIP-73): producers wait for whom a leader counts on, and a move is to be in nobody's way.
+//! In-sync replicas are not throttled (KIP-73): producers wait for them, and a reassignment must not slow producers.
 //!
-//! Broken if a throttle holds back a replica that is in sync by the very state of the partition that the node went by which held it back.
+//! Violated if a node throttles a replica that is in sync in the partition epoch that the node acted on.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use crate::trace::{Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct ThrottlesSpareThoseInSync {
-    /// Who is in sync by each state of a partition.
+    /// The in-sync set of each partition epoch.
     in_sync: BTreeMap<(PartitionId, PartitionEpoch), Vec<BrokerId>>,
     judged: u64,
 }

@@ -1,11 +1,12 @@
 //! A truncation spares what is committed (KIP-101, KIP-279; the comment in Kafka's `ConsistentCommittedData`).
 //!
-//! Broken if a node cuts off, or gives up with all that it has, (a) a batch of the canonical log; (b) anything while it leads; (c) something by the word of a
-//! leadership that it does not follow: an answer that came late speaks of another log (KAFKA-18991). Cutting at an offset below the true high watermark is legal
-//! when what goes is another batch than the committed one: the tail of a deposed leader may reach below where its
-//! successor has come since. A follower that cuts to its own high watermark, which always lags, is how acknowledged
-//! records were once lost. Of a log that the world hurt on this node (a) is not asked: a rotten epoch parts it from its leader.
-//! Nor is anything asked of one that is given up since it is damaged: that its node was not counted on then is asked of the in-sync set.
+//! Violated if a node truncates or discards (a) a batch of the canonical log; (b) anything while it leads; (c) anything
+//! because of a response from an epoch that it does not follow: a late response describes a different log
+//! (KAFKA-18991). Truncating below the true high watermark is legal if the removed batches are not the committed ones,
+//! as with a deposed leader's tail. Followers that truncated to their own lagging high watermark used to lose
+//! acknowledged records.
+//! (a) is not checked if a fault has damaged the log on this node: a corrupt epoch makes it diverge. Discarding a
+//! damaged log is not checked here; the in-sync set invariant checks that its node was out of the set.
 
 use std::collections::BTreeSet;
 
@@ -16,7 +17,7 @@ use crate::trace::{Frequent, Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct TruncationSparesCommitted {
-    /// Logs that are given up since they are damaged.
+    /// Logs being discarded because of damage.
     damaged: BTreeSet<(PartitionId, NodeId)>,
     judged: u64,
 }
@@ -67,7 +68,7 @@ impl Invariant for TruncationSparesCommitted {
 
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
         match entry.what {
-            // An append is what a truncation may take away: without one there is nothing to judge.
+            // Appends count as evidence: they are what a truncation could lose.
             What::Witnessed(Event::Appended { partition, .. }) => {
                 self.judged += 1;
                 if !self.damaged.is_empty() {

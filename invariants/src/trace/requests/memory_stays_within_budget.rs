@@ -1,7 +1,7 @@
 //! Accounted memory stays within its budget (`memory.budget.bytes`), however many clients there are and however slow they are.
 //!
-//! Broken if the highest use that a node reports is above its budget. The one oversized request that a node serves beside its budget
-//! is not part of that figure.
+//! Violated if the highest use that a node reports is above its budget. The one oversized request that a node serves
+//! beside its budget is not part of that figure.
 
 use evidence::{Entry, What};
 use model::Event;

@@ -1,10 +1,10 @@
-//! What waits is answered: when nobody asks any more, no answer is owed, and at no time more than a node can hold.
+//! Every waiting request gets a response, and their number is bounded.
 //!
-//! Broken if (a) more answers or fetches wait on one node than [`WAITING_MAX`]; (b) a second after a quiet phase was over, and after the last
-//! record or marker of a transaction, which may come later, a node of its core looks and says that producers still wait: their tickets
-//! leak; (c) in the end, under `flush.policy = commit` such a node has a log whose end it does not sync. A node that is down or stands still
-//! is not judged, nor is a log that it wrote in an earlier life and has not opened since, as what is left of a partition that is not its own
-//! any more; nor a run that did not come so far.
+//! Violated if (a) more than [`WAITING_MAX`] produce or fetch requests wait on one node; (b) a core node reports
+//! waiting produce requests a second after both the quiet phase and the last transactional record or marker: their
+//! tickets have leaked; (c) at the end, under `flush.policy = commit`, a core node has an unsynced log tail. Not
+//! checked: stopped or paused nodes, logs not opened since a restart (such as leftovers of a reassigned partition), and
+//! runs that ended early.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -15,10 +15,10 @@ use model::{Event, Time};
 use crate::Clue;
 use crate::trace::{Frequent, Invariant, NodeId, World};
 
-/// More than all connections of a node may have under way in any scenario.
+/// More than a node's connections can have in flight in any scenario.
 const WAITING_MAX: u32 = 100_000;
 
-/// A node looks twice a second. Whom it hears to be gone by then it owes nothing.
+/// A node checks twice a second, and owes no response to a client that it knows is gone.
 const LOOKED: Duration = Duration::from_secs(1);
 
 /// What was written this long ago has been synced.
@@ -26,15 +26,14 @@ const SYNCED: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Default)]
 pub(crate) struct WhatWaitsIsAnswered {
-    /// Nodes that run.
     up: BTreeSet<NodeId>,
-    /// When each began its life.
+    /// When each node last started.
     started_at: BTreeMap<NodeId, Time>,
-    /// The nodes that are whole in the end, once a quiet phase began.
+    /// The healthy nodes of the quiet phase.
     core: BTreeSet<NodeId>,
-    /// When it was over.
+    /// When the quiet phase ended.
     over_at: Option<Time>,
-    /// When a transaction was last written in, or ended.
+    /// The time of the last transactional record or marker.
     written_at: Time,
     flush_on_commit: bool,
     judged: u64,

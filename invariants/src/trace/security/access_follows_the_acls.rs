@@ -1,7 +1,7 @@
 //! A broker allows a request, and shows a name, exactly if the ACLs say so.
 //!
-//! Broken if a scan of all ACLs gives the other decision for every state that the broker has had between the request and its
-//! response.
+//! Violated if a scan of all ACLs gives the other decision for every state that the broker has had between the request
+//! and its response.
 
 use evidence::{Entry, Probe, Seen};
 use model::AclOperation::{self, All, Alter, AlterConfigs, Delete, Describe, DescribeConfigs, Read, Write};

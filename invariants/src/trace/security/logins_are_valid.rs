@@ -1,7 +1,7 @@
 //! A broker accepts exactly the current credentials, and serves nothing without them.
 //!
-//! Broken if it accepts a wrong, replaced or deleted password or an expired token; refuses a valid one; serves a connection before
-//! its login or after its session; or lets a connection change its user.
+//! Violated if it accepts a wrong, replaced or deleted password or an expired token; refuses a valid one; serves a
+//! connection before its login or after its session; or lets a connection change its user.
 
 use evidence::{Entry, Probe, Seen};
 

@@ -14,7 +14,7 @@ pub(super) struct History {
     applied: BTreeMap<Option<NodeName>, Vec<(Time, usize)>>,
 }
 
-/// The first so many changes.
+/// A prefix of the changes.
 #[derive(Clone, Copy)]
 pub(super) struct Policy<'a>(&'a [SecurityChange]);
 

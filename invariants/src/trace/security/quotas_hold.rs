@@ -1,8 +1,9 @@
 //! A client gets no more than its quota, and a client without one is not throttled.
 //!
-//! Broken if (a) a response has a throttle time although its user has no quota; (b) a connection is served before the throttle time
-//! of its previous response is over; (c) under one quota, the bytes since some earlier request exceed
-//! `rate × (time + burst + throttle time)`. As in Kafka, usage is forgotten after `quota.window.num` windows, and at a restart.
+//! Violated if (a) a response has a throttle time although its user has no quota; (b) a connection is served before the
+//! throttle time of its previous response is over; (c) under one quota, the bytes since some earlier request exceed
+//! `rate × (time + burst + throttle time)`. As in Kafka, usage is forgotten after `quota.window.num` windows, and at a
+//! restart.
 
 use std::collections::BTreeMap;
 

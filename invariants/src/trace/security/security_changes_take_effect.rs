@@ -1,6 +1,6 @@
 //! What the cluster confirms to an administrator is in the metadata log.
 //!
-//! Broken if no committed state between the request and its confirmation has the change.
+//! Violated if no committed state between the request and its confirmation has the change.
 
 use evidence::{Entry, Probe, Seen};
 use model::SecurityChange;

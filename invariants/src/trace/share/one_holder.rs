@@ -10,7 +10,7 @@ use rangemap::RangeMap;
 
 use super::{Leader, Rule, first_common};
 
-/// Between the leader's look at its clock and the event.
+/// The delay between the leader's clock read and the trace event.
 const SLACK: Duration = Duration::from_millis(10);
 
 #[derive(Clone, Default)]

@@ -1,7 +1,7 @@
 //! The bytes that share coordinators write depend on what has changed, not on the size of the state.
 //!
-//! Broken if a node's files of `__share_group_state` hold more than [`WRITE_BYTES`] for each write and [`RANGE_BYTES`] for each
-//! range of offsets that a leader has changed. Compaction can only lower the measurement.
+//! Violated if a node's files of `__share_group_state` hold more than [`WRITE_BYTES`] for each write and
+//! [`RANGE_BYTES`] for each range of offsets that a leader has changed. Compaction can only lower the measurement.
 
 use std::collections::BTreeMap;
 

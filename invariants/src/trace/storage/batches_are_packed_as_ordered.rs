@@ -1,7 +1,7 @@
-//! Batches are compressed as ordered: what comes after a topic was told its `compression.type` lies on the disks in that way.
+//! Batches written after a change of `compression.type` are stored with that codec.
 //!
-//! Judged when all is over. Broken if a disk has a batch that is compressed otherwise, from beyond where the log ended [`SLACK`] after every node
-//! had applied the setting. Where it may have several values, or is `producer`, nothing is asked.
+//! Checked at the end. Violated if a disk has a batch with another codec that was appended more than [`SLACK`] after
+//! every node applied the setting. Not checked if the setting is ambiguous or `producer`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,19 +14,19 @@ use crate::trace::{Invariant, NodeId, World};
 
 const SETTING: &str = "compression.type";
 
-/// By Kafka's numbers.
+/// Indexed by Kafka's codec id.
 const CODECS: [&str; 5] = ["uncompressed", "gzip", "snappy", "lz4", "zstd"];
 
-/// Time for partitions to go by what their node has applied.
+/// Time for partitions to pick up a setting that their node has applied.
 const SLACK: Duration = Duration::from_secs(1);
 
-/// A topic was told.
+/// A confirmed change of a topic's setting.
 #[derive(Clone)]
 struct Told {
     topic: String,
-    /// Whoever has applied the metadata up to here has heard of it.
+    /// A node that has applied the metadata up to here has the change.
     applied: Offset,
-    /// When the last node had.
+    /// When the last node applied it.
     heard: Option<Time>,
 }
 
@@ -35,7 +35,7 @@ pub(crate) struct BatchesArePackedAsOrdered {
     /// How far each node has applied the metadata.
     applied: BTreeMap<NodeId, Offset>,
     told: Vec<Told>,
-    /// Where each partition ended when all had heard the last that its topic was told, and when that was.
+    /// Each partition's end offset once all nodes had the latest change, and the time of that.
     from: BTreeMap<PartitionId, (Offset, Time)>,
     clue: Option<Clue>,
     judged: u64,

@@ -1,13 +1,14 @@
-//! Compaction acts in time: of a topic that is to be compacted no log stays as it was written.
+//! Compaction acts in time: every log of a compacted topic gets compacted.
 //!
-//! Judged by the disks, when all is over, and by what administrators ordered. Broken if a log has full files, all of them committed and as
-//! their node wrote them in this life, and its node has never compacted it, though nothing was written for longer than
-//! `log.cleaner.backoff.ms` and [`SLACK`]: whatever `min.cleanable.dirty.ratio` is, all of it is dirty.
+//! Compares the disks at the end with the requested settings. Violated if a node has never compacted a log with full,
+//! committed segments written by its current process, although the log has been idle for `log.cleaner.backoff.ms` plus
+//! [`SLACK`]. Such a log is entirely dirty, so `min.cleanable.dirty.ratio` is irrelevant.
 //!
-//! Not asked of a log that the world or its broker's disk did harm to, nor where a transaction is open or `min.compaction.lag.ms` is set.
+//! Not checked after log damage or a disk fault, with an open transaction, or if `min.compaction.lag.ms` is set.
 //!
-//! Also broken if a leader's first compaction of a log without transactions finds several segments that were committed that long ago,
-//! although there was no fault meanwhile and its cleaner compacted nothing else: another log has held it up.
+//! Also violated if a leader's first compaction of a log without transactions finds several segments that were
+//! committed that long ago, although there was no fault meanwhile and its cleaner compacted nothing else: another log
+//! has held it up.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -18,13 +19,14 @@ use model::{Event, Offset, PartitionId, Time, Timestamp};
 use crate::Clue;
 use crate::trace::{Invariant, NodeId, World};
 
-/// The cleaner takes one log after the other, and rests after each step.
+/// The cleaner handles one log at a time, and pauses after each step.
 const SLACK: Duration = Duration::from_secs(2);
 
-/// So many files: what lies above the recovery point is not compacted yet, and that moves now and then.
+/// Segments needed to expect compaction: those above the recovery point are not compacted, and it advances only
+/// periodically.
 const FILES_MIN: usize = 4;
 
-/// And of so many bytes: where a setting makes files of single records, the recovery point stays behind more of them.
+/// Smaller segments do not count: with one record per segment, the recovery point lags by more of them.
 const FILE_BYTES_MIN: u64 = 512;
 
 #[derive(Clone, Default)]
@@ -34,7 +36,7 @@ pub(crate) struct CompactionActsInTime {
     begun: BTreeSet<(PartitionId, NodeId)>,
     /// When each node last did either.
     busy_at: BTreeMap<NodeId, Time>,
-    /// The last long time in which each node did neither.
+    /// Each node's last long period without either.
     idle: BTreeMap<NodeId, (Time, Time)>,
     late: BTreeMap<(PartitionId, NodeId), Late>,
     judged: u64,

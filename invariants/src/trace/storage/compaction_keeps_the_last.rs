@@ -1,9 +1,9 @@
-//! Compaction takes only what it may, and the last value of each key stays.
+//! Compaction removes only what it may, and keeps the last value of each key.
 //!
-//! Broken if a log whose files were compacted lacks (a) a record that was not committed, or has no part in what is committed; (b)
-//! the last committed record of a key; (c) a tombstone that nothing follows, before `delete.retention.ms` have passed since a
-//! compaction first kept it, by the wall clocks of those who compacted. Also if (d) it keeps a record that was never at its offset.
-//! What one node took rightly, others may take at any time. Records whose keys nobody told prove nothing.
+//! Violated if compaction removes (a) an uncommitted record, or one outside the committed log; (b) the last committed
+//! record of a key; (c) a key's final tombstone less than `delete.retention.ms` after a compaction first kept it, by
+//! the compacting nodes' wall clocks; or if (d) it keeps a record at an offset that it never had. Once one node has
+//! legally removed a record, others may at any time. Records with untraced keys are not checked.
 //!
 //! Aborted records may go at any time, and neither they nor those of an open transaction supersede anything. A marker must stay (e)
 //! while a record of its transaction is left, (f) for as long as a tombstone, and (g) until every replica that has a batch of its
@@ -29,7 +29,7 @@ pub(crate) const NAME: &str = "compaction keeps the last value of each key";
 #[derive(Clone, Default)]
 pub(crate) struct CompactionKeepsTheLast {
     logs: BTreeMap<PartitionId, Keys>,
-    /// What stands in the file that a node is writing.
+    /// The batches in the file that each node's cleaner is writing.
     pending: BTreeMap<(PartitionId, NodeId), Vec<Kept>>,
     clue: Option<Clue>,
     judged: u64,
@@ -48,25 +48,25 @@ struct Kept {
 struct Keys {
     /// By offset, then epoch.
     records: Vec<Record>,
-    /// Of each key, where its records are, and where their batches begin.
+    /// By key: each record's offset, epoch and batch base offset.
     places: BTreeMap<u64, Vec<(Offset, LeaderEpoch, Offset)>>,
-    /// Leaders of different epochs told of them.
+    /// Offsets written by leaders of different epochs.
     disputed: BTreeSet<Offset>,
     compactions: Vec<Compaction>,
     transactions: Transactions,
-    /// Markers that some node removed, and might.
+    /// Markers that some node has legally removed.
     removed_markers: BTreeSet<Offset>,
 }
 
-/// A record, as the leader of `epoch` told of it.
+/// A record, as reported by the leader of `epoch`.
 #[derive(Clone)]
 struct Record {
     offset: Offset,
-    /// Of its batch.
+    /// The base offset of its batch.
     base: Offset,
     epoch: LeaderEpoch,
     key: KeySent,
-    /// Somebody took it, and might.
+    /// Some node has legally removed it.
     is_gone: bool,
 }
 
@@ -121,7 +121,7 @@ impl Keys {
         places.insert(places.partition_point(|other| *other < place), place);
     }
 
-    /// The number of the first record at or after `offset`. Nearly always it is the next to come.
+    /// The index of the first record at or after `offset`; nearly always the end.
     fn first_from(&self, offset: Offset) -> usize {
         match self.records.last() {
             Some(last) if offset <= last.offset => self.records.partition_point(|record| record.offset < offset),
@@ -129,7 +129,7 @@ impl Keys {
         }
     }
 
-    /// Why this record may not be gone at the time `now`, if it may not.
+    /// Why this record must still exist at `now`, if it must.
     fn must_stay(&self, record: &Record, now: Timestamp, committed: &Committed<'_>) -> Option<&'static str> {
         let Record { offset, base, epoch, key: record, .. } = *record;
         if committed.high_watermark <= offset {
@@ -169,7 +169,7 @@ impl Keys {
         passed.any(|first| first.now.0.saturating_add(first.delete_retention_ms) <= now.0)
     }
 
-    /// Judges the markers that a batch without records stands for, in a log that begins at `start`.
+    /// Checks the removal of the markers that an empty batch replaces, in a log that starts at `start`.
     fn remove_markers(
         &mut self,
         batch: &Kept,
@@ -323,7 +323,7 @@ impl Invariant for CompactionKeepsTheLast {
                 Ok(())
             }
             What::Witnessed(Event::Compacted { partition, from, to, now, delete_retention_ms }) => {
-                // What was written before for a file that came to nothing, or for another one, says nothing here.
+                // Ignore batches written to an abandoned or different file.
                 if let Some(pending) = self.pending.get_mut(&(*partition, node)) {
                     pending.retain(|batch| *from <= batch.base && batch.end <= *to);
                 }

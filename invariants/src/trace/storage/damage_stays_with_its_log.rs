@@ -1,8 +1,8 @@
-//! Damage stays with its log: one wrong byte is a matter of one replica, and its node goes on.
+//! Damage stays with its log: a corrupt byte affects one replica, and its node keeps running.
 //!
-//! Broken if a node ends by itself, with an error, that has found the log of a partition damaged since it started, and whose disk failed it in
-//! nothing else. The metadata log is the node's own: without it a node cannot go on. A failed sync of the journal has no trace event, so a
-//! disk fault that begins on the node after it has found the damage excuses the stop.
+//! Violated if a process that has found a damaged partition log stops with an error, without any other disk failure.
+//! The metadata log is exempt, because a node cannot run without it. A failed sync of the journal has no trace event,
+//! so a disk fault that begins on the node after it has found the damage excuses the stop.
 
 use std::collections::{BTreeMap, BTreeSet};
 

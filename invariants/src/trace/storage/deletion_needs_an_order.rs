@@ -1,8 +1,8 @@
 //! Acknowledged records that exist on some disk are never deleted without an order.
 //!
 //! Judged by what an operator reads from the disks before, during and after a procedure, not by what brokers report: a node that
-//! has lost its metadata cannot say which records it deletes. Broken if a committed, acknowledged record was on a disk at one
-//! inspection and is on none at the next. A directory that was set aside still counts.
+//! has lost its metadata cannot say which records it deletes. Violated if a committed, acknowledged record was on a
+//! disk at one inspection and is on none at the next. A directory that was set aside still counts.
 //!
 //! Legal: the topic was deleted; retention, DeleteRecords or compaction removed the record, or an unclean election gave it up (other
 //! invariants judge these); or a fault or the operator destroyed the copy. Claims that allow an unclean election excuse nothing

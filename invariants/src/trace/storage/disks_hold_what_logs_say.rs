@@ -1,14 +1,15 @@
-//! Disks hold what logs say: when all is over, the files of each replica hold the batches that its broker witnessed, and nothing that
-//! contradicts them (Kafka's ReplicaVerificationTool and DumpLogSegments; TigerBeetle's StorageChecker).
+//! At the end, each replica's files hold the batches that its broker reported, and nothing that contradicts them
+//! (Kafka's ReplicaVerificationTool and DumpLogSegments; TigerBeetle's StorageChecker).
 //!
-//! Broken if (a) a log's files begin before the start that its broker told of, or end elsewhere than its log; (b) they hold another batch
-//! than was witnessed there; (c) a checksum, an index, a checkpoint or a snapshot of producers contradicts the batches; (d) the files of two
-//! replicas differ from where both begin up to the high watermark of both. Of what compaction made the epoch counts between replicas, and
-//! after a loss of power, which may undo the exchange of files; else the borders too. (c) is also checked after a truncation.
+//! Violated if (a) the files start before the reported start offset, or do not end at the reported end; (b) they hold a
+//! different batch than was reported; (c) a checksum, index, checkpoint or producer snapshot contradicts the batches;
+//! (d) two replicas' files differ between their common start and common high watermark. Compacted batches are compared
+//! by epoch and boundaries, but only by epoch between replicas or after a power loss, which may undo a file swap. (c)
+//! is also checked after a truncation.
 //!
-//! Not asked of a log that the world hurt, that its node has not opened since it lost its power, or gave up; and of what a snapshot tells
-//! of a producer, not after the log had forgotten it, nor once the world hurt the log, be it whole again: what batches tell of
-//! producers is read from their headers, and no checksum is looked at for that.
+//! Not checked for a log that a fault has damaged, that has failed, or that was not opened since a power loss. A
+//! producer's snapshot entry is not checked after the producer has expired, or after any damage to the log, even if
+//! repaired: producer state is read from batch headers without verifying checksums.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +23,7 @@ use crate::trace::{Excusable, Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct DisksHoldWhatLogsSay {
-    /// Logs that their nodes gave up, and have not opened since.
+    /// Logs that have failed and were not reopened since.
     given_up: BTreeSet<(PartitionId, NodeId)>,
     /// A broker ignores a damaged checkpoint, so it may outlast a reset of its log, until the next one is due.
     damaged_checkpoints: BTreeSet<(NodeId, String)>,
@@ -42,7 +43,7 @@ struct Stored {
 }
 
 impl DisksHoldWhatLogsSay {
-    /// The replica whose log a file belongs to, if anything may be asked of it.
+    /// The replica that a file belongs to, if it can be checked.
     fn answerable<'a>(&self, file: &str, node: NodeId, world: &'a World) -> Option<(PartitionId, &'a Replica)> {
         let partition = world.partition_of(file)?;
         let replica = world.replica(partition, node)?;
@@ -55,7 +56,7 @@ impl DisksHoldWhatLogsSay {
             || self.given_up.contains(&(partition, node)) && world.excuses(Excuse::DiskFault, node, partition)
     }
 
-    /// Why a batch in the files is not the one that was witnessed there.
+    /// The traced batch at this offset, if the stored one differs from it.
     fn differs(&self, stored: &Batch, node: NodeId, replica: &Replica) -> Option<Batch> {
         let witnessed = replica.log.holding(stored.base)?;
         let borders = |batch: &Batch| (batch.base, batch.end);
@@ -86,7 +87,7 @@ impl DisksHoldWhatLogsSay {
                 replica.end
             ));
         }
-        // Of a batch that spans the start, the shadow may have a part alone.
+        // The shadow may have only part of a batch that spans the log start.
         let differs = |found: &Batch| Some((*found, self.differs(found, node, replica)?));
         let whole = |batch: &&Batch| stored.start <= batch.base;
         let first = stored.log.overlapping(stored.start, end).filter(whole).find_map(differs);

@@ -1,7 +1,8 @@
-//! Indexes equal a scan: what a log knows of its batches after a start is what its batches say.
+//! After recovery, a log's indexes match a scan of its batches.
 //!
-//! Broken if a log that was just opened, from its index files and the checkpoint of its leader epochs, has an entry that a walk over
-//! the batches does not give, or a batch that is not what its checksum says: a torn tail goes before anybody is told of a log. Nothing is asked of a log of which the world itself destroyed a part on this node.
+//! Violated if a newly opened log has an index or leader epoch entry that a scan does not produce, or a batch with a
+//! bad checksum: a torn tail must be truncated before the log is used. Not checked if a fault has damaged the log on
+//! this node.
 
 use evidence::{Entry, Excuse, What};
 use model::Event;
@@ -20,7 +21,7 @@ impl Invariant for IndexesEqualAScan {
 
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
         match entry.what {
-            // What an index is for; a run that compared none has still shown that it is told.
+            // A recovery counts as evidence even if no indexes were compared.
             What::Witnessed(Event::Recovered { .. }) => {
                 self.judged += 1;
                 Ok(())

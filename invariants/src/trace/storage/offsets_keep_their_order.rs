@@ -1,9 +1,9 @@
 //! Offsets keep their order: log start, high watermark, log end (Kafka's UnifiedLog), without a gap.
 //!
-//! Broken if (a) a log's start lies beyond its end, or falls from one life to the next; (b) a batch is appended elsewhere than
-//! at the log's end; (c) a node counts as committed or as synced what lies beyond the end of its own log. The high watermark of a
-//! follower lags and may fall: that is no error. Nor is it one where a log begins that a node had let go, when it is given the replica again, or
-//! one that it gave up after an unclean election.
+//! Violated if (a) a log's start offset is beyond its end, or decreases across a restart; (b) a batch is appended
+//! anywhere but at the log end; (c) a node commits or syncs beyond its own log end. A follower's high watermark may lag
+//! and decrease. The start offset may decrease if a removed replica is reassigned, or a log is reset after an unclean
+//! election.
 
 use std::collections::BTreeMap;
 
@@ -58,7 +58,7 @@ impl Invariant for OffsetsKeepTheirOrder {
                     }
                 }
             }
-            // Whether it might is judged elsewhere.
+            // Other invariants check whether the reset is legal.
             Event::LogBegunAnew { partition, to } => {
                 self.starts.insert((partition, node), to);
                 Ok(())

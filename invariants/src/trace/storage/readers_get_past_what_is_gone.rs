@@ -1,8 +1,7 @@
-//! Readers get past what compaction took: an answer from which it took records brings the next ones there are, or leads to the end of what is
-//! committed.
+//! Consumers get past compacted ranges: a fetch response has the next remaining records, or reaches the high watermark.
 //!
-//! Broken if a client is given batches that hold no record, and that end below the high watermark which came with them. Clients of Kafka
-//! take such an answer for a record that did not fit, or ask for the same again.
+//! Violated if a response has only empty batches that end below its high watermark. Kafka clients take that for an
+//! oversized record, or repeat the same fetch.
 
 use evidence::{Entry, What};
 use model::Event;

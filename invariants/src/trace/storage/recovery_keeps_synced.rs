@@ -1,9 +1,9 @@
-//! Recovery keeps all that was synced, and after a mere crash of the process all that was written.
+//! Recovery keeps all synced data, and after a process crash all written data.
 //!
-//! Broken if a log that is opened again ends below (a) what its owner last witnessed as synced, unless it truncated
-//! since; (b) where it ended, if the machine kept its power: the page cache outlives a process. A torn tail after a loss
-//! of power may go. Also if (c) a log is found damaged where it was safe, and the world never hurt that node's disk. What a node never wrote, though nothing that it did went unseen, it cannot find either: that is another log.
-//! Nothing is asked of a log of which the world itself destroyed a part on this node.
+//! Violated if a reopened log ends below (a) its last reported sync, unless it was truncated since; (b) its previous
+//! end, without a power loss: the page cache outlives a process. A power loss may tear the tail. Also violated if (c)
+//! synced data is found damaged on a disk that no fault has damaged, or a fully traced node recovers a log that it
+//! never wrote. Not checked if a fault has damaged the log on this node.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,7 @@ use crate::trace::{Excusable, Frequent, Invariant, NodeId, World};
 
 #[derive(Clone, Default)]
 pub(crate) struct RecoveryKeepsSynced {
-    /// Nodes whose disks the world has ever hurt.
+    /// Nodes whose disks a fault has ever damaged.
     hurt: BTreeSet<NodeId>,
     judged: u64,
 }
@@ -30,7 +30,7 @@ impl Invariant for RecoveryKeepsSynced {
 
     fn observe(&mut self, entry: &Entry, node: NodeId, before: &World) -> Result<(), String> {
         match entry.what {
-            // What recovery must keep; a run without restarts has still shown that it is told.
+            // These count as evidence even in a run without restarts.
             What::Witnessed(Event::Synced { .. } | Event::Appended { .. }) => {
                 self.judged += 1;
                 Ok(())

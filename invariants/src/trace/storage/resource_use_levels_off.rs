@@ -1,8 +1,8 @@
 //! Under a constant workload, disk use, accounted memory and the load time of coordinators level off.
 //!
-//! Broken if, on some node, the mean of a measurement over the last quarter of the workload exceeds its mean over the second quarter by
-//! more than [`TOLERANCE`] and [`SLACK_BYTES`]. The first quarter is for warming up. What grows at a constant rate from zero has more
-//! than doubled by then.
+//! Violated if, on some node, the mean of a measurement over the last quarter of the workload exceeds its mean over the
+//! second quarter by more than [`TOLERANCE`] and [`SLACK_BYTES`]. The first quarter is for warming up. What grows at a
+//! constant rate from zero has more than doubled by then.
 //!
 //! Each directory is judged by itself, so that a small log cannot grow in the shadow of a large one. Computing takes no simulated time, so
 //! the load time of a coordinator is measured as the size of the log that it replays.

@@ -1,11 +1,11 @@
-//! Retention acts in time: what a topic is to keep no longer is gone from every disk soon after brokers have looked at it.
+//! Retention acts in time: expired segments leave every disk soon after the next retention check.
 //!
-//! Judged by the disks, when all is over, and by what administrators ordered. Broken if the first file of a log could go by size
-//! (`retention.bytes` are left without it) or by age (`retention.ms`, by the clock of its node) and still is there, though nothing was written
-//! for longer than `log.retention.check.interval.ms` and [`SLACK`]. Files go whole, as with Kafka. Where a setting may have several values,
-//! the mildest counts.
+//! Compares the disks at the end with the requested settings. Violated if a log's first segment is deletable by size
+//! (`retention.bytes` remain without it) or age (`retention.ms`, by its node's clock), although the log has been idle
+//! for `log.retention.check.interval.ms` plus [`SLACK`]. As in Kafka, only whole segments are deleted. If a setting is
+//! ambiguous, its most lenient value applies.
 //!
-//! Not asked of a log that the world or its broker's disk did harm to.
+//! Not checked after log damage or a disk fault.
 
 use std::time::Duration;
 
@@ -16,10 +16,10 @@ use crate::Clue;
 use crate::trace::world::Kept;
 use crate::trace::{Invariant, NodeId, World};
 
-/// Time for a broker to hear of a setting, and to move the start of a log.
+/// Time for a broker to apply a setting and advance the log start offset.
 const SLACK: Duration = Duration::from_secs(1);
 
-/// Clocks may be so wrong, and have been.
+/// Allowance for present and past clock error.
 const SKEW: Duration = Duration::from_secs(20);
 
 #[derive(Clone, Default)]
@@ -27,7 +27,7 @@ pub(crate) struct RetentionActsInTime {
     judged: u64,
 }
 
-/// The mildest number that a setting may have; none if it may set no limit.
+/// The largest value that a setting may have; `None` if it may be unlimited.
 fn mildest(world: &World, topic: &str, name: &str) -> Option<(u64, Time)> {
     let (values, since) = world.orders.setting(topic, name)?;
     let values: Option<Vec<u64>> = values.into_iter().map(|value| value.parse().ok()).collect();

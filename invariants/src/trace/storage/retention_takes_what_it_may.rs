@@ -1,13 +1,13 @@
-//! Retention and deletion take only what they may.
+//! Retention and DeleteRecords remove only what they may.
 //!
-//! Broken if a log's start moves (a) past what was committed, the true high watermark; (b) back; (c) by age, when the latest record
-//! that goes is younger than `retention.ms`; (d) by size, when less than `retention.bytes` are left; (e) by deletion, past what a
-//! client had asked for, or with that past what any client meant; (f) on a follower, past where a leader's log began. A node's word on ages and sizes is taken: its
-//! clock may be wrong, and what it says must fit; whether a snapshot stands for what goes of the metadata is an invariant of its own. A log begins after a start where it began before, at the least,
-//! unless its node had let the replica go meanwhile. Once an unclean election gave up what was committed, (a) is not asked: a log that the
-//! new leader lacks may rightly begin past where that one's ends. And (b) a log goes back that its node gave up whole: of which it said so
-//! before, while it followed an epoch by which an unclean election had given up what was committed, and where it then begins its leader's
-//! log does, or did; or one that is damaged, and begins where it began.
+//! Violated if a log start offset moves (a) past the true high watermark; (b) backwards; (c) by age, past a record
+//! younger than `retention.ms`; (d) by size, leaving less than `retention.bytes`; (e) by DeleteRecords, past the offset
+//! that the leader received or any client sent; (f) on a follower, past every leader's log start. Reported ages and
+//! sizes are trusted, since a node's clock may be wrong. Another invariant checks that snapshots cover deleted
+//! metadata. A restart must not lower the start offset, unless the replica was removed meanwhile.
+//! (a) is not checked once an unclean election has lost committed records: a log may then start past the new leader's
+//! end. (b) allows a reset that the node has announced: of a damaged log, to its old start; or while following an epoch
+//! at or after such a loss, to a present or past start of the leader's log.
 
 use std::collections::BTreeMap;
 
@@ -20,14 +20,14 @@ pub(crate) const NAME: &str = "retention takes only what it may";
 
 #[derive(Clone, Default)]
 pub(crate) struct RetentionTakesWhatItMay {
-    /// The furthest that clients wanted deleted, as they say themselves.
+    /// The highest deletion offset that clients have sent.
     meant: BTreeMap<PartitionId, Offset>,
-    /// The furthest that they asked to be deleted, as leaders understood them.
+    /// The highest deletion offset that leaders have received.
     asked: BTreeMap<PartitionId, Offset>,
-    /// The furthest start of any log that did not take it from its leader.
+    /// The highest log start offset that was not copied from a leader.
     led: BTreeMap<PartitionId, Offset>,
     starts: BTreeMap<(PartitionId, NodeId), Offset>,
-    /// Logs that are given up, or were and have nothing new yet, and where they are to begin.
+    /// The new start offsets of logs that are being reset, or have had no append since.
     given_up: BTreeMap<(PartitionId, NodeId), Offset>,
     judged: u64,
 }
@@ -81,7 +81,7 @@ impl RetentionTakesWhatItMay {
     }
 }
 
-/// Why the log of `node` may not be given up by the word of the leader of `epoch`, to begin at `to`.
+/// Why `node` may not reset its log to `to` on a response from the leader of `epoch`.
 fn why_not_give_up(
     partition: PartitionId,
     epoch: LeaderEpoch,
@@ -156,7 +156,7 @@ impl Invariant for RetentionTakesWhatItMay {
                 }
                 Ok(())
             }
-            // What was given up is gone for good.
+            // The reset is complete.
             What::Witnessed(Event::Appended { partition, .. }) => {
                 if !self.given_up.is_empty() {
                     self.given_up.remove(&(*partition, node));
@@ -168,7 +168,7 @@ impl Invariant for RetentionTakesWhatItMay {
             }
             What::Witnessed(Event::Recovered { partition, log_start, log_end, .. }) => {
                 self.judged += 1;
-                // It may have been on disk before its node could say so.
+                // The start offset may have reached the disk before the node could report it.
                 let led = self.led.entry(*partition).or_default();
                 *led = (*led).max(*log_start);
                 let last = self.starts.insert((*partition, node), *log_start).unwrap_or_default();

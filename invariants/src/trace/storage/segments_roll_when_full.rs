@@ -8,7 +8,7 @@ use model::{LeaderEpoch, Offset, PartitionId, Time};
 
 use crate::trace::{Invariant, NodeId, World};
 
-/// So many segments in a row must not fit into one.
+/// This many consecutive segments must not fit into one.
 const SMALL_SEGMENTS: usize = 4;
 
 /// A smaller index may be full before its segment is.

@@ -1,11 +1,13 @@
 //! A transaction has one decision, the same in every log (KIP-98).
 //!
-//! Broken if a producer's epoch is told in one place that it is committed and in another that it is aborted; or if a log is told before
-//! a coordinator decided. Since KIP-890 each transaction has an epoch of its own. A producer that keeps its epoch can write the next one once
-//! logs have been told of the last, and may write under the epoch of the markers with which the coordinator aborted on its own.
-//! A delayed marker of its earlier transactions is legal where it ends no records, or reaches a deposed leader.
+//! Violated if a producer epoch is committed in one place and aborted in another, or a marker precedes the
+//! coordinator's decision. Since KIP-890 each transaction has its own epoch. A producer that keeps its epoch can start
+//! the next transaction once the last one's markers are written, and may write in the epoch of a coordinator-initiated
+//! abort's markers. A delayed marker of its earlier transactions is legal if it ends no records or reaches a deposed
+//! leader.
 //!
-//! Broken, too, if a marker that raised the epoch ends records of that new epoch: they belong to the next transaction (KIP-1228).
+//! Also violated if a marker that raised the epoch ends records of that new epoch: they belong to the next transaction
+//! (KIP-1228).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,9 +20,9 @@ use crate::trace::{Invariant, NodeId, World};
 pub(crate) struct ATransactionHasOneDecision {
     /// The last decision, by producer, the epoch of its markers, and whether that is the epoch of its records too.
     decided: BTreeMap<(ProducerId, i16, bool), Decided>,
-    /// Where logs were told of producers that keep their epoch: replicas copy that later, when the next transaction may have been decided.
+    /// Markers of producers that keep their epoch. Followers may copy them after the next transaction is decided.
     told: BTreeMap<(PartitionId, Offset), bool>,
-    /// All that was decided in the epochs that producers have kept.
+    /// Every decision in an epoch that its producer kept.
     outcomes: BTreeSet<(ProducerId, i16, bool)>,
     judged: u64,
 }
@@ -28,7 +30,7 @@ pub(crate) struct ATransactionHasOneDecision {
 #[derive(Clone, Copy)]
 struct Decided {
     is_commit: bool,
-    /// At least one log has been.
+    /// At least one log has the marker.
     is_told: bool,
 }
 
@@ -73,7 +75,7 @@ impl Invariant for ATransactionHasOneDecision {
                 ..
             }) => {
                 self.judged += 1;
-                // A leader copies nothing: it may write anew where a marker was truncated.
+                // A leader's marker is never a copy, even at the offset of a truncated one.
                 let replica = before.replica(partition, node);
                 let leads = replica.is_some_and(|replica| replica.leading.is_some());
                 let is_copy = !leads && self.told.get(&(partition, offset)) == Some(&is_commit);

@@ -1,17 +1,16 @@
-//! What a broker knows of producers is what its log tells (Kafka's producer state; KIP-98).
+//! A broker's producer state equals the state rebuilt from its log (KIP-98).
 //!
-//! Broken if what a replica says it knows, when its log was cut or it begins to lead, is not what all the batches of that log tell,
-//! read one after the other; but for producers that it forgot after a long silence. With more, it takes a batch that is gone for
-//! one that is there, and with less, one that is there for a new one. What it remembers of batches below its log's start is not
-//! asked for, nor anything of a log of which the world itself destroyed a part on this node. Compaction leaves the last batches of
-//! each producer, and any others may go: where an unclean election then takes those that were left, nobody can know what the ones before
-//! them told, and nothing that goes by these is asked for.
+//! Violated if the state that a replica reports after a truncation or on becoming leader differs from a replay of its
+//! log, apart from expired producers. With extra state it takes a lost batch for a duplicate; with missing state, a
+//! duplicate for a new batch. Not checked below the log start offset, or if a fault has damaged the log on this node.
+//! Compaction keeps only each producer's last batches for certain. If an unclean election then removes those, state
+//! that depends on earlier ones is unknown and not checked.
 //!
 //! A follower whose log ends below its leader's start offset empties the log and forgets all producers, as Kafka does
 //! (`truncateFullyAndStartAt`). The next marker of a producer is then the first that it knows of that producer.
 //!
-//! Broken, too, if a leader tells a producer that its batch leaves a gap, where the batches between were acknowledged before: a
-//! leader that was deposed knows less than the log has, and must not speak for it.
+//! Also violated if a leader rejects a batch for a sequence gap although the batches in the gap were acknowledged. A
+//! deposed leader's state is stale, so it must not reject on that basis.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,7 +27,7 @@ pub(crate) struct ProducerStateIsItsRebuild {
     logs: BTreeMap<(PartitionId, NodeId), Log>,
     /// The last sequence of each producer and epoch that was acknowledged as being on every in-sync replica.
     acknowledged: BTreeMap<(PartitionId, ProducerId, i16), i32>,
-    /// By what each leader asks itself: the sequence that it waits for, and the last that was acknowledged by then.
+    /// By pending sequence check: the sequence that the leader expects, and the last one acknowledged by then.
     questions: BTreeMap<(PartitionId, NodeId, u64), (i32, i32)>,
     /// The logs on each node's disk when the operator last saved it.
     saved: BTreeMap<(PartitionId, NodeId), Log>,
@@ -41,7 +40,7 @@ pub(crate) struct ProducerStateIsItsRebuild {
 enum Written {
     Batch(ProducerStamp),
     Marker(Marker),
-    /// A marker of the epoch that its producer writes in, and goes on to write in: it tells nothing of sequences.
+    /// A marker that keeps the producer's epoch, and so does not affect sequences.
     MarkerWithin(Marker),
 }
 
@@ -63,30 +62,29 @@ impl Written {
 
 #[derive(Clone, Default)]
 struct Log {
-    /// The batches of producers and the markers of their transactions, and where each begins and ends.
+    /// Producers' batches and markers, with their base and end offsets.
     batches: Vec<(Written, Offset, Offset)>,
-    /// The last epoch of each producer; and what it was where the log begins, since a broker remembers that.
+    /// Each producer's last epoch, and its epoch at the log start, which a broker remembers.
     epochs: BTreeMap<ProducerId, i16>,
     epochs_below: BTreeMap<ProducerId, i16>,
     /// Producers that wrote only below the start of a log that was recovered empty: the broker may or may not remember them.
     maybe_forgotten: BTreeSet<ProducerId>,
-    /// Where the batches begin that the broker may or may not know a producer by: those that compaction may have taken, since later
-    /// ones told enough, and these are gone; and the first marker of a producer in `maybe_forgotten`.
+    /// Base offsets of batches that may or may not be in the broker's state: those that compaction may have removed in
+    /// favour of later, now truncated ones, and the first marker of a producer in `maybe_forgotten`.
     faded: BTreeSet<Offset>,
     has_forgotten: bool,
-    /// Some of it was written before the trace began; or a producer that was forgotten may be known again, since its batches were
-    /// read again, and nobody witnessed which were.
+    /// Part of the log predates the trace, or an untraced replay may have restored an expired producer.
     is_in_doubt: bool,
 }
 
 impl Log {
-    /// None if nobody can know.
+    /// `None` if the trace does not determine the state.
     fn rebuild(&self, start: Offset) -> Option<Producers> {
         let mut producers = Producers::default();
         for (written, base, end) in self.batches.iter().filter(|(_, _, end)| start < *end) {
             match written {
                 Written::Batch(stamp) => producers.note(stamp, *base, *end),
-                // No admission goes by time.
+                // Sequence validation ignores timestamps.
                 Written::Marker(marker) => producers.end_transaction(marker, *base, Timestamp::default()),
                 Written::MarkerWithin(_) => {}
             }
@@ -116,7 +114,7 @@ impl Log {
         }
     }
 
-    /// It ends at `end`; `is_faded` says it of what begins somewhere, should later batches go.
+    /// Truncates to `end`. `is_faded` tells whether compaction may have removed the batch at a base offset.
     fn ends_at(&mut self, end: Offset, is_faded: impl Fn(Offset) -> bool) {
         let count = self.batches.len();
         self.batches.retain(|(_, _, last)| *last <= end);
@@ -158,7 +156,7 @@ impl ProducerStateIsItsRebuild {
             return;
         };
         let last = self.acknowledged.entry((partition, stamp.id, stamp.epoch)).or_insert(stamp.last_sequence);
-        // A batch that came again may be acknowledged after later ones.
+        // A retried batch may be acknowledged after later ones.
         if comes_before(*last, stamp.last_sequence) {
             *last = stamp.last_sequence;
         }
@@ -169,8 +167,8 @@ impl ProducerStateIsItsRebuild {
     }
 }
 
-/// True if compaction may have taken the batch at `base` from this log. Only an unclean election cuts a log below where compaction
-/// has been: elsewhere the last batches of each producer are still there.
+/// True if compaction may have removed the batch at `base`. Only an unclean election truncates into the compacted
+/// range; otherwise each producer's last batches remain.
 fn is_faded(world: &World, partition: PartitionId, node: NodeId, base: Offset) -> bool {
     let batch = world.replica(partition, node).and_then(|replica| replica.log.holding(base));
     batch.is_some_and(|batch| batch.is_compacted()) && world.excuses_loss(node, partition)
@@ -192,7 +190,7 @@ fn difference(in_memory: &[ProducerSummary], in_log: &Producers) -> Option<Strin
     Some(format!(": producer {id} has {in_memory} in memory, and {in_log} in the log"))
 }
 
-/// True if `earlier` is less than half the circle of sequences before `later`.
+/// Compares sequence numbers with wraparound.
 fn comes_before(earlier: i32, later: i32) -> bool {
     let distance = later.wrapping_sub(earlier) & i32::MAX;
     0 < distance && distance < i32::MAX / 2
@@ -236,7 +234,7 @@ impl Invariant for ProducerStateIsItsRebuild {
                 base,
                 end,
             } => {
-                // No admission goes by time.
+                // Sequence validation ignores timestamps.
                 let stamp = ProducerStamp { id, epoch, first_sequence, last_sequence, timestamp: Timestamp::default() };
                 self.log(partition, node).push(Written::Batch(stamp), base, end);
             }
@@ -256,7 +254,7 @@ impl Invariant for ProducerStateIsItsRebuild {
             }
             Event::SequenceQuestioned { partition, producer, producer_epoch, expected, question } => {
                 let known = self.acknowledged.get(&(partition, producer, producer_epoch));
-                // After a restart questions count from the beginning.
+                // Ids are reused after a restart.
                 self.questions.remove(&(partition, node, question));
                 if let Some(&last) = known {
                     self.questions.insert((partition, node, question), (expected, last));

@@ -1,7 +1,7 @@
-//! Every transaction is decided in time, and no reader of decided records stands still for ever (KAFKA-14402).
+//! Every transaction is decided in time, so no `read_committed` consumer is blocked forever (KAFKA-14402).
 //!
-//! Broken if, when a run is over and everything was healed long ago, the log of a leader has a transaction that began [`LIMIT`] ago or
-//! earlier and is still open: its producer is done with it or gone, and its time is up.
+//! Violated if at the end, long after healing, a leader's log has a transaction open for [`LIMIT`] or more: its
+//! producer has finished or gone, and it has timed out.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,20 +12,20 @@ use model::{Event, ProducerId, Time};
 use crate::Clue;
 use crate::trace::{Invariant, NodeId, World};
 
-/// Longer than the longest time-out of a trial's transactions.
+/// Longer than any simulated transaction's timeout.
 const LIMIT: Duration = Duration::from_secs(20);
 
 #[derive(Clone, Default)]
 pub(crate) struct TransactionsAreDecidedInTime {
     clue: Option<Clue>,
     judged: u64,
-    /// What became of each producer's transactions: when, and who decided that.
+    /// Each producer's decisions: time, coordinator, and whether it commits.
     decided: BTreeMap<ProducerId, Vec<(Time, NodeId, bool)>>,
     is_over: bool,
 }
 
 impl TransactionsAreDecidedInTime {
-    /// Who held up a transaction that began at `since`.
+    /// Why a transaction that began at `since` is still open.
     fn fate(&self, producer: ProducerId, since: Time, world: &World) -> String {
         let of_it = self.decided.get(&producer).and_then(|all| all.iter().find(|(at, ..)| since <= *at));
         let Some((at, node, is_commit)) = of_it else { return "no coordinator has committed or aborted it".into() };
@@ -46,7 +46,7 @@ impl Invariant for TransactionsAreDecidedInTime {
             What::Witnessed(Event::TransactionDecided { producer, is_commit, .. }) => {
                 self.decided.entry(producer).or_default().push((entry.time, node, is_commit));
             }
-            // The first look at the disks: nobody writes any more.
+            // The first disk inspection: all writes have ended.
             What::LogStored { .. } if !self.is_over => {
                 self.is_over = true;
                 return before.partitions().try_for_each(|partition| {

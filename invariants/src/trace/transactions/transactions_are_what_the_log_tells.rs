@@ -1,9 +1,9 @@
-//! What a broker knows of transactions is what its log tells (KIP-98).
+//! A broker's transaction state matches its log (KIP-98).
 //!
-//! Broken if the transactions that a replica calls open or aborted, when its log was cut or it begins to lead, are not those that the
-//! batches and markers of that log make, one read after the other. With one too many, readers of decided records stand still for ever; with
-//! one too few they read what is undecided or was aborted. Nothing is asked about those that begin below the log's start, nor of a log of
-//! which the world itself destroyed a part on this node.
+//! Violated if the open or aborted transactions that a replica reports after a truncation or on becoming leader differ
+//! from a replay of its log. An extra one blocks `read_committed` consumers forever; a missing one exposes undecided or
+//! aborted records. Not checked for transactions that start below the log start, or if a fault has damaged the log on
+//! this node.
 //!
 //! Compaction removes the batches of a transaction from the first on. A replica may then know it by a later first offset, and need not
 //! know it once the last batch is gone.

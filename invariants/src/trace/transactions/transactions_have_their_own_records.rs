@@ -1,8 +1,8 @@
 //! A transaction has its own records, and no others (KIP-98, KIP-890).
 //!
-//! Broken if a log takes a record of a transaction under an epoch that a marker in it has put an end to: a producer that was fenced writes
-//! nothing. Broken, too, if it takes one while the same producer's transaction of an earlier epoch is still open there: whatever is decided
-//! of that one befalls both.
+//! Violated if a log appends a transactional record in an epoch that one of its markers has ended: a fenced producer
+//! must not write. Also violated if the producer still has an open transaction of an earlier epoch there, since one
+//! marker would decide both.
 
 use evidence::{Entry, Excuse, What};
 use model::Event;

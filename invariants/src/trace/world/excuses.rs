@@ -29,7 +29,7 @@ impl World {
         self.excuses(Excuse::DamagedLog, node, partition) || self.excuses(Excuse::DiskFault, node, partition)
     }
 
-    /// True if an unclean election has given up this epoch.
+    /// True if an unclean election has superseded this epoch.
     pub(crate) fn excuses_epoch(&self, epoch: LeaderEpoch, node: NodeId, partition: PartitionId) -> bool {
         self.partition(partition).is_some_and(|state| state.is_given_up(epoch))
             && self.excuses(Excuse::UncleanElection, node, partition)
@@ -41,7 +41,7 @@ impl World {
             && self.excuses(Excuse::UncleanElection, node, partition)
     }
 
-    /// For a cause that the caller has established: true if there is a time `since` which it holds.
+    /// Records an excuse that the caller has established. Returns false if `since` is `None`.
     pub(crate) fn excuses_since(
         &self,
         excuse: Excuse,

@@ -1,4 +1,4 @@
-//! What lay on the disks in the end, by the names of its directories.
+//! The logs on disk at the end of a run, identified by directory name.
 
 use evidence::StoredSegment;
 use model::{PartitionId, Timestamp, TopicId};
@@ -11,16 +11,16 @@ pub(crate) struct Kept {
     pub(crate) node: NodeId,
     /// The topic's name, and the partition's number.
     pub(crate) name: (String, i32),
-    /// Which topic of that name, if the directory tells.
+    /// The topic id, if the directory records one.
     pub(crate) topic: Option<TopicId>,
-    /// Whose log it is; none if the topic that had its name by then is another one.
+    /// `None` if the name now belongs to another topic.
     pub(crate) partition: Option<PartitionId>,
-    /// What its node took for the time.
+    /// Its node's wall-clock time.
     pub(crate) clock: Timestamp,
     pub(crate) segments: Vec<StoredSegment>,
 }
 
-/// The directory of a replica that is gone, which was given another name to be removed: `orders-0.<topic id>-delete`.
+/// A removed replica's directory, renamed for deletion: `orders-0.<topic id>-delete`.
 #[derive(Clone, Debug)]
 pub(crate) struct Doomed {
     pub(crate) node: NodeId,

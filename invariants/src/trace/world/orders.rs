@@ -1,4 +1,4 @@
-//! What the cluster was ordered to do, and which of that may be in force.
+//! Admin requests (orders), and which of them may be in force.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -6,11 +6,11 @@ use std::time::Duration;
 use evidence::Order;
 use model::Time;
 
-/// All orders of a run, by their numbers.
+/// All orders of a run, by id.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Orders(BTreeMap<u32, Given>);
 
-/// An order, when it was first asked for, and when the cluster said that it is done.
+/// An order, with the times of its first request and its confirmation.
 #[derive(Clone, Debug)]
 pub(crate) struct Given {
     pub(crate) order: Order,
@@ -38,8 +38,8 @@ impl Orders {
         self.0.get(&id)
     }
 
-    /// The orders of a kind that may be in force: all but those that were done before another one was asked for that is done too. What was
-    /// never done may have been heard all the same.
+    /// The matching orders that may be in force: all except those confirmed before another confirmed one was requested.
+    /// An unconfirmed order may still have taken effect.
     pub(crate) fn in_force<'a, T>(&'a self, pick: impl Fn(&'a Order) -> Option<T>) -> Vec<(&'a Given, T)> {
         let all: Vec<(&Given, T)> = self.0.values().filter_map(|given| Some((given, pick(&given.order)?))).collect();
         let last = all.iter().filter(|(given, _)| given.done.is_some()).map(|(given, _)| given.asked).max();
@@ -47,7 +47,7 @@ impl Orders {
         all.into_iter().filter(|(given, _)| !is_over(given)).collect()
     }
 
-    /// The same where only one can be in force, and is.
+    /// The matching order, if only one may be in force and it is confirmed.
     pub(crate) fn only<'a, T>(&'a self, pick: impl Fn(&'a Order) -> Option<T>) -> Option<(&'a Given, T)> {
         let mut all = self.in_force(pick);
         let only = all.pop().filter(|(given, _)| given.done.is_some());
@@ -59,7 +59,7 @@ impl Orders {
         self.0.values().filter_map(|given| given.order.topic()).collect()
     }
 
-    /// The values that a setting of a topic may have now, and since when no other one came.
+    /// The possible current values of a topic setting, and the time of its last change.
     pub(crate) fn setting(&self, topic: &str, name: &str) -> Option<(BTreeSet<&str>, Time)> {
         let said = self.in_force(|order| match order {
             Order::MakeTopic { topic: of, settings, .. } | Order::SetTopic { topic: of, settings } if of == topic => {
@@ -92,7 +92,7 @@ impl Orders {
         self.configured(key)?.parse().ok().map(Duration::from_millis)
     }
 
-    /// The value that every broker's configuration has for a key, if it was told.
+    /// The value of a key in every broker's configuration, if traced.
     pub(crate) fn configured(&self, key: &str) -> Option<&str> {
         let mut all = self.in_force(|order| match order {
             Order::Configure { settings } => settings.get(key).map(String::as_str),

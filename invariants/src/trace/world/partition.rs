@@ -1,4 +1,4 @@
-//! What all nodes together know of one partition.
+//! The cluster-wide state of one partition.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -10,28 +10,27 @@ use super::super::shadow::{Batch, Shadow};
 use super::NodeId;
 use super::electable::Electable;
 
-/// What all nodes together know of one partition.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Partition {
-    /// Who held a replica and let it go since metadata wanted it no more.
+    /// Nodes that removed their replica because it was no longer assigned.
     pub(super) let_go: BTreeSet<NodeId>,
-    /// Nodes that gave up a damaged log of it.
+    /// Nodes that discarded a damaged log.
     pub(super) begun_anew: BTreeSet<NodeId>,
     pub(crate) canonical: Shadow,
-    /// What producers were told is safe: the batches that stood there in the log of whoever told them.
+    /// Acknowledged batches, as they were in the acknowledging node's log.
     pub(crate) acknowledged: Shadow,
-    /// Every offset of which that was ever said; one may be given to a second record, where the first was answered with acks=1.
+    /// Every offset ever acknowledged. After acks=1, an offset may be reused for another record.
     pub(crate) vouched: RangeSet<Offset>,
     pub(crate) high_watermark: Offset,
-    /// When it got where.
+    /// Each advance of the high watermark.
     pub(crate) advances: Vec<(Time, Offset)>,
     /// How far the leader of each epoch moved the high watermark.
     pub(super) committed_by: BTreeMap<LeaderEpoch, Offset>,
-    /// Whose leader metadata took from outside the in-sync set.
+    /// Epochs whose leader came from outside the in-sync set.
     pub(crate) elected_uncleanly: BTreeSet<LeaderEpoch>,
-    /// The epoch of the last allowed unclean election that has its leader: what older epochs still do is lost with it.
+    /// The epoch of the last allowed unclean election whose leader has started. Later writes in older epochs are lost.
     pub(super) unclean_epoch: Option<LeaderEpoch>,
-    /// That of the last one that gave up what was committed, before it or since.
+    /// The epoch of the last such election that lost records committed before or after it.
     pub(super) loss_epoch: Option<LeaderEpoch>,
     /// By the epoch of a leader after an allowed unclean election: the offsets that earlier epochs have committed, and it may lack.
     pub(crate) replaced: BTreeMap<LeaderEpoch, Range<Offset>>,
@@ -40,22 +39,22 @@ pub(crate) struct Partition {
     /// When the first allowed unclean election was.
     pub(crate) unclean_at: Option<Time>,
     pub(super) electable: Electable,
-    /// The newest state that anybody saw.
+    /// The newest state that any node has applied.
     pub(super) newest: Option<InSyncState>,
     /// The trace has a state before the newest. It takes two to tell a clean election from an unclean one.
     pub(crate) has_earlier_state: bool,
-    /// Tails that went away, oldest first.
+    /// Truncations, oldest first.
     pub(crate) cuts: Vec<Cut>,
-    /// Checksums of batches of which compaction took a part.
+    /// Checksums of compacted batches.
     pub(super) compacted: BTreeSet<u32>,
-    /// Offsets of records that compaction took from some replica.
+    /// Offsets that compaction removed from some replica.
     pub(crate) gone: RangeSet<Offset>,
     /// Offsets of acknowledged records of which a fault has left no copy, and when that first happened.
     pub(crate) destroyed: RangeSet<Offset>,
     pub(crate) destroyed_at: Option<Time>,
 }
 
-/// The in-sync set that metadata names.
+/// The in-sync set according to the metadata.
 #[derive(Clone, Debug)]
 pub(crate) struct InSyncState {
     pub(crate) leader_epoch: LeaderEpoch,
@@ -63,7 +62,7 @@ pub(crate) struct InSyncState {
     pub(crate) members: BTreeSet<BrokerId>,
 }
 
-/// A log's tail went away.
+/// A truncation.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Cut {
     pub(crate) at: u64,
@@ -76,13 +75,13 @@ pub(crate) struct Cut {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CutWhy {
-    /// A start found less than the log had before.
+    /// Recovery found a shorter log.
     Recovery,
     /// To follow the leader of this epoch, if it followed one.
     Following(Option<LeaderEpoch>),
 }
 
-/// Adds the offsets from `from` to before `to`, if there are any.
+/// Adds `from..to` unless it is empty.
 pub(super) fn add(set: &mut RangeSet<Offset>, from: Offset, to: Offset) {
     if from < to {
         set.insert(from..to);
@@ -90,7 +89,7 @@ pub(super) fn add(set: &mut RangeSet<Offset>, from: Offset, to: Offset) {
 }
 
 impl Partition {
-    /// Of the records of `batch`, a replica has only those at `kept`.
+    /// Records that a replica has compacted `batch` down to the offsets in `kept`.
     pub(super) fn note_compacted(&mut self, batch: Batch, kept: Vec<Offset>) {
         let mut from = batch.base;
         for to in kept.into_iter().chain([batch.end]) {
@@ -111,8 +110,8 @@ impl Partition {
         after.checked_sub(1).map_or(Offset::ZERO, |index| self.advances[index].1)
     }
 
-    /// The leader of `epoch` begins, of an allowed unclean election or after one: who led before that, and has not heard of it, may still
-    /// commit what is lost, even if nothing was lost until now.
+    /// Notes that the leader of `epoch` has started. After an allowed unclean election, unaware earlier leaders may
+    /// still commit records that will be lost, even if none were so far.
     pub(super) fn begins(&mut self, epoch: LeaderEpoch) {
         self.unclean_epoch = self.unclean_epoch.max(self.elected_uncleanly.range(..=epoch).next_back().copied());
     }
@@ -126,22 +125,23 @@ impl Partition {
         self.committed_by.values_mut().for_each(|end| *end = (*end).min(offset));
     }
 
-    /// An allowed unclean election gave up this epoch. Whoever has not heard of it may go on for a while, and all that is lost.
+    /// Whether an allowed unclean election has superseded this epoch. Its leader may continue briefly, but its writes
+    /// are lost.
     pub(crate) fn is_given_up(&self, epoch: LeaderEpoch) -> bool {
         Some(epoch) < self.unclean_epoch
     }
 
-    /// An allowed unclean election, in this epoch or before, gave up what was committed.
+    /// Whether an allowed unclean election in or before `epoch` lost committed records.
     pub(crate) fn has_given_up_by(&self, epoch: LeaderEpoch) -> bool {
         self.loss_epoch.is_some_and(|loss| loss <= epoch)
     }
 
-    /// An allowed unclean election gave up what an epoch had committed, or did since.
+    /// Whether an allowed unclean election lost records committed before or after it.
     pub(crate) fn has_given_up(&self) -> bool {
         self.loss_epoch.is_some()
     }
 
-    /// The newest state of the in-sync set that anybody saw.
+    /// The newest in-sync set that any node has applied.
     pub(crate) fn newest(&self) -> Option<&InSyncState> {
         self.newest.as_ref()
     }

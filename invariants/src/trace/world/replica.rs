@@ -1,4 +1,4 @@
-//! One node's copy of one partition, as the trace tells it.
+//! The state of one replica, derived from the trace.
 
 use std::collections::BTreeSet;
 
@@ -14,40 +14,40 @@ pub(crate) struct Replica {
     pub(crate) transactions: TransactionLog,
     pub(crate) start: Offset,
     pub(crate) end: Offset,
-    /// The furthest end since the last truncation. A recovery that lost a tail does not lower it: what a leader was told before
-    /// the loss may still be on its way.
+    /// The highest end offset since the last truncation. Losing a tail in recovery does not lower it, because an
+    /// earlier fetch may still be in flight.
     pub(crate) reached: Offset,
     /// When a batch was last written.
     pub(crate) written_at: Time,
-    /// Its own word that all below survives a loss of power; a truncation lowers it.
+    /// The offset reported as synced. A truncation lowers it.
     pub(crate) synced: Option<Offset>,
-    /// `synced`, and what a recovery found.
+    /// Like `synced`, but includes what recovery found.
     pub(crate) on_disk: Option<Offset>,
-    /// The furthest that it was ever safe since the last truncation, whatever a loss of power took.
+    /// The highest durable offset since the last truncation, regardless of power losses.
     pub(crate) reached_safely: Offset,
-    /// Since this life of the node began.
+    /// Reset when the process ends.
     pub(crate) high_watermark: Offset,
     pub(crate) leading: Option<LeaderEpoch>,
     /// Where its log ended when it began to lead.
     pub(crate) leading_from: Offset,
     pub(crate) following: Option<LeaderEpoch>,
-    /// When it began to lead or to follow last.
+    /// When it last became leader or follower.
     pub(crate) took_its_part_at: Time,
-    /// Whom it asked for in sync last, and when.
+    /// Its last proposed in-sync set, and when.
     pub(crate) proposed: Option<(Time, BTreeSet<BrokerId>)>,
-    /// What it goes by as leader.
+    /// The in-sync set that it uses as leader.
     pub(crate) in_sync: BTreeSet<BrokerId>,
     /// How many must be in sync for it to commit as leader.
     pub(crate) in_sync_min: usize,
-    /// Whom it waits for as leader: everybody who may be in sync.
+    /// The replicas that it waits for as leader: all that may be in sync.
     pub(crate) in_sync_at_most: BTreeSet<BrokerId>,
-    /// The machine went dark, and the log was not opened since.
+    /// The log has not been opened since a power loss.
     pub(crate) lost_power: bool,
-    /// Where it was cut since its last sync: after a loss of power what was cut may be back in the place of what came after.
+    /// The lowest truncation since the last sync. A power loss may bring the old tail back in place of later appends.
     pub(super) cut_unsafely: Option<Offset>,
-    /// What stands in the file that compaction is writing: each batch, and the records that are left in it.
+    /// The batches in the file that compaction is writing, each with its remaining offsets.
     pub(super) compacting: Vec<(Batch, Vec<Offset>)>,
-    /// The world destroyed some of what is stored of it: what it held may be gone, and what it said of its disk is void.
+    /// A fault has damaged its files: records may be lost, and its reported syncs no longer hold.
     pub(crate) is_hurt: bool,
     /// When a fault last damaged or removed its files.
     pub(crate) damaged_at: Option<Time>,
@@ -67,13 +67,13 @@ impl Replica {
         conflict.or_else(|| self.log.overlapping(leader.end, self.end).next().copied())
     }
 
-    /// What lies below is nobody's to read any more.
+    /// Sets the log start offset and drops the batches below it.
     pub(super) fn begins_at(&mut self, start: Offset) {
         self.start = start;
         self.log.forget(start);
     }
 
-    /// Its node got an empty disk: nothing that was said of the old one holds, and nothing is wrong with the new one.
+    /// The node got an empty disk, so earlier syncs and damage no longer apply.
     pub(super) fn forget_disk(&mut self) {
         (self.synced, self.on_disk) = (None, None);
         self.start = Offset::ZERO;

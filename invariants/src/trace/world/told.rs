@@ -10,11 +10,11 @@ use super::partition::add;
 use super::transactions::Written;
 use super::{Cut, CutWhy, InSyncState, Known, NodeId, Partition, Replica, World};
 
-/// What the directory of the metadata log is called, but for its number.
+/// The metadata log's directory name, without the partition number.
 const METADATA_DIRECTORY: &str = "__cluster_metadata";
 
 impl World {
-    /// Takes in one entry, which is of `node`.
+    /// Applies one trace entry of `node`.
     pub(crate) fn apply(&mut self, entry: &Entry, node: NodeId) {
         self.seen_from_start[node.0].get_or_insert(matches!(entry.what, What::NodeStarted));
         self.now = entry.time;
@@ -80,18 +80,18 @@ impl World {
         }
     }
 
-    /// The log directories of this topic are called by this name and the partition's number.
+    /// Registers a topic's name, which is the prefix of its log directories.
     pub(crate) fn name_topic(&mut self, name: &str, topic: TopicId) {
         self.directories.insert(name.to_owned(), topic);
         self.topic_names.insert(topic, name.to_owned());
     }
 
-    /// The topics that have these names by now.
+    /// The latest topic of each name.
     pub(crate) fn topics_by_name(&self) -> &BTreeMap<String, TopicId> {
         &self.directories
     }
 
-    /// Every topic that ever had a name.
+    /// The names of all topics, including deleted ones.
     pub(crate) fn topic_names(&self) -> &BTreeMap<TopicId, String> {
         &self.topic_names
     }
@@ -107,12 +107,12 @@ impl World {
                 replica.on_disk = None;
             }
             Harm::MovedAway | Harm::Wiped => replica.forget_disk(),
-            // Whoever cannot read a log does not take it for a shorter one.
+            // A broker must not mistake an unreadable log for a shorter one.
             Harm::Unreadable => {}
         }
     }
 
-    /// The logs in these directories are again what they were when the disk was saved.
+    /// Rolls the logs in these directories back to when the disk was saved.
     fn put_back(&mut self, node: NodeId, directories: &[String]) {
         let rolled_back_at = Some(self.now);
         let mut saved = self.saved.remove(&node).unwrap_or_default();
@@ -129,7 +129,7 @@ impl World {
         self.life_ended(node);
     }
 
-    /// Whose log a file belongs to: `data/orders-0/00000000000000000000.log`.
+    /// The partition of a file such as `data/orders-0/00000000000000000000.log`.
     pub(crate) fn partition_of(&self, file: &str) -> Option<PartitionId> {
         let directory = file.rsplit('/').nth(1)?;
         let (name, index) = directory.rsplit_once('-')?;
@@ -180,13 +180,13 @@ impl World {
             Event::ReplicaPlaced { partition, in_sync_min, .. } => {
                 self.replica_mut(partition, node).in_sync_min = in_sync_min as usize;
             }
-            // Whoever starts again hears of all that ever were.
+            // A restarted node replays the creation of deleted topics too.
             Event::TopicMade { topic, ref name } if !self.is_removed(topic) => self.name_topic(name, topic),
             Event::TopicRemoved { topic } => {
                 self.removed.entry(topic).or_insert(entry.time);
             }
             Event::ReplicaRemoved { partition } => {
-                // Its trouble ends with it.
+                // Its disk faults no longer excuse anything.
                 self.troubled.remove(&(partition, node));
                 let known = self.known_mut(partition);
                 known.partition.let_go.insert(node);
@@ -266,15 +266,15 @@ impl World {
                 let replica = self.replica_mut(partition, node);
                 replica.begins_at(replica.start.max(to));
                 if replica.end < to {
-                    // It had less than its leader's log begins with, and goes on there.
+                    // Its log ended below the leader's start offset, so it restarts there.
                     replica.log.cut(Offset::ZERO);
                     replica.transactions.begin_anew();
                     (replica.end, replica.reached, replica.reached_safely) = (to, to, to);
                     (replica.synced, replica.on_disk) = (Some(to), Some(to));
-                    // What was hurt went with the rest.
+                    // The damaged data was deleted too.
                     replica.is_hurt = false;
                 }
-                // What is deleted needs no disk.
+                // Deleted offsets count as durable.
                 replica.reached_safely = replica.reached_safely.max(to);
             }
             Event::DamagedLogGivenUp { partition, .. } => {
@@ -319,7 +319,7 @@ impl World {
                     state.acknowledged.put(*batch);
                     add(&mut state.vouched, batch.base, batch.end);
                 }
-                // A producer that asks again about what is deleted by now.
+                // A retry of a batch that has since been deleted.
                 if end <= replica.start {
                     add(&mut state.vouched, base, end);
                 }
@@ -399,7 +399,7 @@ impl World {
         }
     }
 
-    /// The partition, heard of from now on.
+    /// Creates the partition's entry if it is missing.
     fn known_mut(&mut self, partition: PartitionId) -> &mut Known {
         let place = self.place(partition).unwrap_or_else(|| {
             self.places.insert(partition, self.known.len());
@@ -460,7 +460,7 @@ impl World {
         replica.end = log_end;
         replica.reached = replica.reached.max(log_end);
         replica.synced = replica.synced.map(|synced| synced.min(log_end));
-        // A start ends with a sync of what it found.
+        // Recovery ends with a sync.
         replica.on_disk = Some(log_end).filter(|_| !replica.is_hurt);
         replica.reached_safely = replica.reached_safely.max(log_end);
         replica.lost_power = false;
@@ -474,7 +474,7 @@ impl World {
     fn advanced(&mut self, entry: &Entry, node: NodeId, partition: PartitionId, epoch: LeaderEpoch, to: Offset) {
         let (state, replica) = self.known_mut(partition).both_mut(node);
         if state.is_given_up(epoch) {
-            // What is the same in the log that counts was not lost.
+            // Records that match the canonical log were not lost.
             let is_lost =
                 state.high_watermark < to || replica.log.conflict(&state.canonical, Offset::ZERO, to).is_some();
             if is_lost && replica.leading == Some(epoch) {

@@ -1,4 +1,4 @@
-//! The transactions of one log, as its owner witnessed its batches and markers.
+//! The transactions of one log, derived from its traced batches and markers.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use model::{Offset, ProducerId, Time};
 pub(crate) struct TransactionLog {
     /// In the order of their offsets.
     written: Vec<Written>,
-    /// What stands in it may be something else: after a loss of power what was cut can be back.
+    /// The real log may differ, because a power loss can undo a truncation.
     is_in_doubt: bool,
 }
 
@@ -18,16 +18,16 @@ pub(crate) struct Written {
     pub(crate) epoch: i16,
     pub(crate) offset: Offset,
     pub(super) at: Time,
-    /// A marker, and whether it commits; none: a batch.
+    /// For a marker, whether it commits. `None` for a batch.
     pub(super) marker: Option<bool>,
 }
 
-/// What a log tells of its transactions.
+/// A log's open and aborted transactions.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Told {
-    /// Where each begins, and when.
+    /// First offset and start time.
     pub(crate) open: BTreeMap<ProducerId, (Offset, Time)>,
-    /// Where each begins, and its marker, in the order of the markers.
+    /// Producer, first offset and marker offset, in marker order.
     pub(crate) aborted: Vec<(ProducerId, Offset, Offset)>,
 }
 
@@ -49,7 +49,7 @@ impl TransactionLog {
         while self.written.pop_if(|last| end <= last.offset).is_some() {}
     }
 
-    /// It was opened again, and ends at `end`; for certain only what lies below `certain` is what was witnessed.
+    /// The log was recovered up to `end`. Only offsets below `certain` are known to match the trace.
     pub(super) fn recover(&mut self, end: Offset, certain: Offset) {
         self.cut(end.min(certain));
         self.is_in_doubt |= certain < end;
@@ -59,7 +59,7 @@ impl TransactionLog {
         *self = TransactionLog::default();
     }
 
-    /// None if nobody can know.
+    /// `None` if the log may differ from the trace.
     pub(crate) fn told(&self) -> Option<Told> {
         if self.is_in_doubt {
             return None;
@@ -97,7 +97,7 @@ impl TransactionLog {
         })
     }
 
-    /// What a producer has last below `end`.
+    /// A producer's last batch or marker below `end`.
     pub(crate) fn last(&self, producer: ProducerId, end: Offset) -> Option<&Written> {
         let below = &self.written[..self.written.partition_point(|written| written.offset < end)];
         below.iter().rev().find(|written| written.producer == producer)
